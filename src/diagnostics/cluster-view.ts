@@ -23,7 +23,7 @@ export interface MemberView {
   readonly priority: number;
   /** The role that the member gets once it has caught up. */
   readonly wantedRole: 'voter' | 'spare' | 'replica';
-  /** The member's INFO fields. Null if the member is unreachable. */
+  /** The member's INFO fields, or those that are known. Null if the member is unreachable. */
   readonly info: InfoFields | null;
   /** Why the member is unreachable. */
   readonly problem: string;

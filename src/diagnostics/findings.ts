@@ -268,7 +268,9 @@ function checkReplicationLag(info: InfoFields, member: MemberView): CheckResult 
 }
 
 function checkClockSkew({ members }: StoreView): Finding[] {
-  const running = members.filter(({ info }) => info !== null);
+  const running = members.filter(
+    ({ info, clockError }) => info !== null && Number.isFinite(clockError),
+  );
   const offsets = running.map(({ clockAhead }) => clockAhead).sort((a, b) => a - b);
   const median = offsets[Math.floor((offsets.length - 1) / 2)] ?? 0;
   return running.flatMap(({ id, clockAhead, clockError }) => {
@@ -326,7 +328,7 @@ function checkDiskLatency(info: InfoFields): CheckResult {
 
 /** Reports one finding for the cluster, because all members share the data and the limit. */
 function checkMaxmemory({ members }: StoreView): Finding[] {
-  const info = members.find((member) => member.info !== null)?.info ?? null;
+  const info = members.find((member) => member.info?.has('maxmemory'))?.info ?? null;
   const limit = numberIn(info, 'maxmemory');
   const data = Math.max(...members.map((member) => numberIn(member.info, 'used_memory_dataset')));
   if (limit === 0 || data <= limit * NEARLY_FULL_RATIO) return [];
@@ -383,7 +385,7 @@ function checkMemoryUsage(info: InfoFields): CheckResult {
 
 /** Evicting queue keys would lose mail. */
 function checkEvictionPolicy({ members }: StoreView): Finding[] {
-  const info = members.find((member) => member.info !== null)?.info ?? null;
+  const info = members.find((member) => member.info?.has('maxmemory'))?.info ?? null;
   const policy = info?.get('maxmemory_policy') ?? 'noeviction';
   if (numberIn(info, 'maxmemory') === 0 || !policy.startsWith('allkeys')) return [];
   const what = `maxmemory_policy ${policy} may delete queued mail and jobs`;

@@ -1,6 +1,6 @@
 // Builds the input of the checks from the members' replies.
 
-import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
+import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import { isReplicating, isUp } from './failures.js';
 
 export function storeViewOf(polled: readonly MemberView[], at: number): StoreView {
@@ -24,6 +24,18 @@ export function listedMember(peer: Record<string, string>): MemberView {
   };
   const silent = { info: null, problem: '', clockAhead: 0, clockError: 0 };
   return { id, role, address, ...state, lag, ...parsePlacement(peer), ...silent };
+}
+
+/** Adds a member's INFO. The times of the request and the reply bound its clock offset. */
+export function withInfo(
+  member: MemberView,
+  info: InfoFields,
+  sentAt: number,
+  receivedAt: number,
+): MemberView {
+  const clockError = (receivedAt - sentAt) / 2;
+  const clock = Number(info.get('server_time_usec')) / 1_000;
+  return { ...member, info, clockAhead: clock - sentAt - clockError, clockError };
 }
 
 function parsePlacement(

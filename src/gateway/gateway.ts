@@ -29,6 +29,7 @@ import { type Signer, Tokens } from './access/tokens.js';
 import type { Audit } from './audit.js';
 import { CachedValue } from './cached-value.js';
 import { DataClients } from './data-clients.js';
+import { Doctor } from './diagnosis/doctor.js';
 import { Events } from './events.js';
 import { HealthService } from './grpc/health-service.js';
 import { queueService } from './grpc/queue-service.js';
@@ -138,6 +139,7 @@ class Gateway {
         version: () => server.group.machine.slots.shardIds.join(),
       }),
       history: new CachedValue(server.clock, () => clusterHistory(server)),
+      doctor: new Doctor(server),
       queues: new JobQueues(server, logger),
       mail: new MailQueues(server),
       metrics: new Metrics(server),
@@ -147,6 +149,7 @@ class Gateway {
 
   close(): void {
     this.#services.authorization.close();
+    this.#services.doctor.close();
     this.#services.events.close();
     this.#services.queues.close();
   }

@@ -40,7 +40,7 @@ export class MailQueues {
   /** Rejects with a ReplyError if the caller may not read the queue. */
   async read(call: MailCall): Promise<QueueControl> {
     if (this.#server.group.machine.slots.map !== null)
-      return this.#queueControl(call, this.#storeForCaller(call));
+      return this.#queueControl(call, this.storeForCaller(call));
     await untilReadable(this.#server);
     const local = new LocalReads(this.#server, call.caller!.user.permissions);
     const refuse = (): never => {
@@ -56,10 +56,10 @@ export class MailQueues {
 
   change(call: MailCall): QueueControl {
     this.#changeCount += 1;
-    return this.#queueControl(call, this.#storeForCaller(call));
+    return this.#queueControl(call, this.storeForCaller(call));
   }
 
-  #storeForCaller({ data }: MailCall): JobStore {
+  storeForCaller({ data }: MailCall): JobStore {
     const { clock } = this.#server;
     return {
       command: (name, ...args) => data.call(name, ...args),

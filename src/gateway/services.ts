@@ -10,6 +10,7 @@ import type { Tokens } from './access/tokens.js';
 import type { ApiHistory, Overview } from './api-types.js';
 import type { Audit } from './audit.js';
 import type { CachedValue } from './cached-value.js';
+import type { Doctor } from './diagnosis/doctor.js';
 import type { Events } from './events.js';
 import type { JobQueues } from './job-queues.js';
 import type { MailQueues } from './mail-queues.js';
@@ -23,6 +24,7 @@ export interface Services {
   readonly overview: CachedValue<Overview>;
   readonly shards: CachedValue<RebalanceStatus>;
   readonly history: CachedValue<ApiHistory>;
+  readonly doctor: Doctor;
   readonly queues: JobQueues;
   readonly mail: MailQueues;
   readonly metrics: Metrics;

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dashboardAddress } from '../../src/cli/dashboard-address.js';
 import {
   HAS_BROWSER,
+  horizontalOverflow,
   type MonitoredPage,
   navigate,
   openBrowser,
@@ -316,6 +317,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByText('The mail queue is empty.').waitFor();
     await node.stop();
     await registerFailedMailNode(port, 'smtp-9');
+    await navigate(page, 'Overview');
+    await page.getByText('SMTP node smtp-9 has failed').waitFor();
     await navigate(page, 'Mail', 'Nodes');
     const failed = page.locator('#mail').getByRole('row', { name: 'smtp-9' });
     await clickAndConfirm(page, failed.getByRole('button', { name: 'Remove' }), 'Remove smtp-9');
@@ -417,10 +420,6 @@ async function runWriteLoad(ports: readonly number[], shouldStop: () => boolean)
 
 function waitForSummary(page: Page, text: string): Promise<void> {
   return page.locator('#summary', { hasText: text }).waitFor();
-}
-
-function horizontalOverflow(page: Page): Promise<number> {
-  return page.evaluate('document.documentElement.scrollWidth - innerWidth');
 }
 
 function cellsOfRow(page: Page, name: string): Locator {

@@ -1,6 +1,7 @@
 // A real browser, for tests of the dashboard.
 
 import { execFileSync } from 'node:child_process';
+import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { hasPrograms } from './programs.js';
 
@@ -44,4 +45,41 @@ export async function navigate(page: Page, ...titles: readonly string[]): Promis
     await link.click();
     await link.and(page.locator('[aria-current=page]')).waitFor();
   }
+}
+
+/** Opens every section of every view, and yields its titles once it has loaded. */
+export async function* visitAllSections(page: Page): AsyncGenerator<string> {
+  const titlesOf = (name: string) => page.locator(`nav[aria-label=${name}] a`).allTextContents();
+  const open = async (name: string, at: number): Promise<void> => {
+    const link = page.locator(`nav[aria-label=${name}] a`).nth(at);
+    await link.press('Enter');
+    await link.and(page.locator('[aria-current=page]')).waitFor();
+    await page.locator('[aria-busy]').first().waitFor({ state: 'detached' });
+  };
+  await page.locator('.account').waitFor();
+  for (const [at, view] of (await titlesOf('Views')).entries()) {
+    await open('Views', at);
+    yield view;
+    for (const [index, section] of [...(await titlesOf('Sections')).entries()].slice(1)) {
+      await open('Sections', index);
+      yield `${view} ${section}`;
+    }
+  }
+}
+
+export function horizontalOverflow(page: Page): Promise<number> {
+  return page.evaluate(
+    'document.documentElement.scrollWidth - document.documentElement.clientWidth',
+  );
+}
+
+/** Checks the accessibility of the page with axe-core. */
+export async function seriousViolations(page: Page): Promise<string[]> {
+  if (await page.evaluate('!window.axe')) await page.evaluate(axe.source);
+  const violations = await page.evaluate<axe.Result[]>(
+    "axe.run({ resultTypes: ['violations'], preload: false }).then((all) => all.violations)",
+  );
+  return violations
+    .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+    .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
 }

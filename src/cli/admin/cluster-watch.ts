@@ -10,7 +10,7 @@ import {
   type StoreView,
 } from '../../diagnostics/cluster-view.js';
 import { detachmentOf, isReplicating } from '../../diagnostics/failures.js';
-import { isLeader, listedMember, storeViewOf } from '../../diagnostics/member-views.js';
+import { isLeader, listedMember, storeViewOf, withInfo } from '../../diagnostics/member-views.js';
 import { CliError } from './errors.js';
 import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
@@ -90,9 +90,7 @@ export class ClusterWatch {
       const client = await this.#clientAt(address);
       const before = Date.now();
       const info = infoOf(await client.ask(['INFO', ...this.#infoSections], REPLY_TIMEOUT_MS));
-      const clockError = (Date.now() - before) / 2;
-      const clock = Number(info.get('server_time_usec')) / 1_000;
-      return { ...known, info, clockAhead: clock - before - clockError, clockError };
+      return withInfo(known, info, before, Date.now());
     } catch (error) {
       this.#clients.get(address)?.close();
       this.#clients.delete(address);

@@ -59,7 +59,7 @@ function plotOptions(container: HTMLElement, { lines, format }: ChartProps): uPl
       getComputedStyle(container).getPropertyValue(name) + alpha;
   const axis = {
     stroke: color('--quiet'),
-    font: '11px system-ui, sans-serif',
+    font: `11px ${getComputedStyle(container).fontFamily}`,
     ticks: { show: false },
   };
   return {
@@ -72,7 +72,7 @@ function plotOptions(container: HTMLElement, { lines, format }: ChartProps): uPl
       y: { range: (_, __, max) => [0, Math.max(4, max * 1.15)] },
     },
     axes: [
-      { ...axis, grid: { show: false }, space: 84, size: 26, values: formatTimeTicks },
+      { ...axis, grid: { show: false }, space: 84, size: 28, gap: 10, values: formatTimeTicks },
       {
         ...axis,
         grid: { stroke: color('--rule'), width: 1 },

@@ -4,6 +4,7 @@ import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { count } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
+import { reloadAll } from '../shell/polling.js';
 import { linkTo } from '../shell/url.js';
 
 interface ButtonProps {
@@ -90,10 +91,16 @@ export function SearchForm({
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     for (const name of resets) fields.set(name, '');
+    const before = location.hash;
     setParams(Object.fromEntries(fields) as Record<string, string>);
+    if (location.hash === before) reloadAll();
+  };
+  // Typed text waits for Enter.
+  const onInput = (event: Event): void => {
+    if (!(event.target instanceof HTMLInputElement) || event.target.value === '') search(event);
   };
   return (
-    <form class="search" onSubmit={search} onChange={search}>
+    <form class="search" onSubmit={search} onInput={onInput}>
       {children}
       <button type="submit">Search</button>
     </form>

@@ -1,9 +1,109 @@
 // The Overview view: is everything all right?
 
-import { Loaded } from '../components/card.js';
+import type { Overview } from '../../gateway/api-types.js';
+import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
+import { Card, Empty, Loaded } from '../components/card.js';
+import { Icon } from '../components/icon.js';
+import { Meter } from '../components/values.js';
+import { shortId } from '../format.js';
+import { useApi } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
+import { linkTo } from '../shell/url.js';
+import { headlinesOf } from './headlines.js';
 import { LoadCharts } from './load-charts.js';
+import { ShardMap } from './shard-map.js';
+
+/** The node waits several seconds for members that do not answer. */
+const POLLING = { everyMs: 2000, timeoutMs: 30_000 };
 
 export function OverviewPage() {
-  return <Loaded from={useSession().overview}>{(data) => <LoadCharts overview={data} />}</Loaded>;
+  const overview = useSession().overview.data;
+  const diagnosis = useApi<ClusterDiagnosis>('v1/diagnosis', POLLING);
+  return (
+    <>
+      {overview?.cluster.health === 'no_quorum' && <MinorityNotice overview={overview} />}
+      <Loaded from={diagnosis}>
+        {({ shards }) => (
+          <>
+            <Headlines shards={shards} />
+            <div class="columns">
+              <Card title="Members" tools={<a href={linkTo('cluster')}>Compare nodes</a>}>
+                {shards.map((shard) => (
+                  <ShardMap key={shard.id} shard={shard} />
+                ))}
+              </Card>
+              <Card title="Findings">
+                <Findings shards={shards} />
+              </Card>
+            </div>
+          </>
+        )}
+      </Loaded>
+      {overview && <LoadCharts overview={overview} />}
+    </>
+  );
+}
+
+/** A partitioned node cannot tell whether the other members still have a quorum. */
+function MinorityNotice({ overview: { answered_by: self, members } }: { overview: Overview }) {
+  const others = members.filter(({ id, url }) => id !== self && /^https?:/.test(url));
+  return (
+    <p class="notice odd">
+      This is the view of {self}, which reaches no leader. If {self} is partitioned, the other
+      members may still have a quorum. Check them before you act.
+      {others.map(({ id, url }) => (
+        <a key={id} href={url}>
+          {id}
+        </a>
+      ))}
+    </p>
+  );
+}
+
+function Headlines({ shards }: ClusterDiagnosis) {
+  return (
+    <div class="headlines">
+      {headlinesOf(shards).map(({ title, value, note, tone = '', share }) => (
+        <section key={title} class={`card ${tone}`} aria-label={title}>
+          <h2>{title}</h2>
+          <strong>{value}</strong>
+          <p>{note}</p>
+          {share !== undefined && <Meter share={share} />}
+        </section>
+      ))}
+    </div>
+  );
+}
+
+function Findings({ shards }: ClusterDiagnosis) {
+  const all = shards
+    .flatMap(({ id, findings }) => findings.map((finding) => ({ ...finding, shard: id })))
+    .sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
+  if (all.length === 0) {
+    return (
+      <Empty icon="good" title="Nothing is wrong">
+        All checks of <code>helios-cli doctor</code> pass.
+      </Empty>
+    );
+  }
+  return (
+    <ul class="findings">
+      {all.map(({ level, shard, member, what, advice }, at) => (
+        <li key={at} class={level === 'problem' ? 'bad' : 'odd'}>
+          <Icon name={level} />
+          <div>
+            <small>
+              {level}
+              {shard && ` · shard ${shortId(shard)}`}
+            </small>
+            <strong>
+              {member && `${member}: `}
+              {what}
+            </strong>
+            <p>{advice}</p>
+          </div>
+        </li>
+      ))}
+    </ul>
+  );
 }

@@ -7,6 +7,7 @@ import { Button } from '../components/controls.js';
 import { type Confirmation, ConfirmDialog } from '../components/dialog.js';
 import { Icon, type IconName } from '../components/icon.js';
 import { ApiError, api, hasStatus } from '../connection.js';
+import { shortId } from '../format.js';
 import { useEvents } from './events.js';
 import { UrlContext } from './navigation.js';
 import { notify } from './notification.js';
@@ -148,11 +149,13 @@ function StatusLine({
   error: Error | undefined;
 }) {
   if (hasStatus(error, 401, 403)) return null;
+  const shard = overview?.groups?.[0];
   const why = error instanceof ApiError ? error.message : 'No node answers';
   const known = overview ? summaryOf(overview) : { tone: '', text: 'Connecting to the cluster.' };
   const { tone, text } = error ? { tone: 'bad', text: `${why}. Trying again.` } : known;
   return (
     <p id="summary" role="status" class={tone}>
+      {shard && `Shard ${shortId(shard.id)}: `}
       {text}
     </p>
   );

@@ -1,6 +1,6 @@
 // Follows the stream of cluster events while the browser tab is visible.
 
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { ApiError, api } from '../connection.js';
 import { type DashboardEvent, describeEvent } from './event-text.js';
 
@@ -19,7 +19,7 @@ export interface EventLine {
 export function useEvents(isAllowed: boolean, onActivity: () => void): readonly EventLine[] {
   const [lines, setLines] = useState<readonly EventLine[]>([]);
   const isVisible = useVisibility();
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!isAllowed) setLines([]);
     if (!isAllowed || !isVisible) return;
     const stop = new AbortController();
@@ -35,7 +35,7 @@ export function useEvents(isAllowed: boolean, onActivity: () => void): readonly 
 
 function useVisibility(): boolean {
   const [isVisible, setVisible] = useState(!document.hidden);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const update = (): void => setVisible(!document.hidden);
     update();
     document.addEventListener('visibilitychange', update);

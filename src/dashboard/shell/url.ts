@@ -1,5 +1,4 @@
-// The URL of a view is `#/view/section?name=value`. A fragment works under any proxy path, and keeps
-// key names and addresses out of the Referer header.
+// The URL of a view is `#/view/section?name=value`. A fragment works under any proxy path.
 
 /** Empty and undefined values are left out of a URL. */
 export type UrlParams = Readonly<Record<string, string | undefined>>;

@@ -7,6 +7,7 @@ import { membersOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
 import { shardingOf } from '../sharding.js';
+import { namespace } from './mail.js';
 
 const readSpec = { method: 'GET', permission: 'raft.status', input: z.object({}) } as const;
 
@@ -42,6 +43,19 @@ const readRoutes: readonly Route[] = [
       summary: 'All members with their load, memory, disk and latencies; at most a second old',
     },
     ({ services }) => services.overview.get(),
+  ),
+  route(
+    {
+      ...readSpec,
+      path: '/v1/diagnosis',
+      summary: 'The findings of helios-cli doctor and the members of all shards; also needs INFO',
+      input: z.object({ namespace }),
+    },
+    (call) => {
+      const { authorization, doctor, mail } = call.services;
+      const { user } = authorization.check(call.caller!, 'info');
+      return doctor.diagnose(user, mail.storeForCaller(call), call.input.namespace);
+    },
   ),
   route(
     {

@@ -3,6 +3,10 @@
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Overview } from '../../../src/gateway/api-types.js';
+import type {
+  ApiFinding,
+  ClusterDiagnosis,
+} from '../../../src/gateway/diagnosis/diagnosis-types.js';
 import { eventually } from '../../harness/waiting.js';
 import { PartitionedNodes } from '../store/replica/partitioned-nodes.js';
 import { cli, doctorReports } from './run-cli.js';
@@ -23,6 +27,21 @@ it('does not count a partitioned voter, whichever node is asked', async () => {
     /2 of 3 voters are up: the next failure stops writes.*node-3: answers clients, but/;
   for (const asked of [1, 3]) await doctorReports(nodes.port(asked), 1, verdict);
   expect((await cli(['-p', nodes.port(1), 'status'])).out).toMatch(/! +node-3 +detached/);
+  const [, first] = /HTTP API {"address":"(.*?)"/.exec(nodes.node(1).log.lines.join())!;
+  await eventually('the dashboard has the findings of doctor', async () => {
+    const { shards } = (await (
+      await fetch(`http://${first}/v1/diagnosis`)
+    ).json()) as ClusterDiagnosis;
+    const { findings } = JSON.parse((await cli(['-p', nodes.port(1), '--json', 'doctor'])).out);
+    const problems = (all: readonly ApiFinding[]) => all.filter(({ level }) => level === 'problem');
+    expect(problems(shards[0]!.findings)).toEqual(problems(findings));
+    expect(shards[0]!.members.map((member) => member.broken_links)).toEqual([
+      ['node-3'],
+      ['node-3'],
+      ['node-1', 'node-2'],
+    ]);
+    return shards[0]!.failure_tolerance === 0;
+  });
 
   // The other follower reaches both, but the leader does not reach node-3.
   const follower = nodes.node(1).parts.core.role === 'leader' ? 2 : 1;

@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
 import type { RebalanceStatus } from '../../../src/base/rebalance-status.js';
-import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
+import { HAS_BROWSER, navigate, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
 import { ask } from '../../harness/resp-client.js';
@@ -130,6 +130,15 @@ it.skipIf(!HAS_BROWSER)('shows all shards and their migrations on the dashboard'
     expect(await row(addressOf(b))).toMatch(/8,193.*2\.0 MB/s);
     expect(await row('unavailable')).toContain('100 slots from');
     expect(await page.innerText('#rebalance')).toContain('blocked with 5,461 slots left');
+    await navigate(page, 'Overview');
+    for (const finding of [
+      /^the shard is unavailable/,
+      /^rebalancing is blocked/,
+      /slots 100-199 .* is stuck/,
+    ]) {
+      await page.getByText(finding).waitFor();
+    }
+    await page.locator('.shard', { hasText: '8,193 slots' }).getByText('leader').waitFor();
   } finally {
     await browser.close();
   }

@@ -13,6 +13,7 @@ import type { Client, Login, SubscriptionCounts } from '../client.js';
 import { CLIENTS_REPORT, clientsReport } from '../commands/client-list.js';
 import { LastHour } from '../info/last-hour.js';
 import { memberReport } from '../info/report.js';
+import { INFO_REPORT, infoReport } from '../info/sections.js';
 import { ACTIVITY_REPORT, activityReport } from '../inspect/member-queries.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
 import { MemberWatch } from '../instruments/members.js';
@@ -148,6 +149,7 @@ export class RespServer implements SessionServer {
     // or from before a restart matches no client. IDs are needed before the membership is known.
     this.#nextClientId = options.settings.values.raftEnabled ? options.seed + 1 : 1;
     options.group.reports.own = (what) => {
+      if (what === INFO_REPORT) return infoReport(this);
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       if (what.startsWith(ACTIVITY_REPORT)) return activityReport(this, what);
       return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));

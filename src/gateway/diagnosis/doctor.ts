@@ -1,0 +1,136 @@
+// Runs doctor's checks on a node. All callers share one cached poll of the members. The mail checks
+// read keys, so they run as the caller.
+
+import type { JobStore } from '../../client/jobs/store.js';
+import { type InfoFields, type MemberView, numberIn } from '../../diagnostics/cluster-view.js';
+import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
+import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
+import type { Finding } from '../../diagnostics/findings.js';
+import { stateOf } from '../../diagnostics/member-views.js';
+import { within } from '../../platform/deadline.js';
+import type { User } from '../../store/machine/acl/users.js';
+import type { RespServer } from '../../store/server/connection/resp-server.js';
+import { mayRun } from '../access/roles.js';
+import { CachedValue } from '../cached-value.js';
+import { InternalClient } from '../internal-client.js';
+import type { ClusterDiagnosis, DiagnosedShard, MemberResources } from './diagnosis-types.js';
+import { type AskMember, REPLY_TIMEOUT_MS, replyTexts } from './member-link.js';
+import { type PolledCluster, type PolledShard, pollCluster } from './survey.js';
+
+/** The largest fraction of time to spend polling the members. */
+const DUTY_CYCLE = 0.25;
+
+export class Doctor {
+  readonly #server: RespServer;
+  readonly #client: InternalClient;
+  readonly #cluster: CachedValue<PolledCluster>;
+
+  constructor(server: RespServer) {
+    this.#server = server;
+    this.#client = new InternalClient(server);
+    const askSelf: AskMember = (...words) => this.#client.call(...words).then(replyTexts);
+    this.#cluster = new CachedValue(server.clock, () => pollCluster(server, askSelf), {
+      dutyCycle: DUTY_CYCLE,
+      version: () => server.group.leaderId,
+    });
+  }
+
+  /** `store` runs commands as `user`. */
+  async diagnose(user: User, store: JobStore, namespace: string): Promise<ClusterDiagnosis> {
+    const { shards, slotFindings } = await this.#cluster.get();
+    const bounded: JobStore = {
+      ...store,
+      command: (...words) => within(this.#server.clock, store.command(...words), REPLY_TIMEOUT_MS),
+    };
+    const mail = await mailServiceFindings(async () => bounded, shards[0]!.view, namespace);
+    // The same permissions as in helios-cli.
+    const ifAllowed = (command: string, findings: readonly Finding[]): readonly Finding[] =>
+      mayRun(this.#server, user, command) ? findings : [];
+    const slots = ifAllowed('groups|moves', slotFindings);
+    return {
+      shards: shards.map((shard, at) => {
+        const shardStatus = ifAllowed('groups|status', shard.shardStatus);
+        const others = at === 0 ? { mail, slots, shardStatus } : { shardStatus };
+        const isReachable = shard.view.members.some(({ info }) => info !== null);
+        return describeShard(
+          shard,
+          isReachable ? diagnose(shard.view, others) : [unavailable(shard)],
+        );
+      }),
+    };
+  }
+
+  close(): void {
+    this.#client.disconnect();
+  }
+}
+
+/** The shard may be healthy behind a network partition, so the advice on lost quorums is unsafe. */
+function unavailable({ view }: PolledShard): Finding {
+  return {
+    level: 'problem',
+    member: '',
+    what: `the shard is unavailable: ${view.members[0]?.problem}`,
+    advice: 'Start its members, and check that the shards can reach each other.',
+  };
+}
+
+function describeShard(
+  { id, slots, view }: PolledShard,
+  findings: readonly Finding[],
+): DiagnosedShard {
+  const { members, leader } = view;
+  const lost = new Map(members.map((member) => [member.id, disconnectedPeers(member)]));
+  const lacks = (from: MemberView, to: MemberView): boolean =>
+    lost.get(from.id)!.includes(to.id) || (from.id === leader && !isReplicating(to));
+  return {
+    id,
+    slots,
+    leader,
+    failure_tolerance: failureTolerance(members),
+    backup: latestBackup(members),
+    members: members.map((member) => ({
+      id: member.id,
+      zone: member.zone,
+      state: stateOf(member),
+      is_voter: member.role !== 'learner',
+      is_replicating: isReplicating(member),
+      lag: leader === '' ? null : member.lag,
+      broken_links: members
+        .filter((other) => lacks(member, other) || lacks(other, member))
+        .map((other) => other.id),
+      resources: member.info?.has('used_memory') ? resourcesOf(member.info) : null,
+    })),
+    findings,
+  };
+}
+
+function disconnectedPeers({ info }: MemberView): string[] {
+  return [...(info ?? [])]
+    .filter(([name]) => /^raft_peer\d+$/.test(name))
+    .flatMap(([, text]) => /^id=([^,]*),.*,connected=false/.exec(text)?.[1] ?? []);
+}
+
+function resourcesOf(info: InfoFields): MemberResources {
+  const read = (name: string): number => numberIn(info, name);
+  const limits = [read('maxmemory'), read('memory_hard_limit')].filter((limit) => limit > 0);
+  const free = read('helios_disk_free_bytes');
+  return {
+    memory: read('used_memory_dataset'),
+    memory_limit: limits.length === 0 ? 0 : Math.min(...limits),
+    disk: read('aof_current_size') + read('log_history_size') + read('value_file_bytes'),
+    disk_free: free < 0 ? null : free,
+    external: read('external_bytes'),
+    external_limit: read('disk_hard_limit'),
+  };
+}
+
+function latestBackup(members: readonly MemberView[]): DiagnosedShard['backup'] {
+  const infos = members.map(({ info }) => info).filter((info) => info?.has('backup_age_seconds'));
+  if (infos.length === 0) return null;
+  const ages = infos.map((info) => numberIn(info, 'backup_age_seconds')).filter((age) => age >= 0);
+  return {
+    age_seconds: ages.length === 0 ? null : Math.min(...ages),
+    overdue: infos.some((info) => numberIn(info, 'backup_overdue') === 1),
+  };
+}

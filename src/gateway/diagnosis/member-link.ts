@@ -1,0 +1,35 @@
+// Sends read-only commands to one member of any shard, authenticated with the shard secret.
+
+import { within } from '../../platform/deadline.js';
+import type { MemberLocation } from '../../store/machine/sharding/slot-map.js';
+import type { Shards } from '../../store/server/sharding/shards.js';
+import { RespPipeline } from '../resp-pipeline.js';
+
+/** A member that takes longer is reported as unreachable, as in `helios-cli doctor`. */
+export const REPLY_TIMEOUT_MS = 2000;
+
+/** Resolves with the elements of an array reply, or with a single string. */
+export type AskMember = (command: string, ...args: readonly string[]) => Promise<string[]>;
+
+export function replyTexts(reply: unknown): string[] {
+  return [reply].flat().map(String);
+}
+
+export async function withMember<Result>(
+  shards: Shards,
+  shard: string,
+  member: MemberLocation,
+  work: (ask: AskMember) => Promise<Result>,
+): Promise<Result> {
+  const link = shards.connect(shards.endpointOf(member), REPLY_TIMEOUT_MS);
+  try {
+    await shards.prove(link, shard);
+    const pipeline = new RespPipeline((bytes) => link.write(bytes));
+    link.pass((bytes) => pipeline.receive(bytes));
+    return await work((...words) =>
+      within(shards.server.clock, pipeline.send(words), REPLY_TIMEOUT_MS).then(replyTexts),
+    );
+  } finally {
+    link.close();
+  }
+}
