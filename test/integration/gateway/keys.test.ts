@@ -88,12 +88,12 @@ describe('the key browser', () => {
     const pages = await allPages<KeySearchPage>('/v1/keys', { pattern: '259999' });
     expect(pages.map(({ keys }) => keys.length)).toEqual([0, 1]);
 
-    const scan = (): Promise<unknown> =>
-      measureShard(viewerOf('default'), { prefix: '', samples: 10 });
+    const scan = (): Promise<KeyMemoryReport> =>
+      measureShard(viewerOf('default'), { prefix: '', samples: 260_000 });
     const scans = Array.from({ length: 8 }, scan);
     await expect(scan()).rejects.toThrow(/^BUSY/);
     gateway.group.machine.keyspace.database(0).flush();
-    await Promise.all(scans);
+    for (const { keys } of await Promise.all(scans)) expect(keys).toBeLessThan(260_000);
     expect(await scan()).toMatchObject({ keys: 0 });
   });
 
@@ -193,6 +193,12 @@ describe('the key browser', () => {
     expect(await get('/v1/keys/memory')).toMatchObject({ keys: 2 });
   });
 
+  it('marks the stream of a change feed read-only', async () => {
+    await run('FEED CREATE changes PREFIX app:', 'SET app:1 v');
+    const page = await get('/v1/keys/value', { key: 'changes' });
+    expect(page).toMatchObject({ type: 'stream', length: 1, read_only: true });
+  });
+
   it('applies key patterns, databases and command permissions', async () => {
     await run('MSET app:1 v shared:1 v secret:1 v', 'HSET app:h f v', 'SELECT 1', 'SET app:2 v');
     expect(await search({}, restricted)).toEqual(['app:1', 'app:h', 'shared:1']);
@@ -231,6 +237,8 @@ describe('memory by prefix', () => {
     fill(1, () => 'large:1', 'v'.repeat(100_000));
     const report = await measureShard(viewerOf('default'), { prefix: '', samples: 1000 });
     expect(report.estimated).toBe(true);
+    const other = await measureShard(viewerOf('default'), { db: 1, prefix: '', samples: 1000 });
+    expect(other.estimated).toBe(false);
     expect(report.largest[0]!.key).toBe('large:1');
     expect(report.prefixes).toMatchObject([{ prefix: 'small:' }, { prefix: 'large:', keys: 1 }]);
     expect(Math.abs(report.prefixes[0]!.keys - 20_000)).toBeLessThan(2000);

@@ -85,8 +85,9 @@ export function measureShard(viewer: Viewer, query: MemoryQuery): Promise<KeyMem
   const { group } = viewer.server;
   const { keyspace } = group.machine;
   const databases = query.db === undefined ? keyspace.databases : [keyspace.database(query.db)];
-  const keysPerSample = Math.max(1, keyspace.size / query.samples);
-  const largeBytes = keyspace.bytes / query.samples;
+  const totalKeys = databases.reduce((sum, { size }) => sum + size, 0);
+  const keysPerSample = Math.max(1, totalKeys / query.samples);
+  const largeBytes = databases.reduce((sum, { bytes }) => sum + bytes, 0) / query.samples;
   const rng = new Rng(1);
   const tally = new MemoryTally(viewer, parseName(query.prefix));
   return paced(viewer.server, async (pacer) => {

@@ -157,7 +157,7 @@ export class FakeGroup implements Group {
   });
   readonly reports: Reports = {
     own: () => '',
-    ask: async () => new Map([['node-1', this.reports.own('')]]),
+    ask: async (what = '') => new Map([['node-1', this.reports.own(what)]]),
   };
   readonly entries = this;
   readonly services = {
