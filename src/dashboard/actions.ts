@@ -6,6 +6,8 @@ export const ACTIONS = {
   writeSnapshot: 'POST admin/cluster/snapshot',
   addNode: 'POST admin/cluster/peers',
   removeNode: 'DELETE admin/cluster/peers',
+  deleteKey: 'POST v1/keys/delete',
+  expireKey: 'POST v1/keys/expire',
   leaveService: 'POST v1/mail/nodes/{node}/maintenance/enter',
   returnToService: 'POST v1/mail/nodes/{node}/maintenance/exit',
   removeMailNode: 'DELETE v1/mail/nodes/{node}',

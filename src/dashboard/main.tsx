@@ -1,5 +1,7 @@
 // The dashboard's entry point, and the list of its views.
 
+import { ActivityPage } from './activity/activity-page.js';
+import { KeysPage } from './keys/keys-page.js';
 import { render } from 'preact';
 import { ClusterPage } from './cluster/cluster-page.js';
 import { api } from './connection.js';
@@ -12,6 +14,8 @@ import { notify } from './shell/notification.js';
 const VIEWS: readonly DashboardView[] = [
   { name: 'overview', title: 'Overview', Page: OverviewPage },
   { name: 'cluster', title: 'Cluster', Page: ClusterPage },
+  { name: 'keys', title: 'Keys', Page: KeysPage },
+  { name: 'activity', title: 'Activity', Page: ActivityPage },
   { name: 'mail', title: 'Mail', Page: MailPage },
   { name: 'jobs', title: 'Jobs', Page: JobsPage },
 ];

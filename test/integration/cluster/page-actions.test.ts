@@ -71,6 +71,11 @@ async function waitForSnapshotToFinish(): Promise<string> {
   return '';
 }
 
+async function addKey(): Promise<string> {
+  await ask(daemon.port, 'SET greeting hello');
+  return 'greeting';
+}
+
 async function addJob(more: object = {}): Promise<string> {
   const job = { payload: 1, max_retries: 1, ...more };
   const { body } = await http(daemon, 'POST', `/v1/queues/${QUEUE}/enqueue`, job);
@@ -197,6 +202,20 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
     users: BY_ADMIN,
     input: () => ({ id: 'other' }),
     cli: () => ['removepeer', 'other'],
+  },
+  deleteKey: {
+    users: BY_USER,
+    given: addKey,
+    input: (key) => ({ key }),
+    cli: (key) => ['del', key],
+    seen: (key) => ask(daemon.port, `EXISTS ${key}`),
+  },
+  expireKey: {
+    users: BY_USER,
+    given: addKey,
+    input: (key) => ({ key, ttl: 5000 }),
+    cli: (key) => ['expire', key, '5000'],
+    seen: (key) => ask(daemon.port, `PERSIST ${key}`),
   },
   leaveService: {
     users: BY_USER,

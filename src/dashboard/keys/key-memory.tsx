@@ -1,0 +1,75 @@
+// Memory by key prefix, one level at a time, and the largest keys.
+
+import type { KeyMemoryReport, PrefixUsage } from '../../base/inspection.js';
+import { Card } from '../components/card.js';
+import { Button } from '../components/controls.js';
+import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
+import { Table, type TableColumn } from '../components/table.js';
+import { Meter } from '../components/values.js';
+import { bytes, count, pluralize } from '../format.js';
+import { useUrl } from '../shell/navigation.js';
+import { useApi } from '../shell/polling.js';
+import { linkTo, withQuery } from '../shell/url.js';
+import { NoKeys } from './key-search.js';
+import { KeyTable, keyLabel } from './key-table.js';
+
+export function KeyMemory() {
+  const { prefix, db } = useUrl().params;
+  const memory = useApi<KeyMemoryReport>(withQuery('v1/keys/memory', { prefix, db }), {
+    everyMs: 0,
+    timeoutMs: REPORT_TIMEOUT_MS,
+  });
+  const largest = memory.data?.largest ?? [];
+  const pattern = `${prefix?.replace(/[*?[]/g, '\\$&')}*`;
+  const tools = (
+    <>
+      {prefix && <a href={linkTo('keys', { pattern, db })}>Browse these keys</a>}
+      <Button onClick={memory.reload}>Refresh</Button>
+    </>
+  );
+  return (
+    <>
+      {prefix && <a class="back" href={linkTo('keys/memory')}>All prefixes</a>}
+      <Card title={prefix ? `Memory of ${keyLabel(Number(db ?? 0), prefix)}` : 'Memory by prefix'} tools={tools}>
+        <LoadedReport from={memory}>
+          {(report) =>
+            report.keys > 0 || report.estimated || prefix ? <Prefixes report={report} /> : <NoKeys isFiltered={false} />
+          }
+        </LoadedReport>
+      </Card>
+      {largest.length > 0 && (
+        <Card title="Largest keys">
+          <KeyTable keys={largest} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function Prefixes({ report }: { report: KeyMemoryReport }) {
+  const share = (row: PrefixUsage): number => row.bytes / report.bytes;
+  const columns: readonly TableColumn<PrefixUsage>[] = [
+    { name: 'Prefix', kind: 'code', cell: ({ db, prefix }) => keyLabel(db, prefix) },
+    {
+      name: 'Share',
+      cell: (row) => (
+        <>
+          {(100 * share(row)).toFixed(1)}%
+          <Meter share={share(row)} />
+        </>
+      ),
+    },
+    { name: 'Memory', kind: 'number', cell: (row) => bytes(row.bytes) },
+    { name: 'Keys', kind: 'number', cell: ({ keys }) => count(keys) },
+  ];
+  const link = ({ db, prefix }: PrefixUsage): string => linkTo('keys/memory', { db: String(db), prefix });
+  return (
+    <>
+      <p class="quiet">
+        {bytes(report.bytes)} in {pluralize(report.keys, 'key')} that you may read
+        {report.estimated && ', estimated from a sample'}.
+      </p>
+      <Table columns={columns} items={report.prefixes} keyOf={link} link={link} />
+    </>
+  );
+}
