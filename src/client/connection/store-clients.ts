@@ -5,6 +5,7 @@ import { Cluster, Redis, type RedisOptions } from 'ioredis';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import { MEMBER_DISK_ERROR } from '../jobs/store.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
 import { resolveSrvHosts, StoreHosts } from './store-hosts.js';
@@ -114,7 +115,8 @@ export class StoreClients {
     const client: Redis = new Redis({
       ...this.#commonOptions(timeoutMs, () => current?.clusterId),
       lazyConnect: true,
-      reconnectOnError: (error) => hosts.mayHaveOthers && FAILOVER_ERROR.test(error.message),
+      reconnectOnError: ({ message }) =>
+        hosts.mayHaveOthers && (FAILOVER_ERROR.test(message) || MEMBER_DISK_ERROR.test(message)),
       retryStrategy: (times) => {
         void hosts.refresh();
         setTarget(next());

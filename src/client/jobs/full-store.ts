@@ -1,5 +1,5 @@
-// A store that is out of memory refuses new jobs. Everything that drains a queue has to go on,
-// because nothing else frees the memory.
+// A store that is out of memory or disk space refuses new jobs. Everything that drains a queue has
+// to go on, because nothing else frees the space.
 
 import * as lua from './lua/texts.js';
 import { script } from './lua.js';
@@ -13,6 +13,11 @@ export function isOutOfMemory(error: unknown): boolean {
   return error instanceof Error && /^OOM |-OOM command not allowed/.test(error.message);
 }
 
+/** True if the store has refused a write for lack of memory or disk space. */
+export function isStoreFull(error: unknown): boolean {
+  return isOutOfMemory(error) || (error instanceof Error && error.message.startsWith('MISCONF '));
+}
+
 /** For small bookkeeping writes that are safe to repeat. */
 export async function writeEvenIfFull(
   store: Pick<JobStore, 'command' | 'script'>,
@@ -23,7 +28,7 @@ export async function writeEvenIfFull(
   try {
     return await store.command(command, key, ...args);
   } catch (error) {
-    if (!isOutOfMemory(error)) throw error;
+    if (!isStoreFull(error)) throw error;
     return store.script(forcedWrite, [key], [command, ...args], TIMEOUT_MS);
   }
 }

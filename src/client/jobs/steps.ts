@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { isOutOfMemory } from './full-store.js';
+import { isStoreFull } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
@@ -133,7 +133,7 @@ export class QueueSteps {
     } catch (error) {
       reject(error);
       // A full store rejects only the new jobs, so retry the lease alone.
-      if (isOutOfMemory(error)) return this.ask(lease, args);
+      if (isStoreFull(error)) return this.ask(lease, args);
       throw error;
     }
   }

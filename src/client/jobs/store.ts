@@ -72,6 +72,9 @@ export interface RedisClient {
 /** Error replies after which a script may be retried: not executed, or outcome unknown. */
 const RETRYABLE_ERROR =
   /^(LOADING|CLUSTERDOWN|READONLY|MASTERDOWN|TRYAGAIN|UNKNOWN|CLOSED|BUSY|NOREPLICAS) /;
+/** One member cannot write to its disk at all. The other members may still work. */
+export const MEMBER_DISK_ERROR =
+  /^(MISCONF The disk of this node|LOADING .* waiting for disk space) /;
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 200;
 /** Extra time for a blocking command's reply before the connection is considered dead. */
@@ -82,7 +85,11 @@ export function isTemporary(error: unknown): boolean {
   if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) {
     return false;
   }
-  return error.name !== 'ReplyError' || RETRYABLE_ERROR.test(error.message);
+  return (
+    error.name !== 'ReplyError' ||
+    RETRYABLE_ERROR.test(error.message) ||
+    MEMBER_DISK_ERROR.test(error.message)
+  );
 }
 
 /** Adds a timeout, because clients may queue commands indefinitely while the store is down. */
