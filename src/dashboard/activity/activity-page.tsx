@@ -1,6 +1,11 @@
 // The Activity view: the slow log, CPU use and clients of all nodes.
 
-import type { ClientSummary, ClientsReport, SlowCommand, SlowlogReport } from '../../base/inspection.js';
+import type {
+  ClientSummary,
+  ClientsReport,
+  SlowCommand,
+  SlowlogReport,
+} from '../../base/inspection.js';
 import { Card, Empty } from '../components/card.js';
 import { Sections, type ViewSection } from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
@@ -40,7 +45,11 @@ const clientColumns: readonly TableColumn<ClientSummary>[] = [
   { name: 'Client', cell: ({ name, address }) => `${name} ${address}` },
   { name: 'Node', kind: 'short', cell: ({ node }) => node },
   { name: 'User', kind: 'short', cell: ({ user }) => user },
-  { name: 'Last command', kind: 'short', cell: ({ last_command }) => last_command.replace('|', ' ').toUpperCase() },
+  {
+    name: 'Last command',
+    kind: 'short',
+    cell: ({ last_command }) => last_command.replace('|', ' ').toUpperCase(),
+  },
   { name: 'Commands', kind: 'number', cell: ({ commands }) => count(commands) },
   { name: 'Idle', kind: 'number', cell: ({ idle_ms }) => duration(idle_ms / 1000) },
   { name: 'Buffers', kind: 'number', cell: (client) => bytes(client.bytes) },
@@ -59,14 +68,20 @@ function Slowlog() {
   const slowlog = useApi<SlowlogReport>('v1/activity/slowlog', POLLING);
   const empty = (
     <Empty icon="activity" title="No slow commands">
-      Commands that exceed <code>slowlog-log-slower-than</code> (10 ms by default) on any node appear here.
+      Commands that exceed <code>slowlog-log-slower-than</code> (10 ms by default) on any node
+      appear here.
     </Empty>
   );
   return (
     <Card title="Slow log">
       <LoadedReport from={slowlog}>
         {({ entries }) => (
-          <Table columns={slowlogColumns} items={entries} keyOf={(entry) => String(entries.indexOf(entry))} empty={empty} />
+          <Table
+            columns={slowlogColumns}
+            items={entries}
+            keyOf={(entry) => String(entries.indexOf(entry))}
+            empty={empty}
+          />
         )}
       </LoadedReport>
     </Card>
@@ -76,7 +91,9 @@ function Slowlog() {
 function Clients() {
   const report = useApi<ClientsReport>('v1/activity/clients', POLLING);
   const empty = (
-    <Empty icon="activity" title="No clients">Connect to any node with a Redis client, such as <code>redis-cli</code>.</Empty>
+    <Empty icon="activity" title="No clients">
+      Connect to any node with a Redis client, such as <code>redis-cli</code>.
+    </Empty>
   );
   return (
     <Card title="Clients">
@@ -84,9 +101,16 @@ function Clients() {
         {({ total, clients }) => (
           <>
             {total > clients.length && (
-              <p class="quiet">The busiest {clients.length} of {pluralize(total, 'client')}.</p>
+              <p class="quiet">
+                The busiest {clients.length} of {pluralize(total, 'client')}.
+              </p>
             )}
-            <Table columns={clientColumns} items={clients} keyOf={(client) => String(clients.indexOf(client))} empty={empty} />
+            <Table
+              columns={clientColumns}
+              items={clients}
+              keyOf={(client) => String(clients.indexOf(client))}
+              empty={empty}
+            />
           </>
         )}
       </LoadedReport>

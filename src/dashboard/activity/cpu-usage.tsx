@@ -1,7 +1,7 @@
 // The busiest users, scripts and keys. Sampling costs CPU time, so the view does not poll.
 
 import { useState } from 'preact/hooks';
-import type { CpuReport, CommandLoad } from '../../base/inspection.js';
+import type { CommandLoad, CpuReport } from '../../base/inspection.js';
 import { Card, Empty } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
@@ -14,7 +14,11 @@ import { usePoll } from '../shell/polling.js';
 const SAMPLE_SECONDS = 2;
 
 const loadColumns: readonly TableColumn<CommandLoad>[] = [
-  { name: 'CPU', kind: 'number', cell: ({ micros }) => `${(micros / SAMPLE_SECONDS / 1e4).toFixed(1)}%` },
+  {
+    name: 'CPU',
+    kind: 'number',
+    cell: ({ micros }) => `${(micros / SAMPLE_SECONDS / 1e4).toFixed(1)}%`,
+  },
   { name: 'Calls/s', kind: 'number', cell: ({ calls }) => rate(calls / SAMPLE_SECONDS) },
 ];
 
@@ -54,16 +58,21 @@ export function CpuSample() {
     if (sample.data ?? sample.error) setRound(round + 1);
   };
   const empty = (
-    <Empty icon="activity" title="No commands ran">Sample again while your application is running.</Empty>
+    <Empty icon="activity" title="No commands ran">
+      Sample again while your application is running.
+    </Empty>
   );
   return (
     <>
       <Card title="Busiest users" tools={<Button onClick={sampleAgain}>Sample again</Button>}>
         <p class="quiet">
-          The run time of commands on all nodes, sampled for {SAMPLE_SECONDS} seconds. 100% is one core.
+          The run time of commands on all nodes, sampled for {SAMPLE_SECONDS} seconds. 100% is one
+          core.
         </p>
         <LoadedReport from={sample}>
-          {({ users }) => <Table columns={userColumns} items={users} keyOf={({ name }) => name} empty={empty} />}
+          {({ users }) => (
+            <Table columns={userColumns} items={users} keyOf={({ name }) => name} empty={empty} />
+          )}
         </LoadedReport>
       </Card>
       <div class="columns">
@@ -74,7 +83,12 @@ export function CpuSample() {
         )}
         {keys.length > 0 && (
           <Card title="Hot keys">
-            <Table columns={keyColumns} items={keys} keyOf={({ db, name }) => `${db}/${name}`} link={({ db, name }) => keyLink(db, name)} />
+            <Table
+              columns={keyColumns}
+              items={keys}
+              keyOf={({ db, name }) => `${db}/${name}`}
+              link={({ db, name }) => keyLink(db, name)}
+            />
           </Card>
         )}
       </div>

@@ -13,13 +13,18 @@ interface LoadedReportProps<Report> {
   readonly children: (report: Report) => ComponentChildren;
 }
 
-export function LoadedReport<Report extends PartialReport>({ from, children }: LoadedReportProps<Report>) {
+export function LoadedReport<Report extends PartialReport>({
+  from,
+  children,
+}: LoadedReportProps<Report>) {
   return (
     <Loaded from={from}>
       {(report) => (
         <>
           {report.missing.length > 0 && (
-            <p class="problem" role="status">Incomplete: {report.missing.join('; ')}.</p>
+            <p class="problem" role="status">
+              Incomplete: {report.missing.join('; ')}.
+            </p>
           )}
           {children(report)}
         </>

@@ -39,7 +39,9 @@ function KeyDetails({ path }: { path: string }) {
   });
   if (hasStatus(value.error, 404)) {
     return (
-      <Empty icon="keys" title="No such key">The key does not exist, or you may not read it.</Empty>
+      <Empty icon="keys" title="No such key">
+        The key does not exist, or you may not read it.
+      </Empty>
     );
   }
   return (
@@ -55,7 +57,9 @@ function KeyDetails({ path }: { path: string }) {
             ]}
           />
           {page.read_only && (
-            <p class="quiet">Keys of queues, change feeds and cluster coordination are read-only here.</p>
+            <p class="quiet">
+              Keys of queues, change feeds and cluster coordination are read-only here.
+            </p>
           )}
           <div class="toolbar">
             {page.may_expire && <Button onClick={() => expireKey(page)}>Set TTL</Button>}

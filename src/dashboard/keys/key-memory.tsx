@@ -29,11 +29,22 @@ export function KeyMemory() {
   );
   return (
     <>
-      {prefix && <a class="back" href={linkTo('keys/memory')}>All prefixes</a>}
-      <Card title={prefix ? `Memory of ${keyLabel(Number(db ?? 0), prefix)}` : 'Memory by prefix'} tools={tools}>
+      {prefix && (
+        <a class="back" href={linkTo('keys/memory')}>
+          All prefixes
+        </a>
+      )}
+      <Card
+        title={prefix ? `Memory of ${keyLabel(Number(db ?? 0), prefix)}` : 'Memory by prefix'}
+        tools={tools}
+      >
         <LoadedReport from={memory}>
           {(report) =>
-            report.keys > 0 || report.estimated || prefix ? <Prefixes report={report} /> : <NoKeys isFiltered={false} />
+            report.keys > 0 || report.estimated || prefix ? (
+              <Prefixes report={report} />
+            ) : (
+              <NoKeys isFiltered={false} />
+            )
           }
         </LoadedReport>
       </Card>
@@ -62,7 +73,8 @@ function Prefixes({ report }: { report: KeyMemoryReport }) {
     { name: 'Memory', kind: 'number', cell: (row) => bytes(row.bytes) },
     { name: 'Keys', kind: 'number', cell: ({ keys }) => count(keys) },
   ];
-  const link = ({ db, prefix }: PrefixUsage): string => linkTo('keys/memory', { db: String(db), prefix });
+  const link = ({ db, prefix }: PrefixUsage): string =>
+    linkTo('keys/memory', { db: String(db), prefix });
   return (
     <>
       <p class="quiet">

@@ -2,7 +2,13 @@
 
 import type { KeySearchPage } from '../../base/inspection.js';
 import { Card, Empty } from '../components/card.js';
-import { Button, type Choices, SearchForm, SearchInput, SearchSelect } from '../components/controls.js';
+import {
+  Button,
+  type Choices,
+  SearchForm,
+  SearchInput,
+  SearchSelect,
+} from '../components/controls.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
 import { api } from '../connection.js';
 import { useUrl } from '../shell/navigation.js';
@@ -48,7 +54,10 @@ export function KeySearch() {
       <LoadedReport from={found}>
         {({ keys, cursor }) => (
           <>
-            <KeyTable keys={keys} empty={<NoKeys isFiltered={isFiltered} hasMore={cursor !== null} />} />
+            <KeyTable
+              keys={keys}
+              empty={<NoKeys isFiltered={isFiltered} hasMore={cursor !== null} />}
+            />
             <Pager pages={pages} next={cursor} />
           </>
         )}
@@ -59,7 +68,11 @@ export function KeySearch() {
 
 export function NoKeys({ isFiltered, hasMore }: { isFiltered: boolean; hasMore?: boolean }) {
   if (hasMore) {
-    return <Empty icon="keys" title="No matches yet">Select Next to continue the search.</Empty>;
+    return (
+      <Empty icon="keys" title="No matches yet">
+        Select Next to continue the search.
+      </Empty>
+    );
   }
   if (isFiltered) {
     return (
@@ -70,7 +83,8 @@ export function NoKeys({ isFiltered, hasMore }: { isFiltered: boolean; hasMore?:
   }
   return (
     <Empty icon="keys" title="No keys yet">
-      Keys that you may read appear here. Create one with <code>helios-cli set greeting hello</code>.
+      Keys that you may read appear here. Create one with <code>helios-cli set greeting hello</code>
+      .
     </Empty>
   );
 }

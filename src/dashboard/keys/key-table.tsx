@@ -45,7 +45,21 @@ const columns: readonly TableColumn<KeySummary>[] = [
   { name: 'TTL', kind: 'number', cell: ttlText },
 ];
 
-export function KeyTable({ keys, empty }: { keys: readonly KeySummary[]; empty?: ComponentChildren }) {
+export function KeyTable({
+  keys,
+  empty,
+}: {
+  keys: readonly KeySummary[];
+  empty?: ComponentChildren;
+}) {
   const link = ({ db, key }: KeySummary): string => keyLink(db, key);
-  return <Table columns={columns} items={keys} keyOf={({ db, key }) => `${db}/${key}`} link={link} empty={empty} />;
+  return (
+    <Table
+      columns={columns}
+      items={keys}
+      keyOf={({ db, key }) => `${db}/${key}`}
+      link={link}
+      empty={empty}
+    />
+  );
 }

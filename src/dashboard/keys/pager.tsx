@@ -32,7 +32,9 @@ export function Pager({ pages, next }: { pages: Pages; next: string | null }) {
         Previous
       </Button>
       <span class="quiet">Page {cursors.length + 1}</span>
-      <Button disabled={next === null} onClick={forward}>Next</Button>
+      <Button disabled={next === null} onClick={forward}>
+        Next
+      </Button>
     </div>
   );
 }
