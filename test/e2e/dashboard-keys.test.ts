@@ -1,0 +1,137 @@
+// The dashboard's Keys and Activity views in Chromium.
+
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import {
+  HAS_BROWSER,
+  navigate,
+  openBrowser,
+  openPage,
+  seriousViolations,
+} from '../harness/browser.js';
+import type { Daemon } from '../harness/daemon.js';
+import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
+import { RespClient } from '../harness/resp-client.js';
+import { ShardNodes } from '../harness/shards.js';
+import { eventually } from '../harness/waiting.js';
+
+const MARKUP = '<img/src=x>';
+
+describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
+  let nodes: ShardNodes;
+  let daemon: Daemon;
+  let client: RespClient;
+  let browser: Browser;
+
+  const run = (line: string): Promise<unknown> => client.call(line.split(' '));
+
+  beforeAll(async () => {
+    nodes = new ShardNodes();
+    [daemon, browser] = await Promise.all([
+      nodes.start('node', {}, [FREE_HTTP_PORT]),
+      openBrowser(),
+    ]);
+    client = await RespClient.connect('127.0.0.1', daemon.port, 30_000);
+    await run('DEBUG POPULATE 200 billing:invoice 5000');
+    await run('DEBUG POPULATE 100 shop:cart 1000');
+    await run('DEBUG POPULATE 300 shop:user 10');
+    await run('ACL SETUSER shop on >pw +@all %R~shop:*');
+    await run('ACL SETUSER reader on >pw +@read +info +raft.status ~*');
+    await run('CONFIG SET slowlog-log-slower-than 0');
+    await run('CLIENT SETNAME checkout');
+    await run('ACL SETUSER default >pw');
+  });
+  afterAll(async () => {
+    client?.close();
+    await browser?.close();
+    await nodes.stop();
+  });
+
+  async function logIn(user: string): Promise<Page> {
+    const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(daemon)}/#/keys`);
+    onTestFinished(() => page.close());
+    await page.getByLabel('User', { exact: true }).fill(user);
+    await page.getByLabel('Password').fill('pw');
+    await page.keyboard.press('Enter');
+    await firstLink(page, 'Keys').waitFor();
+    return page;
+  }
+
+  function firstLink(page: Page, card: string): Locator {
+    return page.getByRole('region', { name: card, exact: true }).locator('tbody a').first();
+  }
+
+  it.each([
+    ['default', 'billing:', 'billing:invoice:'],
+    ['shop', 'shop:', 'shop:cart:'],
+  ])('lets the user %s find the prefix that fills the memory', async (user, outer, inner) => {
+    const page = await logIn(user);
+    await navigate(page, 'Memory');
+    expect(await firstLink(page, 'Memory by prefix').textContent()).toBe(outer);
+    expect((await page.content()).includes('billing')).toBe(user === 'default');
+    expect(await seriousViolations(page)).toEqual([]);
+    await firstLink(page, 'Memory by prefix').press('Enter');
+    expect(await firstLink(page, `Memory of ${outer}`).textContent()).toBe(inner);
+    await firstLink(page, 'Largest keys').click();
+    const drawer = page.getByRole('dialog', { name: inner });
+    await drawer.getByText(/^value:/).waitFor();
+    expect(await drawer.getByRole('button', { name: 'Delete' }).count()).toBe(
+      user === 'default' ? 1 : 0,
+    );
+  });
+
+  it('shows markup as text, pages through a value, and asks before it changes a key', async () => {
+    await run(`DEL ${MARKUP}`);
+    await run(`RPUSH ${MARKUP} ${'first '.repeat(50)}${MARKUP}`);
+    const page = await logIn('default');
+    await page.getByLabel('Type', { exact: true }).selectOption('list');
+    await page.getByRole('link', { name: MARKUP }).click();
+    const drawer = page.getByRole('dialog', { name: MARKUP });
+    await drawer.getByRole('button', { name: 'Next' }).click();
+    await drawer.getByRole('cell', { name: MARKUP }).waitFor();
+    expect(await seriousViolations(page)).toEqual([]);
+
+    await drawer.getByRole('button', { name: 'Set TTL' }).click();
+    await page.getByLabel('Seconds').fill('9000');
+    await page.keyboard.press('Enter');
+    await drawer.getByText('2 h').waitFor();
+    await drawer.getByRole('button', { name: 'Delete' }).click();
+    const confirm = page.getByRole('dialog', { name: 'Delete this key?' });
+    await confirm.waitFor();
+    expect(await run(`EXISTS ${MARKUP}`)).toBe(1);
+    await confirm.getByRole('button', { name: 'Delete' }).click();
+    await page.getByText('No matching keys').waitFor();
+    expect(await run(`EXISTS ${MARKUP}`)).toBe(0);
+  });
+
+  it('shows a restricted user the activity without unreadable keys', async () => {
+    const page = await logIn('shop');
+    const read = async (): Promise<void> => {
+      await run('STRLEN billing:invoice:1');
+      await run('STRLEN shop:cart:1');
+    };
+    await read();
+    await navigate(page, 'Activity');
+    await page.getByText('STRLEN shop:cart:1').first().waitFor();
+    expect(await page.content()).not.toContain('billing');
+    expect(await seriousViolations(page)).toEqual([]);
+    await navigate(page, 'CPU and hot keys');
+    await eventually('a hot key', async () => {
+      await read();
+      if (await firstLink(page, 'Hot keys').isVisible()) return true;
+      if (await page.getByText('No commands ran').isVisible())
+        await page.getByRole('button', { name: 'Sample again' }).click();
+      return false;
+    });
+    expect(await firstLink(page, 'Hot keys').textContent()).toBe('shop:cart:1');
+    expect(await page.content()).not.toContain('billing');
+    await navigate(page, 'Clients');
+    await page.getByRole('cell', { name: 'checkout' }).waitFor();
+  });
+
+  it('denies the slow log to a user without SLOWLOG', async () => {
+    const page = await logIn('reader');
+    await navigate(page, 'Activity');
+    expect(await page.getByText('may not do this').textContent()).toContain('SLOWLOG');
+  });
+});
