@@ -1,6 +1,7 @@
 // The node for the lifetime of the process. It runs one lifecycle (node-lifecycle.ts) at a time,
 // and restarts in-process when the data must be discarded: the log is lost or damaged, or the node
-// leaves its own cluster to join another.
+// leaves its own cluster to join another. It also restarts to reload data that a full disk had no
+// room for.
 
 import { AUDIT_LOG_LEVEL } from '../base/feature-levels.js';
 import { systemPlatform } from '../platform/platform.js';

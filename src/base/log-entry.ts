@@ -35,6 +35,8 @@ export interface MemoryLimits {
   readonly refuseAbove: number;
   /** The smallest capacity among the voters. */
   readonly hard: number;
+  /** The smallest disk capacity among the voters (Keyspace.diskLimit). Absent means 0. */
+  readonly disk?: number;
 }
 
 /** An entry as the state machine sees it. The payload never changes. */

@@ -9,6 +9,7 @@ import { dirname } from 'node:path';
 import { DiskError } from './disk-fault.js';
 import { lockFile } from './lock-file.js';
 import { makeDirectory } from './make-directory.js';
+import { openScratch, type ScratchFile, type Volume, volumeOf } from './scratch-file.js';
 
 export interface DiskFile {
   /** Size in bytes, including data that is written but not synced. */
@@ -60,6 +61,9 @@ export interface Disk {
   syncDirectory(path: string): Promise<void>;
   /** Bytes available to an unprivileged process on the file system of this directory. */
   freeBytes(directory: string): Promise<number>;
+  volumeOf(directory: string): Volume;
+  /** Creates a temporary file on the file system of this directory. */
+  openScratch(directory: string): ScratchFile;
   /** Locks `path` for this process. Rejects with E_LOCKED, naming the other process if known. */
   lock(path: string): Promise<{ release(): Promise<void> }>;
 }
@@ -316,5 +320,7 @@ export const systemDisk: Disk = {
       const { bavail, bsize } = await fsp.statfs(directory);
       return bavail * bsize;
     }),
+  volumeOf,
+  openScratch,
   lock: (path) => lockFile(path),
 };

@@ -6,6 +6,7 @@ import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
 import { RECOVERY_MUTANTS } from './recovery-mutants.js';
 import { RESTART_MUTANTS } from './restart-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
+import { VALUE_MUTANTS } from './value-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -526,6 +527,7 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'strangers',
   },
   ...FEATURE_MUTANTS,
+  ...VALUE_MUTANTS,
   ...ZONE_MUTANTS,
   ...SLOT_MUTANTS,
   ...REBALANCE_MUTANTS,

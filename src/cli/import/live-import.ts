@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
+import { DataSize } from '../../store/keyspace/data-size.js';
 import { CliError } from '../admin/errors.js';
 import { type CutoverReport, cutOver } from './cutover.js';
 import { Feed } from './feed.js';
@@ -145,11 +146,12 @@ export class LiveImport {
       summaries.push(summary);
     }
     const keys = sum(summaries.map((summary) => summary.keys));
-    const bytes = sum(summaries.map((summary) => summary.bytes));
+    const size = new DataSize();
+    for (const summary of summaries) size.add(summary.size);
     if (keys === 0) await target.protectCopy(previous);
-    await target.checkMemory(bytes, previous !== null);
+    await target.checkMemory(size, previous !== null);
     await target.begin(name, [...(await primaries.keyCounts()).keys()]);
-    if (previous !== null) await target.checkMemory(bytes, false);
+    if (previous !== null) await target.checkMemory(size, false);
     await onBegun();
     await target.loadLibraries([...new Set(summaries.flatMap(({ libraries }) => libraries))]);
     let copied = 0;

@@ -3,6 +3,7 @@
 import { systemClock } from '../../platform/clock.js';
 import { systemDisk } from '../../platform/disk.js';
 import { Pacer } from '../../platform/pacer.js';
+import { DataSize } from '../../store/keyspace/data-size.js';
 import { Keyspace } from '../../store/keyspace/keyspace.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import { type LoadReport, loadRdb } from '../../store/storage/rdb/reader.js';
@@ -16,8 +17,7 @@ type BatchConsumer = (keyspace: Keyspace) => Promise<void> | void;
 
 export interface RdbSummary {
   readonly keys: number;
-  /** What the keys will add to the target's used_memory. */
-  readonly bytes: number;
+  readonly size: DataSize;
   readonly libraries: readonly string[];
 }
 
@@ -61,12 +61,12 @@ function* commandsOf(keyspace: Keyspace, bytesMin: number): Generator<KeyCommand
 
 /** A dry run: rejects if the file has an unsupported value, or an element that is too large. */
 export async function checkRdb(path: string, target: ImportTarget): Promise<RdbSummary> {
-  let bytes = 0;
+  const size = new DataSize();
   const { keys, libraries } = await readInBatches(path, (keyspace) => {
-    bytes += keyspace.bytes;
+    size.add(keyspace.total);
     for (const command of commandsOf(keyspace, PIECE_BYTES)) target.checkSize(command);
   });
-  return { keys, bytes, libraries };
+  return { keys, size, libraries };
 }
 
 export async function sendRdb(

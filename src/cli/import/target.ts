@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
+import type { DataSize } from '../../store/keyspace/data-size.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import type { CommandWords, NodeClient } from '../admin/node-client.js';
@@ -89,8 +90,10 @@ export class ImportTarget {
   }
 
   /** `replacesCopy`: the memory in use may belong to an earlier copy, which will be deleted. */
-  async checkMemory(needed: number, replacesCopy: boolean): Promise<void> {
+  async checkMemory(size: DataSize, replacesCopy: boolean): Promise<void> {
     const info = await this.info();
+    const diskUsed = replacesCopy ? 0 : Number(info.external_bytes ?? 0);
+    const needed = size.memoryBytes(Math.max(0, Number(info.disk_hard_limit ?? 0) - diskUsed));
     const limit = Number(info.effective_maxmemory ?? info.maxmemory);
     const free = Math.max(0, limit - (replacesCopy ? 0 : Number(info.used_memory)));
     if (limit === 0 || needed <= free) return;

@@ -7,9 +7,8 @@ import { formatShortest } from '../../base/numbers.js';
 import { sha1, sha1Bytes } from '../../base/sha1.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { RawString } from '../keyspace/raw-string.js';
 import type { CollectionValue, TypeName, Value } from '../keyspace/value.js';
-import { typeName } from '../keyspace/value.js';
+import { isString, typeName } from '../keyspace/value.js';
 import { textOf } from './typed-lookup.js';
 
 const DIGEST_BYTES = 20;
@@ -77,7 +76,7 @@ function mixCollection(digest: Uint8Array, value: CollectionValue): void {
 
 function mixValue(digest: Uint8Array, value: Value, expireAt: number): void {
   mixDigest(digest, bigEndian(TYPE_NUMBERS[typeName(value)]));
-  if (typeof value !== 'object' || value instanceof RawString) mixDigest(digest, textOf(value));
+  if (isString(value)) mixDigest(digest, textOf(value));
   else mixCollection(digest, value);
   if (expireAt !== 0) xorDigest(digest, '!!expire!!');
 }

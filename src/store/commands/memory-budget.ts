@@ -4,6 +4,7 @@
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
+import { ErrorReply } from '../resp/reply.js';
 import { OUT_OF_MEMORY } from './errors.js';
 
 /**
@@ -20,6 +21,9 @@ const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
 /** The first key of the queue and coordination scripts of all versions. */
 const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|settings|lock))$/;
 const UNLIMITED = Number.POSITIVE_INFINITY;
+const READ_TOO_LARGE = new ErrorReply(
+  'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
+);
 
 export class MemoryBudget {
   /** Null if there are no limits, as in entries below MEMORY_LIMITS_LEVEL. */
@@ -27,6 +31,7 @@ export class MemoryBudget {
   readonly #keyspace: Keyspace;
   #bytesAtStart = 0;
   #reserveBytes = RESERVE_BYTES;
+  #externalBytesRead = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -36,8 +41,20 @@ export class MemoryBudget {
   beginWrite(): boolean {
     if (this.limits === null) return false;
     this.#bytesAtStart = this.#keyspace.bytes;
+    this.#externalBytesRead = 0;
     this.#reserveBytes = RESERVE_BYTES;
     return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
+  }
+
+  /** Starts a read-only command, script or transaction. */
+  beginRead(): void {
+    this.#externalBytesRead = 0;
+  }
+
+  /** The disk holds more than fits into memory, so one request may read only a part of it. */
+  countExternalRead(bytes: number): void {
+    this.#externalBytesRead += bytes;
+    if (this.#externalBytesRead > this.scriptCopyBytesMax) throw READ_TOO_LARGE;
   }
 
   /** Extends the reserve, so that a write is never interrupted for storing what its client sent. */

@@ -1,6 +1,8 @@
 // Reads a key as a value of one type, and throws WRONG_TYPE if it holds another one. `read*` is for
 // commands that only read, `edit*` for those that change the value in place.
 
+import { EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
+import { ExternalString } from '../keyspace/external-string.js';
 import { HashValue } from '../keyspace/hash.js';
 import { ListValue } from '../keyspace/list.js';
 import { RawString } from '../keyspace/raw-string.js';
@@ -26,23 +28,33 @@ export function textOf(value: StringValue): string {
   return typeof value === 'string' ? value : String(value);
 }
 
-function expectString(value: Value | undefined): StringValue | undefined {
-  if (typeof value !== 'object' || value instanceof RawString) return value;
+/** Call before reading a string. The charge is the same whether or not it is on this disk now. */
+export function chargeForRead(context: CommandContext, value: StringValue): StringValue {
+  if (value instanceof ExternalString && context.level >= EXTERNAL_STRINGS_LEVEL) {
+    context.memory.countExternalRead(value.length);
+    countCopy(value.length);
+  }
+  return value;
+}
+
+function expectString(context: CommandContext, value: Value | undefined): StringValue | undefined {
+  if (typeof value !== 'object') return value;
+  if (value.type === 'string') return chargeForRead(context, value);
   throw WRONG_TYPE;
 }
 
 export function readString(context: CommandContext, key: string): string | undefined {
-  const value = expectString(context.db.lookup(key, context.now));
+  const value = expectString(context, context.db.lookup(key, context.now));
   return value === undefined ? undefined : textOf(value);
 }
 
 /** The value as it is stored, for commands that read bytes (GETBIT, GETRANGE) or numbers. */
 export function readStringValue(context: CommandContext, key: string): StringValue | undefined {
-  return expectString(context.db.lookup(key, context.now));
+  return expectString(context, context.db.lookup(key, context.now));
 }
 
 export function editString(context: CommandContext, key: string): StringValue | undefined {
-  return expectString(context.db.lookupWrite(key, context.now));
+  return expectString(context, context.db.lookupWrite(key, context.now));
 }
 
 /** Returns the hash including any expired fields. */
@@ -97,7 +109,7 @@ export function editStream(context: CommandContext, key: string): StreamValue | 
 }
 
 export function lengthOf(value: StringValue): number {
-  return value instanceof RawString ? value.length : textOf(value).length;
+  return typeof value === 'object' ? value.length : textOf(value).length;
 }
 
 /** Returns a mutable string. Store it with Database.update after the change. */

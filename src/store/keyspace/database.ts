@@ -7,17 +7,13 @@
 import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
 import type { Rng } from '../../base/rng.js';
+import { DataSize } from './data-size.js';
 import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName, FeedObserver } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
+import type { ExternalValues } from './external-values.js';
 import type { HashValue } from './hash.js';
-import {
-  type ByteKind,
-  type ByteTotal,
-  KeyTable,
-  type Renumbering,
-  type StoredKey,
-} from './key-table.js';
+import { type ByteKind, KeyTable, type Renumbering, type StoredKey } from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
 import { KIND } from './record-pages.js';
 import type { Value } from './value.js';
@@ -34,7 +30,8 @@ export interface ChangeObserver {
 /** The part of Keyspace used by its databases. */
 export interface DatabaseOwner {
   dirty: number;
-  readonly total: ByteTotal;
+  readonly total: DataSize;
+  readonly externalValues: ExternalValues;
   readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
   readonly onMiss: ((db: number, key: string) => void) | null;
   readonly onDirty: ((db: number, key: string) => void) | null;
@@ -63,7 +60,7 @@ export class Database {
   constructor(index: number, keyspace: DatabaseOwner) {
     this.index = index;
     this.#keyspace = keyspace;
-    this.#table = new KeyTable(keyspace.limits);
+    this.#table = new KeyTable(keyspace.limits, keyspace.externalValues);
     this.#table.countIn(keyspace.total);
     this.#expiryQueue = new DeadlineQueue(this.#table);
   }
@@ -352,8 +349,9 @@ export class Database {
 
   /** Deletes all keys. A running snapshot keeps the old table. */
   flush(): void {
-    this.#table.countIn({ bytes: 0 });
-    this.#table = new KeyTable(this.#keyspace.limits);
+    this.#table.countIn(new DataSize());
+    this.#table.release();
+    this.#table = new KeyTable(this.#keyspace.limits, this.#keyspace.externalValues);
     this.#table.countIn(this.#keyspace.total);
     this.#expiryQueue = new DeadlineQueue(this.#table);
     this.#expiringHashes = new ExpiringHashes();

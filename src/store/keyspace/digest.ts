@@ -14,7 +14,6 @@ import { ID_WORDS, type IdTable } from './id-table.js';
 import { Intset } from './intset.js';
 import { ListValue } from './list.js';
 import type { Listpack } from './listpack.js';
-import { RawString } from './raw-string.js';
 import type { SetValue } from './set.js';
 import type { SortedSetValue } from './sorted-set.js';
 import type { StreamValue } from './stream.js';
@@ -75,7 +74,7 @@ export class Digest {
     beginKey(typeName(value), db, key, expireAt);
     if (typeof value === 'string') absorb(value);
     else if (typeof value === 'number') absorb(String(value));
-    else if (value instanceof RawString) absorbSpan(value.view(), 0, value.length);
+    else if (value.type === 'string') absorbSpan(value.view(), 0, value.length);
     else absorbPacked(value);
     this.#addKey();
   }

@@ -5,11 +5,15 @@
 // Keys, short strings and small collections are bytes in pages (record-pages.ts). Other values are
 // objects that the record references. Reading a record creates a temporary value: store it again
 // after a change. A packed value is valid only until its key changes.
+// The table itself decides which strings are external, so every way of storing a key agrees.
 
 import { assert } from '../../base/assert.js';
 import { type ByteSpan, copyBytes, copyPiece, latin1, putLatin1 } from '../../base/latin1.js';
 import { canonicalOrder } from './canonical-order.js';
 import { Column } from './column.js';
+import { DataSize } from './data-size.js';
+import { ExternalString, isExternalKey, isExternalLength } from './external-string.js';
+import type { ExternalValues } from './external-values.js';
 import { KEY_BYTES } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import {
@@ -36,11 +40,6 @@ export interface StoredKey {
   kind: RecordKind;
   readonly key: ByteSpan;
   readonly value: ByteSpan;
-}
-
-/** A running total of the sizes of key tables. */
-export interface ByteTotal {
-  bytes: number;
 }
 
 /** How `canonicalize` moved the keys. */
@@ -75,14 +74,21 @@ export class KeyTable implements RecordOwner {
   #layoutVersion = 0;
   readonly #heapValues: (StoredObject | undefined)[] = [];
   readonly #freeHeapIndexes: number[] = [];
-  #bytes = 0;
-  #keyspaceTotal: ByteTotal = { bytes: 0 };
+  readonly #dataSize = new DataSize();
+  #keyspaceTotal = new DataSize();
+  /** Null in a table that is not part of a keyspace. */
+  readonly #externalValues: ExternalValues | null;
+  #references = 1;
   /** Caches the last successful `find`. NO_KEY if that key was removed. */
   #lastKey = NO_KEY;
   #lastSlot = -1;
   #lastHash = 0;
 
-  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
+  constructor(
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+    externalValues: ExternalValues | null = null,
+  ) {
+    this.#externalValues = externalValues;
     this.#limits = limits;
   }
 
@@ -97,14 +103,31 @@ export class KeyTable implements RecordOwner {
 
   /** Estimated size of keys and values (memory.ts). */
   get bytes(): number {
-    return this.#bytes;
+    return this.#dataSize.bytes;
+  }
+
+  get hasExternalStrings(): boolean {
+    return this.#dataSize.externalCount > 0;
+  }
+
+  /** Keeps the external strings readable if the database drops this table. */
+  retain(): void {
+    this.#references++;
+  }
+
+  /** The table's creator and each caller of `retain` call this once. */
+  release(): void {
+    if (--this.#references > 0 || !this.hasExternalStrings) return;
+    for (const value of this.#heapValues) {
+      if (value instanceof ExternalString) this.#externalValues!.release(value);
+    }
   }
 
   /** Subtracts this table's size from its current byte counter, and counts it in `total`. */
-  countIn(total: ByteTotal): void {
-    this.#keyspaceTotal.bytes -= this.#bytes;
+  countIn(total: DataSize): void {
+    this.#keyspaceTotal.add(this.#dataSize, -1);
     this.#keyspaceTotal = total;
-    total.bytes += this.#bytes;
+    total.add(this.#dataSize);
   }
 
   /** Whether commands that need memory must be refused (record-pages.ts). */
@@ -204,6 +227,17 @@ export class KeyTable implements RecordOwner {
     return openPacked(kind, this.#limits, bytes, start, size >>> 16);
   }
 
+  /** Null if the slot is free or holds another kind of value. */
+  externalAt(slot: number): ExternalString | null {
+    const position = this.#slots.get(2 * slot);
+    if (position === 0) return null;
+    const { words } = this.#records.pageOf(position);
+    const word = wordOffset(position);
+    if ((words[word + 1]! & 7) !== KIND.reference) return null;
+    const value = this.#heapValues[words[word + 2]!];
+    return value instanceof ExternalString ? value : null;
+  }
+
   /** Describes the record of a used slot. Valid until the key changes. */
   read(slot: number, stored: StoredKey): void {
     const position = this.#slots.get(2 * slot);
@@ -246,12 +280,13 @@ export class KeyTable implements RecordOwner {
   /** Adds a key that does not exist yet and returns its slot. */
   insert(key: string, value: Value): number {
     lookupKey.setText(key);
-    return this.#insertLookupKey(value);
+    return this.#insertLookupKey(mayBeExternal(value) ? this.#classify(key, value) : value);
   }
 
   /** Like `insert`, but takes the key as bytes. Returns -1 if the key exists. */
   insertBytes(key: ByteSpan, value: Value): number {
-    return this.#hasKeyBytes(key) ? -1 : this.#insertLookupKey(value);
+    if (this.#hasKeyBytes(key)) return -1;
+    return this.#insertLookupKey(mayBeExternal(value) ? this.#classify(textIn(key), value) : value);
   }
 
   /** Like `insertBytes`, but also takes the string or packed collection as bytes. */
@@ -259,6 +294,9 @@ export class KeyTable implements RecordOwner {
     if (this.#hasKeyBytes(key)) return -1;
     const { bytes, start, end } = value;
     const length = end - start;
+    if (kind === KIND.text && isExternalLength(length) && this.#isExternalKey(textIn(key))) {
+      return this.#insertLookupKey(this.#externalValues!.load(bytes.subarray(start, end)));
+    }
     if (length > (kind === KIND.text ? INLINE_TEXT_BYTES_MAX : INLINE_PACKED_BYTES_MAX)) {
       return this.#insertLookupKey(
         kind === KIND.text
@@ -276,7 +314,8 @@ export class KeyTable implements RecordOwner {
     return slot;
   }
 
-  setValue(slot: number, value: Value): void {
+  setValue(slot: number, given: Value): void {
+    const value = mayBeExternal(given) ? this.#classify(this.#cachedKeyAt(slot), given) : given;
     const old = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(old);
     const word = wordOffset(old);
@@ -368,8 +407,28 @@ export class KeyTable implements RecordOwner {
   }
 
   #addBytes(bytes: number): void {
-    this.#bytes += bytes;
+    this.#dataSize.bytes += bytes;
     this.#keyspaceTotal.bytes += bytes;
+  }
+
+  #countExternal({ length }: ExternalString, sign: 1 | -1): void {
+    this.#dataSize.countExternal(length, sign);
+    this.#keyspaceTotal.countExternal(length, sign);
+  }
+
+  #cachedKeyAt(slot: number): string {
+    return slot === this.#lastSlot && this.#lastKey !== NO_KEY ? this.#lastKey : this.keyAt(slot)!;
+  }
+
+  #isExternalKey(key: string): boolean {
+    return this.#externalValues !== null && isExternalKey(key);
+  }
+
+  /** Converts a string to or from an ExternalString, as its key requires. Retains the result. */
+  #classify(key: string, value: Value): Value {
+    if (!this.#isExternalKey(key)) return value instanceof ExternalString ? String(value) : value;
+    const values = this.#externalValues!;
+    return value instanceof ExternalString ? values.retain(value) : values.add(String(value));
   }
 
   #compactIfDue(): void {
@@ -467,6 +526,7 @@ export class KeyTable implements RecordOwner {
     if (typeof value === 'object') {
       value.accounted = value.bytes;
       value.packed?.keep();
+      if (value instanceof ExternalString) this.#countExternal(value, 1);
     }
     const number = this.#freeHeapIndexes.pop() ?? this.#heapValues.length;
     this.#heapValues[number] = value;
@@ -474,9 +534,23 @@ export class KeyTable implements RecordOwner {
   }
 
   #releaseHeapValue(number: number): void {
+    const value = this.#heapValues[number];
+    if (value instanceof ExternalString) {
+      this.#countExternal(value, -1);
+      this.#externalValues!.release(value);
+    }
     this.#heapValues[number] = undefined;
     this.#freeHeapIndexes.push(number);
   }
+}
+
+function mayBeExternal(value: Value): boolean {
+  if (typeof value === 'string') return isExternalLength(value.length);
+  return typeof value === 'object' && value.type === 'string' && isExternalLength(value.length);
+}
+
+function textIn({ bytes, start, end }: ByteSpan): string {
+  return latin1(bytes, start, end);
 }
 
 /** Reads the digits of a safe integer. */

@@ -3,8 +3,10 @@
 // snapshot is loaded.
 
 import { assert } from '../../base/assert.js';
+import { DataSize } from './data-size.js';
 import { type ChangeObserver, Database, type DatabaseOwner } from './database.js';
 import type { EventName, KeyspaceListener } from './events.js';
+import { ExternalValues } from './external-values.js';
 import type { KeyTable } from './key-table.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RecentTouches } from './recent-touches.js';
@@ -34,7 +36,13 @@ export class Keyspace implements DatabaseOwner {
   readonly limits: Readonly<PackingLimits>;
   readonly databases: readonly Database[];
   /** The estimated size of all databases, which their key tables update. */
-  readonly total = { bytes: 0 };
+  readonly total = new DataSize();
+  readonly externalValues: ExternalValues;
+  /**
+   * External strings do not count as memory up to this size. The state machine sets it: to the
+   * entry's limit while it applies writes, and otherwise to the group's current limit.
+   */
+  diskLimit = 0;
   readonly touches = new RecentTouches();
   /** Counters of this node for INFO, not replicated. */
   readonly stats = { hits: 0, misses: 0, expired: 0, expiredFields: 0, evicted: 0 };
@@ -72,8 +80,12 @@ export class Keyspace implements DatabaseOwner {
   /** Index of the entry being applied. */
   #applyingIndex = 0;
 
-  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS) {
+  constructor(
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+    externalValues = new ExternalValues(),
+  ) {
     this.limits = limits;
+    this.externalValues = externalValues;
     this.databases = Array.from({ length: DATABASE_COUNT }, (_, i) => new Database(i, this));
   }
 
@@ -83,9 +95,14 @@ export class Keyspace implements DatabaseOwner {
     return database;
   }
 
-  /** Decides which writes are refused, so it must be equal on all members, however they loaded. */
+  /** The memory use. It decides which writes are refused, so it must be equal on all members. */
   get bytes(): number {
-    return this.total.bytes;
+    return this.total.memoryBytes(this.diskLimit);
+  }
+
+  /** The disk space that the external strings need. */
+  get externalBytes(): number {
+    return this.total.externalBytes;
   }
 
   /** The size of all keys and values, in memory or on disk. A snapshot is about this large. */
@@ -153,6 +170,16 @@ export class Keyspace implements DatabaseOwner {
   /** Gives the key tables a layout that depends only on their keys, not on this node's history. */
   canonicalize(): void {
     for (const database of this.databases) database.canonicalize();
+  }
+
+  /** An empty keyspace that shares this one's value file. The caller must `discard` it. */
+  createStaging(): Keyspace {
+    return new Keyspace(this.limits, this.externalValues);
+  }
+
+  /** Frees the external strings of a keyspace that is no longer used. */
+  discard(): void {
+    for (const database of this.databases) database.flush();
   }
 
   /** Swaps contents with another keyspace, into which a snapshot was loaded. */

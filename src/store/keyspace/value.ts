@@ -1,20 +1,21 @@
 // The types of values, and their names in Redis. Strings are latin1 JavaScript strings with one
 // character per byte. The result of INCR and similar commands is a number (a safe integer), a
-// string edited in place a RawString.
+// string edited in place a RawString, and a mail body an ExternalString.
 
 import { assertNever } from '../../base/assert.js';
+import type { ExternalString } from './external-string.js';
 import { HashValue } from './hash.js';
 import { Intset } from './intset.js';
 import { ListValue } from './list.js';
 import { Listpack } from './listpack.js';
 import type { PackingLimits } from './packing-limits.js';
-import { RawString } from './raw-string.js';
+import type { RawString } from './raw-string.js';
 import { KIND, type RecordKind } from './record-pages.js';
 import { SetValue } from './set.js';
 import { SortedSetValue } from './sorted-set.js';
 import type { StreamValue } from './stream.js';
 
-export type StringValue = string | number | RawString;
+export type StringValue = string | number | RawString | ExternalString;
 export type CollectionValue = HashValue | ListValue | SetValue | SortedSetValue | StreamValue;
 export type Value = StringValue | CollectionValue;
 
@@ -29,6 +30,10 @@ export function typeName(value: Value): TypeName {
   return typeof value === 'object' ? value.type : 'string';
 }
 
+export function isString(value: Value): value is StringValue {
+  return typeof value !== 'object' || value.type === 'string';
+}
+
 /** A collection that is not packed. */
 export type LargeValue = CollectionValue & { readonly packed: null };
 
@@ -37,7 +42,7 @@ export type LargeValue = CollectionValue & { readonly packed: null };
  * and use a frozen copy if other commands can run in between.
  */
 export function isLarge(value: Value): value is LargeValue {
-  return typeof value === 'object' && !(value instanceof RawString) && value.packed === null;
+  return !isString(value) && value.packed === null;
 }
 
 /**

@@ -4,6 +4,7 @@
 // process.
 
 import { AssertionError, assert } from '../../base/assert.js';
+import { UnreadableValueError } from '../../base/value-storage.js';
 import { bit } from './bit.js';
 import { cjson } from './cjson.js';
 import { cmsgpack } from './cmsgpack.js';
@@ -144,9 +145,9 @@ export class LuaEngine {
     return vm.loadBytecode(state, bytecode);
   }
 
-  /** The reason for an exception from the VM. Failed assertions are thrown again. */
+  /** The reason for an exception from the VM. Failed assertions and disk errors are rethrown. */
   protected reasonOf(error: unknown): StopReason {
-    if (error instanceof AssertionError) throw error;
+    if (error instanceof AssertionError || error instanceof UnreadableValueError) throw error;
     if (error instanceof OutOfMemory) return 'memory';
     if (error instanceof OutOfFuel || this.vm.fuel < 0) return 'fuel';
     return this.vm.tooDeep ? 'depth' : 'fault';

@@ -3,6 +3,7 @@
 import { AssertionError } from '../../base/assert.js';
 import { BASE_LEVEL } from '../../base/feature-levels.js';
 import { Rng } from '../../base/rng.js';
+import { UnreadableValueError } from '../../base/value-storage.js';
 import { arityMatches } from '../commands/catalogue.js';
 import { wrongArity } from '../commands/errors.js';
 import { MemoryBudget } from '../commands/memory-budget.js';
@@ -90,7 +91,7 @@ export function execute(
     return command.run(context, args);
   } catch (error) {
     if (error instanceof ErrorReply) return error;
-    if (error instanceof AssertionError) throw error;
+    if (error instanceof AssertionError || error instanceof UnreadableValueError) throw error;
     onBug(command.name, error);
     return new ErrorReply(`ERR internal error in '${command.name}', see the server log`);
   }

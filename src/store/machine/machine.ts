@@ -8,6 +8,7 @@ import {
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
   CHECKED_IMPORT_LEVEL,
+  EXTERNAL_STRINGS_LEVEL,
   FORWARDING_LEVEL,
   FUNCTIONS_LEVEL,
   KEY_LAYOUT_LEVEL,
@@ -158,6 +159,9 @@ export class Machine {
   #user: User | null = null;
   /** The leader has refused growth for the whole entry. */
   #entryIsOutOfMemory = false;
+  /** The group's current disk limit. Writes get theirs from the log. */
+  #diskLimit = 0;
+  #isInReadTransaction = false;
 
   /**
    * `interpreter` is never null in a cluster member; without it, EVAL fails. `commands` includes
@@ -273,6 +277,7 @@ export class Machine {
     for (const run of record.runs) this.#applyRun(run, sink);
     assert(this.#reader.isAtEnd(), 'an entry has the writes its runs count');
     this.work += work.units;
+    this.#useDiskLimit(this.#diskLimit);
   }
 
   /** Deletes up to `budget` expired keys and fields. Only `apply` and a restore may call it. */
@@ -328,6 +333,7 @@ export class Machine {
     const shown = Math.max(this.time, clock);
     context.begin(Math.max(this.time, goneBy), shown, seed, db);
     context.clocksAhead = this.clocksAhead;
+    if (!this.#isInReadTransaction) context.memory.beginRead();
     return this.#execute(command, context, args);
   }
 
@@ -335,9 +341,12 @@ export class Machine {
   readTogether(reads: () => Reply): Reply {
     const budget = this.scripting?.running.budget;
     budget?.begin();
+    this.#readContext.memory.beginRead();
+    this.#isInReadTransaction = true;
     try {
       return reads();
     } finally {
+      this.#isInReadTransaction = false;
       budget?.end();
     }
   }
@@ -345,6 +354,16 @@ export class Machine {
   /** Sets the limits for read-only scripts. Writes get their limits from the log. */
   limitReads(limits: MemoryLimits): void {
     this.#readContext.memory.limits = limits;
+  }
+
+  /** Sets the disk limit with which the memory use is computed outside `apply`. */
+  limitDisk(bytes: number): void {
+    this.#diskLimit = bytes;
+    this.#useDiskLimit(bytes);
+  }
+
+  #useDiskLimit(bytes: number): void {
+    this.keyspace.diskLimit = this.level >= EXTERNAL_STRINGS_LEVEL ? bytes : 0;
   }
 
   /** The last sequence number applied for an incarnation of a node. */
@@ -396,6 +415,7 @@ export class Machine {
   #setLevel(level: number): void {
     if (level > this.#levelMax) throw levelTooHigh(level, this.#levelMax);
     this.level = level;
+    this.#useDiskLimit(this.#diskLimit);
     this.users.level = level;
     this.imports.level = level;
     this.slots.guard.level = level;
@@ -434,6 +454,7 @@ export class Machine {
     const limits = this.level >= MEMORY_LIMITS_LEVEL ? (memoryLimits ?? null) : null;
     this.#entryIsOutOfMemory = outOfMemory;
     this.#writeContext.memory.limits = limits;
+    this.#useDiskLimit(limits?.disk ?? 0);
     if (limits !== null && !outOfMemory) this.lastHardLimit = limits.hard;
   }
 

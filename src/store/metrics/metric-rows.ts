@@ -55,6 +55,44 @@ const SERVER_METRICS: readonly MetricRow[] = [
     Number(server.group.entries.outOfMemory),
   ),
   gauge(
+    'helios_external_values',
+    'Mail bodies and envelopes that may be kept on disk',
+    ({ server }) => server.group.machine.keyspace.total.externalCount,
+  ),
+  gauge(
+    'helios_external_bytes',
+    'Disk space that queued mail needs in the value file',
+    ({ server }) => server.group.machine.keyspace.externalBytes,
+  ),
+  gauge(
+    'helios_disk_capacity_bytes',
+    'Size of queued mail that fits on the disk of this node',
+    ({ server }) => server.group.capacities.ownDisk,
+  ),
+  gauge(
+    'helios_disk_hard_limit_bytes',
+    'Smallest disk capacity among the voters; mail beyond it counts as memory',
+    ({ server }) => server.group.machine.keyspace.diskLimit,
+  ),
+  gauge(
+    'helios_value_file_bytes',
+    'Size of the value file',
+    ({ server }) => server.group.valueFileBytes,
+  ),
+  gauge(
+    'helios_value_buffer_bytes',
+    'Queued mail that is in memory instead of the value file',
+    ({ server }) => server.group.machine.keyspace.externalValues.bufferedBytes,
+  ),
+  gauge('helios_value_file_failing', '1 while the value file cannot be written', ({ server }) =>
+    Number(server.group.machine.keyspace.externalValues.isFailing),
+  ),
+  gauge(
+    'helios_value_file_missing',
+    'Values that fit neither on disk nor in memory; above 0, clients are refused',
+    ({ server }) => server.group.machine.keyspace.externalValues.dropped,
+  ),
+  gauge(
     'helios_dataset_bytes',
     'Size of keys and values, which maxmemory limits',
     ({ server }) => server.group.machine.keyspace.bytes,

@@ -36,6 +36,8 @@ export interface MemberProfile {
   readonly tlsPort: string;
   /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
   readonly capacity?: string;
+  /** Bytes of mail bodies that fit on its disk. Missing before version 0.5.0. */
+  readonly diskCapacity?: string;
   /** The compression that it offers for links between zones. Missing before version 0.4.0. */
   readonly compression?: string;
   /** Its placement settings; see declared-placement.ts. Missing before version 0.4.0. */
@@ -167,6 +169,7 @@ const PROFILE_FIELDS = [
   'program',
   'tlsPort',
   'capacity',
+  'diskCapacity',
   'compression',
   'zone',
   'priority',

@@ -15,7 +15,7 @@ import type { DiskSpace } from '../storage/disk-space.js';
 import type { OpenedMember } from './boot/open-member.js';
 import type { SettledMembers } from './boot/settle-members.js';
 import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './boot/start-core.js';
-import { Capacities, reportedCapacity } from './capacity.js';
+import { Capacities } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
 import { DiskMonitor } from './disk-monitor.js';
 import { NODE_LAGGING, QUARANTINED } from './errors.js';
@@ -43,6 +43,7 @@ import { SnapshotSchedule } from './snapshots/snapshot-schedule.js';
 import { StateTransfer } from './snapshots/state-transfer.js';
 import { Staleness } from './staleness.js';
 import { SubscriberCounts } from './subscriber-counts.js';
+import { ValueMaintenance } from './value-maintenance.js';
 import { VoterClocks } from './voter-clocks.js';
 import { Applier } from './writes/applier.js';
 import { ApplyBackpressure } from './writes/apply-backpressure.js';
@@ -69,6 +70,8 @@ export interface AssemblyOptions {
   readonly onCommitted: (roster: Roster) => void;
   /** RAFT.RESET: restarts this node without a cluster. */
   readonly reset: (reason: string) => void;
+  /** Restarts this node from its own files. */
+  readonly reload: (reason: string) => void;
   /** Rotates the member key; null if the operator supplies the key file. */
   readonly replaceKey: (() => Promise<string>) | null;
   readonly onTurnStart: () => void;
@@ -144,6 +147,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
     ...dataPath,
     ...administration,
     ...snapshots,
+    values: makeValueMaintenance(options, context, dataPath, snapshots.transfer),
     stable: opened.stable,
     onTurnStart: options.onTurnStart,
     onTurnEnd: options.onTurnEnd,
@@ -218,6 +222,7 @@ function makeReadWritePath(
       core,
       logger,
       space,
+      lacksValues: () => machine.keyspace.externalValues.dropped > 0,
       flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
       stallTicks: electionTicksOf(config),
       isUp: (id) => links.isUp(id),
@@ -262,6 +267,23 @@ function makeAdministration(
   };
 }
 
+function makeValueMaintenance(
+  { opened, reload }: AssemblyOptions,
+  context: GroupContext,
+  { integrity, diskMonitor }: DataPathParts,
+  transfer: StateTransfer,
+): ValueMaintenance {
+  return new ValueMaintenance({
+    ...context,
+    file: opened.valueFile,
+    space: opened.space,
+    integrity,
+    diskMonitor,
+    isReceiving: () => transfer.isStaging,
+    reload,
+  });
+}
+
 function listenToMachine({ machine, core, links, logger }: GroupContext): void {
   machine.on('bug', (command, error) => {
     logger.error('Bug in a command', { command, error: String(error) });
@@ -302,7 +324,7 @@ function makeMembership(options: AssemblyOptions, context: GroupContext): Member
     onCommitted: options.onCommitted,
   };
   const members = new Members(shared);
-  const capacities = new Capacities(context, peerCheck, reportedCapacity(profile));
+  const capacities = new Capacities(context, peerCheck, profile);
   const newUuid = (): string => platform.entropy.uuid();
   const changes = new LeaderChanges({ ...shared, config, members, capacities, newUuid });
   return { members, capacities, changes };

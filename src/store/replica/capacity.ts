@@ -1,6 +1,9 @@
 // A node's capacity is the amount of data that fits into its memory. Members report it when they
 // connect, and the smallest capacity among the voters is the hard limit of the group.
+// The disk capacity, for external strings, sets the group's disk limit in the same way.
 
+import { EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
+import type { Disk } from '../../platform/disk.js';
 import type { ProcessInfo } from '../../platform/process.js';
 import type { Config } from '../settings/load.js';
 import type { GroupContext } from './group-context.js';
@@ -15,6 +18,8 @@ const HEAP_OVERHEAD_BYTES = 112 * MB;
 const SAME_SIZE_RATIO = 15 / 16;
 /** A learner replicates slightly past its capacity, so that a pending promotion reaches it. */
 const LEARNER_MARGIN = 9 / 8;
+/** The volume holds the value file, two snapshots and the log, and needs a margin. */
+const VOLUME_SHARE = 1 / 5;
 
 type MemorySettings = Pick<Config, 'memoryLimit' | 'memoryCapacity'>;
 type MemoryFacts = Pick<ProcessInfo, 'totalMemory' | 'heapLimit'>;
@@ -32,43 +37,72 @@ export function estimateCapacity(settings: MemorySettings, process: MemoryFacts)
   return Math.max(1, Math.floor(Math.min(inMemory, inHeap) / MB)) * MB;
 }
 
-/** The capacity in a greeting. Members before 0.4.0 report none and do not limit the group. */
-export function reportedCapacity(
-  greeting: { readonly capacity?: string | undefined } | null,
+/** Ignores the free space, so that a restart on a full disk cannot lower the group's limit. */
+export function estimateDiskCapacity(
+  { diskCapacity, dataDir }: Pick<Config, 'diskCapacity' | 'dataDir'>,
+  disk: Pick<Disk, 'volumeOf'>,
 ): number {
+  if (diskCapacity !== null) return diskCapacity;
+  const { bytes, isInMemory } = disk.volumeOf(dataDir);
+  // Some network file systems report a size of exabytes.
+  const size = Math.min(bytes, Number.MAX_SAFE_INTEGER);
+  return isInMemory ? 0 : Math.floor((VOLUME_SHARE * size) / MB) * MB;
+}
+
+/** What a member reports in its greeting; null if it has sent none. */
+type CapacityReport = {
+  readonly capacity?: string | undefined;
+  readonly diskCapacity?: string | undefined;
+} | null;
+
+function reportedDiskCapacity(greeting: CapacityReport): number {
+  const bytes = Number(greeting?.diskCapacity);
+  return Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : Number.POSITIVE_INFINITY;
+}
+
+/** Members before 0.4.0 report no capacity and do not limit the group. */
+function reportedCapacity(greeting: CapacityReport): number {
   const bytes = Number(greeting?.capacity);
   return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : Number.POSITIVE_INFINITY;
 }
 
 export class Capacities {
   readonly own: number;
+  readonly ownDisk: number;
   /** The smallest capacity among the voters. A voter that is down counts as it last reported. */
   hardLimit: number;
   /** This node is a learner whose data has outgrown its memory. It ignores the leader. */
   outgrown = false;
   readonly #context: GroupContext;
   readonly #peerCheck: PeerCheck;
+  readonly #ownReport: CapacityReport;
 
-  constructor(context: GroupContext, peerCheck: PeerCheck, own: number) {
+  constructor(context: GroupContext, peerCheck: PeerCheck, own: CapacityReport) {
     this.#context = context;
     this.#peerCheck = peerCheck;
-    this.own = own;
-    this.hardLimit = own;
+    this.#ownReport = own;
+    this.own = reportedCapacity(own);
+    this.ownDisk = reportedDiskCapacity(own);
+    this.hardLimit = this.own;
+    context.machine.limitDisk(this.ownDisk);
   }
 
   poll(): void {
     const { core, machine, nodeId, logger } = this.#context;
-    const smallest = this.#minVoterCapacity('');
+    const smallest = this.#minOfVoters(reportedCapacity);
     this.hardLimit = Number.isFinite(smallest) ? smallest : this.own;
+    const smallestDisk = this.#minOfVoters(reportedDiskCapacity);
+    machine.limitDisk(Number.isFinite(smallestDisk) ? smallestDisk : this.ownDisk);
+    const bytes = this.#memoryNeeded(this.ownDisk);
     const outgrown =
       core.membership.learners.includes(nodeId) &&
-      machine.keyspace.bytes > this.own * LEARNER_MARGIN &&
+      bytes > this.own * LEARNER_MARGIN &&
       this.refusal(nodeId) !== null;
     if (outgrown && !this.outgrown) {
       logger.error('The data has outgrown the memory of this replica; replication has stopped', {
-        bytes: machine.keyspace.bytes,
+        bytes,
         capacity: this.own,
-        next: 'restart it with more memory',
+        next: `restart it with more memory${bytes > machine.keyspace.bytes ? ' or disk' : ''}`,
       });
     }
     this.outgrown = outgrown;
@@ -78,23 +112,40 @@ export class Capacities {
    * Why a node is too small to join or to vote; null if it is not. A full store is slightly over
    * its limit, so a node as large as the smallest voter is always accepted.
    */
-  refusal(id: string, capacity = this.#capacityOf(id)): string | null {
-    const { bytes } = this.#context.machine.keyspace;
-    if (capacity >= bytes || capacity >= SAME_SIZE_RATIO * this.#minVoterCapacity(id)) return null;
+  refusal(id: string, report = this.#reportOf(id)): string | null {
+    const capacity = reportedCapacity(report);
+    const disk = reportedDiskCapacity(report);
+    const bytes = this.#memoryNeeded(disk);
+    if (capacity >= bytes) return null;
+    const othersDisk = this.#minOfVoters(reportedDiskCapacity, id);
+    if (disk < SAME_SIZE_RATIO * othersDisk && bytes > this.#memoryNeeded(othersDisk)) {
+      const { externalBytes } = this.#context.machine.keyspace;
+      return (
+        `${id} has disk capacity for ${Math.floor(disk / MB)} MB of mail, and the cluster holds ` +
+        `${Math.ceil(externalBytes / MB)} MB: give it a larger disk, or let the queue drain`
+      );
+    }
+    if (capacity >= SAME_SIZE_RATIO * this.#minOfVoters(reportedCapacity, id)) return null;
     return (
       `${id} has memory for ${Math.floor(capacity / MB)} MB of data, and the cluster holds ` +
       `${Math.ceil(bytes / MB)} MB: give it more memory, or delete keys`
     );
   }
 
-  #minVoterCapacity(except: string): number {
-    const voters = this.#context.core.membership.voters.filter((id) => id !== except);
-    return Math.min(...voters.map((id) => this.#capacityOf(id)));
+  /** The memory that the data needs on a node with this disk capacity. */
+  #memoryNeeded(disk: number): number {
+    const { keyspace, level } = this.#context.machine;
+    return keyspace.total.memoryBytes(level >= EXTERNAL_STRINGS_LEVEL ? disk : 0);
   }
 
-  #capacityOf(id: string): number {
+  #minOfVoters(capacityIn: (report: CapacityReport) => number, except = ''): number {
+    const voters = this.#context.core.membership.voters.filter((id) => id !== except);
+    return Math.min(...voters.map((id) => capacityIn(this.#reportOf(id))));
+  }
+
+  #reportOf(id: string): CapacityReport {
     const { nodeId, links } = this.#context;
-    if (id === nodeId) return this.own;
-    return reportedCapacity(this.#peerCheck.lastGreeting(id) ?? links.identityOf(id));
+    if (id === nodeId) return this.#ownReport;
+    return this.#peerCheck.lastGreeting(id) ?? links.identityOf(id);
   }
 }

@@ -14,6 +14,8 @@ import type { DiskStatus } from './group.js';
 export interface DiskMonitorParts {
   readonly core: RaftCore<LoggedRecord>;
   readonly space: { readonly full: boolean; readonly blocked: boolean };
+  /** True while mail bodies are missing for lack of space, so that this node should not lead. */
+  readonly lacksValues?: () => boolean;
   /** Changes when a flush ends or makes progress; null while none is under way. */
   readonly flush: () => number | null;
   /** A flush is stalled after this many ticks without progress. */
@@ -53,11 +55,11 @@ export class DiskMonitor {
 
   tick(ticks: number): void {
     const { space, core } = this.#parts;
-    const stalled = space.blocked || this.#trackFlushStall(ticks);
+    const stalled = this.#needsSpace || this.#trackFlushStall(ticks);
     const { full } = space;
     if (full !== this.#ownDisk.full || stalled !== this.#ownDisk.stalled)
       this.#setOwnDisk({ full, stalled });
-    if (stalled && core.role === 'leader' && this.#othersCanLead() && core.resign()) {
+    if (stalled && core.role === 'leader' && this.othersCanLead() && core.resign()) {
       this.#parts.logger.warn('Leadership given up: the disk is stalled');
     }
     this.#updateGroupFull();
@@ -82,6 +84,10 @@ export class DiskMonitor {
     this.#peerDisks.delete(from);
   }
 
+  get #needsSpace(): boolean {
+    return this.#parts.space.blocked || this.#parts.lacksValues?.() === true;
+  }
+
   #trackFlushStall(ticks: number): boolean {
     const flush = this.#parts.flush();
     if (flush === null || flush !== this.#flushProgress) {
@@ -94,7 +100,7 @@ export class DiskMonitor {
   }
 
   /** True if the other connected voters with working disks form a quorum. */
-  #othersCanLead(): boolean {
+  othersCanLead(): boolean {
     const { core, isUp } = this.#parts;
     const { voters } = core.membership;
     const isHealthy = (id: string): boolean =>
@@ -103,10 +109,10 @@ export class DiskMonitor {
   }
 
   #setOwnDisk(own: DiskState): void {
-    const { core, logger, tellPeer, space } = this.#parts;
+    const { core, logger, tellPeer } = this.#parts;
     if (own.stalled && !this.#ownDisk.stalled) {
       this.stalls++;
-      const why = space.blocked ? 'a write is waiting for disk space' : 'a flush is hanging';
+      const why = this.#needsSpace ? 'a write is waiting for disk space' : 'a flush is hanging';
       logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
     } else if (this.#ownDisk.stalled && !own.stalled) {
       logger.info('Disk is no longer stalled');

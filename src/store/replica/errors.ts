@@ -33,6 +33,10 @@ export const REPLICA_TOO_SMALL = new ErrorReply(
   'CLUSTERDOWN This replica has too little memory for the data and has stopped replicating; ' +
     'the command was not executed. Connect to another node',
 );
+export const VALUES_DROPPED = new ErrorReply(
+  'LOADING This node is waiting for disk space for the mail queue; the command was not executed. ' +
+    'Connect to another node',
+);
 export const QUARANTINED = new ErrorReply(
   "LOADING The data of this node differs from the majority's and is being replaced; the command " +
     'was not executed. Connect to another node',

@@ -22,6 +22,7 @@ import { newestMembership, type OpenedMember, openMember } from './boot/open-mem
 import { asksSeeds, SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
+import { estimateDiskCapacity } from './capacity.js';
 import type { Group } from './group.js';
 import { Fence } from './membership/fence.js';
 import { formatAddress, formatMembers, formatRoster } from './membership/member-addresses.js';
@@ -31,14 +32,14 @@ import { PeerPort } from './peer-port.js';
 import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
 
-/** A request to discard this node's data and restart in-process. */
+/** A request to restart in-process. */
 export interface RestartRequest {
   readonly reason: string;
   /**
    * `forget`: leave the cluster and wait to be added to one. `rejoin`: return to the same cluster
-   * as a learner with a new UUID.
+   * as a learner with a new UUID. Both discard the data. `reload`: keep the files, and load them.
    */
-  readonly kind: 'forget' | 'rejoin';
+  readonly kind: 'forget' | 'rejoin' | 'reload';
 }
 
 export interface GroupMemberOptions {
@@ -164,10 +165,11 @@ export class GroupMember {
    * OperationalError if the operator must act.
    */
   async start(): Promise<Group | null> {
-    const { config, logger, limits } = this.#options;
+    const { config, logger, limits, platform, profile } = this.#options;
     const opened = await openMember({
       ...this.#options,
       logPieceBytes: limits.logPieceBytes,
+      valueMemory: limits.valueMemory,
       logTailBytes: limits.unappliedBytesMax,
       logger: logger.child('storage'),
       fatal: (error) => {
@@ -176,6 +178,8 @@ export class GroupMember {
       },
     });
     this.#openedMember = opened;
+    // The volume can be measured only now that the directory exists.
+    Object.assign(profile, { diskCapacity: String(estimateDiskCapacity(config, platform.disk)) });
     this.#fence.load(await opened.stable.load());
     await opened.space.start();
     await this.#options.checkPorts();
@@ -259,6 +263,7 @@ export class GroupMember {
 
   /** Prepares the directories for the restart. Call after abandon(). */
   async setAside({ kind }: RestartRequest): Promise<void> {
+    if (kind === 'reload') return;
     const { config, platform } = this.#options;
     const { stable } = this.#openedMember!;
     const uuid = platform.entropy.uuid();
@@ -276,9 +281,10 @@ export class GroupMember {
     this.#stopWaitingForDiskSpace();
     await this.#links?.close();
     if (this.#openedMember === null) return;
-    const { store, stable } = this.#openedMember;
+    const { store, stable, valueFile } = this.#openedMember;
     const closed = this.#closeStore(store).then(() => true);
     if (!(await Promise.race([closed, this.#outOfDiskSpace]))) await store.abandon();
+    await valueFile.close();
     await stable.close();
   }
 
@@ -402,6 +408,7 @@ export class GroupMember {
         Promise.all(saved).catch(fatal);
       },
       reset: (reason) => restart({ reason, kind: 'forget' }),
+      reload: (reason) => restart({ reason, kind: 'reload' }),
       replaceKey: config.raftTlsKeyFile === '' ? () => this.#replaceKey() : null,
       fatal,
     });

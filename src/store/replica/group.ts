@@ -244,7 +244,12 @@ export interface GroupView {
   /** Empty if no leader is known. */
   readonly leaderId: string;
   /** Bytes of data that fit on this node, and on every voter (capacity.ts). */
-  readonly capacities: { readonly own: number; readonly hardLimit: number };
+  readonly capacities: {
+    readonly own: number;
+    readonly ownDisk: number;
+    readonly hardLimit: number;
+  };
+  readonly valueFileBytes: number;
   readonly reports: Reports;
   status(): GroupStatus;
   membership(): MembershipStatus;

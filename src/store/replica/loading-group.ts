@@ -39,7 +39,8 @@ function emptyView(nodeId: string, clock: Clock): GroupView {
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
     leaderId: '',
-    capacities: { own: 0, hardLimit: 0 },
+    capacities: { own: 0, ownDisk: 0, hardLimit: 0 },
+    valueFileBytes: 0,
     reports: { own: () => '', ask: async () => new Map() },
     latencies: () => ({
       fsync: NO_LATENCIES,

@@ -34,6 +34,7 @@ import type { ServedSnapshots } from './snapshots/served-snapshots.js';
 import type { StateTransfer } from './snapshots/state-transfer.js';
 import { FIRST_PROBE_ID, type Staleness } from './staleness.js';
 import type { SubscriberCounts } from './subscriber-counts.js';
+import type { ValueMaintenance } from './value-maintenance.js';
 import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
 import type { ApplyBackpressure } from './writes/apply-backpressure.js';
@@ -69,6 +70,7 @@ export interface ReplicaParts extends GroupContext {
   readonly own: OwnSnapshots;
   readonly served: ServedSnapshots;
   readonly transfer: StateTransfer;
+  readonly values: ValueMaintenance;
   readonly subscribers: SubscriberCounts;
   /** Submits the client requests that have arrived, so that this turn includes them. */
   readonly onTurnStart: () => void;
@@ -151,6 +153,7 @@ export class Replica {
     this.timers.stop();
     void this.#links.stopLiveness();
     this.#writes.stop();
+    this.#parts.values.stop();
     this.#turnScheduled = true;
   }
 
@@ -358,6 +361,7 @@ export class Replica {
     integrity.poll();
     administration.poll();
     this.#parts.ownCluster.poll();
+    this.#parts.values.poll();
     this.schedule();
   }
 

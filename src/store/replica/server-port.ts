@@ -17,6 +17,7 @@ import {
   REPLICA_TOO_SMALL,
   SHUTTING_DOWN,
   TOO_STALE,
+  VALUES_DROPPED,
 } from './errors.js';
 import type {
   EntryPolicy,
@@ -135,7 +136,12 @@ export class ServerPort implements Group {
   get quarantine(): ErrorReply | null {
     const { integrity, ownCluster, capacities } = this.#parts;
     if (capacities.outgrown) return REPLICA_TOO_SMALL;
+    if (this.machine.keyspace.externalValues.dropped > 0) return VALUES_DROPPED;
     return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
+  }
+
+  get valueFileBytes(): number {
+    return this.#parts.values.fileBytes;
   }
 
   get waitingBytes(): number {

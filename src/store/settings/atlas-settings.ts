@@ -76,6 +76,12 @@ export const atlasSettings = {
     '64mb',
     'free disk space below which writes that add data are refused; 0: only on a full disk',
   ),
+  diskCapacity: setting(
+    'atlas.disk_capacity',
+    optional(size('1mb', '', 'mail counts as memory'), 'auto'),
+    'auto',
+    'size of the queued mail that this node keeps on disk; auto: a fifth of the volume of data_dir',
+  ),
   diskReserve: setting(
     'atlas.disk_reserve',
     size(),

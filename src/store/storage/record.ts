@@ -12,6 +12,7 @@
 // Redis skips every line that starts with "#".
 // Memory limits are written as a first run without writes, memory:refuseAbove:hard:0. Version 0.3.0
 // can parse that, so it reports the feature level instead of treating the log as damaged.
+// A disk limit other than 0 extends that run with :disk:0.
 // The commit index is written the same way, as a last run: commit:index:0:0.
 // Invariants: every line is shorter than 1024 bytes including CRLF (the size of Redis' buffer for
 // annotations); a record never ends with a zero byte. Decoding never throws, and never uses a
@@ -150,15 +151,16 @@ function popCommitRun(runs: OriginRun[]): number | undefined {
 
 function runsWithLimits({ runs, memoryLimits }: LogRecord): readonly OriginRun[] {
   if (memoryLimits === undefined) return runs;
-  const { refuseAbove: incarnation, hard: firstSeq } = memoryLimits;
-  return [{ node: LIMITS_RUN, incarnation, firstSeq, count: 0, watchIndex: 0, user: 0 }, ...runs];
+  const { refuseAbove: incarnation, hard: firstSeq, disk: watchIndex = 0 } = memoryLimits;
+  return [{ node: LIMITS_RUN, incarnation, firstSeq, count: 0, watchIndex, user: 0 }, ...runs];
 }
 
 function withLimitsFromRuns(record: LogRecord): LogRecord {
   const first = record.runs[0];
   if (first?.count !== 0 || first.node !== LIMITS_RUN) return record;
   const { index, term, kind, time, seed, outOfMemory, commitIndex, payload } = record;
-  const memoryLimits = { refuseAbove: first.incarnation, hard: first.firstSeq };
+  const { incarnation: refuseAbove, firstSeq: hard, watchIndex: disk } = first;
+  const memoryLimits = disk === 0 ? { refuseAbove, hard } : { refuseAbove, hard, disk };
   const runs = record.runs.slice(1);
   return { index, term, kind, time, seed, outOfMemory, memoryLimits, commitIndex, runs, payload };
 }

@@ -47,7 +47,11 @@ test.skipIf(!WITH_SLOW).each([
   'all accepted mail arrives with queue.max_size %s and %s',
   { timeout: 300_000 },
   async (maxSize, policy) => {
-    const cluster = await Cluster.start(3, ['-maxmemory=6mb', `-maxmemory-policy=${policy}`]);
+    const cluster = await Cluster.start(3, [
+      '-maxmemory=6mb',
+      '-disk-capacity=4mb',
+      `-maxmemory-policy=${policy}`,
+    ]);
     onTestFinished(() => cluster.stop());
     const file = join(cluster.directory, 'mail.yaml');
     const queue = `{ max_size: ${maxSize}, lease: 5s, retry_schedule: "3s,..." }`;

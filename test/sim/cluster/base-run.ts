@@ -66,6 +66,10 @@ export abstract class BaseRun {
     };
   }
 
+  protected isExpectedExit(_host: SimHost, _error: unknown): boolean {
+    return false;
+  }
+
   protected makeHost(place: NodeAddress, name = place.id): SimHost {
     const { options } = this;
     return new SimHost({
@@ -77,7 +81,8 @@ export abstract class BaseRun {
       seed: this.rng.uint32(),
       foreign: false,
       hooks: {
-        onFatal: (_process, error) => {
+        onFatal: ({ host }, error) => {
+          if (this.isExpectedExit(host, error)) return;
           this.fail(`${name} ended: ${(error as Error).stack ?? String(error)}`);
         },
         onStopped: () => {},

@@ -7,8 +7,10 @@ import { OperationalError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
 import type { Disk, DiskFile } from '../../../src/platform/disk.js';
 import { DiskError } from '../../../src/platform/disk-fault.js';
+import type { ScratchFile, Volume } from '../../../src/platform/scratch-file.js';
 import type { Actor, Events } from './events.js';
 import { type CrashStyle, Inode } from './inode.js';
+import { type ScratchFaults, SimScratchFile } from './scratch-file.js';
 
 export interface DiskOptions {
   /** Minimum and maximum duration of a sync, in microseconds. */
@@ -29,12 +31,10 @@ type NameChange =
   | { readonly kind: 'unlink'; readonly path: string };
 
 /** The failures in effect now. */
-export interface DiskFaultState {
+export interface DiskFaultState extends ScratchFaults {
   /** Number of syncs that will fail next. */
   failSyncs: number;
   failReads: number;
-  /** Bytes until the device is full; Infinity for no limit. */
-  bytesLeft: number;
   /** Simulated time in microseconds until which no operation completes. */
   stalledUntil: number;
   /** Operations until the process crashes in the middle of one; Infinity for never. */
@@ -220,6 +220,8 @@ export function healthyDiskState(): DiskFaultState {
   return {
     failSyncs: 0,
     failReads: 0,
+    scratchReads: 'work',
+    scratchWrites: 'work',
     bytesLeft: Number.POSITIVE_INFINITY,
     stalledUntil: 0,
     operationsUntilCrash: Number.POSITIVE_INFINITY,
@@ -329,6 +331,18 @@ class DiskView implements Disk {
   async freeBytes(_directory: string): Promise<number> {
     await this.step('stat');
     return this.#disk.faultState.bytesLeft;
+  }
+
+  volumeOf(): Volume {
+    return { bytes: 2 ** 40, freeBytes: this.#disk.faultState.bytesLeft, isInMemory: false };
+  }
+
+  openScratch(directory: string): ScratchFile {
+    return new SimScratchFile({
+      faults: this.#disk.faultState,
+      wait: () => this.step('read'),
+      error: (operation, errno) => diskError(operation, directory, errno),
+    });
   }
 
   async lock(path: string): Promise<{ release(): Promise<void> }> {

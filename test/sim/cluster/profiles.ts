@@ -448,6 +448,22 @@ const PROFILES = {
       unappliedBytesMax: pick(rng, 1500, 4000),
     },
   }),
+  /** A member's value file fails, rots or runs out of space. */
+  bodies: (options, rng) => ({
+    ...scripted(options, rng),
+    snapshotWrites: 0,
+    entriesKept: 1,
+    historyBytes: 0,
+    segmentBytes: 200_000,
+    disk: { ...options.disk, syncMax: 3000 },
+    limits: {
+      ...options.limits,
+      uncommittedBytesMax: 2 ** 30,
+      snapshotChunkBytes: 2 ** 16,
+      logPieceBytes: 2 ** 18,
+      valueMemory: { bufferBytes: pick(rng, 0, 5000), memoryBytes: 80_000 },
+    },
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -6,6 +6,7 @@ import type { BaseRun } from './base-run.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
+import { MailBodiesRun } from './mail-bodies.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
 import type { ProfileName } from './profiles.js';
@@ -42,6 +43,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
   if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
+  if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
   return new Simulation(seed, profile, durationMs);
 }

@@ -4,6 +4,7 @@
 import { RESTORE_FORMATS_LEVEL } from '../../../base/feature-levels.js';
 import { HashValue } from '../../keyspace/hash.js';
 import type { Value } from '../../keyspace/value.js';
+import { isString } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import {
@@ -18,6 +19,7 @@ import { asValues } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
+import { chargeForRead } from '../typed-lookup.js';
 
 export { dumpValue, functionsRdb };
 
@@ -31,6 +33,7 @@ const BAD_FREQ = new ErrorReply('ERR Invalid FREQ value, must be >= 0 and <= 255
 function dump(context: CommandContext, args: readonly string[]): Reply {
   const value = context.db.lookup(args[1]!, context.now);
   if (value === undefined) return null;
+  if (isString(value)) chargeForRead(context, value);
   const payload = dumpValue(value);
   if (payload === null) throw TOO_LARGE;
   countBytes(3 * payload.length);

@@ -3,17 +3,24 @@
 
 import { BASE_LEVEL, BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
 import type { Database } from '../../keyspace/database.js';
+import { ExternalString, isExternalKey } from '../../keyspace/external-string.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import { type StringValue, typeName, type Value, valueBytes } from '../../keyspace/value.js';
+import {
+  isString,
+  type StringValue,
+  typeName,
+  type Value,
+  valueBytes,
+} from '../../keyspace/value.js';
 import { countBytes, countCopy } from '../../keyspace/work.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { argument, database } from '../arguments.js';
 import { asValues } from '../effects.js';
-import { NO_SUCH_KEY, SAME_OBJECT, SYNTAX } from '../errors.js';
+import { NO_SUCH_KEY, OUT_OF_MEMORY, SAME_OBJECT, SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { lengthOf } from '../typed-lookup.js';
+import { chargeForRead, lengthOf } from '../typed-lookup.js';
 
 function del(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
@@ -63,9 +70,16 @@ function moveKey(
 ): void {
   const { db, now } = context;
   const value = db.lookupWrite(from, now)!;
+  if (value instanceof ExternalString && !isExternalKey(to.key)) admitToMemory(context, value);
   const at = db.expireAt(from);
   db.delete(from, `${verb}_from`);
   to.db.set(to.key, value, `${verb}_to`, at);
+}
+
+/** A rename needs memory if it takes a value off the disk. */
+function admitToMemory(context: CommandContext, value: ExternalString): void {
+  if (context.keyspace.diskLimit > 0 && context.outOfMemory) throw OUT_OF_MEMORY;
+  chargeForRead(context, value);
 }
 
 function rename(context: CommandContext, args: Args): Reply {
@@ -172,7 +186,7 @@ export const keyCommands: readonly Command[] = [
 
 /** Copies a value with its order and encoding. The feature level determines the work charged. */
 export function copyOf(value: Value, level = BASE_LEVEL): Value {
-  if (typeof value !== 'object' || value instanceof RawString) return copyOfString(value);
+  if (isString(value)) return copyOfString(value);
   // Copying a stream takes time in proportion to its size.
   if (value instanceof StreamValue && level >= BULK_WORK_LEVEL) countBytes(value.bytes);
   return value.copy();

@@ -3,15 +3,14 @@
 import { parseInt64 } from '../../../base/numbers.js';
 import type { AccessReading } from '../../keyspace/keyspace.js';
 import { keyBytes } from '../../keyspace/memory.js';
-import { RawString } from '../../keyspace/raw-string.js';
-import { type Value, valueBytes } from '../../keyspace/value.js';
+import { isString, type Value, valueBytes } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { NOT_FROM_SCRIPTS, SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { lengthOf, textOf } from '../typed-lookup.js';
+import { lengthOf } from '../typed-lookup.js';
 
 const EMBSTR_BYTES_MAX = 44;
 /** What Redis returns for small integers, whose objects it shares. */
@@ -40,7 +39,7 @@ function textEncoding(text: string): string {
 export function encodingOf(value: Value, inScript: boolean): string {
   if (typeof value === 'number') return 'int';
   if (typeof value === 'string') return textEncoding(value);
-  if (value instanceof RawString) {
+  if (value.type === 'string') {
     return inScript && value.length <= EMBSTR_BYTES_MAX ? textEncoding(value.toString()) : 'raw';
   }
   return value.encoding;
@@ -92,10 +91,9 @@ function memoryUsageCommand(context: CommandContext, args: Args): Reply {
 
 /** In a script, a string's size depends only on its content, so that all members agree. */
 function memoryUsage(value: Value, inScript: boolean): number {
-  const isString = typeof value !== 'object' || value instanceof RawString;
-  if (!(inScript && isString)) return valueBytes(value);
+  if (!(inScript && isString(value))) return valueBytes(value);
   countCopy(lengthOf(value));
-  return valueBytes(textOf(value));
+  return lengthOf(value);
 }
 
 const row = rowsOf('generic');

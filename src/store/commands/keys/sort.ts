@@ -5,9 +5,9 @@ import { keySlot } from '../../../base/key-slot.js';
 import { parseDouble } from '../../../base/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ListValue } from '../../keyspace/list.js';
-import { RawString } from '../../keyspace/raw-string.js';
 import { SetValue } from '../../keyspace/set.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { isString } from '../../keyspace/value.js';
 import { countCopy, countLookups, countSort } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
@@ -16,7 +16,7 @@ import { asValues } from '../effects.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { lengthOf, textOf } from '../typed-lookup.js';
+import { chargeForRead, lengthOf, textOf } from '../typed-lookup.js';
 
 type Sortable = ListValue | SetValue | SortedSetValue;
 
@@ -125,9 +125,9 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
       : null;
   }
   if (value === undefined) return null;
-  if (typeof value === 'object' && !(value instanceof RawString)) return null;
+  if (!isString(value)) return null;
   countCopy(lengthOf(value));
-  return textOf(value);
+  return textOf(chargeForRead(context, value));
 }
 
 function readSortable(context: CommandContext, key: string): Sortable | null {

@@ -2,14 +2,14 @@
 // pairs of prefixes. If there are several, the reply and its ranges are those of Redis: walk back
 // from the ends, on a tie step in the second string, and end a range at the start of either string.
 
-import { RawString } from '../../keyspace/raw-string.js';
+import { isString } from '../../keyspace/value.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { keysFrom } from '../key-specifications.js';
 import { type CommandContext, rowsOf } from '../spec.js';
-import { textOf } from '../typed-lookup.js';
+import { chargeForRead, textOf } from '../typed-lookup.js';
 
 const NOT_STRINGS = new ErrorReply('ERR The specified keys must contain string values');
 const LEN_WITH_IDX = new ErrorReply(
@@ -45,8 +45,8 @@ function parseOptions(args: readonly string[]): LcsOptions {
 function stringAt(context: CommandContext, key: string): string {
   const value = context.db.lookup(key, context.now);
   if (value === undefined) return '';
-  if (typeof value === 'object' && !(value instanceof RawString)) throw NOT_STRINGS;
-  return textOf(value);
+  if (!isString(value)) throw NOT_STRINGS;
+  return textOf(chargeForRead(context, value));
 }
 
 function lcs(context: CommandContext, args: readonly string[]): Reply {

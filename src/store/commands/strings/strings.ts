@@ -4,16 +4,18 @@
 import { IFEQ_LEVEL, MSETEX_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { RawString } from '../../keyspace/raw-string.js';
+import { isString } from '../../keyspace/value.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int64, integer } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
 import { asCommand, asExpiry, asValues } from '../effects.js';
-import { STRING_TOO_LONG, SYNTAX, wrongArity } from '../errors.js';
+import { STRING_TOO_LONG, SYNTAX, WRONG_TYPE, wrongArity } from '../errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from '../key-specifications.js';
 import { noPermission } from '../permissions.js';
 import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import {
+  chargeForRead,
   editRaw,
   editString,
   lengthOf,
@@ -131,7 +133,7 @@ function delex(context: CommandContext, args: Args): Reply {
     if (typeof value === 'object' && value.type !== 'string') throw NOT_A_STRING;
     const condition = args[2]!.toLowerCase();
     if (!isValueCondition(condition)) throw BAD_CONDITION;
-    if (!conditionHolds(condition, args[3]!, textOf(value))) return 0;
+    if (!conditionHolds(condition, args[3]!, textOf(chargeForRead(context, value)))) return 0;
   }
   context.db.delete(args[1]!);
   return 1;
@@ -158,8 +160,8 @@ function mget(context: CommandContext, args: Args): Reply {
   const values: (string | null)[] = [];
   for (let i = 1; i < args.length; i++) {
     const value = context.db.lookup(args[i]!, context.now);
-    const isString = typeof value !== 'object' || value instanceof RawString;
-    values.push(value === undefined || !isString ? null : textOf(value));
+    const isFound = value !== undefined && isString(value);
+    values.push(isFound ? textOf(chargeForRead(context, value)) : null);
   }
   return values;
 }
@@ -224,8 +226,9 @@ function append(context: CommandContext, args: Args): Reply {
 }
 
 function strlen(context: CommandContext, args: Args): Reply {
-  const value = readStringValue(context, args[1]!);
-  return value === undefined ? 0 : lengthOf(value);
+  const value = context.db.lookup(args[1]!, context.now) ?? '';
+  if (!isString(value)) throw WRONG_TYPE;
+  return lengthOf(value);
 }
 
 function getrange(context: CommandContext, args: Args): Reply {

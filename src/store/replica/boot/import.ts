@@ -4,7 +4,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
-import type { Clock } from '../../../platform/clock.js';
+import type { Platform } from '../../../platform/platform.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { Machine } from '../../machine/machine.js';
 import { findForeignData, installStagedLog } from '../../storage/foreign-data.js';
@@ -12,6 +12,7 @@ import type { Directives } from '../../storage/foreign-files.js';
 import type { LogStoreOptions } from '../../storage/log-store.js';
 import type { StableStore } from '../../storage/stable-store.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
+import { withValueFile } from './open-value-file.js';
 import { loadPlainData } from './plain-data.js';
 
 export interface ImportOptions {
@@ -24,7 +25,7 @@ export interface ImportOptions {
   readonly given: Directives;
   readonly store: LogStoreOptions;
   readonly stable: StableStore;
-  readonly clock: Clock;
+  readonly platform: Platform;
   /** Loads function libraries. If null, they are skipped. */
   readonly interpreter: LuaInterpreter | null;
   readonly logger: Logger;
@@ -32,7 +33,8 @@ export interface ImportOptions {
 
 /** Does nothing if the directory has no Redis data. Rejects with an OperationalError. */
 export async function importPlainDirectory(options: ImportOptions): Promise<void> {
-  const { clock, interpreter, logger } = options;
+  const { platform, interpreter, logger } = options;
+  const { clock } = platform;
   const { disk, directory } = options.store;
   await disk.makeDirectory(directory);
   const lock = await disk.lock(`${directory}/helios.lock`);
@@ -43,8 +45,12 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
     if (!options.alone) throw multiNodeImportError(directory, data.description);
     const begun = clock.monotonic();
     const machine = new Machine({ node: options.nodeId, incarnation: 0 }, interpreter);
-    const { commands, cutBytes, libraries } = await loadPlainData(disk, data, machine, clock.now());
-    await writeFirstSnapshot(machine, { ...options, now: clock.now() });
+    const report = await withValueFile(machine.keyspace, platform, directory, async () => {
+      const loaded = await loadPlainData(disk, data, machine, clock.now());
+      await writeFirstSnapshot(machine, { ...options, now: clock.now() });
+      return loaded;
+    });
+    const { commands, cutBytes, libraries } = report;
     const ms = Math.round(clock.monotonic() - begun);
     const keys = machine.keyspace.size;
     const { description: from, why } = data;

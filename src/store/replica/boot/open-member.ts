@@ -39,18 +39,20 @@ import {
   stableWasSetAside,
 } from '../../storage/stable-store.js';
 import { damagedSnapshot } from '../../storage/storage-errors.js';
+import type { ValueFile } from '../../storage/value-file.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
 import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
 import { markOf, type SnapshotMark } from '../snapshots/snapshot-schedule.js';
 import { entryOf } from '../writes/core-entry.js';
 import { EntryApplier } from '../writes/entry-applier.js';
 import { importPlainDirectory } from './import.js';
+import { type MemberValueOptions, openValueFile } from './open-value-file.js';
 import { luaOf } from './own-data.js';
 import { renameIfNeeded } from './rename.js';
 import { replayPrefix } from './replay-log.js';
 import { upgradeData } from './upgrade-data.js';
 
-export interface OpenOptions {
+export interface OpenOptions extends MemberValueOptions {
   readonly config: Config;
   /** All commands; scripts may call some of them. */
   readonly commands: Catalogue;
@@ -81,6 +83,7 @@ export interface OpenedMember extends LoadedState {
   readonly stable: StableStore;
   readonly store: LogStore;
   readonly space: DiskSpace;
+  readonly valueFile: ValueFile;
   readonly machine: Machine;
   readonly uuid: string;
   /** Empty if the node has never been in a cluster. */
@@ -249,7 +252,7 @@ async function openDirectories(
   const clusterId = platform.entropy.uuid();
   if (!state.rejoining) {
     const interpreter = luaOf(platform);
-    const ports = { store: storeOptions, stable, clock, interpreter, logger };
+    const ports = { store: storeOptions, stable, platform, interpreter, logger };
     await importPlainDirectory({ nodeId, alone, clusterId, given: config.redisFiles, ...ports });
   }
   const { hardState } = await stable.load();
@@ -264,12 +267,13 @@ async function openDirectories(
   }
   const self = { node: originName(nodeId, uuid), incarnation };
   const machine = new Machine(self, luaOf(platform), options.commands, options.level);
+  const valueFile = openValueFile(machine.keyspace, options, space);
   let loaded: LoadedState;
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
     loaded = await loadState(options, machine, recovered);
   } catch (error) {
-    await recovered.store.close();
+    await Promise.all([recovered.store.close(), valueFile.close()]);
     throw error;
   }
   const lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
@@ -278,6 +282,7 @@ async function openDirectories(
     stable,
     store: recovered.store,
     space,
+    valueFile,
     machine,
     uuid,
     clusterId: state.identity?.clusterId ?? '',

@@ -14,6 +14,7 @@ import type { StableState } from '../../storage/stable-state.js';
 import type { StableStore } from '../../storage/stable-store.js';
 import { parseRoster } from '../membership/member-addresses.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
+import { withValueFile } from './open-value-file.js';
 import { loadOwnData, luaOf } from './own-data.js';
 
 export interface RenameOptions {
@@ -50,7 +51,6 @@ export async function renameIfNeeded(options: RenameOptions): Promise<void> {
     const data = await findBackup(disk, dataDir);
     if (!('directory' in data)) return;
     const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
-    await loadOwnData({ platform, skipEntry, logger }, data, machine);
     const store = {
       disk,
       clock,
@@ -60,11 +60,14 @@ export async function renameIfNeeded(options: RenameOptions): Promise<void> {
       onFatal: fatal,
     } as const;
     const clusterId = entropy.uuid();
-    // Keep the old files for a rollback, unless a format upgrade has already saved them.
-    if (!(await hasLegacyLog(disk, dataDir))) {
-      await keepTermAndVote(disk, dataDir, config.raftDataDir);
-    }
-    await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
+    await withValueFile(machine.keyspace, platform, dataDir, async () => {
+      await loadOwnData({ platform, skipEntry, logger }, data, machine);
+      // Keep the old files for a rollback, unless a format upgrade has already saved them.
+      if (!(await hasLegacyLog(disk, dataDir))) {
+        await keepTermAndVote(disk, dataDir, config.raftDataDir);
+      }
+      await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
+    });
     await stable.rename(nodeId);
     logger.info('Node renamed', { former: oldId, name: nodeId });
   } finally {

@@ -5,6 +5,7 @@
 import { OperationalError } from '../../../base/errors.js';
 import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import type { Disk } from '../../../platform/disk.js';
+import { scratchDirectory } from '../../../platform/scratch-file.js';
 import type { Variables } from '../../backup/bucket.js';
 import { findBackupCovering, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
 import type { RestorePoint } from '../../backup/moment.js';
@@ -16,6 +17,7 @@ import type { ForeignData } from '../../storage/foreign-files.js';
 import { endRestore, markRestore, refuseUnfinishedRestore } from '../../storage/restore-mark.js';
 import { openStableStore } from '../../storage/stable-store.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
+import { withValueFile } from './open-value-file.js';
 import { loadOwnData, luaOf, type OwnDataOptions, type ReplayEnd } from './own-data.js';
 import { loadPlainData } from './plain-data.js';
 import { restoreUsers } from './restored-users.js';
@@ -78,6 +80,10 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const { disk } = platform;
   await refuseUsedDirectory(disk, dataDir);
   const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
+  return withValueFile(machine.keyspace, platform, dataDir, () => restoreWith(machine, options));
+}
+
+async function restoreWith(machine: Machine, options: RestoreOptions): Promise<RestoreReport> {
   const { last, ...loaded } = await loadSource(options, machine);
   const { slots } = machine;
   // An older feature level would discard these keys, which may be the only copy.
@@ -102,7 +108,9 @@ export async function withRestoredData<T>(
 ): Promise<T> {
   const { platform, commands } = source;
   const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
-  return use(machine, await loadSource(source, machine));
+  return withValueFile(machine.keyspace, platform, scratchDirectory(), async () =>
+    use(machine, await loadSource(source, machine)),
+  );
 }
 
 async function loadSource(options: RestoreSource, machine: Machine): Promise<LoadResult> {
@@ -154,7 +162,9 @@ export async function loadBackup(
 ): Promise<LoadedBackup> {
   const { platform, commands } = options;
   const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
-  const reached = await loadStoredData(options, backup, machine, null, known);
+  const reached = await withValueFile(machine.keyspace, platform, scratchDirectory(), () =>
+    loadStoredData(options, backup, machine, null, known),
+  );
   return { ...reached, keys: machine.keyspace.size };
 }
 

@@ -13,6 +13,7 @@ import { UNAPPLIED_BYTES_MAX } from '../../storage/log-tail.js';
 import { PIECE_BYTES } from '../../storage/log-writer.js';
 import type { EntryMaker } from '../writes/entry-maker.js';
 import type { OpenedMember } from './open-member.js';
+import type { ValueMemory } from './open-value-file.js';
 import type { SettledMembers } from './settle-members.js';
 
 /** The simulator makes these limits tiny, so that it reaches them often. */
@@ -26,6 +27,7 @@ export interface ReplicationLimits {
   readonly snapshotChunkBytes: number;
   /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes: number;
+  readonly valueMemory?: ValueMemory;
 }
 
 export const REPLICATION_LIMITS: ReplicationLimits = {

@@ -19,7 +19,7 @@ import { allMembers, isJoint } from '../../raft/membership.js';
 import { type WantedRole, wantedRole } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, MembershipRefusal } from '../../raft/types.js';
-import { type Capacities, reportedCapacity } from '../capacity.js';
+import type { Capacities } from '../capacity.js';
 import { declaredPlacement } from './declared-placement.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
@@ -390,7 +390,7 @@ export class Administration {
       node.trusted || !net.requiresCredentials ? null : untrusted(node.nodeId, nodeId);
     const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
     if (typeof answer === 'string') return answer;
-    return capacities.refusal(to.id, reportedCapacity(answer)) ?? answer;
+    return capacities.refusal(to.id, answer) ?? answer;
   }
 
   async change(plan: (membership: Membership, facts: MemberLookup) => Plan): Promise<AdminOutcome> {

@@ -28,6 +28,8 @@ export interface LastGreeting {
   readonly members: string;
   /** Bytes of data that fit into the peer's memory. Missing before version 0.4.0. */
   readonly capacity: string | undefined;
+  /** Bytes of mail bodies that fit on the peer's disk. Missing before version 0.5.0. */
+  readonly diskCapacity?: string | undefined;
   readonly declared: DeclaredPlacement;
   /** When the handshake arrived, in monotonic ms. */
   readonly at: number;
@@ -104,7 +106,7 @@ export class PeerCheck {
     // Do not record a handshake from an unauthenticated peer or a removed data directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
-    const { raftAddress: address, capacity } = member;
+    const { raftAddress: address, capacity, diskCapacity } = member;
     const before = this.#greetings.get(id)?.address ?? this.unlisted.get(id);
     if (before !== address) this.changes++;
     if (allMembers(this.#parts.membership()).includes(id)) {
@@ -118,6 +120,7 @@ export class PeerCheck {
         address,
         members,
         capacity,
+        diskCapacity,
         declared: declaredPlacement(member),
         at,
       });

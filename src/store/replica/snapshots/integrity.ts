@@ -27,8 +27,10 @@ export class Integrity {
   readonly #parts: IntegrityParts;
   readonly #comparison: DigestComparison;
   #quarantineReason = '';
-  /** The checkpoint at which the quarantine began. */
+  /** The index at which the quarantine began. */
   #mismatchIndex = 0;
+  /** The data is incomplete rather than wrong, so there are no digests to choose a member by. */
+  #isIncomplete = false;
   #snapshotRequests = 0;
   #nextRequestAt = 0;
   /** After a rebuild, the index at which the quarantine ends; otherwise 0. */
@@ -106,13 +108,23 @@ export class Integrity {
     if (!core.quarantined || clock.monotonic() < this.#nextRequestAt) return;
     this.#nextRequestAt = clock.monotonic() + SNAPSHOT_REQUEST_INTERVAL_MS;
     const right = this.#comparison.majorityDigest(this.#mismatchIndex, core.membership);
-    const holders = this.#otherMembers().filter(
-      (id) => links.isUp(id) && this.#comparison.digestOf(id, this.#mismatchIndex) === right,
-    );
+    const isHolder = (id: string): boolean =>
+      this.#isIncomplete
+        ? id === core.leader
+        : this.#comparison.digestOf(id, this.#mismatchIndex) === right;
+    const holders = this.#otherMembers().filter((id) => links.isUp(id) && isHolder(id));
     const asked = holders[this.#snapshotRequests++ % holders.length];
     if (asked === undefined) return;
     // The entries after the snapshot are applied again, so they must still be in memory.
     links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, core.firstIndex - 1));
+  }
+
+  /** Enters quarantine to replace incomplete data with a current snapshot of the leader. */
+  replaceData(reason: string): void {
+    const { machine, logger } = this.#parts;
+    logger.warn("Replacing this member's data with the leader's snapshot", { reason });
+    this.#isIncomplete = true;
+    this.#beginQuarantine(machine.appliedIndex, reason);
   }
 
   /** The data was replaced. Clients are served again when the machine has applied `until`. */
@@ -168,15 +180,20 @@ export class Integrity {
   }
 
   #enterQuarantine(index: number): void {
-    const { core, logger, onQuarantine } = this.#parts;
     this.#mismatches++;
-    this.#quarantineReason = `data differs from the majority's at index ${index}`;
-    this.#mismatchIndex = index;
-    this.#nextRequestAt = 0;
-    logger.error(
+    this.#isIncomplete = false;
+    this.#parts.logger.error(
       "QUARANTINE: this member's data differs from the majority's; refusing clients until the data is replaced",
       { index, digests: this.#describeDigests(index) },
     );
+    this.#beginQuarantine(index, `data differs from the majority's at index ${index}`);
+  }
+
+  #beginQuarantine(index: number, reason: string): void {
+    const { core, onQuarantine } = this.#parts;
+    this.#quarantineReason = reason;
+    this.#mismatchIndex = index;
+    this.#nextRequestAt = 0;
     core.quarantine();
     onQuarantine();
   }

@@ -137,8 +137,11 @@ export async function writeInSlices(
   let bytes = 0;
   for (let done = false; !done; ) {
     const sliceEnd = writer.bytes + SLICE_BYTES_MAX;
-    do done = writer.step(KEYS_PER_STEP);
-    while (!done && !pacer.due && writer.bytes < sliceEnd);
+    do {
+      const prefetch = writer.prefetch();
+      if (prefetch !== null) await prefetch;
+      done = writer.step(KEYS_PER_STEP);
+    } while (!done && !pacer.due && writer.bytes < sliceEnd);
     for (const chunk of writer.drain()) {
       chunks.push(chunk);
       bytes += chunk.length;

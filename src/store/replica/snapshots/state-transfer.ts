@@ -4,7 +4,7 @@
 
 import { assert } from '../../../base/assert.js';
 import { Pacer } from '../../../platform/pacer.js';
-import { Keyspace } from '../../keyspace/keyspace.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { MachineState } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import { loadRdb } from '../../storage/rdb/reader.js';
@@ -42,6 +42,7 @@ export class StateTransfer {
   readonly #parts: TransferParts;
   #staged: StagedSnapshot | null = null;
   #installing = false;
+  #loading = 0;
 
   constructor(parts: TransferParts) {
     const { clock, core, store, logger, links } = parts;
@@ -62,11 +63,17 @@ export class StateTransfer {
     return this.#installing;
   }
 
+  /** True from the start of loading a received snapshot until it is installed or discarded. */
+  get isStaging(): boolean {
+    return this.#loading > 0 || this.#staged !== null || this.#installing;
+  }
+
   /** Discards the staged snapshot if the core did not accept it. */
   dropUnwanted(): void {
     const staged = this.#staged;
     if (staged === null || this.#installing) return;
     this.#staged = null;
+    staged.keyspace.discard();
     void staged.sink.abort();
   }
 
@@ -129,6 +136,7 @@ export class StateTransfer {
       await makeBase(staged.sink);
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before it is loaded');
       machine.keyspace.adopt(staged.keyspace);
+      staged.keyspace.discard();
       machine.loadState(staged.state);
       assert(machine.appliedIndex === meta.index, 'the loaded state is at the snapshot index');
       base.meta = meta;
@@ -140,7 +148,9 @@ export class StateTransfer {
   /** Loads and verifies a received snapshot. Resolves with an error message, or '' on success. */
   async #stage({ from, begin, sink }: ReceivedSnapshot): Promise<string> {
     const { disk, clock, logger, base, machine } = this.#parts;
-    const keyspace = new Keyspace(machine.keyspace.limits);
+    const keyspace = machine.keyspace.createStaging();
+    let isStaged = false;
+    this.#loading++;
     try {
       const pacer = new Pacer(clock, SLICE_MS);
       const { aux } = await loadRdb(disk, sink.path, keyspace, pacer);
@@ -161,6 +171,7 @@ export class StateTransfer {
         return 'another snapshot is being installed';
       }
       this.#staged = { meta, sink, keyspace, state };
+      isStaged = true;
       this.#offerToCore(from, begin.term, meta);
       return '';
     } catch (error) {
@@ -169,6 +180,9 @@ export class StateTransfer {
       logger.error('Received snapshot is not usable', { from, error: String(error) });
       await sink.abort();
       return String(error);
+    } finally {
+      this.#loading--;
+      if (!isStaged) keyspace.discard();
     }
   }
 

@@ -111,13 +111,18 @@ export class MemoryPolicy {
     const { maxmemory, maxmemoryPolicy } = this.#settings.values;
     if (maxmemory === 0 || maxmemoryPolicy === 'noeviction') return false;
     const { hardLimit } = this.#group.capacities;
+    // The same holds for a disk limit that has dropped far below the mail queue.
+    const spilled = bytes - this.#group.machine.keyspace.total.memoryBytes(Infinity);
+    if (spilled > Math.min(maxmemory, hardLimit) + RESERVE_BYTES) return false;
     if (maxmemory <= hardLimit || bytes <= hardLimit * (1 + OVERSHOOT_SHARE)) return true;
     return hardLimit === this.#lastLimitMet || hardLimit === this.#group.machine.lastHardLimit;
   }
 
   #setLimits(refuseAbove: number, hard: number): void {
-    if (refuseAbove === this.#limits.refuseAbove && hard === this.#limits.hard) return;
-    this.#limits = { refuseAbove, hard };
+    const disk = this.#group.machine.keyspace.diskLimit;
+    const old = this.#limits;
+    if (refuseAbove === old.refuseAbove && hard === old.hard && disk === old.disk) return;
+    this.#limits = { refuseAbove, hard, disk };
     this.#group.entries.memoryLimits = this.#limits;
     this.#group.machine.limitReads(this.#limits);
   }

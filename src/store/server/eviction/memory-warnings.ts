@@ -40,11 +40,15 @@ export class MemoryWarnings {
   #checkData(): void {
     const { group, settings } = this.#server;
     const { maxmemory, maxmemoryPolicy } = settings.values;
-    const { bytes } = group.machine.keyspace;
+    const { bytes, externalBytes, diskLimit } = group.machine.keyspace;
     const limit = effectiveMaxmemory(this.#server);
     const evicts = maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
     const remedy = limit === maxmemory ? 'raise maxmemory' : 'give the smallest voter more memory';
-    const fields = { bytes, limit, next: `delete keys, or ${remedy}` };
+    const exceedsDisk = diskLimit > 0 && externalBytes > diskLimit;
+    const cause = exceedsDisk
+      ? 'drain the mail queue, which exceeds the disk limit'
+      : 'delete keys';
+    const fields = { bytes, limit, next: `${cause}, or ${remedy}` };
     if (group.entries.outOfMemory) {
       if (this.#lastWarning === 'full') return;
       this.#logger.warn('Memory is full; writes that add data are refused', fields);

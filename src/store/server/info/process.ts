@@ -120,6 +120,20 @@ export function memoryReport(server: Server): MemoryReport {
   };
 }
 
+function externalStringFields({ group }: Server): InfoField[] {
+  const { total, diskLimit, externalValues } = group.machine.keyspace;
+  return [
+    ['external_values', total.externalCount],
+    ['external_bytes', total.externalBytes],
+    ['disk_capacity', group.capacities.ownDisk],
+    ['disk_hard_limit', diskLimit],
+    ['value_file_bytes', group.valueFileBytes],
+    ['value_buffer_bytes', externalValues.bufferedBytes],
+    ['value_file_failing', Number(externalValues.isFailing)],
+    ['value_file_missing', externalValues.dropped],
+  ];
+}
+
 /**
  * `used_memory` is the data size that maxmemory limits, so their ratio is 1 when memory is full, as
  * in Redis. It has no start-up overhead. V8's usage is in the `allocator_*` fields.
@@ -155,6 +169,7 @@ export function memoryFields(server: Server): InfoField[] {
     ['memory_capacity', group.capacities.own],
     ['memory_hard_limit', group.capacities.hardLimit],
     ['memory_full', group.entries.outOfMemory ? 1 : 0],
+    ...externalStringFields(server),
     ['allocator_frag_ratio', ratioOf(active, allocated)],
     ['allocator_frag_bytes', Math.max(0, active - allocated)],
     ['allocator_rss_ratio', ratioOf(rss, active)],

@@ -18,6 +18,8 @@ export interface Gossip {
   readonly former?: string;
   /** Bytes that the sender can accept in a migration. 0.3.0 does not send this. */
   readonly room?: number;
+  /** Bytes of external strings that it can accept besides. Since 0.5.0. */
+  readonly diskRoom?: number;
   /** The sender's slot map. It is authoritative only for the sender's own slots. */
   readonly map: readonly OwnedRange[];
   /** The other shards that the sender knows. */

@@ -31,7 +31,7 @@ import { Rebalancer } from './rebalance/rebalancer.js';
 import { acceptRemoval } from './removal.js';
 import { SecretRotation } from './secret-rotation.js';
 import { SlotMigration } from './slot-migration.js';
-import { roomForMigration } from './target-memory.js';
+import { diskRoomForMigration, roomForMigration } from './target-memory.js';
 import { ShardTasks } from './tasks.js';
 
 export interface ShardsParts {
@@ -311,6 +311,7 @@ export class Shards implements ShardsHost {
       isSure: server.group.leads,
       former: this.slots.former,
       room: roomForMigration(server),
+      diskRoom: diskRoomForMigration(server),
       map: map?.dump() ?? [],
       others: [...(map?.shards.values() ?? [])],
       common: isLacking ? [version, common.dump()] : [version],

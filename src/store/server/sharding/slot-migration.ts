@@ -9,8 +9,10 @@ import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { pause, within } from '../../../platform/deadline.js';
 import type { FeedDefinition } from '../../commands/feeds/definition.js';
+import { DataSize } from '../../keyspace/data-size.js';
 import type { Database } from '../../keyspace/database.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
+import type { KeyTable } from '../../keyspace/key-table.js';
 import { VALUE_CONTINUES } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { migrationParts } from '../../storage/rdb/migrated-value.js';
@@ -304,13 +306,17 @@ export class SlotMigration {
 
   /** Runs after `begin`, when the target has deleted the keys of earlier attempts. */
   async #checkTargetMemory(): Promise<void> {
-    const { room } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
-    if (room === undefined || room >= this.#host.server.group.machine.keyspace.bytes) return;
-    let needed = 0;
-    await this.#visitKeys((_key, bytes) => {
-      needed += bytes;
+    const { room, diskRoom = 0 } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
+    const { total } = this.#host.server.group.machine.keyspace;
+    if (room === undefined || room >= total.memoryBytes(diskRoom)) return;
+    const size = new DataSize();
+    await this.#visitKeys((_key, table, at) => {
+      size.bytes += table.bytesAt(at);
+      const external = table.externalAt(at);
+      if (external !== null) size.countExternal(external.length, 1);
       return null;
     });
+    const needed = size.memoryBytes(diskRoom);
     if (needed > room) throw new TargetFullError(needed, room);
   }
 
@@ -319,7 +325,9 @@ export class SlotMigration {
     await this.#sendPiece();
   }
 
-  async #visitKeys(visit: (key: ChangedKey, bytes: number) => Promise<void> | null): Promise<void> {
+  async #visitKeys(
+    visit: (key: ChangedKey, table: KeyTable, at: number) => Promise<void> | null,
+  ): Promise<void> {
     for (const db of this.#host.server.group.machine.keyspace.databases) {
       const { table } = db;
       // Keys added during the scan are marked dirty and sent later.
@@ -327,7 +335,7 @@ export class SlotMigration {
         if (this.#isSliceOver) await this.#yieldToClients();
         const key = table.keyAt(at);
         if (key === undefined || !this.#slots.has(keySlot(key))) continue;
-        const visited = visit({ db, key }, table.bytesAt(at));
+        const visited = visit({ db, key }, table, at);
         if (visited !== null) await visited;
       }
     }

@@ -19,6 +19,12 @@ export function roomForMigration(server: Server): number {
   );
 }
 
+/** The bytes of external strings that this shard can receive before they count as memory. */
+export function diskRoomForMigration(server: Server): number {
+  const { diskLimit, externalBytes } = server.group.machine.keyspace;
+  return Math.max(0, diskLimit - externalBytes);
+}
+
 /** The keys of a migration do not fit into its target. */
 export class TargetFullError extends RefusedError {
   /** Bytes. */

@@ -3,7 +3,8 @@
 // slot counts. This is copy on write: before a key that was not written yet changes, its old value
 // is serialised and kept until its slot is reached; slots filled later are skipped. A large value
 // is not serialised but frozen, when its key changes or when its turn comes: then it is written in
-// steps too. FLUSHALL and SWAPDB need no copies, because they exchange whole tables.
+// steps too. An external string is retained instead, so it stays on disk. FLUSHALL and SWAPDB need
+// no copies, because they exchange whole tables.
 // Keys are written in slot order together with the free slots, so that a loaded table behaves like
 // the original, and members with the same history write identical files. The digest of the keys is
 // computed from the values, not from the written bytes, and follows the last key.
@@ -13,6 +14,7 @@ import type { ByteSpan } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
 import type { ChangeObserver } from '../../keyspace/database.js';
 import { Digest } from '../../keyspace/digest.js';
+import { ExternalString } from '../../keyspace/external-string.js';
 import type { KeyTable, Renumbering, StoredKey } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
@@ -35,10 +37,10 @@ import { jsonPieces, writeJsonList } from './json-list.js';
 import { RdbOutput, writeEach } from './output.js';
 import { writeKey, writeLarge, writeLibrary, writeText, writeValue } from './value-writer.js';
 
-/** A large value as it was when the snapshot started, with its key. */
+/** A large or external value as it was when the snapshot started, with its key. */
 interface FrozenKey {
   readonly key: ByteSpan;
-  readonly value: LargeValue;
+  readonly value: LargeValue | ExternalString;
   readonly expireAt: number;
 }
 
@@ -56,6 +58,8 @@ interface TableScan {
   renumbering: Renumbering | null;
   /** The next slot to write. */
   next: number;
+  /** The external strings before this slot have been prefetched. */
+  prefetched: number;
   /** The original contents of changed slots from `next` on; EMPTY if the slot was free. */
   readonly saved: Map<number, Buffer | FrozenKey>;
 }
@@ -63,6 +67,9 @@ interface TableScan {
 const EMPTY = Buffer.alloc(0);
 /** Writing a large value from one yield to the next costs as much as this many small keys. */
 const KEYS_PER_YIELD = 16;
+/** One prefetch covers at most this many slots, and about this many bytes. */
+const PREFETCH_SLOTS = 4096;
+const PREFETCH_BYTES = 2 ** 20;
 
 function emptySpan(): ByteSpan {
   return { bytes: EMPTY, start: 0, end: 0 };
@@ -76,6 +83,7 @@ export class SnapshotWriter implements ChangeObserver {
   readonly #keyspace: Keyspace;
   readonly #scansByTable = new Map<KeyTable, TableScan>();
   readonly #scans: TableScan[];
+  readonly #hasExternalStrings: boolean;
   readonly #out: RdbOutput;
   /** Serialises values that change before their slot is reached. */
   readonly #aside: RdbOutput;
@@ -116,9 +124,14 @@ export class SnapshotWriter implements ChangeObserver {
         begun: false,
         renumbering: null,
         next: 0,
+        prefetched: 0,
         saved: new Map(),
       }));
-    for (const walk of this.#scans) this.#scansByTable.set(walk.table, walk);
+    for (const walk of this.#scans) {
+      walk.table.retain();
+      this.#scansByTable.set(walk.table, walk);
+    }
+    this.#hasExternalStrings = keyspace.externalBytes > 0;
     if (!keyspace.hasExpiringFields) this.#out.raw(`REDIS00${RDB_VERSION}`);
     else
       this.#out.raw(
@@ -146,6 +159,7 @@ export class SnapshotWriter implements ChangeObserver {
   /** Writes up to about `maxKeys` keys or `maxBytes` for drain(). True once the file is done. */
   step(maxKeys: number, maxBytes = 256 * 1024): boolean {
     if (this.#done) return true;
+    this.#keyspace.externalValues.requireAll();
     const limit = this.#out.bytes + maxBytes;
     let budget = maxKeys;
     while (this.#pendingWrite !== null) {
@@ -160,11 +174,30 @@ export class SnapshotWriter implements ChangeObserver {
         budget -=
           this.#pendingWrite === null ? this.#writeSlot(walk) : this.#resume(this.#pendingWrite);
       }
-      this.#scansByTable.delete(walk.table);
+      this.#endScan(walk);
       this.#scanIndex++;
     }
     this.#writeTrailer();
     return true;
+  }
+
+  /** Reads ahead, so that the next steps do not wait for the disk. Null if that is not needed. */
+  prefetch(): Promise<void> | null {
+    const walk = this.#scans[this.#scanIndex];
+    if (!this.#hasExternalStrings || walk === undefined) return null;
+    // Stay one step ahead.
+    if (walk.prefetched >= Math.min(walk.slots, walk.next + KEYS_PER_YIELD)) return null;
+    const values: ExternalString[] = [];
+    let slot = Math.max(walk.next, walk.prefetched);
+    const end = Math.min(walk.slots, slot + PREFETCH_SLOTS);
+    for (let bytes = 0; slot < end && bytes < PREFETCH_BYTES; slot++) {
+      const value = externalAt(walk, slot);
+      if (value === null) continue;
+      values.push(value);
+      bytes += value.length;
+    }
+    walk.prefetched = slot;
+    return this.#keyspace.externalValues.prefetch(values);
   }
 
   /** Returns the bytes of the file since the last call, in order. */
@@ -185,7 +218,17 @@ export class SnapshotWriter implements ChangeObserver {
     if (this.#done) return;
     this.#done = true;
     this.#keyspace.observer = null;
-    this.#scansByTable.clear();
+    for (const walk of this.#scansByTable.values()) this.#endScan(walk);
+  }
+
+  #endScan({ table, saved }: TableScan): void {
+    for (const contents of saved.values()) {
+      const value = externalIn(contents);
+      if (value !== null) this.#keyspace.externalValues.release(value);
+    }
+    saved.clear();
+    table.release();
+    this.#scansByTable.delete(table);
   }
 
   beforeChange(table: KeyTable, current: number): void {
@@ -195,6 +238,7 @@ export class SnapshotWriter implements ChangeObserver {
     if (slot < 0) return;
     const large = this.#freezeIfLarge(walk, slot);
     if (large !== null) {
+      if (large.value instanceof ExternalString) this.#keyspace.externalValues.retain(large.value);
       walk.saved.set(slot, large);
       return;
     }
@@ -264,12 +308,24 @@ export class SnapshotWriter implements ChangeObserver {
       return 1;
     }
     const large = saved ?? this.#freezeIfLarge(walk, slot);
-    if (large !== null) this.#pendingWrite = this.#writeFrozen(walk.db, large);
-    else this.#take(this.#out, walk, slot);
+    if (large === null) {
+      this.#take(this.#out, walk, slot);
+    } else if (large.value instanceof ExternalString) {
+      if (saved !== undefined) this.#keyspace.externalValues.release(large.value);
+      this.#writeExternal(walk.db, large, large.value.view());
+    } else {
+      this.#pendingWrite = this.#writeFrozen(walk.db, large, large.value);
+    }
     return 1;
   }
 
-  /** The value of a used slot if it is large, or null. */
+  #writeExternal(db: number, { key, expireAt }: FrozenKey, bytes: Buffer): void {
+    const text = { bytes, start: 0, end: bytes.length };
+    writeText(this.#out, key, text, expireAt);
+    this.#digest.addString(db, key, text, expireAt);
+  }
+
+  /** The value of a used slot if it is large or external, or null. */
   #freezeIfLarge(walk: TableScan, slot: number): FrozenKey | null {
     const { db, table } = walk;
     const current = currentSlot(walk, slot);
@@ -277,14 +333,15 @@ export class SnapshotWriter implements ChangeObserver {
     table.read(current, stored);
     if (stored.kind !== KIND.reference) return null;
     const value = table.valueAt(current)!;
-    if (!isLarge(value)) return null;
+    if (!(isLarge(value) || value instanceof ExternalString)) return null;
     const { bytes, start, end } = stored.key;
     const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
     this.layoutDigest.addSlot(db, slot, key);
-    return { key, value: frozenView(value), expireAt: table.expireAt(current) };
+    const frozen = value instanceof ExternalString ? value : frozenView(value);
+    return { key, value: frozen, expireAt: table.expireAt(current) };
   }
 
-  *#writeFrozen(db: number, { key, value, expireAt }: FrozenKey): Steps {
+  *#writeFrozen(db: number, { key, expireAt }: FrozenKey, value: LargeValue): Steps {
     writeKey(this.#out, key, value, expireAt);
     yield* writeLarge(this.#out, value);
     yield* this.#digest.addLarge(db, key, value, expireAt);
@@ -343,6 +400,18 @@ function currentSlot({ renumbering }: TableScan, slot: number): number {
 function isUsed(walk: TableScan, slot: number): boolean {
   const current = currentSlot(walk, slot);
   return current >= 0 && walk.table.isUsed(current);
+}
+
+/** The external string that the walk will write for a slot, if any. */
+function externalAt(walk: TableScan, slot: number): ExternalString | null {
+  const saved = walk.saved.get(slot);
+  if (saved !== undefined) return externalIn(saved);
+  const current = currentSlot(walk, slot);
+  return current < 0 ? null : walk.table.externalAt(current);
+}
+
+function externalIn(saved: Buffer | FrozenKey): ExternalString | null {
+  return !Buffer.isBuffer(saved) && saved.value instanceof ExternalString ? saved.value : null;
 }
 
 /** The walk's number for a slot of the table; -1 if the walk does not need the slot's contents. */

@@ -9,7 +9,6 @@ import { runToEnd, type Steps } from '../../../base/steps.js';
 import { Intset } from '../../keyspace/intset.js';
 import { ListValue } from '../../keyspace/list.js';
 import { Listpack } from '../../keyspace/listpack.js';
-import { RawString } from '../../keyspace/raw-string.js';
 import { SetValue } from '../../keyspace/set.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { isLarge, type LargeValue, type PackableValue, type Value } from '../../keyspace/value.js';
@@ -82,7 +81,7 @@ export function rdbType(value: Value): number {
 export function writeValue(out: RdbOutput, value: Value): void {
   if (isLarge(value)) runToEnd(writeLarge(out, value));
   else if (typeof value !== 'object') out.string(String(value));
-  else if (value instanceof RawString) out.blob(value.view());
+  else if (value.type === 'string') out.blob(value.view());
   else writePacked(out, value);
 }
 

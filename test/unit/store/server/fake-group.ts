@@ -144,7 +144,8 @@ function unsupported(): never {
 export class FakeGroup implements Group {
   growthRefusal: ErrorReply | null = null;
   outOfMemory = false;
-  readonly capacities = { own: 2 ** 32, hardLimit: 2 ** 32 };
+  readonly capacities = { own: 2 ** 32, ownDisk: 0, hardLimit: 2 ** 32 };
+  readonly valueFileBytes = 0;
   memoryLimits: MemoryLimits | undefined;
   activeExpiry = true;
   /** Calls of `expireNow`. */

@@ -11,7 +11,6 @@ import { HashValue } from '../../../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
 import { ListValue } from '../../../../../src/store/keyspace/list.js';
 import { DEFAULT_LIMITS } from '../../../../../src/store/keyspace/packing-limits.js';
-import { RawString } from '../../../../../src/store/keyspace/raw-string.js';
 import { SetValue } from '../../../../../src/store/keyspace/set.js';
 import { SortedSetValue } from '../../../../../src/store/keyspace/sorted-set.js';
 import { StreamValue } from '../../../../../src/store/keyspace/stream.js';
@@ -272,7 +271,7 @@ function mutate(keyspace: Keyspace, rng: Rng): void {
       const value = database.lookupWrite(key, 0);
       if (value === undefined) continue;
       for (let edits = rng.below(40); edits > 0; edits--) edit(value, rng);
-      if (typeof value !== 'object' || value instanceof RawString || size(value) > 0) {
+      if (typeof value !== 'object' || value.type === 'string' || size(value) > 0) {
         database.update(key, value, 'set');
       } else {
         database.delete(key);
@@ -287,7 +286,7 @@ function size(value: CollectionValue): number {
 
 /** Changes one element of a collection, or a few. */
 function edit(value: Value, rng: Rng): void {
-  if (typeof value !== 'object' || value instanceof RawString) return;
+  if (typeof value !== 'object' || value.type === 'string') return;
   const at = rng.below(size(value) + 1);
   const adds = at === size(value) || rng.below(2) === 0;
   const text = `extra${rng.below(1e6)}`;

@@ -1,0 +1,62 @@
+// External strings are mail bodies and envelopes that a member may keep on disk. Whether a string
+// is external depends only on its key and length, so all members agree. Where its bytes are at any
+// moment is local to each member (external-values.ts), and never affects a result.
+
+import { STORED_VALUE_BYTES_MAX, type ValueLocation } from '../../base/value-storage.js';
+
+const EXTERNAL_BYTES_MIN = 1001;
+
+export function isExternalLength(length: number): boolean {
+  return length >= EXTERNAL_BYTES_MIN && length <= STORED_VALUE_BYTES_MAX;
+}
+
+/** The job keys of the mail queue, with any prefix. `}:job:` alone would match keys of caches. */
+export function isExternalKey(key: string): boolean {
+  return key.includes('{') && (key.includes('{q}:job:') || key.includes('{bodies}:job:'));
+}
+
+interface ContentReader {
+  read(value: ExternalString): Buffer;
+}
+
+/**
+ * An immutable handle, which keys and snapshots can share. Once its key is deleted, it is readable
+ * only until the next external string is stored, unless the caller has retained it.
+ */
+export class ExternalString {
+  readonly type = 'string';
+  readonly packed = null;
+  readonly length: number;
+  /** See MutableValue.accounted. */
+  accounted = 0;
+  // Only ExternalValues changes the next three fields.
+  references = 0;
+  /** The content while it is in memory. */
+  text: string | null = null;
+  location: ValueLocation | null = null;
+  readonly #reader: ContentReader;
+
+  constructor(reader: ContentReader, length: number) {
+    this.#reader = reader;
+    this.length = length;
+  }
+
+  get bytes(): number {
+    return this.length;
+  }
+
+  /** Throws UnreadableValueError. */
+  toString(): string {
+    return this.text ?? this.#reader.read(this).latin1Slice();
+  }
+
+  /** Reads the whole value, because the checksum covers all of it. */
+  slice(start: number, end: number): string {
+    return this.toString().slice(start, end);
+  }
+
+  /** Like `toString`, but valid only until another external string is read or stored. */
+  view(): Buffer {
+    return this.text === null ? this.#reader.read(this) : Buffer.from(this.text, 'latin1');
+  }
+}

@@ -1,0 +1,126 @@
+// Background work on the value file: retries failed writes, returns unused space, and recovers the
+// values that were dropped on a full disk (keyspace/external-values.ts).
+
+import { pause } from '../../platform/deadline.js';
+import type { ExternalValues } from '../keyspace/external-values.js';
+import type { DiskSpace } from '../storage/disk-space.js';
+import type { ValueFile } from '../storage/value-file.js';
+import type { DiskMonitor } from './disk-monitor.js';
+import type { GroupContext } from './group-context.js';
+import type { Integrity } from './snapshots/integrity.js';
+
+export interface ValueMaintenanceParts extends GroupContext {
+  readonly file: ValueFile;
+  readonly space: Pick<DiskSpace, 'spareBytes'>;
+  readonly integrity: Pick<Integrity, 'quarantined' | 'replaceData'>;
+  readonly diskMonitor: Pick<DiskMonitor, 'othersCanLead'>;
+  /** True while a snapshot from another member is being loaded or installed. */
+  readonly isReceiving: () => boolean;
+  /** Restarts the member within the process, from its own snapshot and log. */
+  readonly reload: (reason: string) => void;
+}
+
+const SPILL_STEP_BYTES = 2 ** 20;
+const REST_MS = 10;
+/** The file shrinks while its unused space exceeds this multiple of its used space. */
+const SLACK_FACTOR = 3;
+const LOW_DISK_SLACK_FACTOR = 1 / 16;
+/** The disk is low if its free space is below this multiple of the file's size. */
+const LOW_DISK_FACTOR = 2;
+/** The delay after a failed attempt to shrink, and how long writes must work before a recovery. */
+const SETTLE_MS = 2000;
+
+export class ValueMaintenance {
+  readonly #parts: ValueMaintenanceParts;
+  readonly #values: ExternalValues;
+  #isWorking = false;
+  #isStopped = false;
+  #shrinkAfter = 0;
+  /** When a write last failed, in monotonic ms. Null once writes have worked for SETTLE_MS. */
+  #failedAt: number | null = null;
+  #hadDropped = false;
+  #recoverAfter = 0;
+
+  constructor(parts: ValueMaintenanceParts) {
+    this.#parts = parts;
+    this.#values = parts.machine.keyspace.externalValues;
+  }
+
+  get fileBytes(): number {
+    return this.#parts.file.bytes;
+  }
+
+  poll(): void {
+    this.#trackFailures();
+    this.#trackDropped();
+    if (this.#isWorking || !(this.#values.spill(SPILL_STEP_BYTES) || this.#shouldShrink)) return;
+    this.#work().catch(this.#parts.fatal);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #work(): Promise<void> {
+    const { clock, file } = this.#parts;
+    this.#isWorking = true;
+    for (;;) {
+      await pause(clock, REST_MS);
+      if (this.#isStopped) return;
+      if (this.#values.spill(SPILL_STEP_BYTES)) continue;
+      if (!this.#shouldShrink) break;
+      if (!(await file.shrink())) this.#shrinkAfter = clock.monotonic() + SETTLE_MS;
+    }
+    this.#isWorking = false;
+  }
+
+  get #shouldShrink(): boolean {
+    const { file, space, clock } = this.#parts;
+    const isLow = space.spareBytes < LOW_DISK_FACTOR * file.bytes;
+    const slack = (isLow ? LOW_DISK_SLACK_FACTOR : SLACK_FACTOR) * file.usedBytes;
+    return file.bytes > file.usedBytes + slack && clock.monotonic() >= this.#shrinkAfter;
+  }
+
+  #trackFailures(): void {
+    const { clock, logger, file } = this.#parts;
+    if (this.#values.isFailing) {
+      if (this.#failedAt === null) {
+        logger.warn('Cannot write to the value file; keeping mail bodies in memory', {
+          reason: file.lastFailure,
+        });
+      }
+      this.#failedAt = clock.monotonic();
+    } else if (this.#failedAt !== null && clock.monotonic() - this.#failedAt > SETTLE_MS) {
+      logger.info('Writes to the value file no longer fail');
+      this.#failedAt = null;
+    }
+  }
+
+  #trackDropped(): void {
+    const { clock, logger, isReceiving } = this.#parts;
+    const hasDropped = this.#values.dropped > 0;
+    if (hasDropped && !this.#hadDropped) {
+      this.#recoverAfter = clock.monotonic() + SETTLE_MS;
+      logger.error('The mail queue fits neither on disk nor in memory; refusing clients', {
+        next: 'free disk space; this node then recovers by itself',
+      });
+    } else if (this.#hadDropped && !hasDropped) {
+      logger.info('This node holds the whole mail queue again');
+    }
+    this.#hadDropped = hasDropped;
+    if (!hasDropped || this.#failedAt !== null || isReceiving()) return;
+    if (clock.monotonic() >= this.#recoverAfter) this.#recoverDropped();
+  }
+
+  /** The member's own files are preferred. Another member's snapshot helps if the queue shrank. */
+  #recoverDropped(): void {
+    const { space, file, store, machine, integrity, diskMonitor, reload } = this.#parts;
+    const { totalBytes, externalBytes } = machine.keyspace;
+    if (integrity.quarantined) return;
+    if (space.spareBytes + file.bytes > (store.snapshot?.bytes ?? 0) + store.logBytes) {
+      reload('the disk has room for the mail queue again');
+    } else if (space.spareBytes > totalBytes + externalBytes && diskMonitor.othersCanLead()) {
+      integrity.replaceData('mail bodies did not fit on the disk');
+    }
+  }
+}
