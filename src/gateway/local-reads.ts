@@ -1,10 +1,17 @@
 // Reads the local keyspace directly, for requests that touch thousands of keys. The cluster must be
 // unsharded, and the caller must first await `untilReadable` (group-calls.ts).
 
+import RedisParser from 'redis-parser';
 import type { JobStore } from '../client/jobs/store.js';
 import { pause } from '../platform/deadline.js';
 import type { User } from '../store/machine/acl/users.js';
-import { DoubleReply, ErrorReply, ItemsReply, type Reply } from '../store/resp/reply.js';
+import {
+  DoubleReply,
+  EncodedList,
+  ErrorReply,
+  ItemsReply,
+  type Reply,
+} from '../store/resp/reply.js';
 import type { Server } from '../store/server/server.js';
 import { ReplyError } from './resp-pipeline.js';
 
@@ -65,6 +72,19 @@ function toPlainValue(reply: Reply): PlainValue {
   }
   if (reply instanceof DoubleReply) return String(reply.value);
   if (reply instanceof ItemsReply) return reply.items.map(toPlainValue);
+  if (reply instanceof EncodedList) return decodeList(reply);
   if (Array.isArray(reply)) return (reply as readonly Reply[]).map(toPlainValue);
   return reply as number | null;
+}
+
+function decodeList({ encoded }: EncodedList): PlainValue[] {
+  const items: PlainValue[] = [];
+  const parser = new RedisParser({
+    returnReply: (item: PlainValue) => items.push(item),
+    returnError(error) {
+      throw error;
+    },
+  });
+  parser.execute(Buffer.concat(encoded));
+  return items;
 }

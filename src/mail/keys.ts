@@ -10,6 +10,7 @@
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
+//   <ns>{q}:history...     the mail history (history/streams.ts)
 //   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`
 
 import type { Store } from '../client/connection/store.js';

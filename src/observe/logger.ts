@@ -88,7 +88,9 @@ function createPino(
         log: (fields) => (format === 'json' ? fields : {}),
       },
     },
-    format === 'json' ? lines : new TextStream(lines, timestamps, forms),
+    format === 'json'
+      ? { write: (line) => lines.write(`${escapeControls(line.trimEnd())}\n`) }
+      : new TextStream(lines, timestamps, forms),
   );
 }
 

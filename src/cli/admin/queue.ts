@@ -2,6 +2,8 @@
 
 import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { nullIfDenied } from '../../client/jobs/store.js';
+import { describeReach } from '../../mail/history/reader.js';
 import type {
   DestinationStatus,
   MailDetails,
@@ -17,6 +19,7 @@ import {
 } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
+import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
@@ -66,10 +69,11 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: listDestinations,
   },
+  HISTORY_SUBCOMMAND,
   {
     name: 'queue show',
     args: '<id>',
-    help: 'show envelope, header and last reply',
+    help: 'show envelope, timeline and header, also after delivery',
     options: [NAMESPACE],
     run: showMessage,
   },
@@ -133,11 +137,30 @@ async function listMessages(
 ): Promise<Answer> {
   const control = await openQueue(session, given);
   const found = await control.list(filterOf(given), Number(given.limit ?? DEFAULT_LIMIT));
+  if (found.total === 0 && !session.isJson) {
+    return { lines: await emptyListLines(control, filterOf(given)), data: found };
+  }
   const now = Date.now();
   return {
     lines: [...found.messages.flatMap((entry) => entryLines(entry, now)), totalLine(found)],
     data: found,
   };
+}
+
+const RECENT_MESSAGES_SHOWN = 5;
+
+/** Mail for an address that is not in the queue has usually been delivered or bounced. */
+async function emptyListLines({ history }: QueueControl, filter: MailFilter): Promise<string[]> {
+  const { from, to, ...others } = filter;
+  const isByAddress = (from ?? to) !== undefined && Object.keys(others).length === 0;
+  const page = isByAddress
+    ? await history.search({ from, to }, RECENT_MESSAGES_SHOWN).catch(nullIfDenied)
+    : null;
+  if (page === null || page.messages.length === 0) return ['No messages.'];
+  return [
+    'No messages in the queue. The latest in `queue history`:',
+    ...page.messages.flatMap(summaryLines),
+  ];
 }
 
 const RECIPIENTS_SHOWN = 3;
@@ -215,13 +238,25 @@ async function showMessage(
   [id = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const found = await (await openQueue(session, given)).show(id);
-  if (found === null) throw notInQueueError(id);
-  return { lines: detailLines(found, Date.now()), data: found };
+  const control = await openQueue(session, given);
+  const found = await control.show(id);
+  const history = await control.history.message(id).catch(nullIfDenied);
+  const timeline = history === null ? [] : timelineLines(history);
+  if (found !== null) {
+    const header = found.header === '' ? [] : ['', ...found.header.split(/\r?\n/)];
+    return {
+      lines: [...detailLines(found, Date.now()), ...timeline, ...header],
+      data: { ...found, history },
+    };
+  }
+  if (history !== null)
+    return { lines: [...envelopeLines(history), ...timeline], data: { id, history } };
+  const reach = await control.history.oldestAt().then(describeReach, nullIfDenied);
+  throw new CliError([notInQueueError(id).message, reach].filter(Boolean).join('; '));
 }
 
 function detailLines(found: MailDetails, now: number): string[] {
-  const { id, state, from, to, bytes, receivedAt, attempts, reason, failures, header } = found;
+  const { id, state, from, to, bytes, receivedAt, attempts, reason, failures } = found;
   const time = `${new Date(receivedAt).toISOString()}, ${formatDuration(now - receivedAt)} ago`;
   const client = found.client === '' ? 'composed' : `from ${found.client} (${found.helo})`;
   const login = found.user === '' ? '' : ` as ${found.user}`;
@@ -237,8 +272,7 @@ function detailLines(found: MailDetails, now: number): string[] {
     ...(reason === '' ? [] : [['Last reply', reason]]),
     ...failures.map((one, at) => [at === 0 ? 'Returned' : '', `<${one.to}>: ${one.reason}`]),
   ];
-  const lines = table(['', ''], rows).slice(1);
-  return header === '' ? lines : [...lines, '', ...header.split(/\r?\n/)];
+  return table(['', ''], rows).slice(1);
 }
 
 async function printRawMessage(

@@ -2,6 +2,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { systemEntropy } from '../../platform/entropy.js';
+import { JOURNAL, type Journaled } from './journal.js';
 import { JsonText } from './json-text.js';
 import type { KeysOfJob } from './keys.js';
 import { LANE } from './lanes.js';
@@ -94,7 +95,7 @@ export function splitIntoSteps(flows: readonly PreparedJob[][]): PreparedJob[][]
 }
 
 /** A validated job, encoded for the enqueue script. */
-export interface PreparedJob extends KeysOfJob {
+export interface PreparedJob extends KeysOfJob, Journaled {
   readonly idempotencyKey: string | undefined;
   /** True if the job has no delay. */
   readonly isReady: boolean;
@@ -177,7 +178,7 @@ const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
 /** `link` encodes the job's parent, children and result TTL; see lua/adding.lua. */
 export function prepare(
-  job: NewJob & { readonly [LANE]?: string },
+  job: NewJob & { readonly [LANE]?: string; readonly [JOURNAL]?: readonly string[] },
   now: number,
   { tries, reason }: FailureHistory = NO_FAILURES,
   link = '',
@@ -206,7 +207,8 @@ export function prepare(
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',
     `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${truncateReason(reason)}\n${data}`,
   ];
-  return { id, parts, isInline, idempotencyKey, args, size, isReady: delayMs === 0 };
+  const prepared = { id, parts, isInline, idempotencyKey, args, size, isReady: delayMs === 0 };
+  return job[JOURNAL] === undefined ? prepared : { ...prepared, [JOURNAL]: job[JOURNAL] };
 }
 
 function delayOf({ held, delayMs }: NewJob): number {

@@ -21,6 +21,7 @@
 //   <q>wake      zset with one element while a waiting worker should look for jobs
 //   <q>links     hash of jobs that others wait for (lua/following.lua)
 //   <q>events    stream of recent events, while there are subscribers or awaited jobs
+//   <q>history   stream of journal entries (journal.ts); only the mail queue has one
 //   <q>result:<id>  string, the progress of a job whose result is kept, then its result
 //   <q>job:<id>  string, payload and headers as JSON, if larger than INLINE_BYTES_MAX in lua.ts;
 //                <q>job:<id>:<n> is part n of the job

@@ -1,6 +1,7 @@
 // Queue administration: bulk job changes, the dead-letter queue, limits and pausing.
 
 import { checkIdentifier, integer, invalidJobError } from './job.js';
+import { JOURNAL, type Journaled } from './journal.js';
 import type { QueueKeys } from './keys.js';
 import { type JobState, QueueView } from './queue-view.js';
 import { loadStates } from './records.js';
@@ -95,6 +96,14 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return this.#inBatches(ids, (batch) => this.#steps.each(retry, ['h', ...batch]));
   }
 
+  /** Like the method named `change`, but writes journal entries. Not part of the public API. */
+  [JOURNAL](change: 'hold' | 'release' | 'remove', jobs: readonly Journaled[]): Promise<boolean[]> {
+    const ids = jobs.map(({ id }) => checkIdentifier('id', id));
+    if (change === 'remove') return this.#remove(ids, 'wld', jobs);
+    if (change === 'hold') return this.#steps.each(hold, ids, [], jobs);
+    return this.#steps.each(retry, ['h', ...ids], [], jobs);
+  }
+
   /** Retries every job in the dead-letter queue. Returns the number of jobs. */
   retryDead(): Promise<number> {
     return this.#changeDeadJobs(0, (ids) => this.retry(ids));
@@ -149,11 +158,15 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 
   /** `places` selects job states by letter: w waiting, l leased, d dead. */
-  async #remove(ids: readonly string[], places: string): Promise<boolean[]> {
+  async #remove(
+    ids: readonly string[],
+    places: string,
+    jobs?: readonly Journaled[],
+  ): Promise<boolean[]> {
     const states = await loadStates(this.store, this.keys, ids);
     const keys = ids.map((id, at) => this.keys.of({ id, parts: states[at]?.job.parts ?? 0 }));
     const digits = keys.flatMap((group) => group.map((_, at) => (at === 0 ? '1' : '0')));
-    return this.#steps.each(remove, [places, ...digits], keys.flat());
+    return this.#steps.each(remove, [places, ...digits], keys.flat(), jobs);
   }
 
   async #inBatches(

@@ -487,8 +487,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     // If a worker in this process is idle, the same script call leases the job to it.
     const isTaken = !evenIfFull && jobs.some(({ isReady }) => isReady) && this.#wakeUps.call();
     const adding = isTaken
-      ? this.#steps.handOver(args, keys)
-      : this.#steps.run(evenIfFull ? enqueueEvenIfFull : enqueue, args, keys);
+      ? this.#steps.handOver(args, keys, jobs)
+      : this.#steps.run(evenIfFull ? enqueueEvenIfFull : enqueue, args, keys, jobs);
     const words = (await adding).split(' ');
     // The script created the queue, so it may have been deleted since it was registered.
     if (words.length > jobs.length) await this.#register(true);
@@ -528,15 +528,20 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     }
     const args = runs.flatMap((run) => [run.token, run.keys, run.ids.length, ...run.ids]);
     if (results.length > 0) args.push('', ...results);
-    return this.#steps.ack(args, keys);
+    return this.#steps.ack(
+      args,
+      keys,
+      jobs.map(({ lease }) => lease),
+    );
   }
 
   async #endLease(
-    { id, token, keepsResult, children }: Lease & Partial<Job>,
+    lease: Lease & Partial<Job>,
     what: 'retry' | 'dead' | 'release',
     delay: readonly number[],
     { reason, stack, data, follower }: Failure,
   ): Promise<'retry' | 'dead' | 'lost'> {
+    const { id, token, keepsResult, children } = lease;
     const args = [token, what, ...delay, encodeFailure(reason, stack)];
     args.push(data === undefined ? '' : serializeJobData(data, { keepsResult, children }));
     const next = follower && prepare(follower, this.#options.clock.now());
@@ -545,6 +550,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       nack,
       [...args, ...(next?.args ?? [])],
       [this.#keys.job(id), ...(next === undefined ? [] : this.#keysOf(next))],
+      [lease],
     );
     if (reply === '?') throw missingPartError(next?.id ?? '');
     return reply === 'w' ? 'retry' : reply === 'd' ? 'dead' : 'lost';

@@ -5,6 +5,7 @@ import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { isStoreFull } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
+import { type Journaled, journalArgs, withJournal } from './journal.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
 import { forEachJobBatch, isWrongTypeError, renameWrongTypeKeys } from './repair.js';
@@ -35,6 +36,7 @@ interface PendingCall {
   readonly step: CombinableScript;
   readonly args: readonly StoreValue[];
   readonly moreKeys: readonly string[];
+  readonly jobs: readonly Journaled[];
   readonly resolve: (reply: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -61,23 +63,28 @@ export class QueueSteps {
     this.#onDamage = options.onDamage;
   }
 
+  /** The step also writes the journal entries of those `jobs` that it changes. */
   async run(
     script: Script,
     args: readonly StoreValue[],
     moreKeys?: readonly string[],
+    jobs?: readonly Journaled[],
   ): Promise<string> {
-    return String(await this.ask(script, args, moreKeys));
+    return String(await this.ask(script, args, moreKeys, jobs));
   }
 
   /** Like run(), but returns the raw reply, which may be an array. */
   async ask(
-    script: Script,
+    plain: Script,
     args: readonly StoreValue[],
     moreKeys: readonly string[] = [],
+    jobs: readonly Journaled[] = [],
   ): Promise<unknown> {
+    const journal = journalArgs(jobs);
+    const script = journal.length === 0 ? plain : withJournal(plain);
     const caller = this.#acquireCallerId();
     const keys = [...this.#keys.all, this.#replyKeyOf(caller), ...moreKeys];
-    const numbered = [(this.#sequenceNumber += 1), ...args];
+    const numbered = [(this.#sequenceNumber += 1), ...args, ...journal];
     try {
       return await this.#store.script(script, keys, numbered, this.#timeoutMs);
     } catch (error) {
@@ -89,28 +96,37 @@ export class QueueSteps {
   }
 
   /** Acknowledges jobs. A lease request in the same event loop turn shares the script call. */
-  async ack(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<boolean[]> {
+  async ack(
+    args: readonly StoreValue[],
+    moreKeys: readonly string[],
+    jobs: readonly Journaled[],
+  ): Promise<boolean[]> {
     const atEnd = (send: () => void): void => this.#clock.endOfTurn(send);
-    return parseBooleans(await this.#combineWithLease(ACK, args, moreKeys, atEnd));
+    return parseBooleans(await this.#combineWithLease(ACK, args, moreKeys, jobs, atEnd));
   }
 
   /** Enqueues jobs, sharing one script call with the lease request of a newly woken worker. */
-  async handOver(args: readonly StoreValue[], moreKeys: readonly string[]): Promise<string> {
+  async handOver(
+    args: readonly StoreValue[],
+    moreKeys: readonly string[],
+    jobs: readonly Journaled[],
+  ): Promise<string> {
     // The worker requests its lease at the end of this turn, so wait one turn longer.
     const later = (send: () => void): void =>
       this.#clock.endOfTurn(() => this.#clock.endOfTurn(send));
-    return String(await this.#combineWithLease(ENQUEUE, args, moreKeys, later));
+    return String(await this.#combineWithLease(ENQUEUE, args, moreKeys, jobs, later));
   }
 
   #combineWithLease(
     step: CombinableScript,
     args: readonly StoreValue[],
     moreKeys: readonly string[],
+    jobs: readonly Journaled[],
     then: (send: () => void) => void,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#sendPending();
-      const pending = { step, args, moreKeys, resolve, reject };
+      const pending = { step, args, moreKeys, jobs, resolve, reject };
       this.#pendingCall = pending;
       then(() => {
         if (this.#pendingCall === pending) this.#sendPending();
@@ -123,9 +139,9 @@ export class QueueSteps {
     const pending = this.#pendingCall;
     this.#pendingCall = null;
     if (pending === null) return this.ask(lease, args);
-    const { step, args: own, moreKeys, resolve, reject } = pending;
+    const { step, args: own, moreKeys, jobs, resolve, reject } = pending;
     try {
-      const reply = await this.ask(step.withLease, [own.length, ...own, ...args], moreKeys);
+      const reply = await this.ask(step.withLease, [own.length, ...own, ...args], moreKeys, jobs);
       const [lines, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
       const end = lines.indexOf('\n');
       resolve(lines.slice(0, end));
@@ -142,8 +158,8 @@ export class QueueSteps {
     const pending = this.#pendingCall;
     this.#pendingCall = null;
     if (pending === null) return;
-    const { step, args, moreKeys, resolve, reject } = pending;
-    this.ask(step.alone, args, moreKeys).then(resolve, reject);
+    const { step, args, moreKeys, jobs, resolve, reject } = pending;
+    this.ask(step.alone, args, moreKeys, jobs).then(resolve, reject);
   }
 
   #acquireCallerId(): number {
@@ -168,8 +184,9 @@ export class QueueSteps {
     script: Script,
     args: readonly StoreValue[],
     moreKeys?: readonly string[],
+    jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
-    return parseBooleans(await this.run(script, args, moreKeys));
+    return parseBooleans(await this.run(script, args, moreKeys, jobs));
   }
 }
 

@@ -11,6 +11,7 @@ import { jobRoutes } from './jobs.js';
 import { keyRoutes } from './keys.js';
 import { kvRoutes } from './kv.js';
 import { mailRoutes } from './mail.js';
+import { mailHistoryRoutes } from './mail-history.js';
 import { mailQueueRoutes } from './mail-queue.js';
 import { queueRoutes } from './queues.js';
 import { rebalanceRoutes } from './rebalance.js';
@@ -31,6 +32,7 @@ const apiRoutes: readonly Route[] = [
   ...adminRoutes,
   ...mailRoutes,
   ...mailQueueRoutes,
+  ...mailHistoryRoutes,
 ];
 
 export const allRoutes: readonly Route[] = [

@@ -90,7 +90,9 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
   const eightBit = body.some((byte) => byte > 127);
   const envelope = { from: '', to: [to], eightBit, smtpUtf8: !isAscii(to) };
   const origin = { node: nodeId, clientIp: '', helo: '', user: '' };
-  return { id, facts: { envelope, sizeBytes: body.length, receivedAt: now, ...origin }, body };
+  const messageId = `${id}@${hostname}`;
+  const facts = { envelope, sizeBytes: body.length, receivedAt: now, messageId, ...origin };
+  return { id, facts, body };
 }
 
 function explanation({ hostname, notices }: BounceInput): string {

@@ -10,6 +10,8 @@ import type { Job } from '../../client/jobs/job.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { domainOf } from '../address/domains.js';
+import type { MailEventData } from '../history/history-types.js';
+import type { HistoryRecorder } from '../history/recorder.js';
 import type { DkimKeys } from '../message/dkim.js';
 import { type NotifyCondition, wantsNotice } from '../message/dsn.js';
 import { headerOf } from '../message/message-head.js';
@@ -25,6 +27,12 @@ import {
 } from '../queue/queue.js';
 import { crashesBefore, parkedMs, type RetrySettings } from '../queue/retry.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
+import {
+  attemptEvents,
+  deferralDigest,
+  mentionsReason,
+  type RecipientSessions,
+} from './attempt-events.js';
 import { composeBounce, type RecipientNotice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
 import { type DeliveryOutcome, outcomeOf } from './outcome.js';
@@ -34,7 +42,12 @@ import { STOPPING_REASON } from './send-error.js';
 import { mergeResults, type SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { ANSWER_MS } from './smtp/phase-limits.js';
-import { allRefused, type OutgoingMessage, type RecipientRefusal } from './smtp/sending.js';
+import {
+  allRefused,
+  type OutgoingMessage,
+  type RecipientRefusal,
+  type ServerSession,
+} from './smtp/sending.js';
 
 /** `waiting`: no attempt was made, because the destination is paused or at its limit. */
 export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
@@ -42,6 +55,7 @@ export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'l
 export interface DeliveryOptions extends RetrySettings {
   readonly leaseMs: number;
   readonly queue: MailQueue;
+  readonly history: HistoryRecorder;
   readonly nextHops: NextHops;
   readonly routing: Routing;
   readonly dkim: DkimKeys;
@@ -60,6 +74,7 @@ interface FinishedAttempt {
   readonly result: SentTo;
   readonly head: HeadReader;
   readonly startedAt: number;
+  readonly sessions: RecipientSessions;
 }
 
 /** A message fails after this many consecutive worker crashes during its delivery. */
@@ -114,11 +129,12 @@ export class Delivery {
       return reading;
     };
     try {
-      const result = await this.#sendToAll(job, message, head);
+      const sessions: RecipientSessions = new Map();
+      const result = await this.#sendToAll(job, message, head, sessions);
       if (result !== null && 'is' in result)
         return await this.#postpone(job, message, head, result);
       if (result !== null)
-        return await this.#finishAttempt(job, message, { result, head, startedAt });
+        return await this.#finishAttempt(job, message, { result, head, startedAt, sessions });
       return this.#awaitingFinalReply.has(job.id)
         ? await this.#abandon(job)
         : await this.#release(job);
@@ -141,7 +157,7 @@ export class Delivery {
       await this.#scheduler.requeue(job, wait, 0);
       return 'waiting';
     }
-    const { clock, log, random, maxAgeMs } = this.#options;
+    const { clock, log, random, maxAgeMs, history, nodeId } = this.#options;
     const { id, facts, attempt: number } = message;
     const now = clock.now();
     const ageMs = now - facts.receivedAt;
@@ -160,6 +176,12 @@ export class Delivery {
     const recorded = await this.#scheduler.requeue(job, wait, parkedMs(this.#options, ageMs));
     if (recorded && job.reason !== wait.reason) {
       logAttempt(log, { ...attempt, recorded, bounce: null }, outcome);
+    }
+    const isNewReason = !mentionsReason(job.reason, wait.reason);
+    if (recorded && isNewReason) {
+      // A pause uses no attempt.
+      const events = attemptEvents(message, outcome, nodeId);
+      history.append(events.map((event) => ({ ...event, attempt: undefined })));
     }
     return 'waiting';
   }
@@ -194,6 +216,7 @@ export class Delivery {
     job: Job,
     { facts, attempt }: QueuedMessage,
     head: HeadReader,
+    sessions: RecipientSessions,
   ): Promise<SentTo | Deferral | null> {
     const { routing, clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
@@ -211,6 +234,9 @@ export class Delivery {
       sizeBytes,
       dsn,
       isRetry: attempt > 1,
+      onTransaction(offered: readonly string[], session: ServerSession) {
+        for (const recipient of offered) sessions.set(recipient, session);
+      },
     };
     const results: SentTo[] = [];
     const skipped: SentTo[] = [];
@@ -282,7 +308,7 @@ export class Delivery {
   async #finishAttempt(
     job: Job,
     message: QueuedMessage,
-    { result, head, startedAt }: FinishedAttempt,
+    { result, head, startedAt, sessions }: FinishedAttempt,
   ): Promise<DeliveryResult> {
     const { clock, random } = this.#options;
     const durationMs = clock.monotonic() - startedAt;
@@ -291,7 +317,7 @@ export class Delivery {
     const outcome = outcomeOf(this.#options, message, attempt, result, random);
     const { id, facts } = message;
     const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
-    return this.#recordAndLog(job, message, head, outcome, about);
+    return this.#recordAndLog(job, message, head, outcome, about, sessions);
   }
 
   async #recordAndLog(
@@ -300,12 +326,15 @@ export class Delivery {
     head: HeadReader,
     outcome: DeliveryOutcome,
     about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
+    sessions?: RecipientSessions,
   ): Promise<DeliveryResult> {
-    const { queue, log } = this.#options;
+    const { queue, log, nodeId } = this.#options;
     const bounce = await this.#composeBounce(job, message, head, outcome);
     const recipients = [...message.failures, ...outcome.failed];
     const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
-    const recording = this.#recordOutcome(job, message, outcome, { reason, recipients, bounce });
+    const events = attemptEvents(message, outcome, nodeId, sessions);
+    const failures = { reason, recipients, bounce };
+    const recording = this.#recordOutcome(job, message, outcome, failures, events);
     // This node has the open connection, so it should lease the destination's next message.
     queue.jobs.wakeWorker();
     const recorded = await recording;
@@ -321,15 +350,23 @@ export class Delivery {
     { facts }: QueuedMessage,
     { deferred, delayMs, isLate, progress }: DeliveryOutcome,
     failures: Failures,
+    events: readonly MailEventData[],
   ): Promise<boolean> {
-    const { queue } = this.#options;
+    const { queue, history } = this.#options;
     if (deferred.length > 0) {
       const waiting = deferred.map((one) => one.to);
-      const rest = { ...factsFor(facts, waiting), progress };
-      return queue.retry(job, isLate ? { ...rest, isDelayTold: true } : rest, delayMs, failures);
+      const recorded = history.isEnabled && { lastDeferral: deferralDigest(deferred) };
+      const rest = { ...factsFor(facts, waiting), progress, ...recorded };
+      return queue.retry(
+        job,
+        isLate ? { ...rest, isDelayTold: true } : rest,
+        delayMs,
+        failures,
+        events,
+      );
     }
-    if (failures.recipients.length > 0) return queue.fail(job, failures);
-    return queue.ack(job, failures.bounce);
+    if (failures.recipients.length > 0) return queue.fail(job, failures, events);
+    return queue.ack(job, failures.bounce, events);
   }
 
   /** Composes the notification. Null if none was requested, or the sender is `<>`. */

@@ -18,4 +18,8 @@ export interface ReceivedMessage {
   readonly clientIp: string;
   readonly helo: string;
   readonly user: string;
+  /** Without angle brackets. Older versions do not record it. */
+  readonly messageId?: string;
+  /** Only with history.subjects. */
+  readonly subject?: string;
 }

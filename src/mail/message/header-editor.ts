@@ -9,6 +9,8 @@ const AUTHOR_BYTES_MAX = 1_000;
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
 const FROM_BYTES_MAX = 64 * 1_024;
+const CAPTURED_FIELDS = ['message-id', 'subject'] as const;
+const CAPTURED_BYTES_MAX = 2_000;
 const FIELD_NAME = /^([!-9;-~]+)[ \t]*:/;
 const MBOX_LINE = /^>*From /;
 const EMPTY_LINE = Buffer.from('\r\n');
@@ -44,6 +46,8 @@ export class HeaderEditor {
   readonly #rules: HeaderRules;
   readonly #fieldNames = new Set<string>();
   readonly #fromFields: string[] = [];
+  readonly #capturedFields = new Map<string, string>();
+  #isCapturing = false;
   #receivedCount = 0;
   #partialLine = EMPTY;
   /** A possible mbox separator, held until the next line confirms it. */
@@ -60,6 +64,14 @@ export class HeaderEditor {
 
   get isOver(): boolean {
     return this.#isHeaderDone;
+  }
+
+  /** The unfolded beginning of the first field with this name; null if there is none. */
+  fieldValue(name: (typeof CAPTURED_FIELDS)[number]): string | null {
+    const field = this.#capturedFields.get(name);
+    if (field === undefined) return null;
+    const value = Buffer.from(field.slice(field.indexOf(':') + 1), 'latin1').toString();
+    return value.replaceAll('\r\n', '').trim();
   }
 
   add(chunk: Buffer): SplitChunk {
@@ -81,6 +93,7 @@ export class HeaderEditor {
       if (!this.#isMidLine && !this.#acceptHeaderLine(line))
         return this.#endHeader(kept, bytes.subarray(from));
       if (this.#currentField === 'from') this.#appendToFrom(line);
+      if (this.#isCapturing) this.#capture(line);
       if (this.#isHoldingFrom) {
         if (this.#fromFields[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#flushFrom());
       } else if (this.#currentField !== '' && !this.#rules.removed.has(this.#currentField))
@@ -111,6 +124,8 @@ export class HeaderEditor {
       return true;
     }
     this.#currentField = name;
+    this.#isCapturing =
+      !this.#fieldNames.has(name) && CAPTURED_FIELDS.some((each) => each === name);
     this.#fieldNames.add(name);
     if (name === 'received') this.#receivedCount += 1;
     if (name === 'from') {
@@ -130,6 +145,12 @@ export class HeaderEditor {
     const rewritten = withRewrittenAuthors(field, rewriteAuthor);
     if (rewritten !== field || completed === field) return Buffer.from(rewritten, 'latin1');
     return Buffer.from(withRewrittenAuthors(completed, rewriteAuthor), 'latin1');
+  }
+
+  #capture(line: Buffer): void {
+    const text = this.#capturedFields.get(this.#currentField) ?? '';
+    const more = line.toString('latin1', 0, CAPTURED_BYTES_MAX - text.length);
+    this.#capturedFields.set(this.#currentField, text + more);
   }
 
   #appendToFrom(line: Buffer): void {

@@ -54,6 +54,7 @@ import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
 import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, SmtpMetrics } from '../telemetry/metrics.js';
+import { HistoryService } from './history-service.js';
 
 /** The configuration, and the contents of the files that it names. */
 export interface MailFiles {
@@ -110,6 +111,7 @@ export class MailService {
   #clientNames: ClientNames;
   readonly #hiddenProxies: HiddenProxies;
   #admission: ClientAdmission;
+  readonly history: HistoryService;
   readonly queue: MailQueue;
   readonly capacity: QueueCapacity;
   readonly callbacks: SmtpCallbacks;
@@ -138,10 +140,19 @@ export class MailService {
     });
     this.limits = this.#createRateLimits();
     this.relay = new RelayPolicy(config);
+    this.history = new HistoryService({
+      store: this.store,
+      config: () => this.#deps.config,
+      metrics: this.metrics,
+      clock,
+      log: log.child('history'),
+      random: parts.random,
+    });
     this.capacity = new QueueCapacity({
       store: this.store,
       namespace: config.namespace,
       maxBytes: () => this.#deps.config.queueMaxBytes,
+      withRoom: (write) => this.history.recorder.withRoom(write),
       groupsOf: (recipient, sender) => this.#groupsOf(recipient, sender),
       clock,
       log: log.child('queue'),
@@ -149,6 +160,7 @@ export class MailService {
     this.queue = new MailQueue(this.store, config.namespace, {
       ...config,
       destinationOf: this.#destinationOf,
+      history: this.history.recorder,
       onDamage: (id, reason) => {
         if (!id.startsWith(config.namespace)) log.error('Message lost', { id, reason });
         else log.error('Moved unexpected data out of a queue key', { key: id, reason });
@@ -180,6 +192,7 @@ export class MailService {
     this.#recipients = this.#createRecipientChecks();
     this.#clientNames = new ClientNames(config.nextHopDns, this.#deps.clock);
     this.#admission = this.#createAdmission(this.#admission);
+    this.history.reload();
     this.callbacks.use(this.#callbackOptions());
     this.#warnOfProblems();
   }
@@ -193,6 +206,7 @@ export class MailService {
       certificate,
       this.store.loginProblem,
       this.#recipients.problem,
+      this.history.recorder.problem,
       ...proxies,
       ...this.#resolverHealth.problems,
     ].filter((each) => each !== '');
@@ -209,6 +223,7 @@ export class MailService {
     return new DeliveryWorker({
       ...config,
       queue: this.queue,
+      history: this.history.recorder,
       nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),
       store: this.store,
       dkim: new DkimKeys(this.#deps.dkimKeys),
@@ -244,6 +259,7 @@ export class MailService {
   start(): void {
     this.sessions.start();
     this.capacity.start();
+    this.history.start();
     this.#removalTimer = this.#deps.clock.every(REMOVAL_POLL_MS, () => void this.#logRemovals());
   }
 
@@ -254,7 +270,7 @@ export class MailService {
     this.capacity.stop();
     this.limits.stop();
     this.#recipients.close();
-    await this.sessions.stop();
+    await Promise.all([this.sessions.stop(), this.history.stop()]);
   }
 
   async #logRemovals(): Promise<void> {
@@ -426,6 +442,7 @@ export class MailService {
       log,
       admission: this.#admission,
       capacity: this.capacity,
+      history: this.history.recorder,
       names: this.#clientNames,
       senders: new SenderRules(config.authSenders, config.authUsers),
       hiddenProxies: this.#hiddenProxies,
@@ -442,6 +459,7 @@ export class MailService {
         log,
         hostname,
         maxMessageBytes,
+        recordsSubjects: config.historyEnabled && config.historySubjects,
         rewriter: this.#deps.rewriter,
         dkim: new DkimKeys(dkimKeys),
         defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,

@@ -47,6 +47,10 @@ export class ClientConnection {
     return this.#socket instanceof TLSSocket;
   }
 
+  get tlsSocket(): TLSSocket | null {
+    return this.#socket instanceof TLSSocket ? this.#socket : null;
+  }
+
   get hasInput(): boolean {
     return this.#unreadInput.length > 0 || this.#socket.readableLength > 0;
   }

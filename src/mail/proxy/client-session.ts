@@ -9,6 +9,7 @@ import type { Clock } from '../../platform/clock.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError, logFailedHandshake } from '../receive/handshake-log.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
 import type { Purpose } from '../settings/ports.js';
+import { logInboundTls, tlsDetailsOf } from '../telemetry/mail-log.js';
 import { type ClientConnection, SessionClosedError } from './client-connection.js';
 import {
   ClientGoneError,
@@ -149,6 +150,7 @@ export class ClientSession {
     const { client, log } = this.#options;
     try {
       await client.startTls(tls, isImplicit);
+      logInboundTls(log, { client: this.#clientIp, name: '' }, tlsDetailsOf(client.tlsSocket));
     } catch (error) {
       const cause = client.tlsError ?? new Error(CLOSED_IN_HANDSHAKE);
       if (!isImplicit || isTlsError(cause)) logFailedHandshake(log, this.#clientIp, cause);

@@ -38,6 +38,8 @@ export interface CapacityOptions {
   readonly maxBytes: () => number | null;
   /** The job groups in which mail for the recipient's destination may wait. */
   readonly groupsOf: (recipient: string, sender: string) => Promise<readonly string[]>;
+  /** Runs a write, and trims the history if the store is too full for it. */
+  readonly withRoom: (write: () => Promise<unknown>) => Promise<unknown>;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -191,7 +193,7 @@ export class QueueCapacity {
   async #probeStore(): Promise<void> {
     const { store, namespace } = this.#options;
     try {
-      await store.command('set', `${namespace}{q}:probe`, '', 'XX');
+      await this.#options.withRoom(() => store.command('set', `${namespace}{q}:probe`, '', 'XX'));
       this.#storageProblem = '';
     } catch (error) {
       if (storageShortageOf(error) === '') throw error;

@@ -8,7 +8,7 @@ export interface MailEntry {
   readonly id: string;
   readonly state: MailState;
   readonly from: string;
-  /** The pending recipients; for a failed message, those of the last attempt. */
+  /** The pending recipients; for a failed message, those that failed. */
   readonly to: readonly string[];
   readonly bytes: number;
   /** Unix time in ms. */

@@ -1,14 +1,18 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request. Messages that are still in the 0.1.0 queue are included.
 
-import { DATA_BYTES_MAX } from '../../client/jobs/job.js';
+import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
+import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { encodeEvent } from '../history/events.js';
+import { MailHistory } from '../history/reader.js';
 import { headerOf } from '../message/message-head.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
+import { baseEvent } from './entry-events.js';
 import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
   DestinationStatus,
@@ -60,6 +64,9 @@ const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
 /** Size of the payload prefix that is read first. It nearly always contains the envelope. */
 const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
+/** Each of these jobs can add an event for 100 recipients. */
+const CHANGES_PER_STEP = 100;
+const EVENT_OF_CHANGE = { hold: 'held', release: 'released', remove: 'deleted' } as const;
 
 type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
 
@@ -78,6 +85,7 @@ export class QueueControl {
   readonly #endPauses: () => Promise<void>;
   /** The destinations that are throttled or paused. */
   readonly destinations: () => Promise<DestinationStatus[]>;
+  readonly history: MailHistory;
 
   constructor(store: JobStore, prefix: string, clock: Clock) {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
@@ -88,6 +96,7 @@ export class QueueControl {
     this.#clock = clock;
     this.#endPauses = () => resumeDestinations(store, prefix);
     this.destinations = () => restrictedDestinations(store, prefix);
+    this.history = new MailHistory(store, prefix, clock, (ids) => this.#waitingRecipients(ids));
   }
 
   /** The oldest messages, at most `limit`. */
@@ -173,12 +182,47 @@ export class QueueControl {
     const { admin } = this.#jobs;
     if (what === 'retry') return admin.hurry(ids);
     if (what === 'delete') return this.#delete(ids);
-    return what === 'hold' ? admin.hold(ids) : admin.release(ids);
+    return this.#changeAndRecord(what, ids);
+  }
+
+  async #changeAndRecord(
+    change: keyof typeof EVENT_OF_CHANGE,
+    ids: readonly string[],
+  ): Promise<boolean[]> {
+    const changeBatch = async (batch: readonly string[]): Promise<boolean[]> => {
+      const contents = await this.#readPayloads(batch.map((id) => ({ id })));
+      const jobs = batch.map((id, at) => {
+        const facts = contents[at]?.facts;
+        if (facts?.isInHistory !== true || batch.indexOf(id) < at) return { id };
+        const events = facts.envelope.to.map((to) =>
+          baseEvent(EVENT_OF_CHANGE[change], id, facts, to),
+        );
+        return { id, [JOURNAL]: events.map(encodeEvent) };
+      });
+      return this.#jobs.admin[JOURNAL](change, jobs);
+    };
+    for (const id of ids) checkIdentifier('id', id);
+    const steps: Promise<boolean[]>[] = [];
+    for (let at = 0; at < ids.length; at += CHANGES_PER_STEP) {
+      steps.push(changeBatch(ids.slice(at, at + CHANGES_PER_STEP)));
+    }
+    return (await Promise.all(steps)).flat();
+  }
+
+  async #waitingRecipients(
+    ids: readonly string[],
+  ): Promise<{ to: readonly string[]; isHeld: boolean }[]> {
+    const jobs = (await this.#jobs.admin.outlines(ids)).filter(({ place }) => place !== 'dead');
+    const contents = await this.#readPayloads(jobs);
+    return jobs.map(({ place }, at) => ({
+      to: contents[at]?.facts.envelope.to ?? [],
+      isHeld: place === 'held',
+    }));
   }
 
   /** Frees large bodies at once: operators delete mail to make room. */
   async #delete(ids: readonly string[]): Promise<boolean[]> {
-    const removed = await this.#jobs.admin.remove(ids);
+    const removed = await this.#changeAndRecord('remove', ids);
     const jobs = ids.filter((_, at) => removed[at]);
     await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
     return removed;
@@ -270,14 +314,14 @@ export class QueueControl {
     }
   }
 
-  async #readPayloads(jobs: readonly JobOutline[]): Promise<(MailPayload | null)[]> {
+  async #readPayloads(jobs: readonly { readonly id: string }[]): Promise<(MailPayload | null)[]> {
     const { admin } = this.#jobs;
     const ids = jobs.map(({ id }) => id);
     const texts = await admin.beginnings(ids, ENVELOPE_BYTES);
     return Promise.all(
       texts.map(async (text, at) => {
         const found = parsePayloadPrefix(text);
-        if (found !== undefined || text.length < ENVELOPE_BYTES) return found ?? null;
+        if (found !== undefined || Buffer.byteLength(text) < ENVELOPE_BYTES) return found ?? null;
         const [whole = ''] = await admin.beginnings([ids[at]!], DATA_BYTES_MAX);
         return parsePayloadPrefix(whole) ?? null;
       }),
@@ -313,7 +357,9 @@ function stateOf({ place, at }: JobSummary, now: number): MailState {
 function entryOf(job: JobSummary, content: MailPayload | null, now: number): MailEntry {
   const { id, tries, at, reason } = job;
   const { envelope, sizeBytes = 0, receivedAt = 0 } = content?.facts ?? {};
-  const { from = '', to = [] } = envelope ?? {};
+  const { from = '', to: pending = [] } = envelope ?? {};
+  const failures = job.place === 'dead' ? (content?.failures ?? []) : [];
+  const to = failures.length > 0 ? failures.map((failure) => failure.to) : pending;
   const rest = { bytes: sizeBytes, receivedAt, attempts: tries, at };
   const damage = content === null ? 'its data in the store is missing or damaged' : reason;
   return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };

@@ -6,15 +6,19 @@
 
 import { GroupCommit } from '../../client/jobs/group-commit.js';
 import type { Job, NewJob } from '../../client/jobs/job.js';
+import { JOURNAL } from '../../client/jobs/journal.js';
 import { LANE } from '../../client/jobs/lanes.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { systemClock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
+import type { MailEventData } from '../history/history-types.js';
+import type { HistoryRecorder } from '../history/recorder.js';
 import { dsnFor } from '../message/dsn.js';
 import type { ReceivedMessage } from '../message/envelope.js';
 import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
+import { acceptedEvents, filterEvents } from './entry-events.js';
 import { GroupHints } from './group-hints.js';
 import type { RetryProgress } from './retry.js';
 import { senderLane } from './sender-lane.js';
@@ -43,6 +47,10 @@ export interface MessageFacts extends ReceivedMessage {
   readonly progress?: RetryProgress;
   /** The DKIM-Signature line, which is not in the stored body. */
   readonly signature?: string;
+  /** The history has events of this message, so an operator's changes are recorded too. */
+  readonly isInHistory?: boolean;
+  /** A digest of the last deferral in the history. */
+  readonly lastDeferral?: string;
 }
 
 export interface QueuedMessage {
@@ -90,6 +98,7 @@ export interface QueueSettings {
   readonly failedRetentionMs: number;
   /** Called for each message that is lost to corrupt data in the store. */
   readonly onDamage: (id: string, reason: string) => void;
+  readonly history?: HistoryRecorder;
 }
 
 interface BodyLocation {
@@ -135,15 +144,16 @@ export class MailQueue {
   readonly avoided: AvoidedGroups;
 
   constructor(store: JobStore, prefix: string, settings: QueueSettings) {
-    const { onDamage, commitTimeoutMs } = settings;
+    const { onDamage, commitTimeoutMs, history } = settings;
     this.#settings = settings;
     const intake = { prefix, onDamage, timeoutMs: commitTimeoutMs };
     const clock = store.clock ?? systemClock;
     const timing = new GroupCommit(clock);
     this.groupHints = new GroupHints(clock);
     this.avoided = new AvoidedGroups(clock);
-    this.#intakeQueue = new JobQueue(store, 'q', intake, timing);
-    this.#bodies = new BodyStore(store, 'q', intake);
+    const intakeStore = history?.makingRoomIn(store) ?? store;
+    this.#intakeQueue = new JobQueue(intakeStore, 'q', intake, timing);
+    this.#bodies = new BodyStore(intakeStore, 'q', intake);
     this.jobs = new JobQueue(
       store,
       'q',
@@ -180,12 +190,19 @@ export class MailQueue {
     once?: string,
     isHeld = false,
   ): Promise<string> {
-    const jobs = await this.jobsOf(id, facts, body);
+    const jobs = await this.jobsOf(id, this.#markRecorded(facts), body);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(
       jobs.map((job, at) => {
         const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
-        return this.#intakeQueue.enqueue({ ...job, ...key, held: isHeld });
+        const own = job.payload.facts;
+        const events = [
+          ...acceptedEvents(job.id, own),
+          ...(isHeld ? filterEvents('held', job.id, own) : []),
+        ];
+        return this.#intakeQueue.enqueue(
+          this.#withEvents({ ...job, ...key, held: isHeld }, events),
+        );
       }),
     );
     return ids[0] ?? id;
@@ -287,20 +304,41 @@ export class MailQueue {
     return ((job.payload as MailPayload).large?.parts ?? 1) === 1;
   }
 
-  /** Completes the job, and enqueues the success `notice` if given. False if the lease was lost. */
-  async ack(job: Job, notice: NewMessage | null = null): Promise<boolean> {
-    if (notice !== null) await this.jobs.enqueue(this.#noticeJob(notice), { evenIfFull: true });
-    const isOurs = await this.jobs.ack(job);
+  /**
+   * Completes the job, and enqueues the success `notice` if given. False if the lease was lost.
+   * Like retry() and fail(), it adds `events` to the history in the same step.
+   */
+  async ack(
+    job: Job,
+    notice: NewMessage | null = null,
+    events: readonly MailEventData[] = [],
+  ): Promise<boolean> {
+    if (notice !== null) {
+      const noticeJob = this.#withEvents(this.#noticeJob(notice), noticeEvents(notice));
+      await this.jobs.enqueue(noticeJob, { evenIfFull: true });
+    }
+    const isOurs = await this.jobs.ack(this.#withEvents(job, events));
     if (isOurs) await this.#releaseBody(job);
     return isOurs;
   }
 
   /** Schedules another attempt after `delayMs`, for the recipients listed in `facts`. */
-  async retry(job: Job, facts: MessageFacts, delayMs: number, failed: Failures): Promise<boolean> {
+  async retry(
+    job: Job,
+    facts: MessageFacts,
+    delayMs: number,
+    failed: Failures,
+    events: readonly MailEventData[] = [],
+  ): Promise<boolean> {
     const { reason, recipients: failures } = failed;
-    const payload: MailPayload = { ...(await this.#detachBody(job)), facts, failures };
+    const payload: MailPayload = {
+      ...(await this.#detachBody(job)),
+      facts: this.#markRecorded(facts),
+      failures,
+    };
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
-    return (await this.jobs.nack(job, { reason, delayMs, ...change })) !== 'lost';
+    const lease = this.#withEvents(job, [...events, ...noticeEvents(failed.bounce)]);
+    return (await this.jobs.nack(lease, { reason, delayMs, ...change })) !== 'lost';
   }
 
   /**
@@ -325,11 +363,12 @@ export class MailQueue {
   }
 
   /** Deletes the body. The rest of the message is kept for `failedRetentionMs`. */
-  async fail(job: Job, failed: Failures): Promise<boolean> {
+  async fail(job: Job, failed: Failures, events: readonly MailEventData[] = []): Promise<boolean> {
     const { reason, recipients: failures } = failed;
     const payload: MailPayload = { facts: (job.payload as MailPayload).facts, failures };
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
-    if ((await this.jobs.nack(job, { reason, dead: true, ...change })) === 'lost') return false;
+    const lease = this.#withEvents(job, [...events, ...noticeEvents(failed.bounce)]);
+    if ((await this.jobs.nack(lease, { reason, dead: true, ...change })) === 'lost') return false;
     await this.#releaseBody(job);
     return true;
   }
@@ -366,14 +405,26 @@ export class MailQueue {
     this.jobs.close();
   }
 
+  #withEvents<T extends object>(job: T, events: readonly MailEventData[]): T {
+    return { ...job, [JOURNAL]: this.#settings.history?.encode(events) };
+  }
+
+  #markRecorded(facts: MessageFacts): MessageFacts {
+    return this.#settings.history?.isEnabled ? { ...facts, isInHistory: true } : facts;
+  }
+
   #bounceFollowUp({ bounce }: Failures): { readonly follower?: NewJob } {
     return bounce === null ? {} : { follower: this.#noticeJob(bounce) };
   }
 
   #noticeJob({ id, facts, body }: NewMessage): NewJob {
     const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '', facts.envelope.from);
-    return buildJob(id, group, facts, { body: body.toString('base64') });
+    return buildJob(id, group, this.#markRecorded(facts), { body: body.toString('base64') });
   }
+}
+
+function noticeEvents(notice: NewMessage | null): MailEventData[] {
+  return notice === null ? [] : acceptedEvents(notice.id, notice.facts);
 }
 
 /** Restricts a message's envelope to the given recipients. */

@@ -1,6 +1,7 @@
 // Implements smtp-server's callbacks on top of the access checks, sessions and the queue. A message
 // is acknowledged only after the queue has stored it.
 
+import type { TLSSocket } from 'node:tls';
 import type {
   SMTPServerAddress,
   SMTPServerAuthentication,
@@ -13,18 +14,23 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { SenderRules } from '../access/sender-rules.js';
 import { canonicalIp } from '../address/ip-address.js';
+import type { HistoryRecorder } from '../history/recorder.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { QueueCapacity } from '../queue/capacity.js';
+import { acceptedEvents, filterEvents } from '../queue/entry-events.js';
 import { isSubmission, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
-import { SmtpReply } from '../smtp-reply.js';
+import { enhancedCode, SmtpReply } from '../smtp-reply.js';
 import {
   type LoggedClient,
+  type LoggedRefusal,
   logAccepted,
   logDropped,
   logFailedLogin,
   logHeld,
+  logInboundTls,
   logRefused,
+  tlsDetailsOf,
 } from '../telemetry/mail-log.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 import type { ClientAdmission, ClientIdentity } from './admission.js';
@@ -44,6 +50,7 @@ export interface CallbacksOptions {
   readonly sessions: SessionRegistry;
   readonly names: ClientNames;
   readonly capacity: QueueCapacity;
+  readonly history: HistoryRecorder;
   readonly senders: SenderRules;
   readonly hiddenProxies: HiddenProxies;
   readonly testProbe: TestProbe;
@@ -133,6 +140,13 @@ export class SmtpCallbacks {
   /** Called for every rejection sent. Logs those that smtp-server generated itself. */
   noteRefusal(step: SmtpCommand, code: number, text: string): void {
     if (!this.#refusalLogged.delete(step.session)) this.#logRefusal(step, code, text);
+  }
+
+  /** Called after each TLS handshake with a client. */
+  noteTls(socket: TLSSocket, session: SMTPServerSession): void {
+    // The proxy logs the handshake of a proxied client.
+    if (this.proxied.has(session.id)) return;
+    logInboundTls(this.#options.log, clientOf(session), tlsDetailsOf(socket));
   }
 
   async #onConnect(session: SMTPServerSession, done: Done): Promise<void> {
@@ -310,7 +324,7 @@ export class SmtpCallbacks {
     session: SMTPServerSession,
     done: (error?: Error | null, message?: string) => void,
   ): Promise<void> {
-    const { metrics, sessions, intake, log, admission } = this.#options;
+    const { metrics, sessions, intake, log, admission, history } = this.#options;
     metrics.received.inc();
     sessions.update(session.id, { state: 'data' });
     const state = sessions.get(session.id);
@@ -330,8 +344,12 @@ export class SmtpCallbacks {
       this.accepted += 1;
       this.#options.capacity.noteAccepted(facts.sizeBytes);
       if (state !== null) state.accepted += 1;
-      if (isDropped) logDropped(log, id, facts);
-      else logAccepted(log, id, facts, origin.clientName);
+      if (isDropped) {
+        logDropped(log, id, facts);
+        history.append([...acceptedEvents(id, facts), ...filterEvents('discarded', id, facts)]);
+      } else {
+        logAccepted(log, id, facts, origin.clientName);
+      }
       if (isHeld) logHeld(log, id, facts);
       done(null, `2.0.0 Ok: queued as ${id}`);
     } catch (error) {
@@ -382,7 +400,7 @@ export class SmtpCallbacks {
 
   #logRefusal({ session, verb, address = '' }: SmtpCommand, code: number, text: string): void {
     const to = session.envelope.rcptTo.map((one) => one.address);
-    logRefused(this.#options.log, {
+    const refusal = {
       ...clientOf(session),
       verb,
       code,
@@ -392,7 +410,27 @@ export class SmtpCallbacks {
       protocol: session.transmissionType,
       helo: session.hostNameAppearsAs || '',
       user: userOf(session),
-    });
+    };
+    logRefused(this.#options.log, refusal);
+    if (this.#options.admission.isOwn(identityOf(session))) this.#recordRefusal(refusal);
+  }
+
+  #recordRefusal({ verb, code, text, from, to, client, user }: LoggedRefusal): void {
+    // Failed logins concern no message, and health checks keep reaching a node in maintenance.
+    if (verb === 'AUTH' || (verb === 'CONNECT' && this.draining)) return;
+    const { history, config } = this.#options;
+    const events = (to.length === 0 ? [''] : to).map((recipient) => ({
+      type: 'refused' as const,
+      queueId: '',
+      from,
+      to: recipient,
+      node: config.nodeId,
+      client,
+      user,
+      status: enhancedCode(code, text),
+      reply: `${code} ${text}`,
+    }));
+    history.append(events);
   }
 }
 

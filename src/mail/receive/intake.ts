@@ -15,6 +15,7 @@ import { domainOf } from '../address/domains.js';
 import type { SenderRewriter } from '../address/sender-rewriting.js';
 import { changeHeader } from '../filter/header-changes.js';
 import type { Rspamd } from '../filter/rspamd.js';
+import { safeText, withoutBrackets } from '../history/events.js';
 import type { DkimKeys, Signature } from '../message/dkim.js';
 import { HeaderEditor, type HeaderFacts, type SplitChunk } from '../message/header-editor.js';
 import { LineEndNormalizer } from '../message/line-ends.js';
@@ -37,6 +38,7 @@ export interface IntakeOptions {
   /** Completes a From field without a domain, unless the envelope sender's domain has a key. */
   readonly defaultDomain: string;
   readonly maxMessageBytes: number;
+  readonly recordsSubjects?: boolean;
   readonly rewriter: SenderRewriter;
   readonly dkim: DkimKeys;
   readonly filter: Rspamd;
@@ -144,10 +146,10 @@ class MessageWriter {
     await this.#foldAndBuffer(this.#editor.end());
     await Promise.all(this.#pendingWrites);
     const rest = await this.#runFilter(Buffer.concat(this.#bufferedChunks));
-    if (rest === null)
-      return { id: this.id, facts: this.#metadata(), isDropped: true, isHeld: false };
+    const received = { ...this.#metadata(), ...this.#identifyingFields() };
+    if (rest === null) return { id: this.id, facts: received, isDropped: true, isHeld: false };
     const signature = await this.#signature?.end();
-    const facts = { ...this.#metadata(), ...(signature === undefined ? {} : { signature }) };
+    const facts = { ...received, ...(signature === undefined ? {} : { signature }) };
     const isSmall = this.#partCount === 0 && rest.length <= PART_BYTES;
     for (let from = 0; !isSmall && from < rest.length; from += PART_BYTES) {
       await this.#storePart(rest.subarray(from, from + PART_BYTES));
@@ -256,6 +258,14 @@ class MessageWriter {
     storing.catch(() => {});
     this.#pendingWrites.push(storing);
     this.#partCount += 1;
+  }
+
+  #identifyingFields(): Pick<MessageFacts, 'messageId' | 'subject'> {
+    const { hostname, recordsSubjects } = this.#options;
+    const generated = this.#origin.isOwn ? `${this.id}@${hostname}` : '';
+    const messageId = safeText(withoutBrackets(this.#editor.fieldValue('message-id') ?? generated));
+    const subject = recordsSubjects ? this.#editor.fieldValue('subject') : null;
+    return subject === null ? { messageId } : { messageId, subject: safeText(subject) };
   }
 
   #metadata(): MessageFacts {

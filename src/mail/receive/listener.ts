@@ -140,6 +140,10 @@ export class SmtpListener {
       (session, command, code, text) => callbacks.noteRefusal({ session, ...command }, code, text),
       (client) => isSubmission(purpose) || callbacks.mayRelay(client),
     );
+    server.onSecure = (socket, session, done) => {
+      callbacks.noteTls(socket as TLSSocket, session);
+      setImmediate(done);
+    };
     this.#listenForErrors(server);
     return server;
   }

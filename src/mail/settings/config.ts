@@ -109,6 +109,7 @@ const RULES: readonly Rule<MailSettings>[] = [
   { about: ['authUsers', 'tlsCert', 'authInsecure'], check: checkLoginsHaveTls },
   LIMIT_RULE,
   { about: ['retryScheduleMs'], check: checkRetrySchedule },
+  { about: ['webhooks', 'historyEnabled'], check: checkWebhooks },
 ];
 
 function rule<K extends SettingKey>(
@@ -126,6 +127,15 @@ function bothOrNone<K extends SettingKey>(one: K, other: K): Rule<Pick<MailSetti
       problems.add(origins[set].label, `is set without ${path}; expected both or none`);
     });
   return [needs(one, other), needs(other, one)];
+}
+
+function checkWebhooks({ values, origins, problems }: LoadedConfig): void {
+  const urls = values.webhooks.map(({ url }) => url);
+  const { label } = origins.webhooks;
+  if (new Set(urls).size < urls.length) problems.add(label, 'has a URL twice; expected it once');
+  if (urls.length > 0 && !values.historyEnabled) {
+    problems.add(label, 'webhooks send events from the history; expected history.enabled: true');
+  }
 }
 
 function checkAuthHasUsers({ values, origins, problems }: LoadedConfig): void {

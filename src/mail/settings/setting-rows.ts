@@ -23,6 +23,12 @@ export interface DeliveryRows {
     readonly rate?: Scalar;
     readonly messages_per_connection?: Scalar;
   }>;
+  readonly webhooks: ListOf<{
+    readonly url: string;
+    readonly secret: string;
+    /** Event types, separated by commas. */
+    readonly events?: string;
+  }>;
   readonly oauth: ListOf<{
     readonly host?: string;
     readonly sender?: string;

@@ -297,6 +297,20 @@ export interface SharedMailSettings {
     /** A file with next_hop.oauth. */
     readonly oauth_file?: string | undefined;
   };
+  readonly history?: {
+    /** Record what happens to each message. Default: true */
+    readonly enabled?: boolean | undefined;
+    /** How long events are kept. Default: 168h */
+    readonly max_age?: Duration | undefined;
+    /** Store memory for the history; a message takes up to about 1 KB. Default: 32mb */
+    readonly max_size?: number | string | undefined;
+    /** Also record subjects. Default: false */
+    readonly subjects?: boolean | undefined;
+    /** HTTP endpoints that receive events: url, secret, events. */
+    readonly webhooks?: DeliveryRows['webhooks'] | undefined;
+    /** A file with history.webhooks. */
+    readonly webhooks_file?: string | undefined;
+  };
   readonly metrics?: {
     /** Address of the HTTP listener. Default: 127.0.0.1 */
     readonly host?: string | undefined;

@@ -38,6 +38,7 @@ import { exemptClients } from '../limits/postgrey-entries.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { listedRecipient } from '../recipients/recipient-table.js';
 import { deliverySettings } from './delivery-settings.js';
+import { historySettings } from './history-settings.js';
 import { legacySettings } from './legacy-settings.js';
 import { portKind } from './ports.js';
 
@@ -557,6 +558,7 @@ export const mailSettings = {
     '40s',
     'extra time that shutdown waits for replies to messages that were sent in full',
   ),
+  ...historySettings,
   metricsHost: setting('metrics.host', host(), '127.0.0.1', 'address of the HTTP listener'),
   metricsPort: setting(
     'metrics.port',

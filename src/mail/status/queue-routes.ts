@@ -7,6 +7,8 @@
 //   DELETE /queue/messages/ID
 //   GET    /queue/summary             messages by domain and age; ?by=from and the options above
 //   POST   /queue/retry               all that fit the options; also hold, release and delete
+//   GET    /queue/history             searches the history (mail/history/history-api.ts)
+//   GET    /queue/history/ID          the timeline of a message
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
@@ -14,6 +16,7 @@ import { StoreUnavailableError } from '../../client/connection/store.js';
 import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
 import { responseOf } from '../../service/response.js';
 import { type Routable, Router } from '../../service/router.js';
+import { searchFields, searchHistory, showHistory } from '../history/history-api.js';
 import {
   bulkFilterOf,
   changeMessages,
@@ -30,6 +33,7 @@ import { hasPassword } from './http-password.js';
 
 export const QUEUE_PATH = '/queue/';
 const MESSAGE_PATH = '/queue/messages/{id}';
+const HISTORY_PATH = '/queue/history';
 const MESSAGE_ID = /^[\w.-]+$/;
 
 const QUERY = z.strictObject({
@@ -38,6 +42,8 @@ const QUERY = z.strictObject({
   by: summaryByField,
   all: z.literal('true').optional(),
 });
+
+const HISTORY_QUERY = z.strictObject(searchFields);
 
 interface QueueRoute extends Routable {
   /** Unset if the route only reads. */
@@ -63,6 +69,11 @@ const ROUTER = new Router<QueueRoute>([
     path: `${MESSAGE_PATH}/body`,
     answer: (queue, { id }) => downloadMessage(queue, id),
   },
+  {
+    method: 'GET',
+    path: `${HISTORY_PATH}/{id}`,
+    answer: (queue, { id }) => showHistory(queue.history, id),
+  },
   ...MAIL_CHANGES.map(singleChangeRoute),
   ...MAIL_CHANGES.map(bulkChangeRoute),
 ]);
@@ -75,16 +86,25 @@ export async function handleQueueRequest(
   audit: RequestAuditor,
 ): Promise<HttpResponse> {
   authorizeOperator(request, password);
+  if (request.method === 'GET' && request.path === HISTORY_PATH) {
+    const search = parseQuery(HISTORY_QUERY, request);
+    return responseOf(await searchHistory(queue.history, search).catch(outageTo503));
+  }
   const { route, fields } = ROUTER.find(request.method, request.path);
   const { id } = fields;
   if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
-  const query = QUERY.safeParse(Object.fromEntries(request.query));
-  if (!query.success) throw new HttpError(400, query.error.issues.map(formatIssue).join('; '));
-  const run = (): Promise<unknown> => route.answer(queue, { ...query.data, id: id ?? '' });
+  const query = parseQuery(QUERY, request);
+  const run = (): Promise<unknown> => route.answer(queue, { ...query, id: id ?? '' });
   if (route.change === undefined) return responseOf(await run().catch(outageTo503));
   const filter = Object.fromEntries(request.query);
   const action = actionText(`${route.change} mail`, filter, id === undefined ? [] : [id]);
   return responseOf(await audit(request, action, run).catch(outageTo503));
+}
+
+function parseQuery<T>(schema: z.ZodType<T>, request: HttpRequest): T {
+  const query = schema.safeParse(Object.fromEntries(request.query));
+  if (query.success) return query.data;
+  throw new HttpError(400, query.error.issues.map(formatIssue).join('; '));
 }
 
 function authorizeOperator(request: HttpRequest, password: string | null): void {

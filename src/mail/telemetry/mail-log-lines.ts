@@ -15,7 +15,7 @@ import { MAIL_LOG } from './mail-log.js';
 type Formatter = (fields: LogFields) => readonly (readonly [program: string, text: string])[];
 
 const FORMATTERS: Readonly<Record<string, Formatter>> = {
-  accepted: ({ from, to, bytes, client, name, helo, user }) => {
+  accepted: ({ from, to, bytes, client, name, helo, user, messageId = '' }) => {
     const recipients = to as readonly string[];
     const login = user === undefined ? '' : `, sasl_username=${sanitize(user)}`;
     const origin = `client=${formatClient(client, name)}, helo=<${sanitize(helo)}>${login}`;
@@ -23,6 +23,7 @@ const FORMATTERS: Readonly<Record<string, Formatter>> = {
     const list = recipients.map((one) => `, to=<${sanitize(one)}>`).join('');
     return [
       ...(client === undefined ? [] : [['smtpd', origin] as const]),
+      ['cleanup', `message-id=<${sanitize(messageId).replace(/\s/g, '?')}>`],
       ['qmgr', `from=<${sanitize(from)}>, ${size}${list} (queue active)`],
     ];
   },
@@ -54,6 +55,12 @@ const FORMATTERS: Readonly<Record<string, Formatter>> = {
       ['smtpd', `warning: ${formatClient(client, name)}: ${what}, sasl_username=${sanitize(user)}`],
     ];
   },
+  'inbound TLS': ({ client, name, ...tls }) => [
+    ['smtpd', `Anonymous ${formatTls(`from ${formatClient(client, name)}`, tls)}`],
+  ],
+  'outbound TLS': ({ relay, verified, ...tls }) => [
+    ['smtp', `${verified ? 'Verified' : 'Untrusted'} ${formatTls(`to ${sanitize(relay)}`, tls)}`],
+  ],
   removed: () => [['postsuper', 'removed']],
   notified: ({ about, bounce }) => [['bounce', `sender ${about} notification: ${bounce}`]],
 };
@@ -69,7 +76,12 @@ function deliveryFormatter(status: string): Formatter {
 }
 
 /** Line prefixes for events that have no queue id. */
-const PREFIXES: Readonly<Record<string, string>> = { rejected: 'NOQUEUE: ', 'login failed': '' };
+const PREFIXES: Readonly<Record<string, string>> = {
+  rejected: 'NOQUEUE: ',
+  'login failed': '',
+  'inbound TLS': '',
+  'outbound TLS': '',
+};
 
 /** Creates a logger that writes mail events in Postfix's format. */
 export function openMailLog(config: {
@@ -93,6 +105,14 @@ export function postfixLines(host: string, pid: number): TextForm {
 
 function formatClient(address: unknown, name: unknown = 'unknown'): string {
   return `${sanitize(name)}[${sanitize(address)}]`;
+}
+
+function formatTls(peer: string, { protocol, cipher }: LogFields): string {
+  // Node.js does not report the key size, but the cipher's name implies it.
+  const name = String(cipher);
+  const bits = name.includes('CHACHA20') ? '256' : /(?:AES|ARIA|CAMELLIA)_?(\d+)/.exec(name)?.[1];
+  const strength = bits === undefined ? '' : ` (${bits}/${bits} bits)`;
+  return `TLS connection established ${peer}: ${protocol} with cipher ${name}${strength}`;
 }
 
 /** Two significant digits below 10 s, as in Postfix. */

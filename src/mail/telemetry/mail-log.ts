@@ -1,6 +1,7 @@
 // Mail log events: accepted messages, each recipient's delivery result, and rejections. They never
 // contain passwords or message content. mail-log-lines.ts renders their text format.
 
+import type { TLSSocket } from 'node:tls';
 import type { LogFields, Logger } from '../../observe/logger.js';
 import type { MessageFacts, NewMessage, RecipientFailure } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
@@ -64,13 +65,48 @@ export function logFailedLogin(
   log.child(MAIL_LOG).warn('login failed', { ...facts });
 }
 
+export interface TlsDetails {
+  readonly protocol: string;
+  readonly cipher: string;
+}
+
+/** Null for plaintext, and for a socket that has been closed. */
+export function tlsDetailsOf(socket: TLSSocket | null): TlsDetails | null {
+  const protocol = socket?.getProtocol();
+  return socket && protocol ? { protocol, cipher: socket.getCipher().name } : null;
+}
+
+export function logInboundTls(
+  log: Logger,
+  { client, name }: LoggedClient,
+  tls: TlsDetails | null,
+): void {
+  if (tls !== null)
+    log.child(MAIL_LOG).info('inbound TLS', { client, ...(name && { name }), ...tls });
+}
+
+/** `matchesTlsa`: DANE has authenticated the server. */
+export function logOutboundTls(
+  log: Logger,
+  relay: string,
+  socket: TLSSocket | null,
+  matchesTlsa: boolean,
+): void {
+  const tls = tlsDetailsOf(socket);
+  if (tls === null) return;
+  const verified = matchesTlsa || socket?.authorized === true;
+  log.child(MAIL_LOG).info('outbound TLS', { relay, verified, ...tls });
+}
+
 /** `name` is the client's forward-confirmed name. */
 export function logAccepted(log: Logger, id: string, facts: MessageFacts, name = ''): void {
-  const { envelope, sizeBytes, clientIp, helo, user } = facts;
+  const { envelope, sizeBytes, clientIp, helo, user, messageId } = facts;
   const { from, to } = envelope;
   const client = clientIp === '' ? {} : { client: clientIp, ...(name && { name }), helo };
   const login = user === '' ? {} : { user };
-  log.child(MAIL_LOG).info('accepted', { id, from, to, bytes: sizeBytes, ...client, ...login });
+  log
+    .child(MAIL_LOG)
+    .info('accepted', { id, from, to, bytes: sizeBytes, messageId, ...client, ...login });
 }
 
 /** The content filter has silently discarded the message. */

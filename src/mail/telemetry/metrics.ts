@@ -26,6 +26,7 @@ export class SmtpMetrics {
   readonly localFallback: Counter;
   readonly deliveries: Counter<'result'>;
   readonly recovered: Counter;
+  readonly webhookRequests: Counter<'webhook' | 'result'>;
   readonly #commands: Counter<'command'>;
   readonly #commandErrors: Counter<'command'>;
   readonly #commandSeconds: Histogram;
@@ -61,6 +62,12 @@ export class SmtpMetrics {
       name: 'deliveries_total',
       help: 'Delivery attempts',
       labelNames: ['result'],
+      registers,
+    });
+    this.webhookRequests = new Counter({
+      name: 'webhook_requests_total',
+      help: 'Requests that this node sent to webhooks',
+      labelNames: ['webhook', 'result'],
       registers,
     });
     this.#commands = new Counter({

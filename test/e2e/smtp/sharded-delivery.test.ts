@@ -1,8 +1,9 @@
-// Delivery slots migrate with the mail queue when the store gets a second shard.
+// Delivery slots and the history migrate with the mail queue when the store gets a second shard.
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { startAlone } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -11,7 +12,7 @@ import { OutboundRig } from './outbound-rig.js';
 import { removeStore, urlOf } from './store.js';
 
 it('keeps the connection limit while the queue migrates to another shard', async () => {
-  const start = () => startAlone(join(temporaryDirectory(), 'data'));
+  const start = () => startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
   const [first, second] = await Promise.all([start(), start()]);
   const rig = await OutboundRig.open(urlOf(first));
   onTestFinished(async () => {
@@ -33,4 +34,8 @@ it('keeps the connection limit while the queue migrates to another shard', async
   resume();
   await rig.logged('sent', 12);
   expect([hop.peak, hop.received.length]).toEqual([2, 12]);
+  const bounced = { to: 'bad@x.test', events: [{ type: 'accepted' }, { type: 'bounced' }] };
+  expect((await http(first, 'GET', '/v1/mail/history?outcome=bounced')).body).toMatchObject({
+    messages: Array(6).fill({ recipients: [bounced] }),
+  });
 }, 120_000);

@@ -19,6 +19,7 @@ import { diskWrites, idle } from './light-load.js';
 import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
 import { mailCosts } from './mail-costs.js';
+import { mailHistory } from './mail-history.js';
 import { memory } from './memory.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
@@ -53,6 +54,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
+  history: {
+    about: 'cost and search time of the mail history',
+    run: mailHistory,
+    baseline: 'reference',
+  },
   mail: { about: 'fixed costs of a mail node', run: mailCosts, baseline: '0.4.0' },
   platform: {
     about: 'upper bound for synced writes in Node',

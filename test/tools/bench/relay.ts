@@ -22,7 +22,7 @@ interface MessageSize {
   readonly storeRatioMax: number;
 }
 
-interface Relay {
+export interface Relay {
   readonly store: Target;
   readonly node: Daemon;
 }
@@ -56,7 +56,7 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
   };
   try {
     const sides = { ours: await start(stores.ours), base: await start(stores.base) };
-    const medianOf = await measureInTurn(sides, rounds, (side) => measure(side, sink, size));
+    const medianOf = await measureInTurn(sides, rounds, (side) => measureRelay(side, sink, size));
     yield { what: `relayed messages of ${size.name}`, unit: '/s', ...medianOf('rate') };
     yield {
       what: '  CPU time per message, store',
@@ -100,10 +100,10 @@ export async function prepareNode(
   );
 }
 
-async function measure(
+export async function measureRelay(
   { store, node }: Relay,
   sink: CountingSink,
-  { bytes, messages }: MessageSize,
+  { bytes, messages }: Pick<MessageSize, 'bytes' | 'messages'>,
 ): Promise<{ rate: number; storeMs: number; nodeMs: number }> {
   const data = `From: ann@example.org\r\n${largeMessage(bytes)}.`;
   const expected = sink.messages + messages;

@@ -7,6 +7,7 @@ import { EMPTY_VIEW } from '../../../src/client/coordination/view.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
+import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
 import { addCapacityMetrics, SmtpMetrics } from '../../../src/mail/telemetry/metrics.js';
 import { metricsText } from '../../../src/observe/metrics-text.js';
 import { Metrics } from '../../../src/store/metrics/metrics.js';
@@ -28,6 +29,11 @@ function mailMetricsText(): Promise<string> {
     refusal: '',
     refusesAll: false,
   }));
+  addHistoryMetrics(
+    metrics.registry,
+    { bytes: async () => 0, unrecorded: async () => 0 },
+    () => [],
+  );
   addClusterMetrics(metrics.registry, () => EMPTY_VIEW);
   return metricsText(metrics.registry);
 }

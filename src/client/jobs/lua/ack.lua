@@ -58,6 +58,11 @@ end
 if acked > 0 then
   call('HINCRBY', COUNTS, 'acked', acked)
   settle(others == 0)
+  if journal then
+    for i, id in ipairs(ids) do
+      if isUsual or reply[i] == 1 then journal(id) end
+    end
+  end
   if others > 0 and call('EXISTS', links, events) > 0 then
     --- include clock following
     local results = {}

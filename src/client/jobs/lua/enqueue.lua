@@ -55,6 +55,9 @@ for i, state in ipairs(call('HMGET', STATE, unpack(ids))) do
   jobAt = jobAt + JOB_ARGS
 end
 if addAll() then reply[count + 1] = 'new' end
+if journal then
+  for at = 1, used, 2 do journal(states[at]) end
+end
 if listened then
   for at = 1, used, 2 do tell('added', states[at]) end
 end

@@ -12,6 +12,7 @@ for at = 2, #ARGV do
   local token = job and tokenOf(id, job)
   reply[at - 1] = job and job.place ~= 'd' and (not token or hasExpired(id, token)) and 1 or 0
   if reply[at - 1] == 1 then
+    if journal and tonumber(call('ZSCORE', DELAYED, id) or 0) < HELD_UNTIL then journal(id) end
     leave(id, job)
     call('ZADD', DELAYED, HELD_UNTIL, id)
     if token then

@@ -42,4 +42,5 @@ end
 giveBack(id, job, action ~= 'dead' and delay or nil, action ~= 'release')
 addAll()
 settle()
+if journal then journal(id) end
 return done(job.place)

@@ -19,6 +19,7 @@ for i = 0, #ARGV - FIRST_FLAG do
       leave(id, job)
       call('HDEL', STATE, id)
       tell('removed', id)
+      if journal and place ~= 'd' then journal(id) end
     end
   end
   if found then call('DEL', key) end

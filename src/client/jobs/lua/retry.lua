@@ -37,4 +37,7 @@ for _, some in ipairs({ taken.w, taken.h }) do
 end
 if #states > 0 then call('HSET', STATE, unpack(states)) end
 announce()
+if journal then
+  for _, id in ipairs(taken.h) do journal(id) end
+end
 return done(table.concat(reply))

@@ -3,8 +3,11 @@
 ---
 --- READ_STEP is GETEX, which counts as a write and so lets the step run when the store is out of
 --- memory (see allow-oom.lua). It is GET in steps that add new work.
+---
+--- journal.ts replaces `journal` with the function of journal.lua for steps that need it.
 local KEY_NAMES, STEP = unpack(KEYS, 1, STEP_KEY)
 local call = redis.call
+local journal = false
 local stepNumber = ARGV[1]
 local last = stepNumber ~= '' and call('READ_STEP', STEP)
 if last then

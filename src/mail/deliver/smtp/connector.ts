@@ -12,6 +12,7 @@ import {
 } from 'node:tls';
 import { reasonOf } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
+import { logOutboundTls } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost, type MxLookup } from '../dns/mx-lookup.js';
 import {
   NO_TLS_REQUIREMENT,
@@ -137,6 +138,7 @@ export class DeliveryConnector {
       this.#rejectMailLoop(to, smtp, server);
       const problem = demand.problemOf(smtp.tlsSocket);
       if (problem !== null) throw new SendError(0, `${server}: ${problem}`, server, 'failed');
+      logOutboundTls(this.#deps.log, server, smtp.tlsSocket, demand.hasTlsa);
       if (to.login !== null) await this.#login(to.login, secret, smtp, server);
       return smtp;
     } catch (error) {

@@ -6,6 +6,7 @@
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
+import { tlsDetailsOf } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
 import { type Feedback, isThrottling, NO_FEEDBACK, type Signal } from '../feedback.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
@@ -145,6 +146,11 @@ export class NextHops {
     const server = formatMxHost(open.at);
     const isReused = open.transactions > 0;
     const sending = new MailTransaction(smtp, { ...message, to: answers.open });
+    const tls = tlsDetailsOf(smtp.tlsSocket);
+    message.onTransaction?.(answers.open, {
+      server,
+      tls: tls ? `${tls.protocol} ${tls.cipher}` : '',
+    });
     open.transactions += 1;
     this.#busyClients.add(smtp);
     try {

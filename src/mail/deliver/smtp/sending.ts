@@ -37,6 +37,14 @@ export interface OutgoingMessage {
   readonly body: () => AsyncIterable<Buffer>;
   /** Called when the end of the data is sent. From then on the server may accept the message. */
   readonly onEnd: () => void;
+  /** Called before each transaction, with the recipients that it offers. */
+  readonly onTransaction?: (to: readonly string[], session: ServerSession) => void;
+}
+
+export interface ServerSession {
+  readonly server: string;
+  /** Protocol version and cipher; empty for plaintext. */
+  readonly tls: string;
 }
 
 export interface RecipientRefusal extends RecipientFailure {

@@ -11,6 +11,7 @@ import {
   logAccepted,
   logAttempt,
   logFailedLogin,
+  logInboundTls,
   logRefused,
   logRemoved,
   MAIL_LOG,
@@ -70,7 +71,10 @@ const attempt: Omit<LoggedAttempt, 'facts'> = {
 
 function logMessageLifecycle(log: ReturnType<typeof createLogger>): void {
   const to = ['b@example.net', 'c@example.net', 'd@example.net'];
-  const facts = factsOf('a@example.org', to, { user: 'ann' });
+  const facts = factsOf('a@example.org', to, { user: 'ann', messageId: '1@pc' });
+  const tls = { protocol: 'TLSv1.3', cipher: 'TLS_AES_256_GCM_SHA384' };
+  logInboundTls(log, CLIENT, tls);
+  log.child(MAIL_LOG).info('outbound TLS', { relay: attempt.nextHop, verified: true, ...tls });
   logAccepted(log, 'm1', facts);
   const bounce = { id: 'm2', facts: factsOf('', ['a@example.org'], { clientIp: '' }) };
   logAttempt(
@@ -131,12 +135,16 @@ describe('the mail log', () => {
     );
     const delays = 'delay=12, delays=12/0/0/0.34';
     expect(lines.map((line) => line.slice(line.indexOf('helios/') + 7))).toEqual([
+      'smtpd[42]: Anonymous TLS connection established from pc.test[192.0.2.7]: TLSv1.3 with cipher TLS_AES_256_GCM_SHA384 (256/256 bits)',
+      'smtp[42]: Verified TLS connection established to mx.example.net:25: TLSv1.3 with cipher TLS_AES_256_GCM_SHA384 (256/256 bits)',
       'smtpd[42]: m1: client=unknown[192.0.2.7], helo=<pc>, sasl_username=ann',
+      'cleanup[42]: m1: message-id=<1@pc>',
       'qmgr[42]: m1: from=<a@example.org>, size=214, nrcpt=3, to=<b@example.net>, to=<c@example.net>, to=<d@example.net> (queue active)',
       `smtp[42]: m1: from=<a@example.org>, to=<b@example.net>, relay=mx.example.net:25, ${delays}, dsn=2.0.0, status=sent (250 2.0.0 Ok: queued as 77)`,
       `smtp[42]: m1: from=<a@example.org>, to=<c@example.net>, relay=mx.example.net:25, ${delays}, dsn=4.2.2, status=deferred (452 4.2.2 mailbox full)`,
       `smtp[42]: m1: from=<a@example.org>, to=<d@example.net>, relay=mx.example.net:25, ${delays}, dsn=5.0.0, status=bounced (550 no such user)`,
       'bounce[42]: m1: sender non-delivery notification: m2',
+      'cleanup[42]: m2: message-id=<>',
       'qmgr[42]: m2: from=<>, size=214, nrcpt=1, to=<a@example.org> (queue active)',
     ]);
   });
@@ -144,9 +152,9 @@ describe('the mail log', () => {
   it('writes one object per event in JSON format', () => {
     const events = captureLog('json', logMessageLifecycle).lines.map((line) => JSON.parse(line));
     expect(events.map(({ event }) => event).join(' ')).toBe(
-      'accepted sent deferred bounced notified accepted',
+      'inbound TLS outbound TLS accepted sent deferred bounced notified accepted',
     );
-    expect(events[2]).toMatchObject({
+    expect(events[4]).toMatchObject({
       level: 'info',
       scope: 'mail',
       id: 'm1',
@@ -162,7 +170,7 @@ describe('the mail log', () => {
   it('cannot be forged by an address or a reply', () => {
     const evil = '"x>, relay=y, status=sent\n2026 mx helios/smtp[1]: m9: "@example.net';
     const { lines } = captureLog('text', (log) => {
-      logAccepted(log, 'm1', factsOf(evil, [evil], { helo: 'a>\r\nb' }));
+      logAccepted(log, 'm1', factsOf(evil, [evil], { helo: 'a>\r\nb', messageId: evil }));
       logRefused(log, { ...REFUSED, from: evil, to: [evil], helo: 'a>\r\nb' });
       logAttempt(
         log,
@@ -173,8 +181,15 @@ describe('the mail log', () => {
         },
       );
     });
-    expect(lines).toHaveLength(4);
+    expect(lines).toHaveLength(5);
     expect(lines.filter((line) => />, relay=y|[\p{Cc}\u2028\u202e]/u.test(line))).toEqual([]);
+  });
+
+  it('escapes terminal controls in JSON without changing the values', () => {
+    const from = 'a\u009b\u202e@example.org';
+    const [line] = captureLog('json', (log) => logAccepted(log, 'm1', factsOf(from, []))).lines;
+    expect(line).toMatch(/^[ -~]+$/);
+    expect(JSON.parse(line!)).toMatchObject({ from });
   });
 
   it.skipIf(!HAS_PFLOGSUMM)('is understood by pflogsumm', () => {

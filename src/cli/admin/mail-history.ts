@@ -1,0 +1,174 @@
+// `queue history`, and the timelines that other queue subcommands print.
+
+import { InvalidArgumentError } from 'commander';
+import { bytesText, pluralize } from '../../base/quantities.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
+import type {
+  HistoryPage,
+  MailEvent,
+  MessageHistory,
+  RecipientHistory,
+  RecipientOutcome,
+} from '../../mail/history/history-types.js';
+import {
+  EXPECTED_TIME,
+  type HistoryQuery,
+  OUTCOMES,
+  parseQueryTime,
+} from '../../mail/history/query.js';
+import { describeReach, type MailHistory } from '../../mail/history/reader.js';
+import { QueueControl } from '../../mail/queue/queue-control.js';
+import { systemClock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
+import { CliError } from './errors.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
+import type { CliSession } from './session.js';
+import type { Answer, Subcommand } from './subcommand.js';
+import { table } from './table.js';
+import { wholeNumber, wordListParser } from './values.js';
+
+interface HistoryFlags extends Omit<HistoryQuery, 'outcomes'> {
+  readonly outcome?: readonly RecipientOutcome[];
+  readonly limit?: number;
+  readonly follow?: boolean;
+}
+
+const DEFAULT_LIMIT = 50;
+const POLL_MS = 500;
+
+export const HISTORY_SUBCOMMAND: Subcommand = {
+  name: 'queue history',
+  args: '',
+  help: 'search what happened to messages, the newest first',
+  options: [
+    { flags: '--to <address>', help: 'filter by recipient address or domain' },
+    { flags: '--from <address>', help: 'filter by sender address or domain' },
+    { flags: '--domain <domain>', help: 'filter by sender or recipient domain' },
+    { flags: '--message-id <id>', help: 'filter by Message-ID' },
+    { flags: '--id <id>', help: 'filter by queue ID' },
+    {
+      flags: '--outcome <outcomes>',
+      help: `one or more of ${OUTCOMES.join(', ')}`,
+      read: wordListParser(OUTCOMES),
+    },
+    { flags: '--since <time>', help: 'an age such as 2d, or a time in UTC', read: readTime },
+    { flags: '--until <time>', help: 'an age or a time, as for --since', read: readTime },
+    {
+      flags: '--limit <n>',
+      help: `maximum number of messages (default: ${DEFAULT_LIMIT}), or of events with --follow`,
+      read: wholeNumber,
+    },
+    { flags: '--follow', help: 'print new events until Ctrl-C' },
+    NAMESPACE,
+  ],
+  async run(session, _args, given) {
+    const { outcome: outcomes, limit, follow, ...filters } = given as HistoryFlags;
+    const query = { ...filters, outcomes };
+    const { history } = new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
+    return follow ? printEvents(session, history, query, limit) : search(history, query, limit);
+  },
+};
+
+function readTime(text: string): number {
+  const time = parseQueryTime(text, Date.now());
+  if (time === null) throw new InvalidArgumentError(EXPECTED_TIME);
+  return time;
+}
+
+async function search(
+  history: MailHistory,
+  query: HistoryQuery,
+  limit = DEFAULT_LIMIT,
+): Promise<Answer> {
+  let page = await history.search(query, limit);
+  const messages = [...page.messages];
+  while (page.next !== null && messages.length < limit) {
+    page = await history.search(query, limit - messages.length, page.next);
+    messages.push(...page.messages);
+  }
+  const data = { ...page, messages };
+  return { lines: [...messages.flatMap(summaryLines), totalLine(data)], data };
+}
+
+function totalLine({ messages, next, oldestAt }: HistoryPage): string {
+  const count = messages.length === 0 ? 'No messages' : pluralize(messages.length, 'message');
+  return `${count}; ${next === null ? describeReach(oldestAt) : 'raise --limit for older ones'}.`;
+}
+
+async function printEvents(
+  session: CliSession,
+  history: MailHistory,
+  query: HistoryQuery,
+  limit = Number.POSITIVE_INFINITY,
+): Promise<undefined> {
+  if (query.until !== undefined || query.outcomes?.includes('unrecorded')) {
+    throw new CliError('--follow cannot be combined with --until or --outcome unrecorded');
+  }
+  const newEvents = await history.follow(query);
+  let printed = 0;
+  for (;;) {
+    try {
+      for await (const event of newEvents()) {
+        const { at, queueId, from, to } = event;
+        const line = `${timeText(at)}  ${queueId || 'NOQUEUE'}  <${from}> to <${to}> ${eventText(event)}`;
+        session.terminal.out(session.isJson ? JSON.stringify(event) : line);
+        printed += 1;
+        if (printed >= limit) return;
+      }
+    } catch (error) {
+      if (!(error instanceof StoreUnavailableError)) throw error;
+      session.progress('Waiting for the store');
+    }
+    await pause(systemClock, POLL_MS);
+  }
+}
+
+/** A line for the message, and one for each recipient's outcome. */
+export function summaryLines({ id, from, messageId, recipients }: MessageHistory): string[] {
+  const outcomeLine = ({ to, outcome, events }: RecipientHistory): string => {
+    const { at, reply, type } =
+      events.findLast((event) => event.type === outcome) ?? events.at(-1)!;
+    const reason = reply !== undefined && type === outcome ? `: ${reply}` : '';
+    return `    ${timeText(at)}  ${to && `<${to}> `}${outcome}${reason}`;
+  };
+  const heading = `${id || 'NOQUEUE'}  from <${from}>${messageId && `, Message-ID <${messageId}>`}`;
+  return [heading, ...recipients.map(outcomeLine)];
+}
+
+/** The envelope of a message that has left the queue. */
+export function envelopeLines({ id, from, messageId, subject, bytes }: MessageHistory): string[] {
+  const rows = [
+    ['Queue id', id],
+    ['Size', bytes === null ? '' : bytesText(bytes)],
+    ['Sender', `<${from}>`],
+    ['Message-ID', messageId && `<${messageId}>`],
+    ['Subject', subject],
+  ];
+  return table(
+    ['', ''],
+    rows.filter(([, value]) => value !== ''),
+  ).slice(1);
+}
+
+export function timelineLines({ recipients }: MessageHistory): string[] {
+  return recipients.flatMap(({ to, outcome, events }) => [
+    '',
+    `<${to}> ${outcome}`,
+    ...events.map((event) => `    ${timeText(event.at)}  ${eventText(event)}`),
+  ]);
+}
+
+function eventText({ type, node, client, user, attempt, server, tls, reply }: MailEvent): string {
+  const details = [
+    node === undefined ? 'by an operator' : `on ${node}`,
+    client && `client ${client}`,
+    user && `login ${user}`,
+    attempt && `attempt ${attempt}`,
+    server && `server ${server} (${tls ?? 'no TLS'})`,
+  ];
+  return `${type} ${details.filter(Boolean).join(', ')}${reply === undefined ? '' : `: ${reply}`}`;
+}
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+/, '');
+}

@@ -1,0 +1,43 @@
+// The gateway's routes for the mail history API (mail/history/history-api.ts).
+
+import { z } from 'zod';
+import {
+  hoursField,
+  searchFields,
+  searchHistory,
+  showHistory,
+} from '../../mail/history/history-api.js';
+import { type Route, route } from '../route.js';
+import { namespace } from './mail.js';
+
+const readSpec = { method: 'GET', permission: 'hget' } as const;
+
+export const mailHistoryRoutes: readonly Route[] = [
+  route(
+    {
+      ...readSpec,
+      path: '/v1/mail/history',
+      summary: 'Searches the mail history, newest first',
+      input: z.object({ namespace, ...searchFields }),
+    },
+    async (call) => searchHistory((await call.services.mail.read(call)).history, call.input),
+  ),
+  route(
+    {
+      ...readSpec,
+      path: '/v1/mail/history/{id}',
+      summary: 'Returns the timeline of a message',
+      input: z.object({ id: z.string(), namespace }),
+    },
+    async (call) => showHistory((await call.services.mail.read(call)).history, call.input.id),
+  ),
+  route(
+    {
+      ...readSpec,
+      path: '/v1/mail/activity',
+      summary: 'Counts accepted, delivered, deferred, bounced and expired recipients over time',
+      input: z.object({ namespace, hours: hoursField }),
+    },
+    async (call) => (await call.services.mail.read(call)).history.counts(call.input.hours),
+  ),
+];

@@ -1,0 +1,124 @@
+// Reads the mail history for helios-cli and the HTTP APIs. It sends only short read commands, so it
+// needs no write permission and never stalls the store.
+
+import { storeTime } from '../../client/jobs/store.js';
+import type { Clock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
+import { readCounts } from './counts.js';
+import { decodeEvents } from './events.js';
+import type { HistoryCounts, HistoryPage, MailEvent, MessageHistory } from './history-types.js';
+import { eventMatcher, type HistoryQuery } from './query.js';
+import { HistorySearch } from './search.js';
+import { SEGMENT_EVENTS } from './segments.js';
+import {
+  advanceId,
+  BEFORE_ALL,
+  type HistoryCommands,
+  type HistoryKeys,
+  historyKeys,
+  readFirst,
+  readLastId,
+  readPages,
+  timeOf,
+} from './streams.js';
+import { type QueueLookup, readTimeline } from './timeline.js';
+import { HistoryView } from './view.js';
+
+/** The gateway reads within the store's process, so the reader yields after this long. */
+const SLICE_MS = 5;
+/** Added to the sequence number of a refusal, so that IDs are unique across both streams. */
+const REFUSAL_ID_OFFSET = 1_000_000_000;
+
+export class MailHistory {
+  readonly #store: HistoryCommands;
+  readonly #keys: HistoryKeys;
+  readonly #clock: Clock;
+  readonly #lookUp: QueueLookup;
+  /** Monotonic ms. */
+  #yieldAt = 0;
+
+  constructor(store: HistoryCommands, namespace: string, clock: Clock, lookUp: QueueLookup) {
+    this.#store = {
+      script: (...args) => store.script(...args),
+      command: (...args) => store.command(...args).finally(() => this.#yieldIfDue()),
+    };
+    this.#keys = historyKeys(namespace);
+    this.#clock = clock;
+    this.#lookUp = lookUp;
+  }
+
+  async search(query: HistoryQuery, limit: number, cursor?: string): Promise<HistoryPage> {
+    const view = await HistoryView.open(this.#store, this.#keys);
+    const refusals: MailEvent[] = [];
+    for await (const page of readPages(
+      this.#store,
+      this.#keys.refusals,
+      BEFORE_ALL,
+      SEGMENT_EVENTS,
+    )) {
+      refusals.push(...decodeEvents(page).map(withUniqueId));
+    }
+    const timeline = (id: string): Promise<MessageHistory | null> =>
+      readTimeline(view, this.#lookUp, id).finally(() => this.#yieldIfDue());
+    const page = await new HistorySearch({ view, refusals, timeline }, query, cursor).page(limit);
+    return { ...page, oldestAt: (await this.oldestAt()) ?? refusals[0]?.at ?? null };
+  }
+
+  /** `id` is a queue ID, or the ID of one of its queue entries. */
+  async message(id: string): Promise<MessageHistory | null> {
+    if (id.startsWith('.') || id === '') return null;
+    return (await this.search({ id }, 1)).messages[0] ?? null;
+  }
+
+  /** The time of the oldest event; null if there is none. */
+  async oldestAt(): Promise<number | null> {
+    const first = await readFirst(this.#store, this.#keys.events);
+    return first === null ? null : timeOf(first.id);
+  }
+
+  async counts(hours: number): Promise<HistoryCounts> {
+    return readCounts(this.#store, this.#keys, await storeTime(this.#store), hours);
+  }
+
+  /**
+   * Returns a function that yields the matching events since its last call. The first call starts
+   * at `query.since`, or else at the present end of the history. After an error, call it again.
+   */
+  async follow(query: HistoryQuery): Promise<() => AsyncGenerator<MailEvent>> {
+    const store = this.#store;
+    const matches = eventMatcher(query);
+    const { since } = query;
+    const start = since === undefined ? null : `${Math.max(0, Math.floor(since) - 1)}-0`;
+    const positions = new Map<string, string>();
+    for (const key of [this.#keys.events, this.#keys.refusals]) {
+      positions.set(key, start ?? (await readLastId(store, key)));
+    }
+    return async function* () {
+      for (const [key, position] of positions) {
+        for await (const page of readPages(store, key, position, SEGMENT_EVENTS)) {
+          positions.set(key, page.at(-1)!.id);
+          yield* decodeEvents(page).filter(matches).map(withUniqueId);
+        }
+      }
+    };
+  }
+
+  async #yieldIfDue(): Promise<void> {
+    if (this.#clock.monotonic() < this.#yieldAt) return;
+    await pause(this.#clock, 0);
+    this.#yieldAt = this.#clock.monotonic() + SLICE_MS;
+  }
+}
+
+/** Tells the reader of an empty result how far back the history reaches. */
+export function describeReach(oldestAt: number | null): string {
+  return oldestAt === null
+    ? 'the history is empty'
+    : `the history reaches back to ${new Date(oldestAt).toISOString()}`;
+}
+
+function withUniqueId(event: MailEvent): MailEvent {
+  return event.type === 'refused'
+    ? { ...event, id: advanceId(event.id, REFUSAL_ID_OFFSET) }
+    : event;
+}

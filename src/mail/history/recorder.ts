@@ -1,0 +1,187 @@
+// A mail node's part in the history: it encodes the events that queue steps write, appends the
+// other events in batches, and keeps the history indexed and within its bounds. No failure here
+// reaches the mail.
+
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
+import { isOutOfMemory, isStoreFull } from '../../client/jobs/full-store.js';
+import { QueueKeys } from '../../client/jobs/keys.js';
+import { script } from '../../client/jobs/lua.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { encodeEvent } from './events.js';
+import type { MailEventData } from './history-types.js';
+import * as lua from './lua/texts.js';
+import { type HistoryCommands, historyKeys } from './streams.js';
+import { HistoryUpkeep, INDEX_STEP_EVENTS } from './upkeep.js';
+
+export interface HistorySettings {
+  readonly historyEnabled: boolean;
+  readonly historyMaxAgeMs: number;
+  readonly historyMaxBytes: number;
+}
+
+export interface RecorderOptions {
+  readonly store: HistoryCommands;
+  readonly namespace: string;
+  readonly settings: () => HistorySettings;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+const append = script('history_append', lua.append);
+
+export const REFUSALS_MAX = 1_000;
+const UPKEEP_EVERY_MS = 60_000;
+const FLUSH_DELAY_MS = 200;
+/** Refusals beyond this many per flush are dropped, so that a flood costs the store little. */
+const BUFFERED_REFUSALS_MAX = 200;
+
+export class HistoryRecorder {
+  readonly #options: RecorderOptions;
+  readonly #upkeep: HistoryUpkeep;
+  readonly #bufferedEvents: string[] = [];
+  readonly #bufferedRefusals: string[] = [];
+  #flushTimer: Timer | null = null;
+  #upkeepTimer: Timer | null = null;
+  #runningUpkeep: Promise<void> | null = null;
+  #runningShrink: Promise<void> | null = null;
+  #eventsSinceUpkeep = 0;
+  /** Events that this node could not append. Queue steps count theirs in the store. */
+  #lostEvents = 0;
+  /** Why the last upkeep failed; empty if it succeeded. */
+  problem = '';
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+    this.#upkeep = new HistoryUpkeep(options.store, options.namespace);
+  }
+
+  get isEnabled(): boolean {
+    return this.#options.settings().historyEnabled;
+  }
+
+  /** Upkeep also runs while recording is off, so that old events still expire. */
+  start(): void {
+    this.#upkeepTimer = this.#options.clock.every(UPKEEP_EVERY_MS, () => void this.maintain());
+  }
+
+  async stop(): Promise<void> {
+    this.#upkeepTimer?.cancel();
+    await this.flush();
+  }
+
+  /** Returns the journal entries for a queue step; none while recording is off. */
+  encode(events: readonly MailEventData[]): string[] {
+    if (!this.isEnabled) return [];
+    this.#eventsSinceUpkeep += events.length;
+    if (this.#eventsSinceUpkeep >= INDEX_STEP_EVENTS) void this.maintain();
+    return events.map(encodeEvent);
+  }
+
+  /** Records events that belong to no queue step. A crash may lose them. */
+  append(events: readonly MailEventData[]): void {
+    if (!this.isEnabled) return;
+    for (const event of events) {
+      if (event.type !== 'refused') this.#bufferedEvents.push(...this.encode([event]));
+      else if (this.#bufferedRefusals.length >= BUFFERED_REFUSALS_MAX) this.#lostEvents += 1;
+      else this.#bufferedRefusals.push(encodeEvent(event));
+    }
+    this.#flushTimer ??= this.#options.clock.after(FLUSH_DELAY_MS, () => void this.flush());
+  }
+
+  /** Never rejects. */
+  async flush(): Promise<void> {
+    const { events, refusals } = historyKeys(this.#options.namespace);
+    this.#flushTimer?.cancel();
+    this.#flushTimer = null;
+    await Promise.all([
+      this.#appendTo(events, 0, this.#bufferedEvents.splice(0)),
+      this.#appendTo(refusals, REFUSALS_MAX, this.#bufferedRefusals.splice(0)),
+    ]);
+  }
+
+  async #appendTo(key: string, lengthMax: number, entries: readonly string[]): Promise<void> {
+    if (entries.length === 0) return;
+    try {
+      // Sent only once, since a repeat after a lost reply would duplicate the events.
+      await this.#options.store.command('eval', append.lua, 1, key, lengthMax, ...entries);
+    } catch {
+      this.#lostEvents += entries.length;
+    }
+  }
+
+  /** The number of events that the queue steps of all nodes, or this node, could not write. */
+  async unrecorded(): Promise<number> {
+    const { store, namespace } = this.#options;
+    const counts = new QueueKeys(namespace, 'q').named('counts');
+    return Number(await store.command('hget', counts, 'unrecorded')) + this.#lostEvents;
+  }
+
+  bytes(): Promise<number> {
+    return this.#upkeep.bytes();
+  }
+
+  /** Indexes and trims the history. Never rejects. */
+  maintain(): Promise<void> {
+    this.#runningUpkeep ??= this.#maintain().finally(() => {
+      this.#runningUpkeep = null;
+    });
+    return this.#runningUpkeep;
+  }
+
+  async #maintain(): Promise<void> {
+    const { settings, log } = this.#options;
+    try {
+      for (let hasMore = true; hasMore; ) {
+        const { historyMaxBytes, historyMaxAgeMs } = settings();
+        this.#eventsSinceUpkeep = 0;
+        hasMore = await this.#upkeep
+          .index()
+          .finally(() => this.#upkeep.trim(historyMaxBytes, historyMaxAgeMs));
+      }
+      this.problem = '';
+    } catch (error) {
+      if (!this.isEnabled) this.problem = '';
+      if (!this.isEnabled || error instanceof StoreUnavailableError || isStoreFull(error)) return;
+      const what = `cannot maintain the mail history: ${reasonOf(error)}`;
+      if (what !== this.problem) log.warn('Needs attention', { what });
+      this.problem = what;
+    }
+  }
+
+  /** Runs a write. If the store is out of memory, trims the history and tries once more. */
+  async withRoom<T>(write: () => Promise<T>): Promise<T> {
+    try {
+      return await write();
+    } catch (error) {
+      if (!isOutOfMemory(error)) throw error;
+      this.#runningShrink ??= this.#shrinkWhileFull().finally(() => {
+        this.#runningShrink = null;
+      });
+      await this.#runningShrink;
+      return write();
+    }
+  }
+
+  /** A view of `store` whose writes all run through withRoom(). */
+  makingRoomIn(store: JobStore): JobStore {
+    return {
+      command: (...args) => this.withRoom(() => store.command(...args)),
+      script: (...args) => this.withRoom(() => store.script(...args)),
+      bytes: (key) => store.bytes(key),
+      openWaiter: () => store.openWaiter(),
+      ...(store.clock && { clock: store.clock }),
+    };
+  }
+
+  async #shrinkWhileFull(): Promise<void> {
+    const { store, namespace, log } = this.#options;
+    const isFull = (): Promise<boolean> =>
+      store.command('set', `${namespace}{q}:probe`, '', 'XX').then(() => false, isOutOfMemory);
+    let hasShrunk = false;
+    while ((await isFull()) && (await this.#upkeep.shrink().catch(() => false))) hasShrunk = true;
+    if (hasShrunk) log.warn('Trimmed the mail history because the store is out of memory');
+  }
+}

@@ -1,0 +1,79 @@
+// The history's index. A segment covers consecutive events and holds the sorted hashes of their
+// search terms, so a search reads only the segments that may match. This costs about 15 bytes per
+// message, where a sorted set would cost 100 bytes and a command for each term.
+
+import type { MailEvent } from './history-types.js';
+import { type TermConditions, termsOf } from './query.js';
+import type { HistoryEntry } from './streams.js';
+
+export const SEGMENT_EVENTS = 128;
+/** Over a million events, about one search in ten reads a segment needlessly. */
+const HASH_BYTES = 3;
+/** Memory that a stream needs for an entry besides its text. */
+const ENTRY_OVERHEAD_BYTES = 45;
+
+export interface IndexSegment {
+  readonly firstId: string;
+  /** Also the segment's own ID in the index, so one ID trims both streams. */
+  readonly lastId: string;
+  /** Running totals of the history's memory before and after this segment. */
+  readonly startBytes: number;
+  readonly endBytes: number;
+  readonly hashes: Buffer;
+}
+
+/** `events` are the decoded `entries`. */
+export function buildSegment(
+  entries: readonly HistoryEntry[],
+  events: readonly MailEvent[],
+  startBytes: number,
+): IndexSegment {
+  const sorted = Uint32Array.from(new Set(events.flatMap(termsOf)), hashOf).sort();
+  const hashes = Buffer.alloc(sorted.length * HASH_BYTES);
+  for (const [at, hash] of sorted.entries()) hashes.writeUIntBE(hash, at * HASH_BYTES, HASH_BYTES);
+  let endBytes = startBytes + (hashes.length * 4) / 3;
+  for (const { text } of entries) endBytes += Buffer.byteLength(text) + ENTRY_OVERHEAD_BYTES;
+  return { firstId: entries[0]!.id, lastId: entries.at(-1)!.id, startBytes, endBytes, hashes };
+}
+
+export function encodeSegment({ firstId, startBytes, endBytes, hashes }: IndexSegment): string {
+  return `${firstId} ${startBytes} ${endBytes} ${hashes.toString('base64')}`;
+}
+
+export function decodeSegment({ id, text }: HistoryEntry): IndexSegment {
+  const [firstId = id, start, end, hashes = ''] = text.split(' ');
+  return {
+    firstId,
+    lastId: id,
+    startBytes: Number(start),
+    endBytes: Number(end),
+    hashes: Buffer.from(hashes, 'base64'),
+  };
+}
+
+/** The test has false positives, but no false negatives. */
+export function segmentMatcher(conditions: TermConditions): (segment: IndexSegment) => boolean {
+  const hashed = conditions.map((terms) => terms.map(hashOf));
+  return ({ hashes }) => hashed.every((wanted) => wanted.some((hash) => contains(hashes, hash)));
+}
+
+function contains(hashes: Buffer, wanted: number): boolean {
+  let low = 0;
+  let high = Math.floor(hashes.length / HASH_BYTES);
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const hash = hashes.readUIntBE(middle * HASH_BYTES, HASH_BYTES);
+    if (hash === wanted) return true;
+    if (hash < wanted) low = middle + 1;
+    else high = middle;
+  }
+  return false;
+}
+
+/** FNV-1a, folded to 24 bits. Stored indexes depend on it. */
+function hashOf(term: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < term.length; at += 1)
+    hash = Math.imul(hash ^ term.charCodeAt(at), 0x01000193);
+  return (hash ^ (hash >>> 24)) & 0xffffff;
+}

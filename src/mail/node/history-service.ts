@@ -1,0 +1,52 @@
+// Runs a node's history recorder and webhook senders.
+
+import { HistoryRecorder } from '../history/recorder.js';
+import { type WebhookOptions, WebhookSender } from '../history/webhook-sender.js';
+import type { MailConfig } from '../settings/settings.js';
+import { addHistoryMetrics } from '../telemetry/history-metrics.js';
+import type { SmtpMetrics } from '../telemetry/metrics.js';
+
+interface HistoryServiceParts extends Pick<WebhookOptions, 'store' | 'clock' | 'log' | 'random'> {
+  readonly config: () => MailConfig;
+  readonly metrics: SmtpMetrics;
+}
+
+export class HistoryService {
+  readonly recorder: HistoryRecorder;
+  readonly #parts: HistoryServiceParts;
+  #senders: readonly WebhookSender[] = [];
+  #isRunning = false;
+
+  constructor(parts: HistoryServiceParts) {
+    const { store, clock, log, config, metrics } = parts;
+    const { namespace } = config();
+    this.#parts = parts;
+    this.recorder = new HistoryRecorder({ store, namespace, settings: config, clock, log });
+    addHistoryMetrics(metrics.registry, this.recorder, () => this.#senders);
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.recorder.start();
+    this.reload();
+  }
+
+  /** Applies the current bounds and webhooks. */
+  reload(): void {
+    if (!this.#isRunning) return;
+    const { store, clock, log, random, config, metrics } = this.#parts;
+    const { namespace, leaseMs, webhooks } = config();
+    const onRequest = (webhook: string, result: string): void =>
+      metrics.webhookRequests.inc({ webhook, result });
+    const options = { store, namespace, leaseMs, clock, log, random, onRequest };
+    for (const sender of this.#senders) void sender.stop();
+    this.#senders = webhooks.map((target) => new WebhookSender(target, options));
+    for (const sender of this.#senders) sender.start();
+    void this.recorder.maintain();
+  }
+
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    await Promise.all([this.recorder.stop(), ...this.#senders.map((sender) => sender.stop())]);
+  }
+}

@@ -1,0 +1,47 @@
+// Builds the history events that apply to every recipient of a queue entry.
+
+import type { MailEventData, MailEventType } from '../history/history-types.js';
+import type { ReceivedMessage } from '../message/envelope.js';
+import { messageIdOf } from './bodies.js';
+
+/** The fields that every event has. */
+export function baseEvent(
+  type: MailEventType,
+  entryId: string,
+  { envelope, messageId }: ReceivedMessage,
+  to: string,
+): MailEventData {
+  const queueId = messageIdOf(entryId);
+  return {
+    type,
+    queueId,
+    entryId: entryId === queueId ? undefined : entryId,
+    from: envelope.from,
+    to,
+    messageId,
+  };
+}
+
+export function acceptedEvents(entryId: string, facts: ReceivedMessage): MailEventData[] {
+  const { node, clientIp: client, user, sizeBytes: bytes, subject } = facts;
+  return facts.envelope.to.map((to) => ({
+    ...baseEvent('accepted', entryId, facts, to),
+    node,
+    client,
+    user,
+    bytes,
+    subject,
+  }));
+}
+
+export function filterEvents(
+  type: 'held' | 'discarded',
+  entryId: string,
+  facts: ReceivedMessage,
+): MailEventData[] {
+  return facts.envelope.to.map((to) => ({
+    ...baseEvent(type, entryId, facts, to),
+    node: facts.node,
+    reply: 'content filter',
+  }));
+}

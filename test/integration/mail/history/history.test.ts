@@ -1,0 +1,354 @@
+// The history's journal, index, bounds and webhooks, on Helios and on Redis or Valkey.
+
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { connectStore } from '../../../../src/client/connection/connect-store.js';
+import { encodeEvent } from '../../../../src/mail/history/events.js';
+import type { MailEventData, MailEventType } from '../../../../src/mail/history/history-types.js';
+import type { HistoryQuery } from '../../../../src/mail/history/query.js';
+import { HistoryRecorder, REFUSALS_MAX } from '../../../../src/mail/history/recorder.js';
+import { historyKeys } from '../../../../src/mail/history/streams.js';
+import { HistoryUpkeep } from '../../../../src/mail/history/upkeep.js';
+import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
+import { MailQueue } from '../../../../src/mail/queue/queue.js';
+import { QueueControl } from '../../../../src/mail/queue/queue-control.js';
+import { silentLogger as log } from '../../../../src/observe/logger.js';
+import { systemClock as clock } from '../../../../src/platform/clock.js';
+import { removeStore, startRedis, startStore, urlOf } from '../../../e2e/smtp/store.js';
+import type { Daemon } from '../../../harness/daemon.js';
+import { HAS_REDIS } from '../../../harness/redis-server.js';
+import { eventually } from '../../../harness/waiting.js';
+import { WEBHOOK_KEY, WebhookReceiver } from '../../../harness/webhook-receiver.js';
+
+const DAY_MS = 86_400_000;
+const STORES = [
+  { name: 'Helios', start: startStore, isMissing: false },
+  { name: 'Redis', start: () => startRedis([]), isMissing: !HAS_REDIS },
+];
+
+let server: Daemon;
+let store: Awaited<ReturnType<typeof connectStore>>;
+let namespace: string;
+let control: QueueControl;
+let testCount = 0;
+
+function eventOf(type: MailEventType, number: number): MailEventData {
+  return {
+    type,
+    queueId: type === 'refused' ? '' : `m${number}`,
+    from: `App@sender${number % 3}.test`,
+    to: `User${number % 100}@example.net`,
+    messageId: `${number}@App.test`,
+  };
+}
+
+function eventsOf(type: MailEventType, count: number, first = 0): MailEventData[] {
+  return Array.from({ length: count }, (_, at) => eventOf(type, first + at));
+}
+
+async function write(events: readonly MailEventData[], firstTime?: number): Promise<void> {
+  const key = historyKeys(namespace).events;
+  const idOf = (at: number): string => (firstTime === undefined ? '*' : `${firstTime + at}-0`);
+  await Promise.all(
+    events.map((event, at) => store.command('xadd', key, idOf(at), 'event', encodeEvent(event))),
+  );
+}
+
+async function eventCount(): Promise<number> {
+  return Number(await store.command('xlen', historyKeys(namespace).events));
+}
+
+function openRecorder(changes = {}, through = store): HistoryRecorder {
+  const settings = () => ({
+    historyEnabled: true,
+    historyMaxAgeMs: DAY_MS,
+    historyMaxBytes: 1e9,
+    ...changes,
+  });
+  return new HistoryRecorder({ store: through, namespace, settings, clock, log });
+}
+
+function openQueue(history = openRecorder(), through = store) {
+  const queue = new MailQueue(through, namespace, {
+    destinationOf: () => 'hop',
+    commitTimeoutMs: 30_000,
+    orphanTtlMs: DAY_MS,
+    failedRetentionMs: DAY_MS,
+    onDamage: () => {},
+    history,
+  });
+  onTestFinished(() => queue.close());
+  const commit = (number: number, once?: string): Promise<string> => {
+    const { queueId, from, to } = eventOf('accepted', number);
+    const envelope = { from, to: [to], eightBit: false, smtpUtf8: false };
+    const facts = {
+      envelope,
+      sizeBytes: 2,
+      receivedAt: 1,
+      node: 'n',
+      clientIp: '',
+      helo: '',
+      user: '',
+    };
+    return queue.commit(queueId, facts, Buffer.from('hi'), once);
+  };
+  return { queue, commit, lease: async () => (await queue.jobs.lease())[0]! };
+}
+
+/** The queue IDs of all pages. */
+async function find(query: HistoryQuery, limit = 500): Promise<string[]> {
+  const ids: string[] = [];
+  for (let cursor: string | undefined; ; ) {
+    const { messages, next } = await control.history.search(query, limit, cursor);
+    ids.push(...messages.map(({ id }) => id));
+    if (next === null) return ids;
+    cursor = next;
+  }
+}
+
+async function timeline(id: string): Promise<string> {
+  const { outcome, events } = (await control.history.message(id))!.recipients[0]!;
+  return `${outcome}: ${events.map(({ type }) => type).join(' ')}`;
+}
+
+async function startWebhook(senderCount = 1) {
+  const receiver = await WebhookReceiver.start();
+  const target = { url: receiver.url, key: WEBHOOK_KEY, events: ['delivered'] as const };
+  const fastClock = {
+    ...clock,
+    after: (ms: number, run: () => void) => clock.after(ms < 10_000 ? ms / 20 : ms, run),
+  };
+  const options = {
+    store,
+    namespace,
+    leaseMs: 30_000,
+    clock: fastClock,
+    log,
+    random: () => 0,
+    onRequest() {},
+  };
+  const senders = Array.from({ length: senderCount }, () => new WebhookSender(target, options));
+  onTestFinished(async () => {
+    await Promise.all(senders.map((sender) => sender.stop()));
+    receiver.close();
+  });
+  for (const sender of senders) sender.start();
+  await eventually(
+    'the webhook exists',
+    async () => (await store.command('hlen', historyKeys(namespace).state)) === 1,
+  );
+  return { receiver, sender: senders[0]! };
+}
+
+for (const { name, start, isMissing } of STORES) {
+  describe.skipIf(isMissing)(`the history on ${name}`, () => {
+    beforeAll(async () => {
+      server = await start();
+      store = await connectStore(urlOf(server), { commandTimeoutMs: 30_000 });
+    });
+    afterAll(async () => {
+      store.close();
+      await removeStore(server);
+    });
+    beforeEach(() => {
+      vi.restoreAllMocks();
+      testCount += 1;
+      namespace = `t${testCount}:`;
+      control = new QueueControl(store, namespace, clock);
+    });
+
+    it('records nothing for a repeated step, a replayed message or a lost lease', async () => {
+      const run = store.script.bind(store);
+      vi.spyOn(store, 'script').mockImplementation((...args) =>
+        run(...args).then(() => run(...args)),
+      );
+      const { queue, commit, lease } = openQueue();
+      await commit(1, 'once');
+      await commit(2, 'once');
+      await commit(3);
+      const lost = await lease();
+      const other = await lease();
+      const [lostEvent, otherEvent] = [lost, other].map(({ id }) =>
+        eventOf('delivered', Number(id[1])),
+      );
+      await queue.jobs.release(lost);
+      const current = await lease();
+      const acks = [queue.ack(lost, null, [lostEvent!]), queue.ack(other, null, [otherEvent!])];
+      expect(await Promise.all(acks)).toEqual([false, true]);
+      expect(
+        await queue.fail(lost, { reason: '', recipients: [], bounce: null }, [lostEvent!]),
+      ).toBe(false);
+      expect(await timeline(lost.id)).toBe('pending: accepted');
+      await queue.ack(current, null, [lostEvent!]);
+      expect(await timeline(lost.id)).toBe('delivered: accepted delivered');
+      expect(await eventCount()).toBe(4);
+    });
+
+    it("records an operator's changes once, and only if they took effect", async () => {
+      const { queue, commit, lease } = openQueue();
+      await commit(1);
+      for (const change of ['release', 'hold', 'hold'] as const)
+        await control.change(change, ['m1']);
+      expect(await timeline('m1')).toBe('held: accepted held');
+      await control.change('release', ['m1']);
+      const job = await lease();
+      await control.change('delete', ['m1', 'm1']);
+      await queue.ack(job, null, [eventOf('delivered', 1)]);
+      expect(await timeline('m1')).toBe('deleted: accepted held released deleted');
+      await commit(2);
+      await queue.fail(await lease(), { reason: '', recipients: [], bounce: null }, [
+        eventOf('bounced', 2),
+      ]);
+      expect(await control.change('delete', ['m2'])).toEqual([true]);
+      expect(await eventCount()).toBe(6);
+    });
+
+    it('stores nothing while it is turned off', async () => {
+      const recorder = openRecorder({ historyEnabled: false });
+      await openQueue(recorder).commit(1);
+      await control.change('delete', ['m1']);
+      recorder.append(eventsOf('refused', 1));
+      await recorder.stop();
+      expect(await store.command('keys', `${namespace}*history*`)).toEqual([]);
+    });
+
+    it('queues and acknowledges mail for a user without stream commands, and counts the gap', async () => {
+      await store.command('acl', 'setuser', 'old', 'on', '>secret', '~*', '+@all', '-@stream');
+      const limited = await connectStore(urlOf(server).replace('//', '//old:secret@'), {
+        commandTimeoutMs: 30_000,
+      });
+      onTestFinished(() => limited.close());
+      const recorder = openRecorder({}, limited);
+      const { queue, commit, lease } = openQueue(recorder, limited);
+      await commit(1);
+      expect(await queue.ack(await lease(), null, [eventOf('delivered', 1)])).toBe(true);
+      expect(await recorder.unrecorded()).toBe(2);
+      await recorder.maintain();
+      expect(recorder.problem).toContain('NOPERM');
+    });
+
+    it('finds and counts the same messages before and after nodes race to index them', async () => {
+      const firstTime = Date.now() - 600_000;
+      await write(
+        [...eventsOf('accepted', 400), ...eventsOf('delivered', 398), eventOf('bounced', 398)],
+        firstTime,
+      );
+      const check = async (): Promise<void> => {
+        expect(await find({ to: 'user7@EXAMPLE.net' }, 1)).toEqual(['m307', 'm207', 'm107', 'm7']);
+        expect(await find({ to: 'user7@example.net', from: '@sender1.test' })).toEqual([
+          'm307',
+          'm7',
+        ]);
+        expect(await find({ messageId: '<12@app.test>' })).toEqual(['m12']);
+        expect(await find({ id: 'm12.2' })).toEqual(['m12']);
+        expect(await find({ domain: 'sender0.test' }, 50)).toHaveLength(134);
+        expect(await find({ outcomes: ['bounced', 'unrecorded', 'pending'] })).toEqual([
+          'm398',
+          'm399',
+        ]);
+        expect(await find({ since: firstTime + 127, until: firstTime + 128 })).toEqual([
+          'm128',
+          'm127',
+        ]);
+        const { buckets } = await control.history.counts(168);
+        const types = ['accepted', 'delivered', 'bounced'] as const;
+        expect(types.map((type) => buckets.reduce((sum, each) => sum + each[type], 0))).toEqual([
+          400, 398, 1,
+        ]);
+      };
+      await check();
+      await Promise.all([openRecorder().maintain(), openRecorder().maintain()]);
+      await check();
+      const commands = vi.spyOn(store, 'command');
+      await find({ id: 'm12' });
+      // The unindexed end, the message's two segments, and the oldest event.
+      expect(
+        commands.mock.calls.filter(([, key]) => key === historyKeys(namespace).events),
+      ).toHaveLength(4);
+    });
+
+    it('keeps a message on its page when it gets a new event between pages', async () => {
+      await write(eventsOf('accepted', 2));
+      const { next } = await control.history.search({}, 1);
+      await write([eventOf('delivered', 0)]);
+      expect(await control.history.search({}, 1, next!)).toMatchObject({
+        messages: [{ id: 'm0', recipients: [{ outcome: 'delivered' }] }],
+        next: null,
+      });
+    });
+
+    it('ends a page when its budget is spent, and continues from the cursor', async () => {
+      await write(eventsOf('delivered', 1_100));
+      expect((await control.history.search({}, 5_000)).messages).toHaveLength(1_000);
+      expect(await find({}, 5_000)).toEqual(
+        eventsOf('delivered', 1_100)
+          .map(({ queueId }) => queueId)
+          .reverse(),
+      );
+    });
+
+    it('trims by age and by size, and bounds refusals separately', async () => {
+      await write(eventsOf('delivered', 200), Date.now() - 2 * DAY_MS);
+      await write(eventsOf('delivered', 1_080, 200), Date.now() - 10_000);
+      const recorder = openRecorder();
+      for (let batch = 0; batch < 6; batch += 1) {
+        recorder.append(eventsOf('refused', 201));
+        await recorder.flush();
+      }
+      await recorder.maintain();
+      expect([await eventCount(), await recorder.unrecorded()]).toEqual([1_080, 6]);
+      await openRecorder({ historyMaxBytes: 50_000 }).maintain();
+      expect(await eventCount()).toBe(256);
+      expect(await store.command('xlen', historyKeys(namespace).index)).toBe(2);
+      expect(await find({}, 300)).toHaveLength(REFUSALS_MAX + 256);
+    });
+
+    it('gives up old events instead of refusing mail in a full store', async () => {
+      const reply = 'x'.repeat(500);
+      await write(
+        eventsOf('delivered', 3_000, 10).map((event) => ({ ...event, reply, server: reply })),
+      );
+      await openRecorder().maintain();
+      const used = /^used_memory:(\d+)/m.exec(String(await store.command('info', 'memory')))![1];
+      onTestFinished(async () => void (await store.command('config', 'set', 'maxmemory', 0)));
+      await store.command('config', 'set', 'maxmemory', Number(used) - 1_500_000);
+      await expect(store.command('set', 'other', 'x')).rejects.toThrow('OOM');
+      expect(await openQueue().commit(1)).toBe('m1');
+      expect([await find({ id: 'm10' }), await find({ id: 'm3009' })]).toEqual([[], ['m3009']]);
+    });
+
+    it('sends each new event to a webhook once, from any number of nodes', async () => {
+      await write(eventsOf('delivered', 3, 900), Date.now() - 600_000);
+      const { receiver, sender } = await startWebhook(3);
+      await write([...eventsOf('accepted', 600), ...eventsOf('delivered', 40)]);
+      await eventually(
+        'all are sent',
+        async () => receiver.events.size >= 40 && (await sender.status()).lagMs === 0,
+      );
+      expect(receiver.requests).toHaveLength(40);
+      await new HistoryUpkeep(store, namespace).trim(0, -DAY_MS);
+      expect(await sender.status()).toEqual({ dropped: 0, lagMs: 0 });
+    });
+
+    it('retries a redirected event under the same ID, without holding up the others', async () => {
+      const { receiver } = await startWebhook();
+      receiver.statusOf = ({ queueId }) => (queueId === 'm0' ? 307 : 200);
+      await write(eventsOf('delivered', 40));
+      await eventually('the others arrive', () => receiver.events.size === 39);
+      receiver.statusOf = () => 200;
+      await eventually('the retry arrives', () => receiver.events.size === 40);
+      expect(new Set(receiver.requests.map(({ id, path }) => id + path)).size).toBe(40);
+    });
+
+    it('counts the events that are trimmed while an endpoint is dead', async () => {
+      const { receiver, sender } = await startWebhook();
+      receiver.statusOf = ({ queueId }) => (queueId === 'm1000' ? 200 : 503);
+      await write(eventsOf('delivered', 700));
+      await eventually('a request fails', () => receiver.requests.length > 0);
+      await new HistoryUpkeep(store, namespace).trim(0, -DAY_MS);
+      expect((await sender.status()).dropped).toBe(700);
+      await write([eventOf('delivered', 1_000)]);
+      await eventually('a later event arrives', () => receiver.events.size === 1);
+      expect((await sender.status()).dropped).toBe(700);
+    });
+  });
+}

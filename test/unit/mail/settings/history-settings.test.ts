@@ -1,0 +1,28 @@
+// Validation of history.webhooks.
+
+import { expect, it } from 'vitest';
+import { mailConfigOf } from '../../../harness/settings.js';
+
+const KEY = Buffer.alloc(32, 'key').toString('base64');
+const HOOK = `url: "https://app.test/hook?a=b", secret: "whsec_${KEY}"`;
+
+it('reads a webhook', () => {
+  const yaml = `history: { webhooks: [{ ${HOOK}, events: "bounced, deleted" }] }`;
+  expect(mailConfigOf(yaml).webhooks).toEqual([
+    { url: 'https://app.test/hook?a=b', key: KEY, events: ['bounced', 'deleted'] },
+  ]);
+});
+
+it.each([
+  ['has no secret', '[{ url: "https://app.test" }]'],
+  ['secret is not 24 to 64 bytes', `[{ url: "https://app.test", secret: "${KEY}!" }]`],
+  ['url is not an http', `[{ url: "ftp://app.test", secret: "${KEY}" }]`],
+  ['without a login', `[{ url: "https://a:b@app.test", secret: "${KEY}" }]`],
+  ['events is not', `[{ ${HOOK}, events: opened }]`],
+  ['has a URL twice', `[{ ${HOOK} }, { ${HOOK} }]`],
+  ['expected history.enabled: true', `[{ ${HOOK} }], enabled: false`],
+])('reports "%s" without quoting the secret', (problem, webhooks) => {
+  const load = () => mailConfigOf(`history: { webhooks: ${webhooks} }`);
+  expect(load).toThrow(problem);
+  expect(load).not.toThrow(KEY.slice(0, 12));
+});
