@@ -33,11 +33,19 @@ done
 id helios >/dev/null 2>&1 ||
   useradd --system --user-group --home-dir /var/lib/helios --shell /usr/sbin/nologin helios
 install -d -g helios -m 750 /etc/helios
+previous=$(mktemp -d)
+trap 'rm -rf "$previous"' EXIT
 for file in etc/*; do
+  target=/etc/helios/${file#etc/}
+  if [ -e "$target" ]; then cp -p "$target" "$previous"; fi
   grep -qsx "$(checksum "$file")" "$record" || checksum "$file" >>"$record"
   install -g helios -m 640 "$file" /etc/helios/.new
-  mv /etc/helios/.new "/etc/helios/${file#etc/}"
+  mv /etc/helios/.new "$target"
 done
+if ! "$service" -config="/etc/helios/$name.yaml" -check-config >/dev/null; then
+  find "$previous" -type f -exec cp -p {} /etc/helios \;
+  fail "the new configuration is invalid; any previous files were put back"
+fi
 
 find systemd -type f | while read -r file; do
   install -D -m 644 "$file" "/etc/systemd/system/${file#systemd/}"
@@ -46,8 +54,6 @@ find systemd -type f | while read -r file; do
   done
 done
 
-"$service" -config="/etc/helios/$name.yaml" -check-config >/dev/null ||
-  fail "the installed configuration is invalid; fix it and deploy again before $service restarts"
 systemctl daemon-reload
 systemctl enable --quiet "$service"
 systemctl reload-or-restart "$service"

@@ -1,6 +1,7 @@
 // The `helios-atlas/smtp` entry point. It lets a custom SMTP server share limits, relay rules,
 // sessions and the queue with other mail nodes, over Helios, Valkey or Redis.
 
+export type { StoreCredentials } from '../client/connection/store.js';
 export type { Counted, LimitRow } from './limits/limit.js';
 export type { Taken } from './limits/limits.js';
 export type { Caller } from './limits/uses.js';

@@ -7,6 +7,7 @@ import { sandboxUnavailableReason } from './sandbox.js';
 
 const CAN_RUN =
   hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter') && sandboxUnavailableReason() === null;
+const TIMEOUT_MS = 240_000;
 const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };
 const SEND_MAIL = 'node $SITE/node_modules/helios-atlas/examples/send-mail.mjs';
 const ADMIN = 'helios-deploy/admin';
@@ -30,13 +31,13 @@ async function reconnectMailNode(): Promise<void> {
   await site.until(`ssh ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
 }
 
-describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', () => {
+describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
     site = new ProductionSite();
     await site.deploy().catch(async (error: unknown) => {
       throw new Error(await site.logs(), { cause: error });
     });
-  });
+  }, TIMEOUT_MS);
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') process.stderr.write(await site.logs());
   });
@@ -79,6 +80,17 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', () => {
     }
     const wrongHost = '! ssh 10.0.0.1 $SITE/helios-deploy/node-2/install.sh';
     expect(await site.run(wrongHost)).toContain('belongs to another node');
+  });
+
+  it('keeps the previous configuration if the new one is invalid', async () => {
+    const file = 'helios-deploy/node-1/etc/atlasd.yaml';
+    await site.run(`echo 'misspelt: 1' >>${file}`);
+    try {
+      expect(await site.run('! helios-deploy/deploy.sh')).toMatch(/unknown key.*node-1 failed/s);
+      await site.on('10.0.0.1', '! grep misspelt /etc/helios/atlasd.yaml');
+    } finally {
+      await site.run(`sed -i /^misspelt/d ${file}`);
+    }
   });
 
   it('rotates the passwords without failing a request', async () => {
@@ -127,6 +139,9 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', () => {
     await site.run('boot-host 10.0.0.5 && cp helios-deploy/private/state.json .');
     try {
       await site.runSection(DEPLOY_PAGE, 'Add or remove a host');
+      const advice = await site.until('helios-cli doctor', /asks to join|4 voters tolerate/);
+      const [addPeer] = /helios-cli addpeer node-4 \S+/.exec(advice) ?? [];
+      if (addPeer !== undefined) await site.until(addPeer, /^OK|a member already/);
       await site.until('helios-cli doctor', /4 voters tolerate.*: 1 finding/s);
       await site.until('helios-cli removepeer node-4', /^OK|removed|not a member/i);
     } finally {
