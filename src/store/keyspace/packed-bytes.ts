@@ -37,10 +37,10 @@ export abstract class PackedBytes {
     if (this.#bufferKind !== 'kept') this.reserve(this.length >> 3);
   }
 
-  /** Like `keep`, with `more` bytes of spare capacity. */
-  reserve(more: number): void {
-    const room = this.length + more;
-    if (this.#bufferKind === 'kept' && room <= this.#capacity) return;
+  /** Like `keep`, with `more` bytes of spare capacity. A new buffer gets at least `growth`. */
+  reserve(more: number, growth = 0): void {
+    if (this.#bufferKind === 'kept' && this.length + more <= this.#capacity) return;
+    const room = this.length + Math.max(more, growth);
     this.store(Buffer.allocUnsafeSlow(room), 0, room);
     this.#bufferKind = 'kept';
   }

@@ -137,7 +137,7 @@ export class StreamNode {
     const hasSameFields = this.#matchesNodeFields(args, from);
     let bytes = (args.length - from + FIXED_ELEMENTS + 2) * ELEMENT_OVERHEAD;
     for (let i = from; i < args.length; i++) bytes += args[i]!.length;
-    pack.reserve(Math.max(bytes, pack.length));
+    pack.reserve(bytes, pack.length);
     pack.pushInteger(hasSameFields ? SAME_FIELDS : 0);
     pack.pushInteger(differenceTo(id.ms, this.id.ms));
     pack.pushInteger(differenceTo(id.seq, this.id.seq));

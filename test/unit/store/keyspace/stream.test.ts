@@ -34,3 +34,13 @@ it.each(['stream', 'copy'])(
     expect(contentOf(changed)).toEqual(contentOf(expected));
   },
 );
+
+it('does not copy its last node for every appended entry', () => {
+  const stream = new StreamValue();
+  const buffers = new Set<unknown>();
+  for (let ms = 1; ms <= 100; ms++) {
+    stream.append({ ms, seq: 0 }, ['field', 'value'], 0);
+    buffers.add(stream.nodes[0]!.pack.view().buffer);
+  }
+  expect(buffers.size).toBeLessThan(20);
+});
