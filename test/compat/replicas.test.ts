@@ -147,4 +147,32 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
     }
     await expectSame();
   });
+
+  it('gets the same change feeds, through trimming, expiry, swaps and flushes', async () => {
+    const fullSyncs = async () => fieldsOf(await client.info('stats')).sync_full;
+    await expectSame();
+    const syncsBefore = await fullSyncs();
+    for (const db of [1, 0]) {
+      await client.select(db);
+      await client.call('FEED', 'CREATE', 'feed', 'PREFIX', '', 'VALUES', 99, 'MAXSIZE', '16kb');
+    }
+    await client.xgroup('CREATE', 'feed', 'g', '0');
+    await client.eval("for i = 1, 900 do redis.call('INCR', 'counted') end", 0);
+    const commands = fc.sample(fc.oneof(...generators), { numRuns: 200, seed: 8 }) as Command[];
+    const batch = client.pipeline();
+    for (const [name, ...args] of commands) batch.call(name!, ...args);
+    await batch.set('brief', 'last', 'PX', 1).exec();
+    await replica.client.select(0);
+    await eventually('the expiry', async () =>
+      String(await replica.client.xrange('feed', '-', '+')).includes('expired,key,brief'),
+    );
+    await expectSame();
+    await client.xreadgroup('GROUP', 'g', 'c', 'COUNT', 2, 'STREAMS', 'feed', '>');
+    for (const line of ['SWAPDB 0 1', 'SWAPDB 0 2', 'FLUSHALL', 'SET a 1', 'FEED DELETE feed']) {
+      const [name, ...args] = line.split(' ');
+      await client.call(name!, ...args);
+      await expectSame();
+    }
+    expect(await fullSyncs()).toBe(syncsBefore);
+  });
 });

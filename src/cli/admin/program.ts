@@ -20,6 +20,7 @@ import { DATA_SUBCOMMANDS } from './data.js';
 import { DOCTOR_SUBCOMMAND } from './doctor.js';
 import { CliError, UnreachableError } from './errors.js';
 import { EVENTS_SUBCOMMAND } from './events.js';
+import { FEED_SUBCOMMANDS } from './feeds.js';
 import { IMPORT_SUBCOMMAND } from './import.js';
 import { INIT_SUBCOMMANDS } from './init.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
@@ -52,7 +53,7 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
   ['Members:', MEMBER_SUBCOMMANDS],
   ['Sharding:', SHARD_SUBCOMMANDS],
   ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],
-  ['Keys:', [...DATA_SUBCOMMANDS, IMPORT_SUBCOMMAND]],
+  ['Keys:', [...DATA_SUBCOMMANDS, ...FEED_SUBCOMMANDS, IMPORT_SUBCOMMAND]],
   ['Mail queue:', QUEUE_SUBCOMMANDS],
   [
     'SMTP nodes:',
@@ -172,6 +173,7 @@ const PARENT_HELP: Readonly<Record<string, string>> = {
   shards: 'list, add, rebalance, drain and remove shards',
   groups: 'alias of "shards"',
   backup: 'create, list and verify backups',
+  feeds: 'create, list and delete change feeds',
   queue: 'inspect and manage queued mail',
   jobs: 'inspect and manage queued jobs',
   smtp: 'manage SMTP nodes, maintenance mode and rate limits',

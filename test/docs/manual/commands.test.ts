@@ -18,6 +18,7 @@ const SHARED_CLUSTER_PAGES = [
   'docs/operate/monitoring',
   'docs/deploy/security',
   'docs/use/http-api',
+  'docs/use/change-feeds',
   'docs/jobs/queues',
   'docs/mail/mail-nodes',
   'docs/mail/proxy',

@@ -1,0 +1,111 @@
+// Subcommands that create, list and delete change feeds.
+
+import { reasonOf } from '../../base/errors.js';
+import { bytesText, countText } from '../../base/quantities.js';
+import { CliError } from './errors.js';
+import type { CommandWords } from './node-client.js';
+import type { CliSession } from './session.js';
+import { atEachShard } from './shards/each-shard.js';
+import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
+import { table } from './table.js';
+
+type Flags = Readonly<Record<string, unknown>>;
+
+const DATABASE: SubcommandOption = { flags: '--db <n>', help: 'database (default: 0)' };
+
+export const FEED_SUBCOMMANDS: readonly Subcommand[] = [
+  {
+    name: 'feeds list',
+    args: '',
+    help: 'list the change feeds of all databases and shards',
+    run: (session) => atEachShard(session, listFeeds),
+  },
+  {
+    name: 'feeds create',
+    args: '<stream>',
+    help: 'append the changes of keys to a stream',
+    options: [
+      { flags: '--prefix <prefix>', help: 'prefix of the watched keys', isNeeded: true },
+      { flags: '--events <classes>', help: 'as in notify-keyspace-events (default: A)' },
+      { flags: '--max-size <size>', help: 'memory reserved for the stream (default: 4mb)' },
+      { flags: '--values <size>', help: 'include string values up to this size, such as 1kb' },
+      DATABASE,
+    ],
+    run: createFeed,
+  },
+  {
+    name: 'feeds delete',
+    args: '<stream>',
+    help: 'delete a change feed and its stream',
+    options: [DATABASE],
+    run: deleteFeed,
+  },
+];
+
+async function listFeeds(session: CliSession): Promise<Answer> {
+  const feeds = ((await session.ask(['FEED', 'LIST'])) as readonly unknown[][]).map(fieldsOf);
+  if (feeds.length === 0) return { lines: ['There are no feeds.'], data: { feeds } };
+  const rows = feeds.map((feed) => [
+    String(feed.stream),
+    String(feed.db),
+    JSON.stringify(feed.prefix),
+    String(feed.events),
+    feed.values === 0 ? '-' : bytesText(Number(feed.values)),
+    `${bytesText(Number(feed.size))} of ${bytesText(Number(feed.maxsize))}`,
+    countText(Number(feed.length)),
+    String(feed.seq),
+  ]);
+  const heading = ['STREAM', ' DB', 'PREFIX', 'EVENTS', ' VALUES', ' SIZE', ' LENGTH', ' SEQ'];
+  return { lines: table(heading, rows), data: { feeds } };
+}
+
+function fieldsOf(items: readonly unknown[]): Record<string, unknown> {
+  const fields: Record<string, unknown> = {};
+  for (let at = 0; at < items.length; at += 2) fields[String(items[at])] = items[at + 1];
+  return fields;
+}
+
+async function createFeed(
+  session: CliSession,
+  [stream = '']: readonly string[],
+  flags: Flags,
+): Promise<Answer> {
+  const options = ['prefix', 'events', 'maxSize', 'values'].flatMap((name) =>
+    flags[name] === undefined ? [] : [name.toUpperCase(), String(flags[name])],
+  );
+  await askOwner(session, flags, ['FEED', 'CREATE', stream, ...options]);
+  return {
+    lines: [`Feed ${stream} is ready. Read it with XREAD or XREADGROUP.`],
+    data: { stream },
+  };
+}
+
+async function deleteFeed(
+  session: CliSession,
+  [stream = '']: readonly string[],
+  flags: Flags,
+): Promise<Answer> {
+  if ((await askOwner(session, flags, ['FEED', 'DELETE', stream])) === 0) {
+    throw new CliError(`database ${flags.db ?? 0} has no feed ${stream}`);
+  }
+  return { lines: [`Deleted feed ${stream}.`], data: { stream } };
+}
+
+/** Sends a command to the shard that owns its key. */
+async function askOwner(session: CliSession, { db }: Flags, words: CommandWords): Promise<unknown> {
+  const askAt = async (shard: CliSession): Promise<unknown> => {
+    if (db === undefined) return shard.ask(words);
+    // A failover to another node would lose the selected database.
+    const client = await shard.connected();
+    await client.ask(['SELECT', String(db)]);
+    return client.ask(words);
+  };
+  try {
+    return await askAt(session);
+  } catch (error) {
+    const [, host, port] = /^MOVED \d+ (.+):(\d+)$/.exec(reasonOf(error)) ?? [];
+    if (host === undefined) throw error;
+    const owner = session.at([{ host, port: Number(port) }]);
+    return askAt(owner).finally(() => owner.close());
+  }
+}
