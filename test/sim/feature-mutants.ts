@@ -35,6 +35,22 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     profile: 'scan',
   },
 
+  // Change feeds.
+  {
+    name: 'feed-runs-while-frozen',
+    file: 'store/machine/feeds/feeds.ts',
+    from: 'isArriving || slots.isFrozen(feed.slot)',
+    to: 'isArriving',
+    profile: 'feeds',
+  },
+  {
+    name: 'suspended-keys-expire',
+    file: 'store/machine/feeds/event-recorder.ts',
+    from: 'this.#covering(db, key)[0]?.isSuspended ?? ',
+    to: '',
+    profile: 'feeds',
+  },
+
   // Subscribers.
   {
     name: 'subscribers-stay-at-a-gap',

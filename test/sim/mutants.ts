@@ -272,8 +272,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'expiry-by-index-not-time',
     file: 'store/machine/machine.ts',
-    from: 'this.keyspace.deleteExpired(this.time, RECLAIM_PER_ENTRY);',
-    to: 'this.keyspace.deleteExpired(this.time + (this.writes % 64), RECLAIM_PER_ENTRY);',
+    from: 'this.keyspace.deleteExpired(this.time, budget);',
+    to: 'this.keyspace.deleteExpired(this.time + (this.writes % 64), budget);',
     profile: 'crash',
   },
   // Log timestamps.

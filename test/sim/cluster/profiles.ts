@@ -464,6 +464,13 @@ const PROFILES = {
       valueMemory: { bufferBytes: pick(rng, 0, 5000), memoryBytes: 80_000 },
     },
   }),
+  feeds: (options, rng) => ({
+    ...sharded(options, rng),
+    snapshotWrites: pick(rng, 30, 200),
+    snapshotMinMs: 1,
+    entriesKept: 0,
+    historyBytes: 0,
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

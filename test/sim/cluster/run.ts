@@ -3,6 +3,7 @@
 
 import RedisParser from 'redis-parser';
 import type { BaseRun } from './base-run.js';
+import { ChangeFeedsRun } from './change-feeds.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
@@ -45,6 +46,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
   if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
+  if (profile === 'feeds') return new ChangeFeedsRun(seed, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 
