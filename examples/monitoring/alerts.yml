@@ -107,6 +107,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The data disk of {{ $labels.instance }} will be full within 4 hours"
+      - alert: HeliosMailNearDiskLimit
+        expr: helios_external_bytes{job="helios"} / (helios_disk_hard_limit_bytes{job="helios"} > 0) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queued mail on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of the disk limit"
+      - alert: HeliosValueFileFails
+        expr: helios_value_file_failing{job="helios"} + helios_value_file_missing{job="helios"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write queued mail to its disk"
       - alert: HeliosDiskStalls
         expr: increase(helios_disk_stalls_total{job="helios"}[10m]) > 0
         labels: {severity: warning}

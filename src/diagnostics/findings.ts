@@ -50,6 +50,8 @@ const CHECKS: readonly Check[] = [
   perMember(checkExpiryClock),
   perMember(checkDiskSpace),
   perMember(checkDiskLatency),
+  perMember(checkValueFile),
+  checkDiskLimit,
   checkMaxmemory,
   checkHardMemoryLimit,
   perMember(checkMemoryUsage),
@@ -324,6 +326,33 @@ function checkDiskLatency(info: InfoFields): CheckResult {
       : `its disk is slow: median fsync latency is ${Math.round(ms)} ms`,
     'Look for other programs that write to it (iostat -x 1), and for errors in the kernel log.',
   ];
+}
+
+function checkValueFile(info: InfoFields): CheckResult {
+  const advice =
+    'Free up disk space, and look for errors in the kernel log. The node then recovers.';
+  if (numberIn(info, 'value_file_missing') > 0) {
+    return [
+      'problem',
+      'it refuses clients: queued mail fits neither its disk nor its memory',
+      advice,
+    ];
+  }
+  if (info.get('value_file_failing') !== '1') return null;
+  const buffered = bytesText(numberIn(info, 'value_buffer_bytes'));
+  return ['warning', `it cannot write mail to its disk, and keeps ${buffered} in memory`, advice];
+}
+
+function checkDiskLimit({ members }: StoreView): Finding[] {
+  const info = members.find((member) => numberIn(member.info, 'disk_hard_limit') > 0)?.info ?? null;
+  const limit = numberIn(info, 'disk_hard_limit');
+  const used = numberIn(info, 'external_bytes');
+  if (used <= HARD_LIMIT_WARNING_RATIO * limit) return [];
+  const smallest = members.filter((member) => numberIn(member.info, 'disk_capacity') === limit);
+  const names = smallest.map(({ id }) => id).join(', ') || 'the smallest voter';
+  const what = `queued mail takes ${bytesText(used)} of the disk limit, ${bytesText(limit)}`;
+  const advice = `Mail beyond the limit counts as memory. Drain the queue, or give ${names} a larger disk.`;
+  return [{ level: 'warning', member: '', what, advice }];
 }
 
 /** Reports one finding for the cluster, because all members share the data and the limit. */

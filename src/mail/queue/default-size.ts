@@ -57,7 +57,7 @@ export function budgetOf(info: string): StoreBudget {
 }
 
 /**
- * The size at which a queue with the current mix of messages exhausts its memory or its disk budget.
+ * The size at which a queue with the current mix of messages exhausts its memory or disk budget.
  * It is never less than what would fit with all bodies in memory.
  */
 export function defaultMaxSize(budget: StoreBudget, queue: QueueSize): number {

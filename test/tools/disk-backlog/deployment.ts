@@ -157,7 +157,11 @@ export class Deployment {
   async #prepareMember(): Promise<Daemon> {
     const { directory, daemons } = this.cluster;
     const place = (await allocateNodes(directory, daemons.length + 1)).at(-1)!;
-    const member = new Daemon(place, [...memberFlags(place), ...this.#plan.flags], this.#plan.options);
+    const member = new Daemon(
+      place,
+      [...memberFlags(place), ...this.#plan.flags],
+      this.#plan.options,
+    );
     daemons.push(member);
     return member;
   }

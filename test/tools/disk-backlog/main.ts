@@ -20,7 +20,9 @@ const ON_DISK: DeploymentPlan = {
 };
 
 function report(what: string, value: number, max = Number.POSITIVE_INFINITY): void {
-  const verdict = Number.isFinite(max) ? ` (at most ${max}: ${value <= max ? 'met' : 'MISSED'})` : '';
+  const verdict = Number.isFinite(max)
+    ? ` (at most ${max}: ${value <= max ? 'met' : 'MISSED'})`
+    : '';
   console.log(`  ${what}: ${Number(value.toPrecision(3))}${verdict}`);
   if (!(value <= max)) process.exitCode = 1;
 }
@@ -44,7 +46,10 @@ class Drill {
     const written = await this.#writesPerMailByte(() =>
       this.#costedStep('fill', async () => {
         assert.equal(await deployment.fill(this.#messages), '');
-        await deployment.waitForMembers('snapshots end', (info) => info.rdb_bgsave_in_progress === '0');
+        await deployment.waitForMembers(
+          'snapshots end',
+          (info) => info.rdb_bgsave_in_progress === '0',
+        );
       }),
     );
     report("disk writes per member, relative to the mail's size", written, 12);

@@ -45,13 +45,21 @@ export async function dropPageCache({ pid }: Daemon): Promise<void> {
 }
 
 /** The p99 latency in ms of rate-limit checks that are sent at a fixed rate during `work`. */
-export async function rateLimitLatency({ port }: Daemon, work: () => Promise<void>): Promise<number> {
+export async function rateLimitLatency(
+  { port }: Daemon,
+  work: () => Promise<void>,
+): Promise<number> {
   const client = await RespClient.connect('127.0.0.1', port, CHECK_TIMEOUT_MS);
   const checks: Promise<number>[] = [];
   const timer = setInterval(() => {
     const sentAt = performance.now();
     const reply = client.call(['EVAL', RATE_LIMIT_SCRIPT, '1', `limit:${checks.length % 100}`]);
-    checks.push(reply.then(() => performance.now() - sentAt, () => Number.POSITIVE_INFINITY));
+    checks.push(
+      reply.then(
+        () => performance.now() - sentAt,
+        () => Number.POSITIVE_INFINITY,
+      ),
+    );
   }, CHECK_INTERVAL_MS);
   try {
     await Promise.all([work(), sleep(CHECK_INTERVAL_MS)]);

@@ -139,6 +139,12 @@ tests:
       - {series: 'helios_memory_capacity_bytes{job="helios", instance="a"}', values: "100x90"}
       - {series: 'helios_memory_full{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_disk_full{job="helios", instance="a"}', values: "1x90"}
+      - {series: 'helios_external_bytes{job="helios", instance="a"}', values: "85x90"}
+      - {series: 'helios_disk_hard_limit_bytes{job="helios", instance="a"}', values: "100x90"}
+      - {series: 'helios_external_bytes{job="helios", instance="no-limit"}', values: "85x90"}
+      - {series: 'helios_disk_hard_limit_bytes{job="helios", instance="no-limit"}', values: "0x90"}
+      - {series: 'helios_value_file_failing{job="helios", instance="a"}', values: "1x90"}
+      - {series: 'helios_value_file_missing{job="helios", instance="a"}', values: "0x90"}
       - {series: 'helios_disk_free_bytes{job="helios", instance="a"}', values: "10000-100x90"}
       - {series: 'helios_disk_free_bytes{job="helios", instance="steady"}', values: "10000x90"}
       - {series: 'helios_disk_stalls_total{job="helios", instance="a"}', values: "0x60 1x30"}
@@ -155,6 +161,16 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios, instance: a, severity: warning}
             exp_annotations: {summary: a uses 85% of its memory capacity}
+      - eval_time: 10m
+        alertname: HeliosMailNearDiskLimit
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: warning}
+            exp_annotations: {summary: Queued mail on a uses 85% of the disk limit}
+      - eval_time: 10m
+        alertname: HeliosValueFileFails
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: warning}
+            exp_annotations: {summary: a cannot write queued mail to its disk}
       - eval_time: 10m
         alertname: HeliosMemoryFull
         exp_alerts:

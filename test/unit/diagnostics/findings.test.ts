@@ -49,6 +49,18 @@ describe('findingsIn', () => {
       { helios_disk_free_bytes: 2 ** 20, aof_current_size: 2 ** 21 },
       'warning b: its disk has 1.0 MB free, and its log and snapshot use 2.0 MB',
     ],
+    [
+      { external_bytes: 900 * 2 ** 20, disk_hard_limit: 2 ** 30 },
+      'warning : queued mail takes 900 MB of the disk limit, 1.0 GB',
+    ],
+    [
+      { value_file_failing: 1, value_buffer_bytes: 2 ** 21 },
+      'warning b: it cannot write mail to its disk, and keeps 2.0 MB in memory',
+    ],
+    [
+      { value_file_failing: 1, value_file_missing: 3 },
+      'problem b: it refuses clients: queued mail fits neither its disk nor its memory',
+    ],
     [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
     [
       { number_of_legacy_scripts: 400, used_memory_legacy_scripts: 200 * 2 ** 20 },
