@@ -1,12 +1,19 @@
-// `restore`: makes the data directory of a new cluster's first node from a backup.
+// `restore`: copies keys from a backup into the running cluster, or makes the data directory of a
+// new cluster's first node.
 
+import { actionText } from '../../base/audit-text.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
+import type { CliSession } from './session.js';
 import { InvalidArgumentError } from 'commander';
-import { type Kind, list, nodeId } from '../../config/kinds.js';
+import { integer, type Kind, list, nodeId } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
-import { parseRestorePoint } from '../../store/backup/moment.js';
-import { entryMark } from '../../store/settings/entry-mark.js';
+import { parseRestorePoint, type RestorePoint } from '../../store/backup/moment.js';
+import { type EntryMark, entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
-import type { Subcommand, SubcommandOption } from './subcommand.js';
+import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
+
+type Flags = Readonly<Record<string, unknown>>;
 
 const RESTORE_POINT_OPTION: SubcommandOption = {
   flags: '--at <time>',
@@ -21,7 +28,7 @@ const RESTORE_POINT_OPTION: SubcommandOption = {
 export const RESTORE_SUBCOMMAND: Subcommand = {
   name: 'restore',
   args: '',
-  help: "restore a backup into the data directory of a new cluster's first node",
+  help: 'restore keys into the running cluster (--match), or everything into a new one (--data-dir)',
   options: [
     {
       flags: '--from <path>',
@@ -29,7 +36,12 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       isNeeded: true,
     },
     RESTORE_POINT_OPTION,
-    { flags: '--data-dir <path>', help: 'data directory to create', isNeeded: true },
+    { flags: '--match <pattern>', help: 'copy the keys that match this glob pattern into the running cluster' },
+    { flags: '--db <number>', help: 'copy keys of this database only', read: optionParser(integer(0, 15)) },
+    { flags: '--replace', help: 'overwrite keys that exist in the cluster' },
+    { flags: '--dry-run', help: 'report what --match would copy, and change nothing' },
+    NAMESPACE,
+    { flags: '--data-dir <path>', help: "data directory to create for a new cluster's first node" },
     {
       flags: '--node-id <id>',
       help: 'id of the node (default: node-1)',
@@ -42,16 +54,57 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       read: optionParser(list(entryMark())),
     },
   ],
-  async run({ terminal, variable: env }, _, given) {
-    // Loaded lazily, because other subcommands do not need the store's modules.
-    const { restore } = await import('../restore/restore.js');
-    const { at: moment = null, ...named } = given;
-    const defaults = { nodeId: 'node-1', skipEntry: [] };
-    const request = { ...defaults, ...named, moment, env } as unknown;
-    const lines = await restore(request as RestoreRequest, (line) => terminal.error(line));
-    return { lines, data: lines };
+  async run(session, _, given) {
+    const problem = usageProblem(given);
+    if (problem !== null) {
+      session.terminal.error(`helios-cli: ${problem}`);
+      return { lines: [], data: { problem }, status: STATUS.usage };
+    }
+    return 'match' in given ? restoreIntoCluster(session, given) : restoreDirectory(session, given);
   },
 };
+
+/** Refuses the options of the other mode: an ignored --dry-run would be dangerous. */
+function usageProblem(given: Flags): string | null {
+  const hasAny = (...names: string[]): boolean => names.some((name) => name in given);
+  if (hasAny('match') === hasAny('dataDir')) {
+    return 'expected either --match, to restore keys into the running cluster, or --data-dir';
+  }
+  if (hasAny('match') && hasAny('nodeId', 'alone')) {
+    return '--node-id and --alone need --data-dir';
+  }
+  if (hasAny('dataDir') && hasAny('db', 'replace', 'dryRun', 'namespace')) {
+    return '--db, --replace, --dry-run and --namespace need --match';
+  }
+  return null;
+}
+
+async function restoreIntoCluster(session: CliSession, given: Flags): Promise<Answer | undefined> {
+  const { restoreKeys } = await import('../restore/restore-keys.js');
+  const request = {
+    from: String(given.from),
+    moment: (given.at ?? null) as RestorePoint | null,
+    match: String(given.match),
+    db: given.db as number | undefined,
+    replace: given.replace === true,
+    dryRun: given.dryRun === true,
+    namespace: mailKeyPrefix(given),
+    skipEntry: (given.skipEntry ?? []) as readonly EntryMark[],
+  };
+  const { from, moment, match, db, replace } = request;
+  const at = moment !== null && 'time' in moment ? isoTime(moment.time) : moment?.index;
+  return restoreKeys(session, request, actionText(`restore keys ${match}`, { from, at, db, replace }));
+}
+
+async function restoreDirectory({ terminal, variable: env }: CliSession, given: Flags): Promise<Answer> {
+  // Loaded lazily, because other subcommands do not need the store's modules.
+  const { restore } = await import('../restore/restore.js');
+  const { at: moment = null, ...named } = given;
+  const defaults = { nodeId: 'node-1', skipEntry: [] };
+  const request = { ...defaults, ...named, moment, env } as unknown;
+  const lines = await restore(request as RestoreRequest, (line) => terminal.error(line));
+  return { lines, data: lines };
+}
 
 /** Adapts a setting's parser to a command-line option. */
 function optionParser<T>({ parse, expected }: Kind<T>): (text: string) => T {

@@ -57,6 +57,11 @@ export class CliSession {
     this.#address = at;
   }
 
+  /** The nodes that the user has named, or that discovery has found. */
+  get hosts(): readonly NodeAddress[] {
+    return this.#hosts;
+  }
+
   /** Creates a session with the same credentials for other hosts. */
   at(hosts: readonly NodeAddress[]): CliSession {
     const address = { ...this.#address, hosts };

@@ -4,6 +4,10 @@ import { OperationalError } from '../../base/errors.js';
 import { formatText, type LogFields, type Logger } from '../../observe/logger.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
 
+export const NEWER_LOG_ADVICE =
+  "A member's data directory has the newer log: pass it to --from. While the cluster runs, " +
+  'scheduled backups catch up within backup_log_interval.';
+
 /** Prints a warning immediately. */
 export type Warn = (line: string) => void;
 

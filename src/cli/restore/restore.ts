@@ -1,5 +1,7 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
+import { hasBackups } from '../../store/backup/catalogue.js';
+import { openTarget } from '../../store/backup/open-target.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
@@ -7,7 +9,7 @@ import type { RestorePoint } from '../../store/backup/moment.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
-import { type Warn, warningLogger, withAdvice } from './messages.js';
+import { NEWER_LOG_ADVICE, type Warn, warningLogger, withAdvice } from './messages.js';
 
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
@@ -35,7 +37,11 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
       plain === null || plain.why === '' ? '' : `: ${plain.description}, since ${plain.why}`;
     const lines = [`Restored ${keys} keys at index ${index} from ${from}${taken}.`];
     if (time > 0) lines.push(`The last entry was written at ${isoTime(time)}.`);
-    if (report.endsEarly) lines.push('The backup ends there: it contains no later writes.');
+    if (report.endsEarly) {
+      lines.push('WARNING: the log ends there, before --at. Any writes in between are missing.');
+      const place = await openTarget(from, systemPlatform.disk, request.env);
+      if (await hasBackups(place)) lines.push(NEWER_LOG_ADVICE);
+    }
     if (expired > 0) lines.push(`Skipped ${expired} keys that have expired since.`);
     if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);
     for (const library of libraries) lines.push(`Skipped the function library ${library}`);

@@ -1,0 +1,200 @@
+// helios-cli restore --match: copies keys from a backup into the running cluster. The shards'
+// backups are loaded one at a time, and each key goes to the shard that owns it now.
+
+import { reasonOf } from '../../base/errors.js';
+import { globMatches } from '../../base/glob.js';
+import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
+import { countText, pluralize } from '../../base/quantities.js';
+import { infoOf } from '../../diagnostics/cluster-view.js';
+import { systemPlatform } from '../../platform/platform.js';
+import { hasBackups } from '../../store/backup/catalogue.js';
+import type { RestorePoint } from '../../store/backup/moment.js';
+import { isBucket, openTarget } from '../../store/backup/open-target.js';
+import type { Database } from '../../store/keyspace/database.js';
+import { valueBytes } from '../../store/keyspace/value.js';
+import type { Machine } from '../../store/machine/machine.js';
+import { withRestoredData } from '../../store/replica/boot/restore.js';
+import { allCommands } from '../../store/server/commands/registry.js';
+import { ProtectedKeys } from '../../store/server/eviction/protected-keys.js';
+import type { EntryMark } from '../../store/settings/entry-mark.js';
+import { runAudited } from '../admin/audit.js';
+import { CliError } from '../admin/errors.js';
+import { jobKeyPrefix } from '../admin/jobs.js';
+import type { CliSession } from '../admin/session.js';
+import type { Answer } from '../admin/subcommand.js';
+import { quoteKey } from '../import/large-values.js';
+import { KeyRestoreReport, type KeyOutcome } from './key-report.js';
+import { LiveCluster } from './live-cluster.js';
+import { LiveQueues } from './live-queues.js';
+import { warningLogger, withAdvice } from './messages.js';
+import { ShardBackups } from './shard-backups.js';
+import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
+
+export interface KeyRestoreRequest {
+  readonly from: string;
+  readonly moment: RestorePoint | null;
+  /** A glob pattern, as in KEYS. */
+  readonly match: string;
+  /** Undefined for all databases. */
+  readonly db: number | undefined;
+  readonly replace: boolean;
+  readonly dryRun: boolean;
+  /** The key prefix of the mail nodes. */
+  readonly namespace: string;
+  readonly skipEntry: readonly EntryMark[];
+}
+
+/** Bounds the writes in flight, so that the cluster's other clients are not delayed. */
+const BATCH_KEYS_MAX = 256;
+const BATCH_BYTES_MAX = 2 ** 20;
+
+/** `action` describes the request for the audit log. */
+export async function restoreKeys(session: CliSession, request: KeyRestoreRequest, action: string): Promise<Answer | undefined> {
+  const { from, moment, dryRun } = request;
+  const cluster = new LiveCluster(session);
+  try {
+    await cluster.discover();
+    const live = (await cluster.askShards('INFO', 'raft')).map(infoOf);
+    const place = await openTarget(from, systemPlatform.disk, session.variable);
+    const isStored = isBucket(from) || (await hasBackups(place));
+    const backups = isStored ? await ShardBackups.find(place, moment, live) : null;
+    const restore = new KeyRestore(session, request, cluster, await liveFeedStreams(cluster));
+    const run = (): Promise<Answer> => restore.run(backups);
+    return await (dryRun ? run() : runAudited(session, action, run));
+  } catch (error) {
+    throw withAdvice(error, 'Use another backup.');
+  } finally {
+    cluster.close();
+  }
+}
+
+/** Lists the streams of the running change feeds as `<db> <key>`, with the key decoded as UTF-8. */
+async function liveFeedStreams(cluster: LiveCluster): Promise<ReadonlySet<string>> {
+  const lists = await cluster.askShards('FEED', 'LIST').catch((error: unknown) => {
+    // The nodes refuse to overwrite such a stream, so the list is not essential.
+    if (/^NOPERM|unknown command|needs feature level/.test(reasonOf(error))) return [];
+    throw error;
+  });
+  const fieldOf = (pairs: readonly unknown[], name: string): string =>
+    String(pairs.find((_, at) => at % 2 === 1 && pairs[at - 1] === name));
+  const feeds = lists.flat() as readonly unknown[][];
+  return new Set(feeds.map((feed) => `${fieldOf(feed, 'db')} ${fieldOf(feed, 'stream')}`));
+}
+
+class KeyRestore {
+  readonly #session: CliSession;
+  readonly #request: KeyRestoreRequest;
+  readonly #cluster: LiveCluster;
+  readonly #liveFeedStreams: ReadonlySet<string>;
+  readonly #report = new KeyRestoreReport();
+  /** The slots that no backup has supplied yet. */
+  readonly #missingSlots = new Set(Array.from({ length: SLOTS }, (_, slot) => slot));
+  #wasSharded = false;
+
+  constructor(session: CliSession, request: KeyRestoreRequest, cluster: LiveCluster, feedStreams: ReadonlySet<string>) {
+    this.#session = session;
+    this.#request = request;
+    this.#cluster = cluster;
+    this.#liveFeedStreams = feedStreams;
+  }
+
+  /** `backups` is null if the source is a data directory or a file. */
+  async run(backups: ShardBackups | null): Promise<Answer> {
+    const { from, moment, skipEntry, dryRun } = this.#request;
+    const { terminal, variable: env } = this.#session;
+    const logger = warningLogger((line) => terminal.error(line));
+    const source = { from, moment, skipEntry, env, logger, commands: allCommands, platform: systemPlatform };
+    let backup = backups?.next();
+    do {
+      this.#session.progress(`Loading ${backup?.title ?? from}`);
+      await withRestoredData({ ...source, cluster: backup?.about.cluster }, (machine, loaded) => {
+        this.#report.addSource(loaded.from, loaded.last);
+        backups?.include(machine.slots.shardIds);
+        return this.#copyShard(machine);
+      });
+      backup = backups?.next();
+    } while (backup !== undefined);
+    const isEmpty = this.#missingSlots.size === SLOTS && !this.#wasSharded;
+    return this.#report.answer(dryRun, isEmpty ? '' : formatSlots(this.#missingSlots));
+  }
+
+  async #copyShard(machine: Machine): Promise<void> {
+    const { keyspace, slots } = machine;
+    this.#wasSharded ||= slots.map !== null;
+    // Before it was added, a shard was an empty cluster that served all slots.
+    if (slots.map === null && keyspace.size === 0) return;
+    const owned = new Set([...this.#missingSlots].filter((slot) => slots.map === null || slots.owns(slot)));
+    for (const slot of owned) this.#missingSlots.delete(slot);
+    for (const database of keyspace.databases) {
+      if ((this.#request.db ?? database.index) !== database.index) continue;
+      await this.#copyKeys(database, this.#selectKeys(machine, database, owned));
+    }
+  }
+
+  #selectKeys(machine: Machine, database: Database, slots: ReadonlySet<number>): string[] {
+    const { match, namespace } = this.#request;
+    const { index: db, table } = database;
+    const pattern = Buffer.from(match).latin1Slice();
+    const prefixes = [namespace, jobKeyPrefix({}), STAGING_PREFIX].filter((text) => text !== '');
+    const protectedKeys = new ProtectedKeys(table, null);
+    const selected: string[] = [];
+    for (const key of database.unorderedKeys(machine.time)) {
+      if (!(pattern === '*' || globMatches(pattern, key)) || !slots.has(keySlot(key))) continue;
+      const name = Buffer.from(key, 'latin1').toString();
+      const isManaged =
+        prefixes.some((prefix) => name.startsWith(prefix)) ||
+        protectedKeys.has(key) ||
+        machine.feeds.isStream(db, key) ||
+        this.#liveFeedStreams.has(`${db} ${name}`);
+      if (isManaged) this.#report.add('skipped', db, key);
+      else selected.push(key);
+    }
+    return selected;
+  }
+
+  async #copyKeys(database: Database, keys: readonly string[]): Promise<void> {
+    const { index: db } = database;
+    for (let done = 0; done < keys.length; ) {
+      const now = Date.now();
+      database.deleteExpired(now, Number.MAX_SAFE_INTEGER);
+      const batch: RestoredKey[] = [];
+      let bytes = 0;
+      while (done < keys.length && batch.length < BATCH_KEYS_MAX && bytes < BATCH_BYTES_MAX) {
+        const key = keys[done++]!;
+        const value = database.peek(key, now);
+        if (value === undefined) {
+          this.#report.add('expired', db, key);
+          continue;
+        }
+        batch.push({ db, key, value, expireAt: database.expireAt(key) });
+        bytes += valueBytes(value);
+      }
+      await this.#copyBatch(db, batch);
+      this.#session.progress(`Database ${db}: ${countText(done)} of ${pluralize(keys.length, 'key')}`);
+    }
+  }
+
+  async #copyBatch(db: number, batch: readonly RestoredKey[]): Promise<void> {
+    const queues = new LiveQueues(this.#cluster, db);
+    const results = await Promise.allSettled(batch.map((entry) => this.#copyKey(entry, queues)));
+    let failure = '';
+    for (const [at, result] of results.entries()) {
+      const { key, value } = batch[at]!;
+      if (result.status === 'fulfilled') this.#report.add(result.value, db, key, valueBytes(value));
+      else failure ||= `cannot restore ${quoteKey(key)}: ${reasonOf(result.reason)}`;
+    }
+    if (failure === '') return;
+    const count = pluralize(this.#request.dryRun ? 0 : this.#report.written, 'key');
+    throw new CliError(`${failure}\nStopped after restoring ${count}. Fix the cause, and repeat the command.`);
+  }
+
+  async #copyKey(entry: RestoredKey, queues: LiveQueues): Promise<KeyOutcome> {
+    const { db, key } = entry;
+    const { replace, dryRun } = this.#request;
+    if (await queues.has(key)) return 'skipped';
+    const exists = (await this.#cluster.atKey(db, key, (send) => send('EXISTS', key))) === 1;
+    if (exists && !replace) return 'kept';
+    if (!dryRun && !(await writeKey(this.#cluster, entry, replace))) return 'kept';
+    return exists ? 'replaced' : 'created';
+  }
+}

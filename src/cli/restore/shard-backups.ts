@@ -1,0 +1,68 @@
+// Chooses the backups from which keys are restored, in a location that shards and other clusters
+// may share.
+
+import { basename } from 'node:path';
+import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { backupsByCluster, findBackupCovering, listBackups, type StoredBackup } from '../../store/backup/catalogue.js';
+import { isWithin, type RestorePoint } from '../../store/backup/moment.js';
+import { startOf } from '../../store/backup/names.js';
+import type { BackupTarget } from '../../store/backup/target.js';
+import { survivingHistory } from '../../store/backup/timelines.js';
+import { CliError } from '../admin/errors.js';
+import { NEWER_LOG_ADVICE } from './messages.js';
+
+export class ShardBackups {
+  /** For each cluster that is not loaded yet, its backup of the restore point. Newest first. */
+  readonly #remaining: StoredBackup[];
+  readonly #shardIds: Set<string>;
+
+  private constructor(backups: readonly StoredBackup[], chosen: readonly StoredBackup[]) {
+    this.#remaining = backups.toSorted((a, b) => b.last.time - a.last.time);
+    this.#shardIds = new Set(chosen.map(({ about }) => about.cluster));
+  }
+
+  /** `live` has the INFO of each running shard. Rejects if their backups end too early. */
+  static async find(place: BackupTarget, moment: RestorePoint | null, live: readonly InfoFields[]): Promise<ShardBackups> {
+    const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
+      live.find((info) => info.get('raft_cluster_id') === about.cluster);
+    const all = backupsByCluster((await listBackups(place)).backups).flatMap(
+      (own) => survivingHistory(own).findLast(({ about }) => isWithin(about, moment)) ?? [],
+    );
+    const own = all.filter((backup) => infoOf(backup) !== undefined);
+    // Another cluster's backups are used only if the location has nothing else.
+    const chosen = own.length > 0 ? own : [await findBackupCovering(place, moment)];
+    if (moment !== null && 'index' in moment && live.length > 1 && chosen[0]!.folder !== '') {
+      throw new CliError('each shard numbers its own log entries: give --at a time, or name one backup');
+    }
+    for (const backup of chosen) {
+      if (moment === null || reaches(backup, moment, infoOf(backup))) continue;
+      const { index, time } = backup.last;
+      throw new CliError(
+        `${backup.title} ends before --at, with entry ${index} of ${isoTime(time)}. ` +
+          `Nothing was restored.\n${NEWER_LOG_ADVICE}`,
+      );
+    }
+    return new ShardBackups(all, chosen);
+  }
+
+  /** Adds the shards that a loaded backup lists. They may have been removed or replaced since. */
+  include(shardIds: readonly string[]): void {
+    for (const id of shardIds) this.#shardIds.add(id);
+  }
+
+  next(): StoredBackup | undefined {
+    // A recovered shard takes the ID of its timeline.
+    const at = this.#remaining.findIndex(
+      ({ about: { cluster, timeline = cluster } }) => this.#shardIds.has(cluster) || this.#shardIds.has(timeline),
+    );
+    return at < 0 ? undefined : this.#remaining.splice(at, 1)[0];
+  }
+}
+
+/** True if the backup has every write up to the restore point. An idle shard's log ends earlier. */
+function reaches({ last, title }: StoredBackup, moment: RestorePoint, info: InfoFields | undefined): boolean {
+  if ('index' in moment) return last.index >= moment.index;
+  if (last.time >= moment.time || startOf(basename(title)) >= moment.time) return true;
+  return info !== undefined && last.index >= numberIn(info, 'raft_commit_index');
+}
