@@ -1,0 +1,93 @@
+// Runs the restore runbooks of docs/operate/backup.md on the cluster of production.test.ts.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { blocksOf } from '../../harness/manual.js';
+import { MAIL_HOST, type ProductionSite } from './production-site.js';
+
+const PAGE = 'docs/operate/backup.md';
+const BACKUPS = '/var/backups/helios';
+
+let mistakes = 0;
+
+/** Writes `user:1`, runs `mistake`, and sets AT to the time of the write. Returns the value. */
+async function loseKey(site: ProductionSite, mistake: string): Promise<string> {
+  const value = `value-${++mistakes}`;
+  await site.until(`find ${BACKUPS}`, /backup\.json/);
+  await site.run(`helios-cli set user:1 ${value} && ${mistake}`);
+  const history = new RegExp(`^(\\S+) .*: SET user:1 ${value}\\n.*: (?:DEL|FLUSHALL)`, 'im');
+  await site.until(`helios-cli log user:1 --from ${BACKUPS}`, history);
+  const [, time] = history.exec(await site.runSection(PAGE, 'Point-in-time recovery'))!;
+  await site.run(`AT=${time}`);
+  return value;
+}
+
+/** Queues a message that cannot reach the smarthost while `action` runs. Returns its queue ID. */
+async function withStuckMessage(site: ProductionSite, action: () => Promise<unknown>): Promise<string> {
+  const send = `ssh ${MAIL_HOST} node $SITE/node_modules/helios-atlas/examples/send-mail.mjs 127.0.0.1:25`;
+  const route = 'prohibit 10.0.0.100/32';
+  await site.on(MAIL_HOST, `ip route add ${route} && systemctl restart helios-smtp`);
+  try {
+    const [, id] = /queued as (\w+)/i.exec(await site.until(send, /answered: 250/))!;
+    await action();
+    return id!;
+  } finally {
+    await site.on(MAIL_HOST, `ip route delete ${route}`);
+    await site.run('helios-cli queue flush');
+  }
+}
+
+/** `redisCli` returns the start of a redis-cli command for a host. */
+export function testRestoreRunbooks(siteOf: () => ProductionSite, redisCli: (host: string) => Promise<string>): void {
+  it('restores deleted keys without failing a request', async () => {
+    const site = siteOf();
+    const failures = await site.underLoad(async () => {
+      const value = await loseKey(site, 'helios-cli del user:1');
+      expect(await site.runSection(PAGE, 'Restore keys')).toMatch(/would restore 1 key.*Restored 1 key/s);
+      expect(await site.run('helios-cli get user:1')).toContain(value);
+    });
+    expect(failures).toEqual({ failedWrites: 0, failedMessages: 0 });
+    expect(await site.run('cat hosts/*/helios-atlasd.log')).toMatch(/restore keys user:.*1 changed/);
+  });
+
+  it('recovers flushed mail', async () => {
+    const site = siteOf();
+    const flush = `${await redisCli('10.0.0.1')} FLUSHALL`;
+    const id = await withStuckMessage(site, () => loseKey(site, flush));
+    await site.run(`! grep -r ${id} mailbox`);
+    const blocks = blocksOf(PAGE).filter(({ section }) => section === 'Recover flushed mail');
+    writeFileSync(join(site.directory, 'rescue.sh'), blocks.map(({ code }) => code).join(''));
+    await site.run(`ssh ${MAIL_HOST} AT=$AT bash -e $SITE/rescue.sh`);
+    await site.run(`grep -r ${id} mailbox`);
+    await site.healthy();
+  });
+
+  it('restores the whole cluster while clients write, and holds the restored mail', async () => {
+    const site = siteOf();
+    const redis = await redisCli('10.0.0.2');
+    await site.run(`rm -f count.stop; until [ -e count.stop ]; do ${redis} -r 20 -i 0.02 INCR count || sleep 0.2; done >count.log 2>&1 &`);
+    try {
+      await site.until(`${redis} GET count`, /^\d+$/m);
+      let value = '';
+      const id = await withStuckMessage(site, async () => {
+        value = await loseKey(site, 'helios-cli del user:1');
+      });
+      await site.until(`grep -r ${id} mailbox`, new RegExp(id));
+      await site.runSection(PAGE, '1. Stop the old cluster');
+      await site.run(`old_backups=$(echo ${BACKUPS}/*)`);
+      await site.runSection(PAGE, '2. Restore one node and start all');
+      await site.run('rm -r $old_backups');
+      await site.runSection(PAGE, '3. Hold the mail queue');
+      expect(await site.run('helios-cli --host 10.0.0.3 get user:1')).toContain(value);
+      expect(await site.run('helios-cli queue --state hold')).toContain(id);
+      expect(await site.run(`grep -rl ${id} mailbox | wc -l`)).toBe('1\n');
+      await site.run(`helios-cli queue delete ${id}`);
+      await site.until(`find ${BACKUPS}`, /backup\.json/);
+      await site.run(`${redis} DEL count`);
+      await site.until(`${redis} GET count`, /^\d+$/m);
+    } finally {
+      await site.run('touch count.stop');
+    }
+  });
+}
