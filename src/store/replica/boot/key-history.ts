@@ -6,7 +6,7 @@ import type { LoggedRecord, LogRecord, OriginRun } from '../../../base/log-entry
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import type { Variables } from '../../backup/bucket.js';
-import { hasBackups, listBackups } from '../../backup/catalogue.js';
+import { backupsByCluster, hasBackups, listBackups, type StoredBackup } from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import { pathIn, readWhole } from '../../backup/target.js';
@@ -44,14 +44,31 @@ export interface KeyHistoryOptions {
  * latin1 byte string. Rejects with an OperationalError.
  */
 export async function keyHistory(
-  { platform, env, commands }: KeyHistoryOptions,
+  options: KeyHistoryOptions,
   from: string,
   key: string,
 ): Promise<readonly KeyEvent[]> {
-  const { disk } = platform;
-  const place = await openTarget(from, disk, env);
+  const { disk } = options.platform;
+  const place = await openTarget(from, disk, options.env);
   const isStored = isBucket(from) || (await hasBackups(place));
-  const { files, aux } = isStored ? await backupLog(place) : await dataDirLog(disk, from);
+  if (!isStored) return historyIn(await dataDirLog(disk, from), options, key);
+  const { backups } = await listBackups(place);
+  if (backups.length === 0) {
+    throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
+  }
+  // The key may have lived on several shards, or in a cluster that was restored since.
+  const histories: (readonly KeyEvent[])[] = [];
+  for (const own of backupsByCluster(backups)) {
+    histories.push(await historyIn(await backupLog(own), options, key));
+  }
+  return histories.length === 1 ? histories[0]! : histories.flat().sort((a, b) => a.time - b.time);
+}
+
+async function historyIn(
+  { files, aux }: LogFiles,
+  { platform, commands }: KeyHistoryOptions,
+  key: string,
+): Promise<readonly KeyEvent[]> {
   const search = new KeySearch(commands, key, usersIn(aux));
   const times = new EntryTimes();
   let steps: Step[] = [];
@@ -77,12 +94,9 @@ export async function keyHistory(
 
 const INCLUDE_LUA_CODE = { withCode: true };
 
-async function backupLog(place: Awaited<ReturnType<typeof openTarget>>): Promise<LogFiles> {
-  const { backups } = await listBackups(place);
-  const newest = backups.at(-1);
-  if (newest === undefined) {
-    throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
-  }
+async function backupLog(backups: readonly StoredBackup[]): Promise<LogFiles> {
+  const newest = backups.at(-1)!;
+  const { place } = newest;
   const snapshot = { open: () => place.open(pathIn(newest.folder, SNAPSHOT)) };
   async function* files(): LogFiles['files'] {
     for (const { folder, title, pieces, abandonedAfter } of survivingHistory(backups)) {
