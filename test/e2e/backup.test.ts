@@ -35,7 +35,9 @@ const START = [1, 2, 3].map(
     `bin/helios-atlasd -data-dir=data/restored${node} -listen=:${6378 + node} -raft=true ` +
     `-raft-node-id=node-${node} -raft-addr=127.0.0.1:${6999 + node} &`,
 );
-const ADD_PEERS = [2, 3].map((node) => `bin/helios-cli -p 6379 addpeer node-${node} 127.0.0.1:${6999 + node}`);
+const ADD_PEERS = [2, 3].map(
+  (node) => `bin/helios-cli -p 6379 addpeer node-${node} 127.0.0.1:${6999 + node}`,
+);
 
 /** Maps each documented port to a free port, consistently across calls. */
 async function withFreePorts(blocks: readonly string[][]): Promise<string[][]> {
@@ -98,9 +100,7 @@ it('restores a copy taken while a follower writes its log and snapshot', async (
   client.disconnect();
   await original.killAll();
 
-  expect(await runBlock(RESTORE, directory)).toMatch(
-    /^Restored \d+ keys at index \d+ from backup/,
-  );
+  expect(await runBlock(RESTORE, directory)).toMatch(/^Restored \d+ keys at index \d+ from backup/);
   await runBlock(start!, directory);
   await Promise.all(restored.map((daemon) => daemon.prints('Ready to accept connections')));
   await runBlock(addPeers!, directory);

@@ -1,16 +1,16 @@
 // `restore`: copies keys from a backup into the running cluster, or makes the data directory of a
 // new cluster's first node.
 
-import { actionText } from '../../base/audit-text.js';
-import { isoTime } from '../../platform/iso-time.js';
-import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
-import type { CliSession } from './session.js';
 import { InvalidArgumentError } from 'commander';
+import { actionText } from '../../base/audit-text.js';
 import { integer, type Kind, list, nodeId } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
+import { isoTime } from '../../platform/iso-time.js';
 import { parseRestorePoint, type RestorePoint } from '../../store/backup/moment.js';
 import { type EntryMark, entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
+import type { CliSession } from './session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -36,8 +36,15 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       isNeeded: true,
     },
     RESTORE_POINT_OPTION,
-    { flags: '--match <pattern>', help: 'copy the keys that match this glob pattern into the running cluster' },
-    { flags: '--db <number>', help: 'copy keys of this database only', read: optionParser(integer(0, 15)) },
+    {
+      flags: '--match <pattern>',
+      help: 'copy the keys that match this glob pattern into the running cluster',
+    },
+    {
+      flags: '--db <number>',
+      help: 'copy keys of this database only',
+      read: optionParser(integer(0, 15)),
+    },
     { flags: '--replace', help: 'overwrite keys that exist in the cluster' },
     { flags: '--dry-run', help: 'report what --match would copy, and change nothing' },
     NAMESPACE,
@@ -93,10 +100,17 @@ async function restoreIntoCluster(session: CliSession, given: Flags): Promise<An
   };
   const { from, moment, match, db, replace } = request;
   const at = moment !== null && 'time' in moment ? isoTime(moment.time) : moment?.index;
-  return restoreKeys(session, request, actionText(`restore keys ${match}`, { from, at, db, replace }));
+  return restoreKeys(
+    session,
+    request,
+    actionText(`restore keys ${match}`, { from, at, db, replace }),
+  );
 }
 
-async function restoreDirectory({ terminal, variable: env }: CliSession, given: Flags): Promise<Answer> {
+async function restoreDirectory(
+  { terminal, variable: env }: CliSession,
+  given: Flags,
+): Promise<Answer> {
   // Loaded lazily, because other subcommands do not need the store's modules.
   const { restore } = await import('../restore/restore.js');
   const { at: moment = null, ...named } = given;

@@ -20,7 +20,13 @@ const EXAMPLES_MAX = 5;
 
 export class KeyRestoreReport {
   readonly #sources: { from: string; index: number; time: string | null }[] = [];
-  readonly #counts: Record<KeyOutcome, number> = { created: 0, replaced: 0, kept: 0, expired: 0, skipped: 0 };
+  readonly #counts: Record<KeyOutcome, number> = {
+    created: 0,
+    replaced: 0,
+    kept: 0,
+    expired: 0,
+    skipped: 0,
+  };
   readonly #examples: { outcome: KeyOutcome; line: string }[] = [];
   #bytes = 0;
 
@@ -51,18 +57,31 @@ export class KeyRestoreReport {
     for (const [outcome, count] of Object.entries(this.#counts)) {
       if (count === 0) continue;
       lines.push(`  ${pluralize(count, 'key')} ${EXPLANATIONS[outcome as KeyOutcome]}`);
-      lines.push(...this.#examples.filter((each) => each.outcome === outcome).map(({ line }) => line));
+      lines.push(
+        ...this.#examples.filter((each) => each.outcome === outcome).map(({ line }) => line),
+      );
       if (count > EXAMPLES_MAX) lines.push('    ...');
     }
     if (this.#examples.length === 0) {
-      lines.push('No key matched at that point. "helios-cli log KEY" shows when a key was deleted; give --at an earlier time.');
+      lines.push(
+        'No key matched at that point. "helios-cli log KEY" shows when a key was deleted; give --at an earlier time.',
+      );
     }
     if (missingSlots !== '') {
-      lines.push(`The source lacks slots ${missingSlots}. Repeat the command with the backups of the shards that owned them.`);
+      lines.push(
+        `The source lacks slots ${missingSlots}. Repeat the command with the backups of the shards that owned them.`,
+      );
     }
     return {
       lines,
-      data: { dryRun, restored, ...this.#counts, bytes: this.#bytes, missingSlots, sources: this.#sources },
+      data: {
+        dryRun,
+        restored,
+        ...this.#counts,
+        bytes: this.#bytes,
+        missingSlots,
+        sources: this.#sources,
+      },
       status: missingSlots === '' ? STATUS.done : STATUS.failed,
     };
   }

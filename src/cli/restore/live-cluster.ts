@@ -4,8 +4,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { keySlot } from '../../base/key-slot.js';
 import { isTemporary } from '../../client/jobs/store.js';
-import { UnreachableError } from '../admin/errors.js';
 import { formatEndpoint } from '../../config/endpoint.js';
+import { UnreachableError } from '../admin/errors.js';
 import { NodeClient } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
 import { addressOf, ShardClients } from '../admin/shards/shard-view.js';

@@ -2,7 +2,14 @@
 // in a keyspace. A queue may be newer than the backup, and use a name that the backup has too.
 
 import { isQueueName } from '../../client/jobs/queue-names.js';
-import { HASH_TAG_END, LEGACY_MAIL_KEYS, QUEUE_LIST_SUFFIXES, SAMPLED_MEMBERS_MAX, SETTINGS_FIELD, TAGS_MAX } from '../../store/server/eviction/protected-keys.js';
+import {
+  HASH_TAG_END,
+  LEGACY_MAIL_KEYS,
+  QUEUE_LIST_SUFFIXES,
+  SAMPLED_MEMBERS_MAX,
+  SETTINGS_FIELD,
+  TAGS_MAX,
+} from '../../store/server/eviction/protected-keys.js';
 import type { LiveCluster } from './live-cluster.js';
 
 /** Caches its answers, so an instance should serve only one batch of keys. */

@@ -23,7 +23,7 @@ import { jobKeyPrefix } from '../admin/jobs.js';
 import type { CliSession } from '../admin/session.js';
 import type { Answer } from '../admin/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
-import { KeyRestoreReport, type KeyOutcome } from './key-report.js';
+import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
 import { warningLogger, withAdvice } from './messages.js';
@@ -49,7 +49,11 @@ const BATCH_KEYS_MAX = 256;
 const BATCH_BYTES_MAX = 2 ** 20;
 
 /** `action` describes the request for the audit log. */
-export async function restoreKeys(session: CliSession, request: KeyRestoreRequest, action: string): Promise<Answer | undefined> {
+export async function restoreKeys(
+  session: CliSession,
+  request: KeyRestoreRequest,
+  action: string,
+): Promise<Answer | undefined> {
   const { from, moment, dryRun } = request;
   const cluster = new LiveCluster(session);
   try {
@@ -91,7 +95,12 @@ class KeyRestore {
   readonly #missingSlots = new Set(Array.from({ length: SLOTS }, (_, slot) => slot));
   #wasSharded = false;
 
-  constructor(session: CliSession, request: KeyRestoreRequest, cluster: LiveCluster, feedStreams: ReadonlySet<string>) {
+  constructor(
+    session: CliSession,
+    request: KeyRestoreRequest,
+    cluster: LiveCluster,
+    feedStreams: ReadonlySet<string>,
+  ) {
     this.#session = session;
     this.#request = request;
     this.#cluster = cluster;
@@ -103,13 +112,22 @@ class KeyRestore {
     const { from, moment, skipEntry, dryRun } = this.#request;
     const { terminal, variable: env } = this.#session;
     const logger = warningLogger((line) => terminal.error(line));
-    const source = { from, moment, skipEntry, env, logger, commands: allCommands, platform: systemPlatform };
+    const source = {
+      from,
+      moment,
+      skipEntry,
+      env,
+      logger,
+      commands: allCommands,
+      platform: systemPlatform,
+    };
     let backup = backups?.next();
     do {
       this.#session.progress(`Loading ${backup?.title ?? from}`);
       await withRestoredData({ ...source, cluster: backup?.about.cluster }, (machine, loaded) => {
         this.#report.addSource(loaded.from, loaded.last);
-        backups?.include(machine.slots.shardIds);
+        // A log index means nothing in another shard.
+        if (moment === null || 'time' in moment) backups?.include(machine.slots.shardIds);
         return this.#copyShard(machine);
       });
       backup = backups?.next();
@@ -123,7 +141,9 @@ class KeyRestore {
     this.#wasSharded ||= slots.map !== null;
     // Before it was added, a shard was an empty cluster that served all slots.
     if (slots.map === null && keyspace.size === 0) return;
-    const owned = new Set([...this.#missingSlots].filter((slot) => slots.map === null || slots.owns(slot)));
+    const owned = new Set(
+      [...this.#missingSlots].filter((slot) => slots.map === null || slots.owns(slot)),
+    );
     for (const slot of owned) this.#missingSlots.delete(slot);
     for (const database of keyspace.databases) {
       if ((this.#request.db ?? database.index) !== database.index) continue;
@@ -170,7 +190,9 @@ class KeyRestore {
         bytes += valueBytes(value);
       }
       await this.#copyBatch(db, batch);
-      this.#session.progress(`Database ${db}: ${countText(done)} of ${pluralize(keys.length, 'key')}`);
+      this.#session.progress(
+        `Database ${db}: ${countText(done)} of ${pluralize(keys.length, 'key')}`,
+      );
     }
   }
 
@@ -185,7 +207,9 @@ class KeyRestore {
     }
     if (failure === '') return;
     const count = pluralize(this.#request.dryRun ? 0 : this.#report.written, 'key');
-    throw new CliError(`${failure}\nStopped after restoring ${count}. Fix the cause, and repeat the command.`);
+    throw new CliError(
+      `${failure}\nStopped after restoring ${count}. Fix the cause, and repeat the command.`,
+    );
   }
 
   async #copyKey(entry: RestoredKey, queues: LiveQueues): Promise<KeyOutcome> {

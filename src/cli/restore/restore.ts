@@ -1,11 +1,11 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
-import { hasBackups } from '../../store/backup/catalogue.js';
-import { openTarget } from '../../store/backup/open-target.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
+import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
+import { openTarget } from '../../store/backup/open-target.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';

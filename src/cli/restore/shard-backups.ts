@@ -4,7 +4,12 @@
 import { basename } from 'node:path';
 import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { backupsByCluster, findBackupCovering, listBackups, type StoredBackup } from '../../store/backup/catalogue.js';
+import {
+  backupsByCluster,
+  findBackupCovering,
+  listBackups,
+  type StoredBackup,
+} from '../../store/backup/catalogue.js';
 import { isWithin, type RestorePoint } from '../../store/backup/moment.js';
 import { startOf } from '../../store/backup/names.js';
 import type { BackupTarget } from '../../store/backup/target.js';
@@ -23,7 +28,11 @@ export class ShardBackups {
   }
 
   /** `live` has the INFO of each running shard. Rejects if their backups end too early. */
-  static async find(place: BackupTarget, moment: RestorePoint | null, live: readonly InfoFields[]): Promise<ShardBackups> {
+  static async find(
+    place: BackupTarget,
+    moment: RestorePoint | null,
+    live: readonly InfoFields[],
+  ): Promise<ShardBackups> {
     const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
       live.find((info) => info.get('raft_cluster_id') === about.cluster);
     const all = backupsByCluster((await listBackups(place)).backups).flatMap(
@@ -33,7 +42,9 @@ export class ShardBackups {
     // Another cluster's backups are used only if the location has nothing else.
     const chosen = own.length > 0 ? own : [await findBackupCovering(place, moment)];
     if (moment !== null && 'index' in moment && live.length > 1 && chosen[0]!.folder !== '') {
-      throw new CliError('each shard numbers its own log entries: give --at a time, or name one backup');
+      throw new CliError(
+        'each shard numbers its own log entries: give --at a time, or name one backup',
+      );
     }
     for (const backup of chosen) {
       if (moment === null || reaches(backup, moment, infoOf(backup))) continue;
@@ -54,14 +65,19 @@ export class ShardBackups {
   next(): StoredBackup | undefined {
     // A recovered shard takes the ID of its timeline.
     const at = this.#remaining.findIndex(
-      ({ about: { cluster, timeline = cluster } }) => this.#shardIds.has(cluster) || this.#shardIds.has(timeline),
+      ({ about: { cluster, timeline = cluster } }) =>
+        this.#shardIds.has(cluster) || this.#shardIds.has(timeline),
     );
     return at < 0 ? undefined : this.#remaining.splice(at, 1)[0];
   }
 }
 
 /** True if the backup has every write up to the restore point. An idle shard's log ends earlier. */
-function reaches({ last, title }: StoredBackup, moment: RestorePoint, info: InfoFields | undefined): boolean {
+function reaches(
+  { last, title }: StoredBackup,
+  moment: RestorePoint,
+  info: InfoFields | undefined,
+): boolean {
   if ('index' in moment) return last.index >= moment.index;
   if (last.time >= moment.time || startOf(basename(title)) >= moment.time) return true;
   return info !== undefined && last.index >= numberIn(info, 'raft_commit_index');

@@ -31,13 +31,25 @@ if expireAt == '0' then redis.call('PERSIST', key) else redis.call('PEXPIREAT', 
 return 1`;
 
 /** Resolves with false if the key exists and `replace` is false. */
-export function writeKey(cluster: LiveCluster, entry: RestoredKey, replace: boolean): Promise<boolean> {
+export function writeKey(
+  cluster: LiveCluster,
+  entry: RestoredKey,
+  replace: boolean,
+): Promise<boolean> {
   const write = valueBytes(entry.value) <= PIECE_BYTES ? writeWhole : writeInPieces;
   // A retry usually finds the key that the first attempt has written.
-  return cluster.atKey(entry.db, entry.key, async (send, isRetry) => (await write(send, entry, replace)) || isRetry);
+  return cluster.atKey(
+    entry.db,
+    entry.key,
+    async (send, isRetry) => (await write(send, entry, replace)) || isRetry,
+  );
 }
 
-async function writeWhole(send: SendCommand, { key, value, expireAt }: RestoredKey, replace: boolean): Promise<boolean> {
+async function writeWhole(
+  send: SendCommand,
+  { key, value, expireAt }: RestoredKey,
+  replace: boolean,
+): Promise<boolean> {
   const options = replace ? ['ABSTTL', 'REPLACE'] : ['ABSTTL'];
   try {
     await send('RESTORE', key, String(expireAt), dumpValue(value)!, ...options);
@@ -48,7 +60,11 @@ async function writeWhole(send: SendCommand, { key, value, expireAt }: RestoredK
   }
 }
 
-async function writeInPieces(send: SendCommand, { key, value, expireAt }: RestoredKey, replace: boolean): Promise<boolean> {
+async function writeInPieces(
+  send: SendCommand,
+  { key, value, expireAt }: RestoredKey,
+  replace: boolean,
+): Promise<boolean> {
   // Each attempt has its own name, because pieces of an earlier attempt may still arrive.
   const staged = `${STAGING_PREFIX}{${hashTagFor(keySlot(key))}}${randomUUID()}`;
   try {

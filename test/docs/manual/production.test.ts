@@ -3,6 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { hasPrograms } from '../../harness/programs.js';
 import { DEPLOY_PAGE, MAIL_HOST, ProductionSite, STORE_HOSTS } from './production-site.js';
+import { testRestoreRunbooks } from './restore-runbooks.js';
 import { sandboxUnavailableReason } from './sandbox.js';
 
 const CAN_RUN =
@@ -150,4 +151,6 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
     }
     await site.healthy();
   });
+
+  testRestoreRunbooks(() => site, redisCli);
 });

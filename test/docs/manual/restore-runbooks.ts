@@ -24,7 +24,10 @@ async function loseKey(site: ProductionSite, mistake: string): Promise<string> {
 }
 
 /** Queues a message that cannot reach the smarthost while `action` runs. Returns its queue ID. */
-async function withStuckMessage(site: ProductionSite, action: () => Promise<unknown>): Promise<string> {
+async function withStuckMessage(
+  site: ProductionSite,
+  action: () => Promise<unknown>,
+): Promise<string> {
   const send = `ssh ${MAIL_HOST} node $SITE/node_modules/helios-atlas/examples/send-mail.mjs 127.0.0.1:25`;
   const route = 'prohibit 10.0.0.100/32';
   await site.on(MAIL_HOST, `ip route add ${route} && systemctl restart helios-smtp`);
@@ -39,16 +42,23 @@ async function withStuckMessage(site: ProductionSite, action: () => Promise<unkn
 }
 
 /** `redisCli` returns the start of a redis-cli command for a host. */
-export function testRestoreRunbooks(siteOf: () => ProductionSite, redisCli: (host: string) => Promise<string>): void {
+export function testRestoreRunbooks(
+  siteOf: () => ProductionSite,
+  redisCli: (host: string) => Promise<string>,
+): void {
   it('restores deleted keys without failing a request', async () => {
     const site = siteOf();
     const failures = await site.underLoad(async () => {
       const value = await loseKey(site, 'helios-cli del user:1');
-      expect(await site.runSection(PAGE, 'Restore keys')).toMatch(/would restore 1 key.*Restored 1 key/s);
+      expect(await site.runSection(PAGE, 'Restore keys')).toMatch(
+        /would restore 1 key.*Restored 1 key/s,
+      );
       expect(await site.run('helios-cli get user:1')).toContain(value);
     });
     expect(failures).toEqual({ failedWrites: 0, failedMessages: 0 });
-    expect(await site.run('cat hosts/*/helios-atlasd.log')).toMatch(/restore keys user:.*1 changed/);
+    expect(await site.run('cat hosts/*/helios-atlasd.log')).toMatch(
+      /restore keys user:.*1 changed/,
+    );
   });
 
   it('recovers flushed mail', async () => {
@@ -58,7 +68,11 @@ export function testRestoreRunbooks(siteOf: () => ProductionSite, redisCli: (hos
     await site.run(`! grep -r ${id} mailbox`);
     const blocks = blocksOf(PAGE).filter(({ section }) => section === 'Recover flushed mail');
     writeFileSync(join(site.directory, 'rescue.sh'), blocks.map(({ code }) => code).join(''));
-    await site.run(`ssh ${MAIL_HOST} AT=$AT bash -e $SITE/rescue.sh`);
+    await site.run(
+      `(ssh ${MAIL_HOST} AT=$AT timeout 100 bash -e $SITE/rescue.sh; echo "status $?") >rescue.log 2>&1 &`,
+    );
+    await site.until('cat rescue.log', /released/);
+    await site.until('cat rescue.log', /^status 0$/m);
     await site.run(`grep -r ${id} mailbox`);
     await site.healthy();
   });
@@ -66,7 +80,9 @@ export function testRestoreRunbooks(siteOf: () => ProductionSite, redisCli: (hos
   it('restores the whole cluster while clients write, and holds the restored mail', async () => {
     const site = siteOf();
     const redis = await redisCli('10.0.0.2');
-    await site.run(`rm -f count.stop; until [ -e count.stop ]; do ${redis} -r 20 -i 0.02 INCR count || sleep 0.2; done >count.log 2>&1 &`);
+    await site.run(
+      `rm -f count.stop; until [ -e count.stop ]; do ${redis} -r 20 -i 0.02 INCR count || sleep 0.2; done >count.log 2>&1 &`,
+    );
     try {
       await site.until(`${redis} GET count`, /^\d+$/m);
       let value = '';
@@ -89,5 +105,5 @@ export function testRestoreRunbooks(siteOf: () => ProductionSite, redisCli: (hos
     } finally {
       await site.run('touch count.stop');
     }
-  });
+  }, 300_000);
 }

@@ -1,5 +1,8 @@
 // helios-cli restore --match, against running nodes.
 
+// Loaded here, so that compiling it does not count against the first test's timeout.
+import '../../../src/cli/restore/restore-keys.js';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -8,7 +11,6 @@ import type { Daemon } from '../../harness/daemon.js';
 import { addressOf, call, keyIn, ShardNodes, valuesAt } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from './run-cli.js';
-import { type AddressInfo, connect, createServer } from 'node:net';
 
 const nodes = new ShardNodes();
 let node: Daemon;
@@ -16,8 +18,12 @@ let redis: Redis;
 let backups: string;
 let tests = 0;
 
+/** A backup begins at the last snapshot, so an unplanned one would hide earlier restore points. */
+const start = (name: string): Promise<Daemon> =>
+  nodes.start(name, {}, ['-snapshot-min-interval=1h']);
+
 beforeAll(async () => {
-  node = await nodes.start('single');
+  node = await start('single');
   redis = new Redis(node.port, '127.0.0.1');
 });
 beforeEach(async () => {
@@ -31,9 +37,16 @@ afterAll(async () => {
 });
 
 const backUp = (of = node): Promise<{ backup: string }> => jsonAt(of, 'backup', '--to', backups);
-const restoreArgs = (...args: string[]): string[] => ['restore', '--from', backups, '--match', ...args];
+const restoreArgs = (...args: string[]): string[] => [
+  'restore',
+  '--from',
+  backups,
+  '--match',
+  ...args,
+];
 const restore = (...args: string[]): Promise<object> => jsonAt(node, ...restoreArgs(...args));
-const items = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n).padEnd(1000, 'x'));
+const items = (count: number): string[] =>
+  Array.from({ length: count }, (_, n) => String(n).padEnd(1000, 'x'));
 
 /** A time after all earlier writes, and before all later ones. */
 async function markTime(): Promise<string> {
@@ -43,9 +56,9 @@ async function markTime(): Promise<string> {
 }
 
 /** Runs a restore through a proxy. `onRequest` sees each chunk, and returns false to disconnect. */
-async function restoreThrough(onRequest: (text: string) => Promise<boolean>, ...args: string[]) {
+async function restoreThrough(onRequest: (text: string) => Promise<boolean>, to = node) {
   const proxy = createServer(async (client) => {
-    const server = connect(node.port, '127.0.0.1').on('error', () => {});
+    const server = connect(to.port, '127.0.0.1').on('error', () => {});
     server.pipe(client).on('error', () => {});
     try {
       for await (const chunk of client) {
@@ -60,7 +73,7 @@ async function restoreThrough(onRequest: (text: string) => Promise<boolean>, ...
   });
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void proxy.close());
-  return cli(['-p', String((proxy.address() as AddressInfo).port), ...restoreArgs(...args)]);
+  return cli(['-p', String((proxy.address() as AddressInfo).port), ...restoreArgs('*')]);
 }
 
 it('restores matching keys as of a moment, and keeps later writes unless told otherwise', async () => {
@@ -75,7 +88,11 @@ it('restores matching keys as of a moment, and keeps later writes unless told ot
   expect(await values()).toEqual([null, 'new', 'new', null]);
   expect(await restore('ü:*', '--at', before)).toMatchObject({ restored: 1, kept: 1 });
   expect(await values()).toEqual(['old', 'new', 'new', null]);
-  const { error } = await cli(['-p', `${node.port}`, ...restoreArgs('ü:*', '--at', before, '--replace')], {}, true);
+  const { error } = await cli(
+    ['-p', `${node.port}`, ...restoreArgs('ü:*', '--at', before, '--replace')],
+    {},
+    true,
+  );
   expect(error).toMatch(/^Loading /);
   expect(await values()).toEqual(['old', 'old', 'new', null]);
 });
@@ -86,12 +103,23 @@ it('restores every type, small or larger than a request, with its database and e
   for (const size of [2, 600]) {
     const some = items(size);
     const pairs = some.flatMap((item, n) => [String(n), item]);
-    writes.set(`string${size}`, some.join().repeat(3)).rpush(`list${size}`, ...some).sadd(`set${size}`, some);
-    writes.hset(`hash${size}`, ...pairs).zadd(`zset${size}`, ...pairs).pexpireat(`list${size}`, expireAt);
+    writes
+      .set(`string${size}`, some.join().repeat(3))
+      .rpush(`list${size}`, ...some)
+      .sadd(`set${size}`, some);
+    writes
+      .hset(`hash${size}`, ...pairs)
+      .zadd(`zset${size}`, ...pairs)
+      .pexpireat(`list${size}`, expireAt);
     writes.call('HPEXPIREAT', `hash${size}`, expireAt, 'FIELDS', 1, '1');
     for (const item of some) writes.xadd(`stream${size}`, '*', 'item', item);
   }
-  await writes.set(Buffer.from([0xff, 0]), 7).set('', 'empty').set('moved', 1).move('moved', 3).exec();
+  await writes
+    .set(Buffer.from([0xff, 0]), 7)
+    .set('', 'empty')
+    .set('moved', 1)
+    .move('moved', 3)
+    .exec();
   const digest = await redis.call('DEBUG', 'DIGEST');
   await backUp();
   await redis.flushall();
@@ -124,7 +152,13 @@ it('skips the keys of mail, queues and feeds, whether the backup or the cluster 
     queue.close();
   };
   await enqueue('old:');
-  const managed = ['helios:mail:{q}:history', 'app:{cluster}:lock:a', 'new:{work}:dead', 'new:queues', 'new-feed'];
+  const managed = [
+    'helios:mail:{q}:history',
+    'app:{cluster}:lock:a',
+    'new:{work}:dead',
+    'new:queues',
+    'new-feed',
+  ];
   for (const key of [...managed, '{ann}:counts']) await redis.set(key, 'x');
   await redis.call('FEED', 'CREATE', 'old-feed', 'PREFIX', 'watched:');
   await backUp();
@@ -146,14 +180,30 @@ it('points to the data directory if the backups end before --at', async () => {
   const before = await markTime();
   await redis.del('late');
   const advice = /before --at.*data directory has the newer log/s;
-  expect(await at(node, ...restoreArgs('*', '--at', before))).toMatchObject({ code: 1, error: expect.stringMatching(advice) });
-  const full = await cli(['restore', '--from', backups, '--at', before, '--data-dir', `${backups}-full`]);
+  expect(await at(node, ...restoreArgs('*', '--at', before))).toMatchObject({
+    code: 1,
+    error: expect.stringMatching(advice),
+  });
+  const full = await cli([
+    'restore',
+    '--from',
+    backups,
+    '--at',
+    before,
+    '--data-dir',
+    `${backups}-full`,
+  ]);
   expect(full.out).toMatch(advice);
   backups = join(nodes.directory, 'single');
   expect(await restore('*', '--at', before)).toMatchObject({ restored: 1 });
 });
 
-it.each([[[]], [['--match', '*', '--data-dir', 'x']], [['--match', '*', '--alone']], [['--data-dir', 'x', '--dry-run']]])('refuses the options %j', async (options) => {
+it.each([
+  [[]],
+  [['--match', '*', '--data-dir', 'x']],
+  [['--match', '*', '--alone']],
+  [['--data-dir', 'x', '--dry-run']],
+])('refuses the options %j', async (options) => {
   expect((await at(node, 'restore', '--from', backups, ...options)).code).toBe(2);
 });
 
@@ -166,7 +216,7 @@ it('never shows a partial value or repeats a piece when the connection breaks', 
   const { code } = await restoreThrough(async (text) => {
     lengths.add(await redis.llen('list'));
     return !(text.includes('PEXPIRE') && ++pieces === 2);
-  }, '*');
+  });
   expect([code, ...lengths]).toEqual([0, 0, 1500]);
   const [leftover] = await redis.keys('helios:restore:*');
   expect(await redis.ttl(leftover!)).toBeGreaterThan(0);
@@ -180,34 +230,55 @@ it('fails if a large value is evicted while it is being assembled', async () => 
   const { error } = await restoreThrough(async (text) => {
     if (text.includes('RPUSH') && ++pieces === 2) await redis.flushall();
     return true;
-  }, '*');
+  });
   expect(error).toMatch(/cannot restore "list".*evicted/);
   expect(await redis.dbsize()).toBe(0);
 });
 
-it.each([1, 600])('keeps a key that a client creates while %i items are being restored', async (size) => {
-  await redis.rpush('list', ...items(size));
-  await backUp();
-  await redis.del('list');
+it.each([1, 600])(
+  'keeps a key that a client creates while %i items are being restored',
+  async (size) => {
+    await redis.rpush('list', ...items(size));
+    await backUp();
+    await redis.del('list');
+    const { out } = await restoreThrough(async (text) => {
+      if (/RESTORE|RPUSH/.test(text)) await redis.set('list', 'new');
+      return true;
+    });
+    expect(out).toContain('1 key already in the cluster');
+    expect([await redis.get('list'), await redis.dbsize()]).toEqual(['new', 1]);
+  },
+);
+
+it('follows a slot that migrates during the restore', async () => {
+  const [a, b] = await Promise.all([start(`a${tests}`), start(`b${tests}`)]);
+  const key = keyIn(0, 99);
+  await call(a, ['RPUSH', key, ...items(1500)]);
+  await backUp(a);
+  await call(a, ['DEL', key]);
+  let pieces = 0;
   const { out } = await restoreThrough(async (text) => {
-    if (/RESTORE|RPUSH/.test(text)) await redis.set('list', 'new');
+    if (!text.includes('RPUSH') || ++pieces !== 2) return true;
+    await jsonAt(a, 'shards', 'add', addressOf(b));
+    await jsonAt(a, 'shards', 'move', '0-99', addressOf(b));
     return true;
-  }, '*');
-  expect(out).toContain('1 key already in the cluster');
-  expect([await redis.get('list'), await redis.dbsize()]).toEqual(['new', 1]);
+  }, a);
+  expect(out).toContain('Restored 1 key');
+  expect(Number(await call(b, ['LLEN', key]))).toBe(1500);
 });
 
 it('restores a sharded cluster whose slots and shards have changed since', async () => {
-  const [a, b] = await Promise.all([nodes.start(`a${tests}`), nodes.start(`b${tests}`)]);
-  const [moving, staying] = [keyIn(0, 99), keyIn(100, 16_383)];
+  const [a, b] = await Promise.all([start(`a${tests}`), start(`b${tests}`)]);
+  const moving = keyIn(0, 99);
+  const staying = keyIn(100, 16_383);
   const restoreAt = async (time: string): Promise<string[]> => {
     await jsonAt(a, ...restoreArgs('*', '--at', time, '--replace'));
     return [...(await valuesAt([a, b], moving)), ...(await valuesAt([a], staying))];
   };
   // Another cluster shares the location.
   await redis.set(moving, 'foreign');
-  await call(a, ['MSET', moving, '1', staying, '1']);
   for (const each of [node, a, b]) await backUp(each);
+  await call(a, ['MSET', moving, '1', staying, '1']);
   const unsharded = await markTime();
   await jsonAt(a, 'shards', 'add', addressOf(b));
   await jsonAt(a, 'shards', 'move', '0-99', addressOf(b));
@@ -217,11 +288,16 @@ it('restores a sharded cluster whose slots and shards have changed since', async
   await call(a, ['DEL', staying]);
   await call(b, ['DEL', moving]);
   const { backup: ofA } = await backUp(a);
-  expect((await at(a, 'log', moving, '--from', backups)).out).toMatch(/: MSET .*: SET \S+ 2.*: DEL /s);
+  expect((await at(a, 'log', moving, '--from', backups)).out).toMatch(
+    /: MSET .*: SET \S+ 2.*: DEL /s,
+  );
   expect(await restoreAt(sharded)).toEqual(['MOVED', '2', '2']);
   expect(await restoreAt(unsharded)).toEqual(['MOVED', '1', '1']);
   expect((await at(a, ...restoreArgs('*', '--at', '5'))).error).toContain('give --at a time');
-  expect(await at(a, 'restore', '--from', ofA, '--match', '*')).toMatchObject({ code: 1, out: expect.stringContaining('lacks slots 0-99.') });
+  expect(await at(a, 'restore', '--from', ofA, '--match', '*')).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('lacks slots 0-99.'),
+  });
   await jsonAt(a, 'shards', 'drain', addressOf(b));
   await jsonAt(a, 'shards', 'remove', addressOf(b));
   expect(await restoreAt(sharded)).toEqual(['2', 'MOVED', '2']);

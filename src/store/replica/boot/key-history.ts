@@ -6,7 +6,12 @@ import type { LoggedRecord, LogRecord, OriginRun } from '../../../base/log-entry
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import type { Variables } from '../../backup/bucket.js';
-import { backupsByCluster, hasBackups, listBackups, type StoredBackup } from '../../backup/catalogue.js';
+import {
+  backupsByCluster,
+  hasBackups,
+  listBackups,
+  type StoredBackup,
+} from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import { pathIn, readWhole } from '../../backup/target.js';
