@@ -1,9 +1,9 @@
 // Copies a running member's data directory as docs/operate/backup.md describes, and restores the
 // copy to three new nodes that have no peer list.
 
-import { symlinkSync } from 'node:fs';
+import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../harness/cluster.js';
 import { Daemon } from '../harness/daemon.js';
 import { digestsOfOneIndex } from '../harness/digests.js';
@@ -14,6 +14,7 @@ import { run } from '../harness/programs.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
 import { eventually } from '../harness/waiting.js';
+import { cli } from '../integration/cli/run-cli.js';
 import { Load, strictClient, verifyWrites, type WriteTally } from '../integration/cluster/load.js';
 
 let original: Cluster;
@@ -114,4 +115,28 @@ it('restores a copy taken while a follower writes its log and snapshot', async (
   expect((await verifyWrites(restored[1]!.port, before)).lost).toEqual([]);
   expect((await verifyWrites(restored[1]!.port, after)).doubled).toEqual([]);
   expect(restored.flatMap((daemon) => daemon.errorLines)).toEqual([]);
+});
+
+it('gives a restored cluster the passwords of its ACL file, not the revoked ones', async () => {
+  original = await Cluster.start(1);
+  const [source] = original.daemons as [Daemon];
+  await ask(source.port, 'ACL SETUSER ann on >revoked +@all');
+  await original.killAll();
+  const aclFile = join(original.directory, 'users.acl');
+  writeFileSync(aclFile, 'user ann on >current +@all\n');
+  const peers = [1, 2];
+  const cluster = await Cluster.prepare([peers, peers], [`-aclfile=${aclFile}`]);
+  onTestFinished(() => cluster.stop());
+  const [first, second] = cluster.daemons as [Daemon, Daemon];
+  expect((await cli(['restore', '--from', source.dataDir, '--data-dir', first.dataDir])).code).toBe(
+    0,
+  );
+  first.launch();
+  await first.prints('Configured users applied');
+  await second.start();
+  await eventually(
+    'the new password',
+    async () => (await ask(second.port, 'AUTH ann current')) === 'OK',
+  );
+  expect(await ask(second.port, 'AUTH ann revoked')).toContain('WRONGPASS');
 });

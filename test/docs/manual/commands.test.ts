@@ -35,7 +35,7 @@ const OWN_CLUSTER_PAGES = [
 const GRPC_PAGE = 'docs/jobs/grpc.md';
 const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/operate/backup.md':
-    'test/docs/manual/backup.test.ts, and test/e2e/backup.test.ts while clients write',
+    'test/docs/manual/backup.test.ts and restore-runbooks.ts, and test/e2e/backup.test.ts',
   'docs/deploy/regions.md': 'test/docs/manual/regions.test.ts',
   'docs/reference/commands.md': 'has commands of clients, and test/compat sends them',
   'docs/start/installation.md': 'needs the registry: test/docs/manual/installation.test.ts',

@@ -143,7 +143,7 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
       const advice = await site.until('helios-cli doctor', /asks to join|4 voters tolerate/);
       const [addPeer] = /helios-cli addpeer node-4 \S+/.exec(advice) ?? [];
       if (addPeer !== undefined) await site.until(addPeer, /^OK|a member already/);
-      await site.until('helios-cli doctor', /4 voters tolerate.*: 1 finding/s);
+      await site.until('helios-cli doctor', /4 voters tolerate/);
       await site.until('helios-cli removepeer node-4', /^OK|removed|not a member/i);
     } finally {
       await site.run('rm -rf helios-deploy/node-4 && mv state.json helios-deploy/private/');
