@@ -15,6 +15,8 @@ export const DEPLOY_PAGE = 'docs/deploy/systemd.md';
 export const STORE_HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
 export const MAIL_HOST = '10.0.0.4';
 const WORKSTATION = '10.0.0.100';
+/** One command can start four services in turn. */
+const COMMAND_TIMEOUT_MS = 180_000;
 
 export interface LoadFailures {
   readonly failedWrites: number;
@@ -77,7 +79,7 @@ export class ProductionSite {
 
   /** Runs a command on the workstation and returns its output. Fails if the command does. */
   async run(command: string): Promise<string> {
-    const { status, output } = await this.#sandbox.run(command);
+    const { status, output } = await this.#sandbox.run(command, COMMAND_TIMEOUT_MS);
     expect(status, `${command}\n${output}`).toBe(0);
     expect(output, command).not.toMatch(ERROR_REPLY);
     return output;

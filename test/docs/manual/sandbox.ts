@@ -41,14 +41,14 @@ export class Sandbox {
   }
 
   /** Runs a command as if it were typed into the shell. */
-  async run(command: string): Promise<CommandResult> {
+  async run(command: string, timeoutMs = TIMEOUT_MS): Promise<CommandResult> {
     this.#output = '';
     const quoted = `'${command.replaceAll("'", "'\\''")}'`;
     this.#shell.stdin!.write(`eval ${quoted} 2>&1 </dev/null; printf '\\036%d\\036' $?\n`);
     const [, output = '', status] = await eventually(
       command,
       () => /^(.*)\x1e(\d+)\x1e/s.exec(this.#output),
-      TIMEOUT_MS,
+      timeoutMs,
     ).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.#output}`);
     });
