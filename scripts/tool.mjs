@@ -88,6 +88,7 @@ const SECTIONS = {
     ['bench-scripts', 'fuel cost against real cost', program('tools/bench/script-costs')],
     ['bench-feeds', 'CPU time of writes with 100 change feeds', program('tools/bench/feeds')],
     ['bench-policy', 'latency of helios-policy', program('tools/bench/policy')],
+    ['bench-views', 'stalls that the dashboard causes', program('tools/bench/dashboard-stalls')],
     ['bench-dashboard', 'time until a new leader shows', program('tools/bench/dashboard-leader')],
   ],
   'Releases and documentation': [
