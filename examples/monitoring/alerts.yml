@@ -161,3 +161,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages have been waiting for half an hour"
+      - alert: HeliosWebhookLags
+        expr: max by (job, webhook) (webhook_lag_seconds{job="helios-mail"}) > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Webhook {{ $labels.webhook }} is more than 15 minutes behind"
+      - alert: HeliosWebhookDropsEvents
+        expr: max by (job, webhook) (increase(webhook_events_dropped_total{job="helios-mail"}[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Webhook {{ $labels.webhook }} has lost events"

@@ -7,13 +7,14 @@ import {
   type StoreConnection,
 } from '../../../src/client/connection/connect-store.js';
 import { encodeEvent } from '../../../src/mail/history/events.js';
-import type { HistoryPage, MailEventData } from '../../../src/mail/history/history-types.js';
+import type { HistoryPage } from '../../../src/mail/history/history-types.js';
 import { append } from '../../../src/mail/history/lua/texts.js';
 import { historyKeys } from '../../../src/mail/history/streams.js';
 import { HistoryUpkeep } from '../../../src/mail/history/upkeep.js';
 import { removeStore, urlOf } from '../../e2e/smtp/store.js';
 import { startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
+import { typicalEvents } from '../../harness/mail-events.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sleep } from '../../harness/waiting.js';
 import { CountingSink } from './counting-sink.js';
@@ -26,8 +27,6 @@ import { startHeliosCluster, stopTargets } from './targets.js';
 const PARTS = { cpu: storeCpu, search };
 const NAMESPACE = 'helios:mail:';
 const SEARCHED_MESSAGES = 500_000;
-/** Each recipient has 50 messages, spread over the whole history. */
-const RECIPIENTS = 10_000;
 const BATCH_MESSAGES = 500;
 
 export async function* mailHistory({ rounds, part }: Bench): AsyncGenerator<Figure> {
@@ -92,7 +91,7 @@ async function* search(rounds: number): AsyncGenerator<Figure> {
     await probe.longestWait();
     await sleep(3_000);
     const idleWait = await probe.longestWait();
-    const { to, messageId, queueId } = eventsOf(7)[0]!;
+    const { to, messageId, queueId } = typicalEvents(7)[0]!;
     for (const [name, value] of Object.entries({ to, message_id: messageId, id: queueId })) {
       const times: number[] = [];
       while (times.length < rounds) {
@@ -127,7 +126,9 @@ async function* search(rounds: number): AsyncGenerator<Figure> {
 async function fill(store: StoreConnection): Promise<void> {
   const upkeep = new HistoryUpkeep(store, NAMESPACE);
   for (let first = 0; first < SEARCHED_MESSAGES; first += BATCH_MESSAGES) {
-    const events = Array.from({ length: BATCH_MESSAGES }, (_, at) => eventsOf(first + at)).flat();
+    const events = Array.from({ length: BATCH_MESSAGES }, (_, at) =>
+      typicalEvents(first + at),
+    ).flat();
     await store.command(
       'eval',
       append,
@@ -138,28 +139,4 @@ async function fill(store: StoreConnection): Promise<void> {
     );
     for (let hasMore = true; hasMore; ) hasMore = await upkeep.index();
   }
-}
-
-/** The fields are as long as those of a delivery to a large provider. */
-function eventsOf(number: number): MailEventData[] {
-  const queueId = String(number).padStart(22, '0');
-  const common = {
-    queueId,
-    from: 'notifications@example.org',
-    to: `customer.${number % RECIPIENTS}@example.net`,
-    messageId: `${String(number).padStart(36, 'a')}@app.example.org`,
-    node: 'mail-node-1',
-  };
-  return [
-    { type: 'accepted', ...common, client: '192.0.2.100', user: 'webshop', bytes: 10_240 },
-    {
-      type: 'delivered',
-      ...common,
-      attempt: 1,
-      server: 'inbound-smtp.mx.example.net[198.51.100.27]:25',
-      tls: 'TLSv1.3 TLS_AES_256_GCM_SHA384',
-      status: '2.0.0',
-      reply: `250 2.0.0 OK 1767225600 ${queueId}${queueId} - smtp`,
-    },
-  ];
 }

@@ -238,3 +238,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios-mail, severity: warning}
             exp_annotations: {summary: 200 messages have been waiting for half an hour}
+  - interval: 1m
+    input_series:
+      - {series: 'webhook_lag_seconds{job="helios-mail", instance="m", webhook="w"}', values: 0+60x30}
+      - {series: 'webhook_events_dropped_total{job="helios-mail", instance="m", webhook="w"}', values: 3x20 9x10}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: HeliosWebhookLags}
+      - eval_time: 20m
+        alertname: HeliosWebhookLags
+        exp_alerts:
+          - exp_labels: {job: helios-mail, webhook: w, severity: warning}
+            exp_annotations: {summary: Webhook w is more than 15 minutes behind}
+      - {eval_time: 20m, alertname: HeliosWebhookDropsEvents}
+      - eval_time: 25m
+        alertname: HeliosWebhookDropsEvents
+        exp_alerts:
+          - exp_labels: {job: helios-mail, webhook: w, severity: critical}
+            exp_annotations: {summary: Webhook w has lost events}

@@ -15,6 +15,7 @@ import { silentLogger as log } from '../../../../src/observe/logger.js';
 import { systemClock as clock } from '../../../../src/platform/clock.js';
 import { removeStore, startRedis, startStore, urlOf } from '../../../e2e/smtp/store.js';
 import type { Daemon } from '../../../harness/daemon.js';
+import { typicalEvents } from '../../../harness/mail-events.js';
 import { HAS_REDIS } from '../../../harness/redis-server.js';
 import { eventually } from '../../../harness/waiting.js';
 import { WEBHOOK_KEY, WebhookReceiver } from '../../../harness/webhook-receiver.js';
@@ -300,6 +301,18 @@ for (const { name, start, isMissing } of STORES) {
       expect(await eventCount()).toBe(256);
       expect(await store.command('xlen', historyKeys(namespace).index)).toBe(2);
       expect(await find({}, 300)).toHaveLength(REFUSALS_MAX + 256);
+    });
+
+    it('takes less than 1 KB per message, and about as much as it estimates', async () => {
+      await write(Array.from({ length: 640 }, (_, at) => typicalEvents(at)).flat());
+      const recorder = openRecorder();
+      await recorder.maintain();
+      let bytes = 0;
+      for (const key of Object.values(historyKeys(namespace))) {
+        bytes += Number(await store.command('memory', 'usage', key, 'samples', 0));
+      }
+      expect(bytes / 640).toBeLessThan(1_024);
+      expect(Math.abs((await recorder.bytes()) / bytes - 1)).toBeLessThan(0.2);
     });
 
     it('gives up old events instead of refusing mail in a full store', async () => {

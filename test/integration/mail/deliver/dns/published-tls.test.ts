@@ -15,6 +15,7 @@ import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { Channel } from '../../../../../src/mail/deliver/smtp/channel.js';
 import { NextHops } from '../../../../../src/mail/deliver/smtp/next-hop.js';
 import { phaseTimeouts } from '../../../../../src/mail/deliver/smtp/phase-limits.js';
+import { silentLogger } from '../../../../../src/observe/logger.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
 import { certificate } from '../../../../harness/certificates.js';
@@ -186,7 +187,8 @@ function createNextHops(port: number): NextHops {
     servers: new MxLookup({ ...at, ...own }),
     published,
     tokens: { get: async () => '', discard() {} },
-    log,
+    // Handshakes go to the mail log, which is a child logger.
+    log: { ...log, child: () => silentLogger },
   });
 }
 
