@@ -129,6 +129,8 @@ export const KEY_LAYOUT_LEVEL = 5;
 export const STREAMED_LOG_LEVEL = 5;
 /** Entries carry a disk limit, up to which mail bodies do not count as memory. */
 export const EXTERNAL_STRINGS_LEVEL = 5;
+/** Members report low disk space. Older members would close the connection. */
+export const LOW_DISK_LEVEL = 5;
 /** CL.THROTTLE reads a stored time in seconds. */
 export const THROTTLE_SECONDS_LEVEL = 5;
 /** The script cache evicts scripts of EVAL. Loaded scripts, functions and users have limits. */

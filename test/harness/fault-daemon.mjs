@@ -4,6 +4,7 @@
 //   stall, flow             hold back every sync; release them
 //   slow MS                 every sync takes MS milliseconds longer
 //   full, room              writes fail with ENOSPC; writes succeed again
+//   free BYTES              the volume reports BYTES free, less later log and snapshot growth
 //   fail-sync, fail-write   the next sync or write fails with an I/O error
 //   fail-snapshot           the next sync of a snapshot fails with an I/O error
 //   clock MS                the wall clock is MS milliseconds ahead
@@ -11,7 +12,7 @@
 // `APPEND` to a key that begins with "assertion" fails an assertion, on every member alike.
 // HELIOS_FAULT_PROGRAM is the directory of another build to run.
 
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 
 const root = process.env.HELIOS_FAULT_PROGRAM ?? new URL('../..', import.meta.url).pathname;
@@ -24,6 +25,7 @@ const { disk, clock } = systemPlatform;
 let stalledSyncs = null;
 let slowMs = 0;
 let full = false;
+let volumeBytes = null;
 /** The operation that will fail next. */
 let failingOperation = '';
 let clockOffset = 0;
@@ -46,6 +48,9 @@ const COMMANDS = {
   room: () => {
     full = false;
   },
+  free: (bytes) => {
+    volumeBytes = usedBytes() + Number(bytes);
+  },
   'fail-sync': () => {
     failingOperation = 'fdatasync';
   },
@@ -63,6 +68,18 @@ const COMMANDS = {
     setImmediate(() => Atomics.wait(nothing, 0, 0, Number(ms)));
   },
 };
+
+/** The size of the log and the snapshots. */
+function usedBytes() {
+  const directory = `${config.dataDir}/appendonlydir`;
+  const sizeOf = (name) => statSync(`${directory}/${name}`, { throwIfNoEntry: false })?.size ?? 0;
+  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
+}
+
+async function freeBytes(directory) {
+  if (full) return 0;
+  return volumeBytes === null ? disk.freeBytes(directory) : Math.max(0, volumeBytes - usedBytes());
+}
 
 function fault(operation, path, code) {
   return new DiskError(operation, path, Object.assign(new Error(code), { code }));
@@ -106,7 +123,7 @@ const faultyDisk = {
     if (full) throw fault('replace', path, 'ENOSPC');
     await disk.replaceFile(path, bytes);
   },
-  freeBytes: async (directory) => (full ? 0 : disk.freeBytes(directory)),
+  freeBytes,
 };
 
 const append = allCommands.get('append');

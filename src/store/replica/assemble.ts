@@ -1,7 +1,7 @@
 // Constructs the parts of one Raft group in dependency order and wires them together. A part
 // receives the group's infrastructure (group-context.ts), and everything else by name.
 
-import { SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
+import { LOW_DISK_LEVEL, SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
 import { blockThread } from '../../platform/stop-thread.js';
@@ -141,6 +141,8 @@ export function assemble(options: AssemblyOptions): GroupParts {
     dataPath,
   );
   const { base, copies, ...snapshots } = makeSnapshots(options, context, membership, dataPath);
+  dataPath.diskMonitor.isLow = () =>
+    opened.machine.level >= LOW_DISK_LEVEL && snapshots.own.isCompactionAtRisk;
   const driven: ReplicaParts = {
     ...context,
     ...membership,

@@ -28,11 +28,14 @@ export interface DiskMonitorParts {
 export class DiskMonitor {
   readonly #parts: DiskMonitorParts;
   readonly #peerDisks = new Map<string, DiskState>();
-  #ownDisk: DiskState = { full: false, stalled: false };
+  #ownDisk: DiskState = { full: false, stalled: false, low: false };
   /** The last value of `parts.flush()`; null while no flush is running. */
   #flushProgress: number | null = null;
   #ticksWithoutProgress = 0;
   #groupFull = false;
+  #groupLow = false;
+  /** Whether this node reports its disk as low; see DiskState. */
+  isLow: () => boolean = () => false;
   /** Number of stalls since start-up. */
   stalls = 0;
 
@@ -45,8 +48,14 @@ export class DiskMonitor {
     return this.#groupFull;
   }
 
+  /** True if a voter's disk is low or full. A stalled or disconnected voter does not count. */
+  get groupLow(): boolean {
+    return this.#groupLow;
+  }
+
   status(freeBytes: number): DiskStatus {
-    return { ...this.#ownDisk, freeBytes, stalls: this.stalls, refusing: this.groupFull };
+    const { full, stalled } = this.#ownDisk;
+    return { full, stalled, freeBytes, stalls: this.stalls, refusing: this.groupFull };
   }
 
   get own(): DiskState {
@@ -57,8 +66,12 @@ export class DiskMonitor {
     const { space, core } = this.#parts;
     const stalled = this.#needsSpace || this.#trackFlushStall(ticks);
     const { full } = space;
-    if (full !== this.#ownDisk.full || stalled !== this.#ownDisk.stalled)
-      this.#setOwnDisk({ full, stalled });
+    const low = this.isLow();
+    const own = this.#ownDisk;
+    if (full !== own.full || stalled !== own.stalled || low !== own.low) {
+      this.#setOwnDisk({ full, stalled, low });
+    }
+    this.#groupLow = core.membership.voters.some((id) => this.#needsRelief(id));
     if (stalled && core.role === 'leader' && this.othersCanLead() && core.resign()) {
       this.#parts.logger.warn('Leadership given up: the disk is stalled');
     }
@@ -136,9 +149,16 @@ export class DiskMonitor {
     this.#groupFull = this.#ownDisk.full || noMajority || this.#isFull(core.leader);
   }
 
+  #needsRelief(id: string): boolean {
+    const disk = this.#diskOf(id);
+    return disk !== undefined && !disk.stalled && (disk.low || disk.full);
+  }
+
   #isFull(id: string): boolean {
-    return id === this.#parts.core.id
-      ? this.#ownDisk.full
-      : (this.#peerDisks.get(id)?.full ?? false);
+    return this.#diskOf(id)?.full ?? false;
+  }
+
+  #diskOf(id: string): DiskState | undefined {
+    return id === this.#parts.core.id ? this.#ownDisk : this.#peerDisks.get(id);
   }
 }

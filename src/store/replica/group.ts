@@ -225,6 +225,8 @@ export interface GroupRequests {
   refusal(): ErrorReply | null;
   /** The error for commands that need disk space; null if there is enough. */
   readonly growthRefusal: ErrorReply | null;
+  /** True if more data would leave a working voter without room for a snapshot. */
+  readonly isDiskLow: boolean;
   /** The error for a local read beyond `read_max_staleness`; `waits` while that is unknown. */
   readonly staleRefusal: ErrorReply | 'waits' | null;
   /**

@@ -24,6 +24,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
     waitingBytes: 0,
     refusal: () => null,
     growthRefusal: null,
+    isDiskLow: false,
     staleRefusal: null,
     quarantine: null,
     entries: { outOfMemory: false, activeExpiry: true, expireNow: () => {} },

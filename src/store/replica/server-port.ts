@@ -96,6 +96,10 @@ export class ServerPort implements Group {
     return this.#parts.diskMonitor.groupFull ? DISK_FULL : null;
   }
 
+  get isDiskLow(): boolean {
+    return this.#parts.diskMonitor.groupLow;
+  }
+
   get leads(): boolean {
     return this.#parts.core.role === 'leader';
   }

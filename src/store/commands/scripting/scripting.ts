@@ -8,7 +8,7 @@ import { countedKeys } from '../key-specifications.js';
 import { type Command, type CommandContext, type Run, rowsOf, type ScriptHost } from '../spec.js';
 import type { CachedScript } from './shebang.js';
 
-const NO_SCRIPT = new ErrorReply('NOSCRIPT No matching script. Please use EVAL.');
+export const NO_SCRIPT = new ErrorReply('NOSCRIPT No matching script. Please use EVAL.');
 const NOT_CACHED = new ErrorReply('NOSCRIPT No matching script.');
 const NEGATIVE_KEYS = new ErrorReply("ERR Number of keys can't be negative");
 const UNAVAILABLE = new ErrorReply('ERR scripting is not available in this process');

@@ -32,3 +32,11 @@ export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUsage
     free > SIZE_MARGIN * nextSnapshot
   );
 }
+
+/**
+ * With more data, a snapshot would no longer fit by the time that the log is worth compacting. The
+ * retries of a backlog would then fill the disk, and nothing could free it.
+ */
+export function isCompactionAtRisk({ spare, history, nextSnapshot }: DiskUsage): boolean {
+  return spare + history < (SIZE_MARGIN + GAIN_SHARE_MIN) * nextSnapshot;
+}

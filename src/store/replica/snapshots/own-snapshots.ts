@@ -11,7 +11,7 @@ import { linkDump } from '../../storage/dump-file.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
-import { compactionHelps, type DiskUsage, isDiskLow } from './disk-pressure.js';
+import { compactionHelps, type DiskUsage, isCompactionAtRisk, isDiskLow } from './disk-pressure.js';
 import { EntryMemory } from './entry-memory.js';
 import { writeKeyFile } from './key-file.js';
 import type { SnapshotParts } from './snapshot-base.js';
@@ -80,6 +80,12 @@ export class OwnSnapshots {
     return this.#walk?.backlog ?? null;
   }
 
+  /** The file of a running snapshot counts as free space, because it is that next snapshot. */
+  get isCompactionAtRisk(): boolean {
+    const use = this.#diskUse();
+    return isCompactionAtRisk({ ...use, spare: use.spare + (this.#walk?.bytes ?? 0) });
+  }
+
   status(): PersistenceStatus {
     const { store, due } = this.#parts;
     return {
@@ -120,7 +126,7 @@ export class OwnSnapshots {
    * its disk space is low.
    */
   takeIfDue(): void {
-    const { store, space, core, base, due, integrity } = this.#parts;
+    const { space, core, base, due, integrity } = this.#parts;
     this.#walk?.keepUp();
     const use = this.#diskUse();
     const isLow = space.full || isDiskLow(use);
@@ -130,7 +136,7 @@ export class OwnSnapshots {
       this.#compact(use);
       return;
     }
-    if (!space.hasRoomFor(store.snapshot?.bytes ?? store.logBytes)) return;
+    if (!this.#hasRoom) return;
     if (due.retryDue || due.overdue) this.take(false).catch(() => {});
     else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
   }
@@ -235,6 +241,11 @@ export class OwnSnapshots {
     await this.#attempt.catch(() => {});
   }
 
+  get #hasRoom(): boolean {
+    const { space, store } = this.#parts;
+    return space.hasRoomFor(store.snapshot?.bytes ?? store.logBytes);
+  }
+
   #diskUse(): DiskUsage {
     const { space, store, machine } = this.#parts;
     return {
@@ -273,16 +284,22 @@ export class OwnSnapshots {
 
   /** The machine has just applied a checkpoint: the snapshot is taken at exactly this index. */
   #snapshotAtCheckpoint(index: number): void {
-    const { base, lag, logger, machine, due } = this.#parts;
+    const { base, logger, machine, due } = this.#parts;
     assert(machine.appliedIndex === index, 'a checkpoint is handled before the next entry');
     if (this.#stopping || base.closed) return;
-    if (this.#running || lag.behind) {
-      const reason = this.#running ? 'a snapshot is being written' : 'this member is catching up';
+    const reason = this.#reasonToSkipCheckpoint();
+    if (reason !== null) {
       logger.info('Checkpoint skipped', { index, reason });
       return;
     }
     due.checkpointed();
     this.#startAttempt(false, () => this.#writeAndInstall(this.#beginWalk(), true)).catch(() => {});
+  }
+
+  #reasonToSkipCheckpoint(): string | null {
+    if (this.#running) return 'a snapshot is being written';
+    if (this.#parts.lag.behind) return 'this member is catching up';
+    return this.#hasRoom ? null : 'the disk is full';
   }
 
   #startAttempt(hurried: boolean, work: () => Promise<SnapshotMeta>): Promise<void> {
@@ -381,6 +398,7 @@ export class OwnSnapshots {
       await store.replaceBase(meta, sink);
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
       await this.#linkDump(store.snapshot!.path);
+      this.#parts.space.refresh();
       base.meta = meta;
       this.#overheadBytes = Math.max(0, store.snapshot!.bytes - dataBytes);
       this.#lastSnapshot = { index: meta.index, digest: walk.digest };

@@ -76,6 +76,11 @@ export class SnapshotWalk {
     return this.#digest;
   }
 
+  /** The size of the file so far. */
+  get bytes(): number {
+    return this.#writer.bytes;
+  }
+
   /** Null once the file is written and verified. */
   get backlog(): SnapshotBacklog | null {
     if (this.#digest !== '') return null;

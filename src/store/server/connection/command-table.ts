@@ -27,7 +27,7 @@ export class CommandEntry {
   readonly noAuth: boolean;
   readonly noMulti: boolean;
   readonly denyOom: boolean;
-  /** True if the command is refused on a full disk. That includes scripts, which may write. */
+  /** True if the command is refused on a full disk. See disk-shortage.ts for scripts. */
   readonly needsRoom: boolean;
   /** Suspended by CLIENT PAUSE WRITE. */
   readonly mayWrite: boolean;

@@ -18,6 +18,7 @@ import { recordDenial } from '../acl/denials.js';
 import { DEFERRED, NO_REPLY } from '../command.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
+import { refusalForDiskSpace } from './disk-shortage.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
 import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
@@ -204,7 +205,7 @@ function refusalOf(
     if (redirection !== null) return redirection;
   }
   const { group } = server;
-  const { machine, quarantine, entries, growthRefusal } = group;
+  const { machine, quarantine, entries } = group;
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (machine.level < UNGUARDED_LEVEL) {
@@ -213,7 +214,8 @@ function refusalOf(
   }
   if (quarantine !== null && usesData(entry)) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
-  if (growthRefusal !== null && deniedOnFullDisk(session, entry)) return growthRefusal;
+  const noSpace = refusalForDiskSpace(group, session.multi.transaction, entry, request);
+  if (noSpace !== null) return noSpace;
   if (!entry.whileSubscribed && session.protocol === 2 && session.subscribed) {
     return notWhileSubscribed(entry.name);
   }
@@ -262,13 +264,6 @@ function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
   if (transaction === null) return entry.denyOom;
   if (entry.route === 'exec') return transaction.denyOom;
   return entry.route !== 'discard' && entry.route !== 'leave';
-}
-
-/** Deletions and expiry commands are allowed, as are transactions that contain nothing else. */
-function deniedOnFullDisk(session: Session, entry: CommandEntry): boolean {
-  const { transaction } = session.multi;
-  if (transaction !== null && entry.route === 'exec') return transaction.needsRoom;
-  return entry.needsRoom;
 }
 
 const ALLOWED_WHILE_SUBSCRIBED = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';

@@ -208,6 +208,7 @@ export function persistenceFields(server: Server): InfoField[] {
     ['aof_delayed_fsync', 0],
     ['aof_fsync', disk.fsync],
     ['helios_disk_full', health.full ? 1 : 0],
+    ['helios_disk_low', server.group.isDiskLow ? 1 : 0],
     ['helios_disk_stalled', health.stalled ? 1 : 0],
     ['helios_disk_stalls', health.stalls],
     ['helios_disk_refusing_growth', health.refusing ? 1 : 0],

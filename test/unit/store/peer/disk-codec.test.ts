@@ -7,10 +7,10 @@ import { BODY_OFFSET, FrameDecoder, FrameKind } from '../../../../src/store/peer
 
 it('a disk state round-trips through the codec', () => {
   for (const state of [
-    { full: false, stalled: false },
-    { full: true, stalled: false },
-    { full: false, stalled: true },
-    { full: true, stalled: true },
+    { full: false, stalled: false, low: true },
+    { full: true, stalled: false, low: false },
+    { full: false, stalled: true, low: false },
+    { full: true, stalled: true, low: true },
   ]) {
     const frames: [number, Buffer][] = [];
     const decoder = new FrameDecoder((kind, body) => frames.push([kind, body]));
@@ -22,7 +22,7 @@ it('a disk state round-trips through the codec', () => {
 });
 
 it('rejects a disk state that is too short, too long or has an unknown flag', () => {
-  const valid = encodeDiskState({ full: true, stalled: false }).subarray(BODY_OFFSET);
+  const valid = encodeDiskState({ full: true, stalled: false, low: false }).subarray(BODY_OFFSET);
   expect(decodeDiskState(valid.subarray(1))).toBe('disk state of 4 bytes, expected 5');
   expect(decodeDiskState(Buffer.concat([valid, valid]))).toBe('disk state of 10 bytes, expected 5');
   for (let bit = 0; bit < 8 * valid.length; bit++) {
@@ -30,6 +30,6 @@ it('rejects a disk state that is too short, too long or has an unknown flag', ()
     flipped[bit >> 3]! ^= 1 << (bit & 7);
     expect(decodeDiskState(flipped)).toBe('disk state with a wrong CRC');
   }
-  const unknown = crcFrame(FrameKind.diskState, 1, (writer) => writer.u8(4));
-  expect(decodeDiskState(unknown.subarray(BODY_OFFSET))).toMatch(/flags 4, expected 0 to 3/);
+  const unknown = crcFrame(FrameKind.diskState, 1, (writer) => writer.u8(8));
+  expect(decodeDiskState(unknown.subarray(BODY_OFFSET))).toMatch(/flags 8, expected 0 to 7/);
 });

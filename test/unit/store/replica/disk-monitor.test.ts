@@ -8,9 +8,9 @@ import type { RaftCore } from '../../../../src/store/raft/core.js';
 import { DiskMonitor } from '../../../../src/store/replica/disk-monitor.js';
 
 const TICKS = 5;
-const HEALTHY: DiskState = { full: false, stalled: false };
-const FULL: DiskState = { full: true, stalled: false };
-const STALLED: DiskState = { full: false, stalled: true };
+const HEALTHY: DiskState = { full: false, stalled: false, low: false };
+const FULL: DiskState = { ...HEALTHY, full: true };
+const STALLED: DiskState = { ...HEALTHY, stalled: true };
 
 function setup(voters = ['a', 'b', 'c']) {
   const core = {
@@ -158,4 +158,19 @@ it('a node that does not know the voters yet does not refuse writes', () => {
   const { monitor } = setup([]);
   monitor.onPeer('b', HEALTHY);
   expect(monitor.groupFull).toBe(false);
+});
+
+it.each([
+  ['a voter with low space', 'b', { ...HEALTHY, low: true }, true],
+  ['a full voter', 'b', FULL, true],
+  ['a voter that has stopped writing', 'b', { ...FULL, stalled: true }, false],
+  ['a full read replica', 'd', FULL, false],
+])('decides whether %s limits the mail backlog', (_name, id, disk, isLow) => {
+  const { monitor, tick } = setup();
+  monitor.onPeer(id, disk);
+  tick(1);
+  expect(monitor.groupLow).toBe(isLow);
+  monitor.onLinkDown(id);
+  tick(1);
+  expect(monitor.groupLow).toBe(false);
 });

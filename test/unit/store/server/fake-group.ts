@@ -143,6 +143,7 @@ function unsupported(): never {
 
 export class FakeGroup implements Group {
   growthRefusal: ErrorReply | null = null;
+  readonly isDiskLow = false;
   outOfMemory = false;
   readonly capacities = { own: 2 ** 32, ownDisk: 0, hardLimit: 2 ** 32 };
   readonly valueFileBytes = 0;
