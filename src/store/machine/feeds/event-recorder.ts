@@ -4,9 +4,10 @@
 import { lengthOf, textOf } from '../../commands/typed-lookup.js';
 import type { Database } from '../../keyspace/database.js';
 import type { EventName, FeedObserver } from '../../keyspace/events.js';
+import { ExternalString } from '../../keyspace/external-string.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { StreamValue } from '../../keyspace/stream.js';
-import { typeName, type Value } from '../../keyspace/value.js';
+import { isString, typeName, type Value } from '../../keyspace/value.js';
 import { work } from '../../keyspace/work.js';
 import type { EffectRecorder } from '../effects.js';
 import type { ChangeFeed, KeyState } from './feed.js';
@@ -135,7 +136,8 @@ export class EventRecorder implements FeedObserver {
 
 function stateOf(key: string, value: Value, feeds: readonly ChangeFeed[]): KeyState {
   const type = typeName(value);
-  if (typeof value !== 'object' || value.type === 'string') {
+  // Deleting mail must not depend on reading it from disk, or on having the memory to do so.
+  if (isString(value) && !(value instanceof ExternalString)) {
     const length = lengthOf(value);
     for (const feed of feeds) {
       if (feed.includesValueOf(length)) return { key, type, text: textOf(value) };

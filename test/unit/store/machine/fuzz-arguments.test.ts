@@ -7,6 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { keySlot } from '../../../../src/base/key-slot.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { EVICT } from '../../../../src/store/commands/eviction.js';
+import { FEED_DEFAULTS } from '../../../../src/store/commands/feeds/definition.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { AUDIT_DATABASE, auditCommand } from '../../../../src/store/machine/audit-log.js';
 import { SLOT_CHANGES } from '../../../../src/store/machine/sharding/slot-arguments.js';
@@ -111,11 +112,13 @@ function shardLifecycle({ machine, time }: FuzzedMachine, rng: Rng): readonly Ca
     adopt 2 COMMON; common users 3 d 0 LENGTH COMMON; common functions 3 d 0 LENGTH COMMON
     common same-functions 4 DIGEST; common users 5 d 0 9 [; secret recipient n HEX
     secret add 1 HEX HEX x; secret retire-founding; secret retire-before HEX; secret recipient n
-    begin 1 B 7; drop 1 B; begin 2 B 8; abandon 2 B; begin 3 B SLOT; piece 3 B 0 0 k 0 VALUE
+    begin 1 B 7; drop 1 B; begin 2 B 8; abandon 2 B; begin 3 B SLOT; feeds 3 B FEEDS
+    piece 3 B 0 0 k 0 VALUE
     complete 3 B 1; take 3 B 2 SLOT; move B SLOT; cancel 1; move B SLOT; renew 2; freeze 3; give 3
     told 3; delete 0 k; deleted SLOT 3,3; learn [[1,2,"B",50]]; claim A 99 9; publish c m`;
   return parseCalls(steps, {
     SHARD: JSON.stringify(shard),
+    FEEDS: JSON.stringify([{ db: 0, stream: '{k}feed', prefix: '{k}', ...FEED_DEFAULTS }]),
     FACTS: JSON.stringify({ self: 'A', secret: 's', groups: [shard], owned: [[0, 16383, 'B', 1]] }),
     COMMON: common.dump(),
     LENGTH: String(common.dump().length),

@@ -135,6 +135,12 @@ describe('events', () => {
     expect(eventsOf(lone)).toHaveLength(2);
   });
 
+  it('omit mail values that can be on disk', () => {
+    const lone = machineWith(`${CREATE} VALUES 4kb`, `SET k{q}:job:1 ${'x'.repeat(2000)}`);
+    run(lone, 'DEL k{q}:job:1');
+    expect(eventsOf(lone)).toEqual(['1 set k{q}:job:1 string', '2 del k{q}:job:1 string']);
+  });
+
   it('omit a key that is too long for the stream', () => {
     const lone = machineWith(SMALL, 'SET k 1', `SET ${'k'.repeat(20_000)} 1`);
     expect(eventsOf(lone)).toEqual(['1 set k string 1', '2 set']);
