@@ -1,9 +1,12 @@
-// The audit log entries of the key browser. Only users who may read all keys see the key's name.
+// The audit log entries that name keys. Only users who may read all keys see the names.
 
 import type { KeyChange } from '../store/server/inspect/key-details.js';
 import type { AuditAction } from './api-types.js';
 
-const KEY_ACTION = /^((?:delete|persist|expire) key \([^)]*\)) .*/s;
+/** Matches the part of an action that precedes its key or pattern. */
+const KEY_ACTION = /^(?:(?:delete|persist|expire) key \([^)]*\)|restore keys|feed \w+)/i;
+/** Any other result is an error message, which may quote a key. */
+const SUCCESS = /^(?:OK|\d+(?: changed)?)$/;
 
 /** The name comes last, because the audit log truncates long entries. */
 export function keyAction({ db, key, change }: KeyChange): string {
@@ -12,5 +15,8 @@ export function keyAction({ db, key, change }: KeyChange): string {
 }
 
 export function withoutKeyName(entry: AuditAction): AuditAction {
-  return { ...entry, action: entry.action.replace(KEY_ACTION, '$1') };
+  const [action] = KEY_ACTION.exec(entry.action) ?? [];
+  if (action === undefined) return entry;
+  const result = SUCCESS.test(entry.result) ? entry.result : 'error (details hidden)';
+  return { ...entry, action, result };
 }

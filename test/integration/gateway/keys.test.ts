@@ -169,6 +169,22 @@ describe('the key browser', () => {
     expect(events).not.toContain('secret');
   });
 
+  it('hides the keys of restores and feeds in the audit log', async () => {
+    await run('feed Create secret:feed PREFIX secret:user:');
+    await data.call('AUDIT.NOTE', 'restore keys secret:1 from=/backups', '1 changed');
+    await data.call('AUDIT.NOTE', 'restore keys *', 'cannot restore "secret:2": OOM');
+    await eventually('the audit entries', async () =>
+      JSON.stringify(await get('/admin/audit')).includes('secret:2'),
+    );
+    expect(await get('/admin/audit', {}, restricted)).toMatchObject({
+      actions: [
+        { action: 'restore keys', result: 'error (details hidden)' },
+        { action: 'restore keys', result: '1 changed' },
+        { action: 'feed Create', result: 'OK' },
+      ],
+    });
+  });
+
   it('deletes under memory backpressure, but not during CLIENT PAUSE', async () => {
     await run('SET k v', 'CLIENT PAUSE 100000 WRITE');
     expect(await change('delete', { key: 'k' })).toBe(503);
