@@ -45,7 +45,7 @@ export class Doctor {
     const mail = await mailServiceFindings(async () => bounded, shards[0]!.view, namespace);
     // The same permissions as in helios-cli.
     const ifAllowed = (command: string, findings: readonly Finding[]): readonly Finding[] =>
-      mayRun(this.#server, user, command) ? findings : [];
+      mayRun(this.#server, user, command) ? findings : withoutDetails(findings, command);
     const slots = ifAllowed('groups|moves', slotFindings);
     return {
       shards: shards.map((shard, at) => {
@@ -63,6 +63,19 @@ export class Doctor {
   close(): void {
     this.#client.disconnect();
   }
+}
+
+/** Omitting the findings altogether would tell the user that the cluster is healthy. */
+export function withoutDetails(findings: readonly Finding[], command: string): Finding[] {
+  if (findings.length === 0) return [];
+  return [
+    {
+      level: findings.some(({ level }) => level === 'problem') ? 'problem' : 'warning',
+      member: '',
+      what: 'a check of the shards failed, and you may not see its details',
+      advice: `Log in as a user who may run ${command.replace('|', ' ').toUpperCase()}.`,
+    },
+  ];
 }
 
 /** The shard may be healthy behind a network partition, so the advice on lost quorums is unsafe. */
