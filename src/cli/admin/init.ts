@@ -119,9 +119,11 @@ async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly
 }
 
 async function renew(directory: DeploymentDirectory) {
-  (await open(directory)).renew();
+  const skipped = (await open(directory)).renew();
+  const advice = 'Renew it yourself, or delete it and repeat this command.';
   return [
-    `Renewed all certificates for ${CERTIFICATE_DAYS} days. Give each client its folder, and run:`,
+    ...skipped.map((folder) => `Warning: kept another CA's certificate in ${folder}. ${advice}`),
+    `Renewed this CA's certificates for ${CERTIFICATE_DAYS} days. Give each client its folder, and run:`,
     deployCommand(directory),
   ];
 }

@@ -1,7 +1,7 @@
 // Issues X.509 certificates with the openssl program. They pass strict RFC 5280 verification.
 
 import { spawnSync } from 'node:child_process';
-import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -43,6 +43,15 @@ export function issueCertificate(
     'authorityKeyIdentifier=keyid',
     ...usage,
   ]);
+}
+
+/** False if `cert` is not a certificate. */
+export function isIssuedBy(ca: CertifiedKey, cert: string): boolean {
+  try {
+    return new X509Certificate(cert).verify(new X509Certificate(ca.cert).publicKey);
+  } catch {
+    return false;
+  }
 }
 
 /** Generates a key and its certificate, which is self-signed if `ca` is null. */

@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { z } from 'zod';
 import { readPackageFile } from '../../platform/process.js';
 import { CliError } from '../admin/errors.js';
-import { createCa, issueCertificate } from './certificates.js';
+import { createCa, isIssuedBy, issueCertificate } from './certificates.js';
 import type { DeploymentDirectory } from './directory.js';
 import {
   aclFile,
@@ -102,9 +102,13 @@ export class Deployment {
     return this.#state.folders.slice(count);
   }
 
-  /** Replaces every key and certificate except the CA's. */
-  renew(): void {
-    for (const folder of this.#folders()) this.#certify(folder);
+  /** Replaces the certificates that the CA issued, and their keys. Returns the skipped folders. */
+  renew(): string[] {
+    const skipped: string[] = [];
+    for (const folder of this.#folders()) {
+      if (!this.#certify(folder)) skipped.push(folder);
+    }
+    return skipped;
   }
 
   /** Adds a second password to each user, and gives it to the mail nodes. Safe to repeat. */
@@ -211,23 +215,26 @@ export class Deployment {
     this.#state.folders.push(folder);
   }
 
-  #certify(folder: string): void {
+  /** Returns false, and keeps the files, if the folder has a certificate from another CA. */
+  #certify(folder: string): boolean {
     const directory = this.#directory;
     const ca = { cert: directory.read('private/ca.pem'), key: directory.read('private/ca.key') };
-    const issue = (location: string, name: string, hosts: readonly string[]): void => {
+    const issue = (location: string, name: string, hosts: readonly string[]): boolean => {
+      const file = `${location}/${name}.pem`;
+      if (directory.has(file) && !isIssuedBy(ca, directory.read(file))) return false;
       const { cert, key } = issueCertificate(ca, folder, hosts);
-      directory.stage(`${location}/${name}.pem`, cert);
+      directory.stage(file, cert);
       directory.stage(`${location}/${name}.key`, key);
       // An operator may have appended other CAs.
       if (!directory.has(`${location}/ca.pem`)) directory.stage(`${location}/ca.pem`, ca.cert);
+      return true;
     };
     if (folder.startsWith('node-')) {
-      issue(`${folder}/etc`, 'atlasd', [this.#hostOf(folder), 'localhost', '127.0.0.1', '::1']);
-    } else if (folder.startsWith('mail-')) {
-      issue(`${folder}/etc`, 'smtp', [this.#hostOf(folder)]);
-    } else {
-      issue(folder, 'client', []);
+      const hosts = [this.#hostOf(folder), 'localhost', '127.0.0.1', '::1'];
+      return issue(`${folder}/etc`, 'atlasd', hosts);
     }
+    if (folder.startsWith('mail-')) return issue(`${folder}/etc`, 'smtp', [this.#hostOf(folder)]);
+    return issue(folder, 'client', []);
   }
 
   /** The folders on disk. An operator retires a node or client by deleting its folder. */

@@ -86,7 +86,7 @@ smtp:
   ports: [25]
   # Only these networks and authenticated users may relay.
   mynetworks: [127.0.0.0/8, "::1"]
-  # Use a certificate from a public CA if mail clients do not trust ca.pem.
+  # If mail clients do not trust ca.pem, use other files here, from a public CA.
   tls: { cert: /etc/helios/smtp.pem, key: /etc/helios/smtp.key }
   # The name in the greeting. The default is the host name.
   # hostname: mx.example.org

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { createCa } from '../../../../src/cli/init/certificates.js';
 import { hasPrograms, run } from '../../../harness/programs.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
@@ -114,6 +115,16 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     await changedBy('a.test --mail a.test --client shop');
     const names = ['admin/client', 'client-shop/client', 'mail-1/etc/smtp', 'node-1/etc/atlasd'];
     expect(await changedBy('renew')).toEqual(names.flatMap((at) => [`${at}.key`, `${at}.pem`]));
+  });
+
+  it("does not overwrite another CA's certificate or its key", async () => {
+    await changedBy('a.test');
+    const file = pathOf('node-1/etc/atlasd.pem');
+    writeFileSync(file, createCa('other').cert);
+    expect(await changedBy('renew')).toEqual(['admin/client.key', 'admin/client.pem']);
+    expect((await init('renew')).out).toContain("kept another CA's certificate in node-1");
+    rmSync(file);
+    expect(await changedBy('renew')).toContain('node-1/etc/atlasd.key');
   });
 
   it("overlaps the passwords, can repeat that step, and keeps the operator's edits", async () => {
