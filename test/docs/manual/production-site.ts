@@ -71,6 +71,7 @@ export class ProductionSite {
     };
     for (const id of ['node-1', 'node-2', 'node-3']) {
       edit(`${id}/etc/atlasd.yaml`, /backup_log_interval: 1m/, 'backup_log_interval: 1s');
+      edit(`${id}/etc/atlasd.yaml`, /^ {2}raft:$/m, '$&\n    election_timeout: 1s');
     }
     const mail = 'mail-1/etc/smtp.yaml';
     edit(mail, /^# next_hop.*/m, `next_hop: { host: ${WORKSTATION}, port: 2500 }`);
