@@ -1,5 +1,5 @@
-// The run of the profile `feeds`. Under the faults of `slots`, and while the store is full at times,
-// readers that crash and resume must rebuild the keys of each slot from its change feed.
+// The run of the profile `feeds`. Under the faults of `slots`, and while the store is full at
+// times, readers that crash and resume must rebuild the keys of each slot from its change feed.
 
 import RedisParser from 'redis-parser';
 import { EVICT } from '../../../src/store/commands/eviction.js';
