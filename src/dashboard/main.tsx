@@ -1,11 +1,11 @@
 // The dashboard's entry point, and the list of its views.
 
-import { ActivityPage } from './activity/activity-page.js';
-import { KeysPage } from './keys/keys-page.js';
 import { render } from 'preact';
+import { ActivityPage } from './activity/activity-page.js';
 import { ClusterPage } from './cluster/cluster-page.js';
 import { api } from './connection.js';
 import { JobsPage } from './jobs/jobs-page.js';
+import { KeysPage } from './keys/keys-page.js';
 import { MailPage } from './mail/mail-page.js';
 import { OverviewPage } from './overview/overview-page.js';
 import { App, type DashboardView } from './shell/app.js';

@@ -1,0 +1,207 @@
+// Searches the mail history, and shows a timeline for each recipient of a message.
+
+import type {
+  HistoryPage,
+  MailEvent,
+  MailEventType,
+  MessageHistory,
+  RecipientOutcome,
+} from '../../mail/history/history-types.js';
+import { Card, Empty, Loaded } from '../components/card.js';
+import {
+  Button,
+  type Choices,
+  SearchForm,
+  SearchInput,
+  SearchSelect,
+} from '../components/controls.js';
+import { Drawer } from '../components/dialog.js';
+import { Table, type TableColumn } from '../components/table.js';
+import { Badge, type FactRows, Facts, Time } from '../components/values.js';
+import { bytes, dateAndTime, shortList, type Tone } from '../format.js';
+import { linkWith, setParams, useUrl } from '../shell/navigation.js';
+import { useApi } from '../shell/polling.js';
+import { withQuery } from '../shell/url.js';
+import { SCAN_TIMEOUT_MS } from './mail-actions.js';
+
+const PATH = 'v1/mail/history';
+/** A search reads many events, so it is not polled. */
+const ONCE = { everyMs: 0, timeoutMs: SCAN_TIMEOUT_MS };
+const RECIPIENTS_SHOWN = 2;
+
+const FIELDS: Choices = [
+  ['to', 'To'],
+  ['from', 'From'],
+  ['id', 'Queue ID'],
+  ['message_id', 'Message-ID'],
+];
+const OUTCOMES: Choices = [
+  ['', 'Any outcome'],
+  ['delivered', 'Delivered'],
+  ['deferred', 'Deferred'],
+  ['bounced,expired', 'Bounced or expired'],
+  ['refused', 'Refused'],
+];
+const PERIODS: Choices = [
+  ['', 'Any time'],
+  ['1h', 'Last hour'],
+  ['24h', 'Last day'],
+];
+
+const TONES: Partial<Record<RecipientOutcome | MailEventType, Tone>> = {
+  delivered: 'good',
+  deferred: 'odd',
+  bounced: 'bad',
+  expired: 'bad',
+  refused: 'bad',
+};
+
+function latestEvent({ recipients }: MessageHistory): MailEvent | undefined {
+  return recipients
+    .flatMap(({ events }) => events)
+    .sort((a, b) => a.at - b.at)
+    .at(-1);
+}
+
+/** Prefers the reply for a recipient that has failed. */
+function replyOf(message: MessageHistory): string {
+  const failed = message.recipients.find(({ outcome }) => TONES[outcome] === 'bad');
+  return (failed?.events.at(-1) ?? latestEvent(message))?.reply ?? '–';
+}
+
+function recipientsCell({ id, recipients }: MessageHistory) {
+  const text =
+    shortList(
+      recipients.map(({ to }) => to),
+      RECIPIENTS_SHOWN,
+    ) || '–';
+  // Refused mail has no queue ID, and its row already shows its only event.
+  return id === '' ? text : <a href={linkWith({ message: id })}>{text}</a>;
+}
+
+function outcomesCell({ recipients }: MessageHistory) {
+  const outcomes = [...new Set(recipients.map(({ outcome }) => outcome))];
+  return (
+    <div class="toolbar">
+      {outcomes.map((outcome) => (
+        <Badge key={outcome} tone={TONES[outcome]}>
+          {outcome}
+        </Badge>
+      ))}
+    </div>
+  );
+}
+
+const columns: readonly TableColumn<MessageHistory>[] = [
+  { name: 'To', cell: recipientsCell },
+  { name: 'From', cell: ({ id, from, client }) => from || (id === '' ? client : '<>') },
+  { name: 'Outcome', kind: 'short', cell: outcomesCell },
+  { name: 'Time', kind: 'short', cell: (message) => <Time ms={latestEvent(message)?.at ?? 0} /> },
+  { name: 'Reply', cell: replyOf },
+];
+
+export function MailHistory() {
+  const { by, find, outcome, since, cursor, message } = useUrl().params;
+  const [field] = FIELDS.find(([name]) => name === by) ?? FIELDS[0]!;
+  const result = useApi<HistoryPage>(
+    withQuery(PATH, { [field]: find?.trim(), outcome, since, cursor }),
+    ONCE,
+  );
+  const { next, oldestAt } = result.data ?? {};
+  const search = (
+    <SearchForm resets={['cursor']}>
+      <SearchSelect name="by" label="Search field" choices={FIELDS} />
+      <SearchInput name="find" label="Address, domain or ID" />
+      <SearchSelect name="outcome" label="Outcome" choices={OUTCOMES} />
+      <SearchSelect name="since" label="Period" choices={PERIODS} />
+    </SearchForm>
+  );
+  return (
+    <Card title="Mail history" tools={search}>
+      <Loaded from={result}>
+        {(page) => (
+          <Table
+            columns={columns}
+            items={page.messages}
+            keyOf={(each) => `${each.id} ${latestEvent(each)?.id}`}
+            empty={<NoMessages page={page} />}
+          />
+        )}
+      </Loaded>
+      <div class="toolbar">
+        {cursor && <Button onClick={() => setParams({ cursor: '' })}>Newest</Button>}
+        {next && <Button onClick={() => setParams({ cursor: next })}>Older</Button>}
+        {oldestAt && <span class="quiet">The history begins on {dateAndTime(oldestAt)}.</span>}
+      </div>
+      {message && <MessageTimeline id={message} />}
+    </Card>
+  );
+}
+
+function NoMessages({ page: { next, oldestAt } }: { page: HistoryPage }) {
+  if (next !== null)
+    return <Empty title="No match so far">Choose Older to search further back.</Empty>;
+  if (oldestAt !== null) return <Empty title="No message matches." />;
+  return (
+    <Empty icon="mail" title="No mail history yet">
+      Mail nodes record what happens to each message. To send one, run{' '}
+      <code>helios-cli smtp test</code>.
+    </Empty>
+  );
+}
+
+function factsOf(message: MessageHistory): FactRows {
+  return [
+    ['From', message.from || '<>'],
+    ['Subject', message.subject],
+    ['Message-ID', message.messageId],
+    ['Client', message.client],
+    ['User', message.user],
+    ['Size', message.bytes === null ? '' : bytes(message.bytes)],
+  ];
+}
+
+function MessageTimeline({ id }: { id: string }) {
+  const history = useApi<MessageHistory>(`${PATH}/${encodeURIComponent(id)}`, ONCE);
+  return (
+    <Drawer title={`Message ${id}`} onClose={() => setParams({ message: '' })}>
+      <Loaded from={history}>
+        {(message) => (
+          <>
+            <Facts rows={factsOf(message)} />
+            {message.recipients.map(({ to, outcome, events }) => (
+              <section key={to} class="card" aria-label={to}>
+                <h3>
+                  {to} <Badge tone={TONES[outcome]}>{outcome}</Badge>
+                </h3>
+                <ol class="timeline">
+                  {events.map((event) => (
+                    <TimelineStep key={event.id} event={event} />
+                  ))}
+                </ol>
+              </section>
+            ))}
+          </>
+        )}
+      </Loaded>
+    </Drawer>
+  );
+}
+
+function TimelineStep({ event }: { event: MailEvent }) {
+  const { type, at, attempt, node, server, tls, status, reply } = event;
+  const details = [
+    attempt && `attempt ${attempt}`,
+    node && `by ${node}`,
+    server && `to ${server}`,
+    tls,
+    status && `status ${status}`,
+  ];
+  return (
+    <li class={TONES[type]}>
+      <strong>{type}</strong> <Time ms={at} />
+      <p class="quiet">{details.filter(Boolean).join(' · ')}</p>
+      {reply && <code>{reply}</code>}
+    </li>
+  );
+}
