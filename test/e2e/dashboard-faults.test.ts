@@ -49,8 +49,9 @@ async function confirm(page: Page, verb: string, fields: Readonly<Record<string,
     // The target node has won an election in the meantime.
     if (notice?.includes('is the leader already')) await button(page, 'Cancel').click();
     const confirmButton = open.getByRole('button', { name: verb, exact: true });
-    if (await confirmButton.isEnabled().catch(() => false))
-      await confirmButton.click().catch(() => {});
+    // The dialog may close at any moment.
+    if (await confirmButton.isEnabled({ timeout: 1000 }).catch(() => false))
+      await confirmButton.click({ timeout: 5000 }).catch(() => {});
     await sleep(300);
     return (await open.count()) === 0;
   });
