@@ -58,7 +58,8 @@ async function* storeCpu(rounds: number): AsyncGenerator<Figure> {
   };
   try {
     const sides = { ours: await start(true), base: await start(false) };
-    const size = { bytes: 1_024, messages: 1_000 };
+    // The warm-up round must fill the history, so that every measured round pays for trimming.
+    const size = { bytes: 1_024, messages: 3_000 };
     const medianOf = await measureInTurn(sides, rounds, (side) => measureRelay(side, sink, size));
     yield {
       what: 'store CPU time per 1 KB message, history on / off',
