@@ -47,6 +47,8 @@ const NODE_BACKOFF_MS_MAX = 60_000;
 /** A new webhook gets the events since this node configured it, but looks back at most this far. */
 const LOOK_BACK_MS_MAX = 10_000;
 const STOP_GRACE_MS = 1_000;
+/** `endsAt` is in monotonic ms. */
+const NO_PAUSE = { ms: 0, endsAt: 0 };
 
 export class WebhookSender {
   /** For logs and metrics, which must not show the URL's path. */
@@ -59,6 +61,8 @@ export class WebhookSender {
   #timer: Timer | null = null;
   #running = Promise.resolve();
   #backoffMs = 0;
+  /** Each round rewrites the whole retry list, so failing retries pause. New events do not. */
+  #retryPause = NO_PAUSE;
   #lastFailure = '';
 
   constructor(target: WebhookTarget, options: WebhookOptions) {
@@ -83,16 +87,19 @@ export class WebhookSender {
 
   async status(): Promise<WebhookStatus> {
     const backlog = await this.#progress.read(1);
-    if (backlog === null) return { dropped: 0, lagMs: 0 };
-    const now = this.#options.clock.now();
+    const { clock } = this.#options;
+    // A webhook that the store refuses to register must not look up to date.
+    if (backlog === null) return { dropped: 0, lagMs: clock.monotonic() - this.#createdAt };
+    const now = clock.now();
     const times = [...backlog.entries, ...backlog.progress.retries].map(({ id }) => timeOf(id));
     return { dropped: backlog.progress.dropped, lagMs: now - Math.min(now, ...times) };
   }
 
   async #run(): Promise<void> {
     const delayMs = await this.#round().catch((error: unknown) => {
-      if (!(error instanceof StoreUnavailableError)) this.#logFailure(reasonOf(error));
-      return POLL_MS;
+      if (error instanceof StoreUnavailableError) return POLL_MS;
+      this.#logFailure(reasonOf(error));
+      return this.#backOff();
     });
     if (this.#stopping.signal.aborted) return;
     this.#timer = this.#options.clock.after(delayMs, () => this.start());
@@ -110,7 +117,8 @@ export class WebhookSender {
       return 0;
     }
     const { version, progress, entries } = backlog;
-    const due = progress.retries.filter((retry) => isDue(retry, clock.now()));
+    const isPaused = clock.monotonic() < this.#retryPause.endsAt;
+    const due = isPaused ? [] : progress.retries.filter((retry) => isDue(retry, clock.now()));
     const hasNew = entries.length > 0 && progress.retries.length < RETRIES_MAX;
     if (!hasNew && due.length === 0) return entries.length > 0 ? this.#backOff() : POLL_MS;
     if (!(await this.#progress.lease(version, leaseMs))) return POLL_MS;
@@ -148,8 +156,13 @@ export class WebhookSender {
           .filter(({ id }) => failedIds.includes(id))
           .map(({ id, delayMs }) => this.#retryOf(id, delayMs)),
       ];
-      if (hasOnlyFailures) return;
+      if (hasOnlyFailures) return this.#pauseRetries();
     }
+  }
+
+  #pauseRetries(): void {
+    const ms = nextBackoffMs(this.#retryPause.ms, RETRY_MS_MIN, NODE_BACKOFF_MS_MAX);
+    this.#retryPause = { ms, endsAt: this.#options.clock.monotonic() + ms };
   }
 
   /** Stops and returns false if every request of a batch failed, or if too many events have. */
@@ -177,7 +190,10 @@ export class WebhookSender {
     for (const reason of reasons) onRequest(this.name, reason === null ? 'sent' : 'failed');
     const failure = reasons.find((reason) => reason !== null);
     const hasSuccess = reasons.includes(null);
-    if (hasSuccess) this.#backoffMs = 0;
+    if (hasSuccess) {
+      this.#backoffMs = 0;
+      this.#retryPause = NO_PAUSE;
+    }
     if (failure !== undefined) this.#logFailure(failure);
     else if (hasSuccess && this.#lastFailure !== '') {
       this.#lastFailure = '';

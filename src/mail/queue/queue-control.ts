@@ -1,6 +1,7 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request. Messages that are still in the 0.1.0 queue are included.
 
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -190,7 +191,7 @@ export class QueueControl {
     ids: readonly string[],
   ): Promise<boolean[]> {
     const changeBatch = async (batch: readonly string[]): Promise<boolean[]> => {
-      const contents = await this.#readPayloads(batch.map((id) => ({ id })));
+      const contents = await this.#readablePayloads(batch);
       const jobs = batch.map((id, at) => {
         const facts = contents[at]?.facts;
         if (facts?.isInHistory !== true || batch.indexOf(id) < at) return { id };
@@ -207,6 +208,17 @@ export class QueueControl {
       steps.push(changeBatch(ids.slice(at, at + CHANGES_PER_STEP)));
     }
     return (await Promise.all(steps)).flat();
+  }
+
+  /** Null for a message that cannot be read, which an operator must still be able to change. */
+  async #readablePayloads(ids: readonly string[]): Promise<(MailPayload | null)[]> {
+    try {
+      return await this.#readPayloads(ids.map((id) => ({ id })));
+    } catch (error) {
+      if (error instanceof StoreUnavailableError) throw error;
+      if (ids.length === 1) return [null];
+      return (await Promise.all(ids.map((id) => this.#readablePayloads([id])))).flat();
+    }
   }
 
   async #waitingRecipients(

@@ -190,12 +190,14 @@ export class MailQueue {
     once?: string,
     isHeld = false,
   ): Promise<string> {
-    const jobs = await this.jobsOf(id, this.#markRecorded(facts), body);
+    // Only the first event needs the subject, and every deferral rewrites the stored facts.
+    const { subject: _subject, ...stored } = facts;
+    const jobs = await this.jobsOf(id, this.#markRecorded(stored), body);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(
       jobs.map((job, at) => {
         const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
-        const own = job.payload.facts;
+        const own = { ...facts, envelope: job.payload.facts.envelope };
         const events = [
           ...acceptedEvents(job.id, own),
           ...(isHeld ? filterEvents('held', job.id, own) : []),

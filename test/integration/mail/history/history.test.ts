@@ -78,7 +78,7 @@ function openQueue(history = openRecorder(), through = store) {
     history,
   });
   onTestFinished(() => queue.close());
-  const commit = (number: number, once?: string): Promise<string> => {
+  const commit = (number: number, once?: string, body = 'hi'): Promise<string> => {
     const { queueId, from, to } = eventOf('accepted', number);
     const envelope = { from, to: [to], eightBit: false, smtpUtf8: false };
     const facts = {
@@ -89,8 +89,9 @@ function openQueue(history = openRecorder(), through = store) {
       clientIp: '',
       helo: '',
       user: '',
+      subject: 'Invoice',
     };
-    return queue.commit(queueId, facts, Buffer.from('hi'), once);
+    return queue.commit(queueId, facts, Buffer.from(body), once);
   };
   return { queue, commit, lease: async () => (await queue.jobs.lease())[0]! };
 }
@@ -111,11 +112,12 @@ async function timeline(id: string): Promise<string> {
   return `${outcome}: ${events.map(({ type }) => type).join(' ')}`;
 }
 
-async function startWebhook(senderCount = 1) {
+async function openWebhook(senderCount: number, monotonic = clock.monotonic) {
   const receiver = await WebhookReceiver.start();
   const target = { url: receiver.url, key: WEBHOOK_KEY, events: ['delivered'] as const };
   const fastClock = {
     ...clock,
+    monotonic,
     after: (ms: number, run: () => void) => clock.after(ms < 10_000 ? ms / 20 : ms, run),
   };
   const options = {
@@ -132,6 +134,11 @@ async function startWebhook(senderCount = 1) {
     await Promise.all(senders.map((sender) => sender.stop()));
     receiver.close();
   });
+  return { receiver, senders };
+}
+
+async function startWebhook(senderCount = 1, monotonic = clock.monotonic) {
+  const { receiver, senders } = await openWebhook(senderCount, monotonic);
   for (const sender of senders) sender.start();
   await eventually(
     'the webhook exists',
@@ -201,6 +208,28 @@ for (const { name, start, isMissing } of STORES) {
       ]);
       expect(await control.change('delete', ['m2'])).toEqual([true]);
       expect(await eventCount()).toBe(6);
+    });
+
+    it('deletes a message that cannot be read, and records the rest of its batch', async () => {
+      const { commit } = openQueue();
+      await commit(1, undefined, 'x'.repeat(2_000));
+      await commit(2);
+      const run = store.command.bind(store);
+      vi.spyOn(store, 'command').mockImplementation((command, ...args) =>
+        command === 'getrange'
+          ? Promise.reject(new Error('ERR unreadable'))
+          : run(command, ...args),
+      );
+      expect(await control.change('delete', ['m1', 'm2'])).toEqual([true, true]);
+      expect(await timeline('m1')).toBe('unrecorded: accepted');
+      expect(await timeline('m2')).toBe('deleted: accepted deleted');
+    });
+
+    it('keeps the subject out of the payload that deferrals rewrite', async () => {
+      const { commit, lease } = openQueue();
+      await commit(1);
+      expect(JSON.stringify((await lease()).payload)).not.toContain('Invoice');
+      expect(await control.history.message('m1')).toMatchObject({ subject: 'Invoice' });
     });
 
     it('stores nothing while it is turned off', async () => {
@@ -350,6 +379,42 @@ for (const { name, start, isMissing } of STORES) {
       receiver.statusOf = () => 200;
       await eventually('the retry arrives', () => receiver.events.size === 40);
       expect(new Set(receiver.requests.map(({ id, path }) => id + path)).size).toBe(40);
+    });
+
+    it('pauses failing retries without store writes, until a new event succeeds', async () => {
+      const firstTime = Date.now() - 600_000;
+      await write(eventsOf('delivered', 40), firstTime);
+      const { receiver } = await startWebhook(1, () => 0);
+      receiver.statusOf = () => 503;
+      const { state } = historyKeys(namespace);
+      const [field] = (await store.command('hkeys', state)) as [string];
+      const retries = Array.from({ length: 40 }, (_, at) => ({
+        id: `${firstTime + at}-0`,
+        delayMs: 0,
+        dueAt: 0,
+      }));
+      const progress = { cursor: retries.at(-1)!.id, position: 40, dropped: 0, retries };
+      const scripts = vi.spyOn(store, 'script');
+      await store.command('hset', state, field, JSON.stringify(progress));
+      const commands = vi.spyOn(store, 'command');
+      await eventually(
+        'several rounds pass',
+        () => commands.mock.calls.filter(([command]) => command === 'hmget').length > 4,
+      );
+      expect(scripts.mock.calls.map(([script]) => script.name)).toEqual([
+        'webhook_lease',
+        'webhook_save',
+      ]);
+      receiver.statusOf = () => 200;
+      await write([eventOf('delivered', 40)]);
+      await eventually('all events arrive', () => receiver.events.size === 41);
+    });
+
+    it('reports the lag of a webhook that is not registered in the store', async () => {
+      let elapsedMs = 0;
+      const { senders } = await openWebhook(1, () => elapsedMs);
+      elapsedMs = DAY_MS;
+      expect(await senders[0]!.status()).toEqual({ dropped: 0, lagMs: DAY_MS });
     });
 
     it('counts the events that are trimmed while an endpoint is dead', async () => {
