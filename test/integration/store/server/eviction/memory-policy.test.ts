@@ -86,6 +86,15 @@ describe('at the hard limit', () => {
   });
 });
 
+test('a disk limit that drops far below the mail queue does not empty the cache', async () => {
+  setMaxmemory(1000 * KIB, 'allkeys-lru');
+  await client.lines(...setCommands(5, 'k')).expect('+OK\r\n'.repeat(5));
+  const body = 'x'.repeat(KIB * KIB);
+  for (let i = 0; i < 40; i++) node.group.keyspace.database(0).set(`{bodies}:job:a:${i}`, body);
+  policy.check();
+  await client.lines('DEL k0', 'SET a 1', 'DBSIZE').expect(`:1\r\n${OOM}:44\r\n`);
+});
+
 test('writes wait while they outrun a snapshot, and reads do not', async () => {
   node.group.services.snapshots.backlog = { copiedBytes: 2 ** 32, logBytes: 0, logGrowthMax: 0 };
   policy.check();
