@@ -4,7 +4,10 @@ import { rmSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { type Platform, systemPlatform } from '../../../../src/platform/platform.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
-import { openValueFile, withValueFile } from '../../../../src/store/replica/boot/open-value-file.js';
+import {
+  openValueFile,
+  withValueFile,
+} from '../../../../src/store/replica/boot/open-value-file.js';
 import { estimateDiskCapacity } from '../../../../src/store/replica/capacity.js';
 import { loadConfig } from '../../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
