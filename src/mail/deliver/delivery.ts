@@ -298,8 +298,9 @@ export class Delivery {
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#awaitingFinalReply.delete(job.id);
-    if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
+    if (result.accepted.length > 0) return result;
     if (storeError instanceof StoreUnavailableError) throw storeError;
+    if (result.refused.some(({ code }) => code !== 0)) return result;
     if (storeError === null) return this.#aborted ? null : result;
     const code = storeError instanceof PartMissingError ? 554 : 0;
     return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };

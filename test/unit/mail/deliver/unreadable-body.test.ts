@@ -1,0 +1,45 @@
+// The body is read during the SMTP transaction, when some recipients may already have a reply.
+
+import { expect, test, vi } from 'vitest';
+import { StoreUnavailableError } from '../../../../src/client/connection/store.js';
+import type { Job } from '../../../../src/client/jobs/job.js';
+import { Delivery, type DeliveryOptions } from '../../../../src/mail/deliver/delivery.js';
+import type { Scheduler } from '../../../../src/mail/deliver/scheduling/scheduler.js';
+import type { OutgoingMessage } from '../../../../src/mail/deliver/smtp/sending.js';
+import { systemClock } from '../../../../src/platform/clock.js';
+
+const envelope = { from: '', to: ['unknown@example.org', 'ann@example.org'] };
+
+/** A next hop that refuses the first recipient, and waits in vain for the data. */
+async function send(_destination: unknown, { to, body }: OutgoingMessage) {
+  await expect(body()[Symbol.asyncIterator]().next()).rejects.toThrow('no leader');
+  const refused = [
+    { to: to[0], code: 550, reason: 'no such user' },
+    { to: to[1], code: 0, reason: 'no leader' },
+  ];
+  return { accepted: [], refused, reply: '', server: 'mx' };
+}
+
+test('a store outage in the last attempt does not fail a recipient that RCPT accepted', async () => {
+  const queue = {
+    message: () => ({ id: '1', facts: { envelope, receivedAt: 0 }, failures: [], attempt: 1 }),
+    head: () => Promise.reject(new StoreUnavailableError('E_STORE_DOWN', 'no leader')),
+    fail: () => Promise.reject(new Error('the message has failed permanently')),
+    jobs: { release: vi.fn(), wakeWorker: vi.fn() },
+  };
+  const options = {
+    queue,
+    clock: systemClock,
+    maxAgeMs: 1000,
+    retryScheduleMs: [1000],
+    random: () => 0,
+    nextHops: { send },
+    routing: { destinationOf: () => ({ name: 'mx' }), limits: { groupOf: () => 'mx' } },
+  } as unknown as DeliveryOptions;
+  const scheduler = {
+    admit: async () => ({ slot: { channel: { isInDoubt: false } } }),
+    finish: async () => null,
+  } as unknown as Scheduler;
+  expect(await new Delivery(options, scheduler).run({ id: '1' } as Job)).toBe('retried');
+  expect(queue.jobs.release).toHaveBeenCalledOnce();
+});
