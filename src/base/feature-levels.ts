@@ -149,5 +149,7 @@ export const STABLE_DOCS_LEVEL = 5;
 export const PRIMARY_CHECK_LEVEL = 5;
 /** For WATCH, SWAPDB in a script changes every key, even if the databases are small. */
 export const SCRIPT_SWAP_LEVEL = 5;
+/** Changing a HyperLogLog counts the same work however its string is stored. */
+export const SKETCH_WORK_LEVEL = 5;
 /** Adds RAFT.USAGE and GROUPS INSPECT. Older members would refuse an ACL rule that names them. */
 export const USAGE_REPORTS_LEVEL = 5;

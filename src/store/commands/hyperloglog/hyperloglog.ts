@@ -1,10 +1,10 @@
 // HyperLogLog commands. A sketch is a string with the same bytes as in Redis.
 // DIVERGES: a corrupt value is never modified, and PFCOUNT, as a read, does not cache its count.
 
-import { HYPERLOGLOG_LEVEL } from '../../../base/feature-levels.js';
+import { HYPERLOGLOG_LEVEL, SKETCH_WORK_LEVEL } from '../../../base/feature-levels.js';
 import { toNumberIfSafe } from '../../../base/numbers.js';
 import { RawString } from '../../keyspace/raw-string.js';
-import { countBytes, countEdits } from '../../keyspace/work.js';
+import { countBytes, countCopy, countEdits } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { printable } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
@@ -24,9 +24,11 @@ function readSketch(context: CommandContext, key: string): Registers | null {
 /** Returns a mutable copy of the sketch. `saveSketch` stores it. */
 function editSketch(context: CommandContext, key: string): Registers | null {
   const value = editString(context, key);
-  return value === undefined
-    ? null
-    : new Registers(value instanceof RawString ? Buffer.from(value.view()) : bytesOf(value));
+  if (value === undefined) return null;
+  if (!(value instanceof RawString)) return new Registers(bytesOf(value));
+  // A member that loaded a snapshot has a plain string here, and must count the same work.
+  if (context.level >= SKETCH_WORK_LEVEL) countCopy(value.length);
+  return new Registers(Buffer.from(value.view()));
 }
 
 function saveSketch(context: CommandContext, key: string, registers: Registers): void {
