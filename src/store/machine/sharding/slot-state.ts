@@ -156,6 +156,9 @@ export class SlotState implements StatePart {
     return this.self !== '' && this.map?.ownerOf(slot) === this.self;
   }
 
+  /** Unlike Keyspace.isElsewhere, this also works between migrations. */
+  readonly isOnOtherShard = (key: string): boolean => this.map !== null && !this.owns(keySlot(key));
+
   /** True if this shard is part of a sharded cluster. */
   get isJoined(): boolean {
     return this.map !== null && !this.isRemoved;

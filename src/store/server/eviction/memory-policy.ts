@@ -143,6 +143,7 @@ export class MemoryPolicy {
   #evictableDatabases(): readonly Database[] {
     const { databases, isElsewhere } = this.#group.machine.keyspace;
     this.#victimSelector.isElsewhere = isElsewhere;
+    this.#victimSelector.isOnOtherShard = this.#group.machine.slots.isOnOtherShard;
     const candidates = databases.filter(
       ({ isImporting, volatileSize, size }) =>
         !isImporting && (this.#isVolatilePolicy ? volatileSize : size) > 0,

@@ -28,10 +28,9 @@ export class ProtectedKeys {
   /** `<prefix>{<name>}:` of the queues found so far. */
   readonly #knownQueuePrefixes = new Set<string>();
 
-  /** `isElsewhere` tells whether a key belongs to another shard; null without sharding. */
-  constructor(table: KeyTable, isElsewhere: ((key: string) => boolean) | null) {
+  constructor(table: KeyTable, isOnOtherShard: ((key: string) => boolean) | null) {
     this.#table = table;
-    this.#isOnOtherShard = isElsewhere;
+    this.#isOnOtherShard = isOnOtherShard;
   }
 
   has(key: string): boolean {
@@ -82,7 +81,11 @@ export class ProtectedKeys {
     const step = Math.ceil(names.size / SAMPLED_MEMBERS_MAX);
     const starts: string[] = [];
     for (let at = names.size - 1; at >= 0; at -= step) starts.push(`${prefix}{${names.at(at)}}:`);
-    return starts.some((start) => this.#isOnOtherShard?.(start) || this.#isQueue(start));
+    // A list of queues never expires, so a set with a TTL is more likely a cache entry.
+    const isPersistent = this.#table.expireAt(this.#table.find(key)) === 0;
+    return starts.some(
+      (start) => (isPersistent && this.#isOnOtherShard?.(start)) || this.#isQueue(start),
+    );
   }
 
   #valueOf(key: string): Value | undefined {

@@ -66,6 +66,8 @@ export class VictimSelector {
   rules: VictimRules = { samples: 5, volatile: false, score: () => 0 };
   /** True for keys of other shards, which are never evicted. Null if there are none. */
   isElsewhere: ((key: string) => boolean) | null = null;
+  /** True for any name in another shard's slots, whether or not such a key is stored here. */
+  isOnOtherShard: ((key: string) => boolean) | null = null;
   readonly #rng: Rng;
   /** Slots whose keys were chosen and not released yet. */
   readonly #pendingIds = new Set<number>();
@@ -182,7 +184,7 @@ export class VictimSelector {
   /** Tells whether the key in a slot may be evicted. Valid until the next write. */
   #evictabilityTest(database: Database): SlotTest {
     const { table } = database;
-    const protectedKeys = new ProtectedKeys(table, this.isElsewhere);
+    const protectedKeys = new ProtectedKeys(table, this.isOnOtherShard);
     return (slot) => {
       if (this.rules.volatile ? table.expireAt(slot) === 0 : !table.isUsed(slot)) return false;
       const key = table.keyAt(slot)!;

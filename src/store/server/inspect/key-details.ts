@@ -1,7 +1,6 @@
 // Shows, deletes or expires one key of this shard for the key browser.
 
 import type { KeySummary, ValuePage } from '../../../base/inspection.js';
-import { keySlot } from '../../../base/key-slot.js';
 import type { Database } from '../../keyspace/database.js';
 import { typeName } from '../../keyspace/value.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
@@ -33,7 +32,6 @@ export function summarizeKey(
   const slot = table.find(key);
   const value = table.valueAt(slot)!;
   const expireAt = table.expireAt(slot);
-  const isElsewhere = slots.map === null ? null : (name: string) => !slots.owns(keySlot(name));
   return {
     db: index,
     key: formatName(key),
@@ -41,7 +39,8 @@ export function summarizeKey(
     bytes: table.bytesAt(slot),
     length: valueLength(value),
     ttl_ms: expireAt === 0 ? null : Math.max(0, Math.round(expireAt - group.now())),
-    read_only: feeds.isStream(index, key) || new ProtectedKeys(table, isElsewhere).has(key),
+    read_only:
+      feeds.isStream(index, key) || new ProtectedKeys(table, slots.isOnOtherShard).has(key),
   };
 }
 

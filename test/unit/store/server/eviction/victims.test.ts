@@ -159,7 +159,7 @@ test('the list of queues is spared when its queues are on another shard', () => 
   const database = new Keyspace().database(0);
   database.set('shop:queues', setWith('emails'));
   const selector = selectorFor(OLDEST_FIRST);
-  selector.isElsewhere = (key) => key.includes('{emails}');
+  selector.isOnOtherShard = (key) => key.includes('{emails}');
   expect(selector.choose([database], 1)).toEqual([]);
 });
 
