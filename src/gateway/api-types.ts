@@ -24,8 +24,8 @@ export interface Report {
   readonly keys: number;
   readonly reads_per_second: number;
   readonly writes_per_second: number;
-  /** In bytes. A `limit` of 0 means unlimited. */
-  readonly memory: { readonly used: number; readonly limit: number };
+  /** In bytes. `limit` applies to `data`, and 0 means unlimited. */
+  readonly memory: { readonly used: number; readonly data: number; readonly limit: number };
   /** Sizes in bytes. `free` is null if it is unknown. */
   readonly disk: {
     readonly free: number | null;

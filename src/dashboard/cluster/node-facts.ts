@@ -102,8 +102,11 @@ export const nodeFacts: readonly Fact[] = [
   reportRow('Reads per second', ({ reads_per_second: reads }) => ({ text: rate(reads) })),
   reportRow('Clients', ({ clients }) => ({ text: count(clients) })),
   reportRow('Keys', ({ keys }) => ({ text: count(keys) })),
+  reportRow('Data', ({ memory: { data, limit } }) => ({
+    text: limit > 0 ? `${bytes(data)} of ${bytes(limit)}` : bytes(data),
+  })),
   reportRow('Memory', ({ memory }, all) => ({
-    text: memory.limit > 0 ? `${bytes(memory.used)} of ${bytes(memory.limit)}` : bytes(memory.used),
+    text: bytes(memory.used),
     ...warnIf(
       isHigh(
         memory.used,

@@ -137,3 +137,11 @@ it('describes known events in sentences and skips unknown ones', () => {
   expect(eventText('snapshot', { node: 'a', running: false, ok: false })).toContain('could not');
   expect(eventText('of a later version', {})).toBeNull();
 });
+
+it('compares the data, not the process, with the memory limit', () => {
+  const node = member('a', {
+    report: { memory: { used: 70, data: 5, limit: 64 } } as Member['report'],
+  });
+  const rows = nodeFacts.filter(({ name }) => name === 'Data' || name === 'Memory');
+  expect(rows.map(({ cell }) => cell(node, [node], 0).text)).toEqual(['5 B of 64 B', '70 B']);
+});
