@@ -26,6 +26,7 @@ const SECTIONS = {
     ['chaos-blocking', 'fails nodes under blocked clients', program('tools/chaos/blocking/main')],
     ['soak', 'relays 100,000 messages while nodes are killed', program('tools/soak/main')],
     ['backlog', 'queues 20,000 messages for a throttled smarthost', program('tools/backlog/main')],
+    ['disk-backlog', 'queues 3 GB of mail on 1 GB members', program('tools/disk-backlog/main')],
     ['abuse', 'measures how misbehaving clients delay others', program('tools/abuse/main')],
     ['sites', 'fails over between three distant sites', program('tools/sites/main')],
     ['scenarios', 'runs or updates the Raft traces', 'node test/sim/scenarios/main.mjs'],
