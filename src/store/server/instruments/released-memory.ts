@@ -125,7 +125,8 @@ export class ReleasedMemory {
       this.#gcBackoff = 0;
       return;
     }
-    if (this.#idleChecks === 0 && used < needed + BUSY_GARBAGE_MAX) return;
+    const isShortPause = this.#idleChecks < Math.min(this.#busyChecks, IDLE_CHECKS_MIN);
+    if (isShortPause && used < needed + BUSY_GARBAGE_MAX) return;
     this.#collect();
     this.#gcBackoff *= 2;
     this.#checksUntilGc = this.#gcBackoff;

@@ -40,14 +40,14 @@ it('collection is retried with exponential backoff while deleted data is still r
   expect(collections(flushed, 1000)).toEqual([1, 3, 7, 15, 31, 63]);
 });
 
-it('a busy node waits for a quiet second, unless there is much garbage', () => {
-  expect(collections([100, 1, 1, 1, 1, 1], 0, 3)).toEqual([4]);
+it('a busy node waits as long as it was busy, unless there is much garbage', () => {
+  expect(collections([100, 1, 1, 1, 1, 1, 1], 0, 3)).toEqual([6]);
   expect(collections([500, 1, 1, 1, 1, 1], 0, 3)).toEqual([1]);
 });
 
 it('a deferred collection is skipped if the dataset has grown back', () => {
-  expect(collections([200, 1, 30, 30, 30, 30], 0, 3)).toEqual([4]);
-  expect(collections([200, 1, 30, 120, 120, 120], 0, 3)).toEqual([]);
+  expect(collections([200, 1, 30, 30, 30, 30, 30], 0, 3)).toEqual([6]);
+  expect(collections([200, 1, 30, 120, 120, 120, 120], 0, 3)).toEqual([]);
 });
 
 it('collection is left to V8 when little was deleted or much data remains', () => {
