@@ -1,5 +1,6 @@
 // Collects the findings of all health checks, for `status` and `doctor`.
 
+import { reasonOf } from '../../base/errors.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
 import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
@@ -8,6 +9,13 @@ import { systemClock } from '../../platform/clock.js';
 import type { CliSession } from './session.js';
 import { shardSyncFindings } from './shards/shard-sync.js';
 import { ShardClients, type ShardView } from './shards/shard-view.js';
+
+const SHARDS_NOT_CHECKED: Finding = {
+  level: 'warning',
+  member: '',
+  what: 'only this shard was checked, because you may not list the shards',
+  advice: 'Log in as a user who may run GROUPS LIST, GROUPS MOVES and GROUPS STATUS.',
+};
 
 /** Sorts problems before warnings. A null mail `namespace` skips the mail and slot checks. */
 export async function allFindings(
@@ -27,7 +35,10 @@ async function checkSlots(session: CliSession): Promise<Finding[]> {
   const clients = new ShardClients(session);
   try {
     // Other checks report a node that cannot answer.
-    const shards = await clients.list().catch(() => []);
+    const shards = await clients
+      .list()
+      .catch((error: unknown) => (reasonOf(error).includes('NOPERM') ? null : []));
+    if (shards === null) return [SHARDS_NOT_CHECKED];
     const survey = () => Promise.all(shards.map((each) => queryShard(clients, each)));
     return await slotFindings(survey, systemClock);
   } finally {

@@ -126,6 +126,17 @@ it('both shards and doctor report changes that cannot arrive, until the link is 
     await waitForReply(node, 'GROUPS STATUS', /^secret=sealed.*$/);
 });
 
+it('doctor warns a user who may not list the shards, unless the cluster is unsharded', async () => {
+  const [first, second] = await Promise.all([nodes.start('a'), nodes.start('b')]);
+  await waitForReply(first, 'ACL SETUSER ann on >pw ~* &* +@all -groups|list', /^OK/);
+  const asAnn = async () => (await at(first, '--user', 'ann', '-a', 'pw', 'doctor')).out;
+  const warning = 'only this shard was checked';
+  expect(await asAnn()).not.toContain(warning);
+  await addShard(first, second);
+  expect(await asAnn()).toContain(warning);
+  expect((await at(first, 'doctor')).out).not.toContain(warning);
+});
+
 it('the old secret works until every shard has confirmed the new one', async () => {
   const [[first, second], third] = await Promise.all([twoShards(), nodes.start('c')]);
   await addShard(first, third);
