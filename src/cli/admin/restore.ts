@@ -36,6 +36,7 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       isNeeded: true,
     },
     RESTORE_POINT_OPTION,
+    { flags: '--strict', help: 'with --data-dir: fail if the log ends before --at' },
     {
       flags: '--match <pattern>',
       help: 'copy the keys that match this glob pattern into the running cluster',
@@ -77,8 +78,8 @@ function usageProblem(given: Flags): string | null {
   if (hasAny('match') === hasAny('dataDir')) {
     return 'expected either --match, to restore keys into the running cluster, or --data-dir';
   }
-  if (hasAny('match') && hasAny('nodeId', 'alone')) {
-    return '--node-id and --alone need --data-dir';
+  if (hasAny('match') && hasAny('nodeId', 'alone', 'strict')) {
+    return '--node-id, --alone and --strict need --data-dir';
   }
   if (hasAny('dataDir') && hasAny('db', 'replace', 'dryRun', 'namespace')) {
     return '--db, --replace, --dry-run and --namespace need --match';

@@ -1,11 +1,13 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
+import { OperationalError } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { openTarget } from '../../store/backup/open-target.js';
+import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
@@ -22,6 +24,8 @@ export interface RestoreRequest {
   readonly dataDir: string;
   readonly nodeId: string;
   readonly alone?: boolean;
+  /** Fails instead of warning if the log ends before the recovery point. */
+  readonly strict?: boolean;
   readonly skipEntry: readonly EntryMark[];
 }
 
@@ -31,7 +35,9 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
   const logger = warningLogger(warn);
   const options = { ...request, commands: allCommands, platform: systemPlatform, logger };
   try {
-    const report = await restoreBackup(options);
+    const report = await restoreBackup(
+      request.strict === true ? { ...options, checkEnd: refuseEarlyEnd } : options,
+    );
     const { from, keys, index, time, expired, cutBytes, libraries, plain } = report;
     const taken =
       plain === null || plain.why === '' ? '' : `: ${plain.description}, since ${plain.why}`;
@@ -53,4 +59,14 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
   } catch (error) {
     throw withAdvice(error, 'Nothing was restored: use another backup, or copy the files again.');
   }
+}
+
+function refuseEarlyEnd({ last, endsEarly }: ReplayEnd): void {
+  if (!endsEarly) return;
+  throw new OperationalError(
+    'E_BACKUP',
+    `the log ends at ${isoTime(last.time)} (index ${last.index}), before --at. ` +
+      "Nothing was restored. Pass a member's data directory with a newer log to --from, " +
+      'or omit --strict to restore without the later writes.',
+  );
 }

@@ -174,6 +174,20 @@ it('skips the keys of mail, queues and feeds, whether the backup or the cluster 
   expect(await redis.call('DEBUG', 'DIGEST')).toBe(digest);
 });
 
+it('--strict fails if the backups end before --at, and leaves the directory usable', async () => {
+  await backUp();
+  const before = await markTime();
+  await redis.set('late', '1');
+  const args = ['restore', '--from', backups, '--at', before, '--strict'];
+  const restore = () => cli([...args, '--data-dir', `${backups}-strict`]);
+  expect(await restore()).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('before --at. Nothing was restored'),
+  });
+  await backUp();
+  expect(await restore()).toMatchObject({ code: 0 });
+});
+
 it('points to the data directory if the backups end before --at', async () => {
   await backUp();
   await redis.set('late', '1');

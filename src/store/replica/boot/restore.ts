@@ -45,6 +45,8 @@ export interface RestoreOptions extends RestoreSource {
   readonly nodeId: string;
   /** Restores a shard as a standalone, unsharded cluster. */
   readonly alone?: boolean;
+  /** Runs before anything is written, and may throw to cancel the restore. */
+  readonly checkEnd?: (end: ReplayEnd) => void;
 }
 
 export interface RestoreReport {
@@ -85,6 +87,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
 
 async function restoreWith(machine: Machine, options: RestoreOptions): Promise<RestoreReport> {
   const { last, ...loaded } = await loadSource(options, machine);
+  options.checkEnd?.({ last, endsEarly: loaded.endsEarly });
   const { slots } = machine;
   // An older feature level would discard these keys, which may be the only copy.
   if (slots.arriving?.complete && machine.level < SHARD_RECOVERY_LEVEL) machine.beginCluster();
