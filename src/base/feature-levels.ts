@@ -153,3 +153,5 @@ export const SCRIPT_SWAP_LEVEL = 5;
 export const SKETCH_WORK_LEVEL = 5;
 /** Adds RAFT.USAGE and GROUPS INSPECT. Older members would refuse an ACL rule that names them. */
 export const USAGE_REPORTS_LEVEL = 5;
+/** Adds FEED, and the definitions of change feeds in snapshots and slot migrations. */
+export const FEEDS_LEVEL = 5;

@@ -2,8 +2,7 @@
 // checks arity and derives ACL categories.
 
 import { assert } from '../../base/assert.js';
-import { BASE_LEVEL } from '../../base/feature-levels.js';
-import { FEEDS_LEVEL } from '../../base/feeds-level.js';
+import { BASE_LEVEL, FEEDS_LEVEL } from '../../base/feature-levels.js';
 import { NOT_FROM_SCRIPTS } from './errors.js';
 import {
   CATEGORIES,

@@ -1,6 +1,6 @@
 // FEED: creates, lists and deletes change feeds. machine/feeds/ appends their events.
 
-import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
+import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import { parseSize } from '../../../base/size.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { ErrorReply, MapReply, OK, type Reply } from '../../resp/reply.js';

@@ -4,7 +4,7 @@
 // an ordinary key. While both shards have a copy that may become final, the feed is suspended and
 // its keys neither expire nor are evicted. So exactly one shard reports each removal.
 
-import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
+import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import { keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { FEEDS_MAX, type FeedDefinition, staysInOneSlot } from '../../commands/feeds/definition.js';

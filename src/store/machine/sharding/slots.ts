@@ -10,12 +10,12 @@
 // 5. `take`: the target records the decision and serves the slots.
 
 import {
+  FEEDS_LEVEL,
   SHARD_CONDITION_LEVEL,
   SHARD_HEALTH_LEVEL,
   SHARD_RECOVERY_LEVEL,
   STEP_GUARDS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
 import { keySlot, parseSlots } from '../../../base/key-slot.js';
 import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import type { Command, CommandContext } from '../../commands/spec.js';

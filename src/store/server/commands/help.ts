@@ -1,7 +1,6 @@
 // The HELP subcommands. Each lists the subcommands of its parent as their rows describe them.
 
-import { BASE_LEVEL } from '../../../base/feature-levels.js';
-import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
+import { BASE_LEVEL, FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import type { Command } from '../../commands/spec.js';
 import { syntaxOf } from '../../commands/syntaxes.js';
 import { type Reply, SimpleString } from '../../resp/reply.js';

@@ -4,7 +4,7 @@
 // restarts under a new number, which lifts the freeze.
 
 import { assert } from '../../../base/assert.js';
-import { FEEDS_LEVEL } from '../../../base/feeds-level.js';
+import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { pause, within } from '../../../platform/deadline.js';

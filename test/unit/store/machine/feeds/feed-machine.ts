@@ -1,7 +1,7 @@
 // Runs command lines on a lone state machine, and reads its feeds.
 
 import { expect } from 'vitest';
-import { FEEDS_LEVEL } from '../../../../../src/base/feeds-level.js';
+import { FEEDS_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { entryFields, type FeedEntry } from '../../../../harness/feed-reader.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
