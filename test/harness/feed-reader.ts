@@ -1,5 +1,6 @@
 // A reader of a change feed, which rebuilds the names and string values of the watched keys.
 
+import { VALUE_BYTES_MAX } from '../../src/store/commands/feeds/definition.js';
 import { textOf } from '../../src/store/commands/typed-lookup.js';
 import type { Database } from '../../src/store/keyspace/database.js';
 
@@ -43,8 +44,9 @@ export function watchedKeys(db: Database, prefix: string): Record<string, string
   for (const key of db.unorderedKeys(0)) {
     if (!key.startsWith(prefix)) continue;
     const value = db.peek(key, 0)!;
-    keys[key] =
+    const text =
       typeof value !== 'object' || value.type === 'string' ? textOf(value) : `(${value.type})`;
+    keys[key] = text.length > VALUE_BYTES_MAX ? '(string)' : text;
   }
   return keys;
 }

@@ -13,8 +13,8 @@ import { type OperationPlan, read } from './operations.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
 const STREAMS = TAGS.map((tag) => `feed{${tag}}`);
-/** No value is left out, and no event is trimmed. */
-const FEED_OPTIONS = ['VALUES', '1mb', 'MAXSIZE', '16mb'];
+/** The largest values that a feed allows. No event is trimmed. */
+const FEED_OPTIONS = ['VALUES', '16kb', 'MAXSIZE', '16mb'];
 
 export class ChangeFeedsRun extends MovingSlotsRun {
   /** One for each tag. */

@@ -26,6 +26,8 @@ const NAME_BYTES_MAX = 256;
 const STREAM_BYTES_MIN = 16 * 1024;
 /** A slot migration sends the stream while writes to the slot wait. */
 const STREAM_BYTES_MAX = 256 * 2 ** 20;
+/** Each event copies its value, and scripts are not charged for that work. */
+export const VALUE_BYTES_MAX = 16 * 1024;
 
 /** The longest key or value in an event. With this limit, every event fits into the stream. */
 export function fieldBytesMax({ maxBytes }: FeedDefinition): number {
@@ -45,6 +47,7 @@ export function definitionProblem(definition: FeedDefinition): string | null {
   if (maxBytes < STREAM_BYTES_MIN || maxBytes > STREAM_BYTES_MAX) {
     return 'MAXSIZE must be between 16kb and 256mb';
   }
+  if (valueBytes > VALUE_BYTES_MAX) return 'VALUES must be at most 16kb';
   if (valueBytes > fieldBytesMax(definition)) return 'VALUES must be at most a quarter of MAXSIZE';
   return null;
 }

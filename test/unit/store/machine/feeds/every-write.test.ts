@@ -8,7 +8,7 @@ import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/ever
 import { entryFields, FeedReader, watchedKeys } from '../../../../harness/feed-reader.js';
 import { entriesOf, eventsOf, machineWith, run } from './feed-machine.js';
 
-const CREATE = 'FEED CREATE events PREFIX { VALUES 64kb';
+const CREATE = 'FEED CREATE events PREFIX { VALUES 16kb';
 const NOTIFIED = eventsOfClasses('A');
 const KEYED = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0);
 const KEYLESS = WRITE_COMMANDS.filter(({ keys }) => keys.length === 0);
