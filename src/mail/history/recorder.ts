@@ -10,6 +10,7 @@ import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
 import { encodeEvent } from './events.js';
 import type { MailEventData } from './history-types.js';
 import * as lua from './lua/texts.js';
@@ -35,6 +36,8 @@ const append = script('history_append', lua.append);
 export const REFUSALS_MAX = 1_000;
 const UPKEEP_EVERY_MS = 60_000;
 const FLUSH_DELAY_MS = 200;
+/** The longest time that an SMTP reply waits for its events to be written. */
+const WRITE_WAIT_MS = 5_000;
 /** Refusals beyond this many per flush are dropped, so that a flood costs the store little. */
 const BUFFERED_REFUSALS_MAX = 200;
 
@@ -89,6 +92,13 @@ export class HistoryRecorder {
       else this.#bufferedRefusals.push(encodeEvent(event));
     }
     this.#flushTimer ??= this.#options.clock.after(FLUSH_DELAY_MS, () => void this.flush());
+  }
+
+  /** Writes events at once. Never rejects, and stops waiting if the store does not respond. */
+  async write(events: readonly MailEventData[]): Promise<void> {
+    const { namespace, clock } = this.#options;
+    const written = this.#appendTo(historyKeys(namespace).events, 0, this.encode(events));
+    await settledWithin(clock, written, WRITE_WAIT_MS);
   }
 
   /** Never rejects. */

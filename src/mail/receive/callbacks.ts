@@ -346,7 +346,10 @@ export class SmtpCallbacks {
       if (state !== null) state.accepted += 1;
       if (isDropped) {
         logDropped(log, id, facts);
-        history.append([...acceptedEvents(id, facts), ...filterEvents('discarded', id, facts)]);
+        await history.write([
+          ...acceptedEvents(id, facts),
+          ...filterEvents('discarded', id, facts),
+        ]);
       } else {
         logAccepted(log, id, facts, origin.clientName);
       }

@@ -139,7 +139,12 @@ it.each([
   const node = await start({
     filter: `{ url: "http://127.0.0.1:${(filter.address() as AddressInfo).port}" }`,
   });
-  await sendOne(node.smtpPort, { to: ['bob@example.net'] });
+  const reply = await sendOne(node.smtpPort, { to: ['bob@example.net'] });
+  if (action !== 'reject') {
+    // The events are stored before the 250 reply.
+    const { body } = await http(store, 'GET', `/v1/mail/history/${queueIdOf(reply)}`);
+    expect(body).toMatchObject({ recipients: [{ outcome }] });
+  }
   expect((await found('--outcome', outcome)).recipients).toMatchObject([{ to: 'bob@example.net' }]);
 });
 
