@@ -2,8 +2,9 @@
 // permissions as in helios-cli. Message listings are expensive, so they are cached.
 
 import { evaluate, type JobStore, retryTemporary } from '../client/jobs/store.js';
-import type { MailList, MailPage, MailState } from '../mail/queue/mail-entry.js';
+import type { DomainPage, MailPage, MailState } from '../mail/queue/mail-entry.js';
 import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
+import { QueueScan } from '../mail/queue/queue-scan.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiCaller } from './access/authentication.js';
 import { CachedValue } from './cached-value.js';
@@ -18,6 +19,19 @@ export interface MailCall {
   readonly input: { readonly namespace: string };
 }
 
+/** A request that may limit itself to a part of the queue. */
+interface ScanCall extends MailCall {
+  readonly input: MailCall['input'] & ScanRange;
+}
+
+interface ScanRange {
+  /** The approximate number of messages to examine. */
+  readonly scan?: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+type Listing = Omit<MailPage, 'counts'>;
+
 /** The largest fraction of time to spend on a listing that dashboards poll. */
 const DUTY_CYCLE = 0.05;
 const TTL_MS_MAX = 300_000;
@@ -29,7 +43,7 @@ const WAITING_STATES: readonly MailState[] = ['active', 'incoming', 'deferred', 
 export class MailQueues {
   readonly #server: Server;
   /** An LRU cache of listings, by query. */
-  readonly #listCache = new Map<string, CachedValue<MailList>>();
+  readonly #listCache = new Map<string, CachedValue<Listing>>();
   /** Counts changes made through this node. Each change invalidates the cached listings. */
   #changeCount = 0;
 
@@ -72,22 +86,42 @@ export class MailQueues {
     };
   }
 
-  async list(call: MailCall, filter: MailFilter, limit: number): Promise<MailPage> {
+  async list(call: ScanCall, filter: MailFilter, limit: number): Promise<MailPage> {
     const control = await this.read(call);
     const counts = await control.counts();
     const { states = WAITING_STATES, from, to, olderThanMs } = filter;
     const total = states.reduce((sum, state) => sum + counts[state], 0);
     const isUnfiltered = from === undefined && to === undefined && olderThanMs === undefined;
-    if (isUnfiltered && total > SORTED_MESSAGES_MAX) {
+    if (!isUnfiltered) {
+      return { ...(await this.#cachedList(call, filter, limit, call.input).get()), counts };
+    }
+    // Sorting the messages of one state scans those of every state.
+    const stored = Object.values(counts).reduce((sum, count) => sum + count, 0);
+    if (total > SORTED_MESSAGES_MAX || stored > (call.input.scan ?? stored)) {
       return { total, counts, messages: await control.next(states, limit), is_partial: true };
     }
-    const found = await this.#cachedList(call, filter, limit).get();
-    return { ...found, total: isUnfiltered ? total : found.total, counts, is_partial: false };
+    return { ...(await this.#cachedList(call, filter, limit, {}).get()), total, counts };
   }
 
-  #cachedList(call: MailCall, filter: MailFilter, limit: number): CachedValue<MailList> {
-    const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, filter, limit]);
-    const make = async (): Promise<MailList> => (await this.read(call)).list(filter, limit);
+  async summary(call: ScanCall, filter: MailFilter, by: 'from' | 'to'): Promise<DomainPage> {
+    const scan = new QueueScan(call.input.scan, call.input.cursor);
+    const domains = await (await this.read(call)).summary(filter, by, scan);
+    return { domains, ...scan.continuation };
+  }
+
+  #cachedList(
+    call: MailCall,
+    filter: MailFilter,
+    limit: number,
+    range: ScanRange,
+  ): CachedValue<Listing> {
+    const query = [call.input.namespace, filter, limit, range.scan, range.cursor];
+    const cacheKey = JSON.stringify([call.caller!.user.name, query]);
+    const make = async (): Promise<Listing> => {
+      const scan = new QueueScan(range.scan, range.cursor);
+      const found = await (await this.read(call)).list(filter, limit, scan);
+      return { ...found, is_partial: scan.isPartial, ...scan.continuation };
+    };
     const list =
       this.#listCache.get(cacheKey) ??
       new CachedValue(this.#server.clock, make, {

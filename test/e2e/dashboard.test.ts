@@ -2,10 +2,14 @@
 
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream';
+import { Redis } from 'ioredis';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { dashboardAddress } from '../../src/cli/dashboard-address.js';
+import { JobQueue } from '../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../src/client/jobs/store.js';
 import {
   HAS_BROWSER,
   horizontalOverflow,
@@ -15,13 +19,15 @@ import {
   openPage,
 } from '../harness/browser.js';
 import { Cluster } from '../harness/cluster.js';
-import type { Daemon } from '../harness/daemon.js';
-import { http, httpPort } from '../harness/http-api.js';
+import { type Daemon, startAlone } from '../harness/daemon.js';
+import { FREE_HTTP_PORT, http, httpPort } from '../harness/http-api.js';
 import { freePorts } from '../harness/ports.js';
 import { ask, RespClient } from '../harness/resp-client.js';
+import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually, sleep } from '../harness/waiting.js';
 import { SmtpClient, sendOne } from './smtp/client.js';
 import { perClientLimit, startNode, testYaml } from './smtp/node.js';
+import { removeStore } from './smtp/store.js';
 
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 
@@ -324,6 +330,30 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await clickAndConfirm(page, failed.getByRole('button', { name: 'Remove' }), 'Remove smtp-9');
     await failed.waitFor({ state: 'detached' });
     expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('searches a large mail queue in parts', async () => {
+    const store = await startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
+    onTestFinished(() => removeStore(store));
+    const redis = new Redis(store.port, '127.0.0.1');
+    onTestFinished(() => redis.disconnect());
+    const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
+    const facts = { envelope: { from: 'a@b.test', to: ['ann@bulk.test'] }, receivedAt: 1000 };
+    const payload = { facts, failures: [], body: '' };
+    for (let batch = 0; batch < 12; batch++) {
+      await Promise.all(Array.from({ length: 500 }, () => queue.enqueue({ payload })));
+    }
+    const url = `http://127.0.0.1:${httpPort(store)}/#/mail?find=bulk.test`;
+    const { page } = await openPage(browser, url);
+    await page.getByText('Partial result: each page searches').waitFor();
+    await page.getByRole('button', { name: 'Next' }).click();
+    await page.getByRole('button', { name: /^Waiting (1,000|\d{3})$/ }).waitFor();
+    await page.getByRole('button', { name: 'Delete all' }).click();
+    await page.getByRole('heading', { name: 'Delete every message to bulk.test' }).waitFor();
+    await page.getByRole('button', { name: 'Cancel' }).click();
+    await navigate(page, 'Destinations');
+    await page.getByText('Partial result: each page counts').waitFor();
     await page.close();
   });
 

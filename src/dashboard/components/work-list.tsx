@@ -16,10 +16,10 @@ import { Table, type TableColumn } from './table.js';
 /** A search filter, such as `{ to: 'example.net' }`. */
 export type SearchFilter = Readonly<Record<string, string>>;
 
-/** The items that an action applies to. */
+/** The items that an action applies to. `total` is null if their number is unknown. */
 export type ActionTarget =
   | { readonly ids: readonly string[] }
-  | { readonly state: string; readonly filter: SearchFilter; readonly total: number };
+  | { readonly state: string; readonly filter: SearchFilter; readonly total: number | null };
 
 export interface BulkChangeResult {
   readonly changed: number;
@@ -54,6 +54,8 @@ interface WorkListProps<Item> extends ActionsProps {
   readonly id: string;
   readonly tabs: Choices;
   readonly counts: Readonly<Record<string, number>>;
+  /** True if more items may match than `counts` says. */
+  readonly isCountPartial?: boolean;
   readonly items: Polled<readonly Item[]>;
   readonly filter?: SearchFilter;
   readonly columns: readonly TableColumn<Item>[];
@@ -78,6 +80,7 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
   const [checked, setChecked] = useState<readonly string[]>([]);
   const ids = checked.filter((key) => items.data?.some((item) => item.id === key));
   const total = counts[state] ?? 0;
+  const wholeTab = { state, filter, total: props.isCountPartial ? null : total };
   const switchTab = (next: string): void => {
     setChecked([]);
     setParams({ state: next, limit: '' });
@@ -91,7 +94,7 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
             noun={props.noun}
             actions={props.actions}
             state={state}
-            target={ids.length > 0 ? { ids } : { state, filter, total }}
+            target={ids.length > 0 ? { ids } : wholeTab}
             suffix={ids.length > 0 ? count(ids.length) : 'all'}
             onDone={() => setChecked([])}
           />
@@ -130,7 +133,10 @@ export function ActionButtons(
     const subject =
       'ids' in target
         ? [pluralize(target.ids.length, noun)]
-        : [pluralize(target.total, noun), ...Object.entries(target.filter).flat()];
+        : [
+            target.total === null ? `every ${noun}` : pluralize(target.total, noun),
+            ...Object.entries(target.filter).flat(),
+          ];
     const isDone = await confirmAction({
       title: [verb, ...subject].join(' '),
       text,

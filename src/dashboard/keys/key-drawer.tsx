@@ -4,6 +4,7 @@ import type { ValuePage, ValueText } from '../../base/inspection.js';
 import { Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { confirmAction, Drawer } from '../components/dialog.js';
+import { Pager, usePages } from '../components/pager.js';
 import { REPORT_TIMEOUT_MS } from '../components/report.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { Badge, Facts, TextBlock } from '../components/values.js';
@@ -12,7 +13,6 @@ import { bytes, count } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
 import { keyLabel, TYPE_NAMES, ttlText } from './key-table.js';
-import { Pager, usePages } from './pager.js';
 
 const REFRESH_MS = 5000;
 

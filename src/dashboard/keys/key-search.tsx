@@ -9,13 +9,13 @@ import {
   SearchInput,
   SearchSelect,
 } from '../components/controls.js';
+import { Pager, usePages } from '../components/pager.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
 import { api } from '../connection.js';
 import { useUrl } from '../shell/navigation.js';
 import { usePoll } from '../shell/polling.js';
 import { parseUrl, type UrlParams, withQuery } from '../shell/url.js';
 import { KeyTable, TYPE_NAMES } from './key-table.js';
-import { Pager, usePages } from './pager.js';
 
 const PAGE_SIZE = 50;
 const REQUESTS_PER_PAGE_MAX = 8;

@@ -1,13 +1,14 @@
 // Where queued mail is going, and which destinations are throttled or paused.
 
-import type { DestinationStatus, DomainSummary } from '../../mail/queue/mail-entry.js';
+import type { DestinationStatus, DomainPage, DomainSummary } from '../../mail/queue/mail-entry.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
+import { Pager, usePages } from '../components/pager.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { count, relativeTime, sum } from '../format.js';
 import { useApi } from '../shell/polling.js';
-import { linkTo } from '../shell/url.js';
-import { SCAN_TIMEOUT_MS } from './mail-actions.js';
+import { linkTo, withQuery } from '../shell/url.js';
+import { SCAN_SIZE, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
 const DOMAINS_SHOWN = 50;
 
@@ -33,11 +34,18 @@ const domainColumns: readonly TableColumn<DomainSummary>[] = [
 
 export function Destinations() {
   const restricted = useApi<{ destinations: readonly DestinationStatus[] }>('v1/mail/destinations');
+  const pages = usePages('domains');
+  const query = { scan: String(SCAN_SIZE), cursor: pages.cursors.at(-1) };
   // The summary scans the queue, so it is not polled.
-  const summary = useApi<{ domains: readonly DomainSummary[] }>('v1/mail/summary', {
+  const summary = useApi<DomainPage>(withQuery('v1/mail/summary', query), {
     everyMs: 0,
     timeoutMs: SCAN_TIMEOUT_MS,
   });
+  const next = summary.data?.next ?? null;
+  const isPartial = next !== null || pages.cursors.length > 0;
+  const emptyText = isPartial
+    ? 'No mail waits in this part of the queue'
+    : 'The mail queue is empty';
   return (
     <>
       <Card title="Throttled and paused destinations">
@@ -54,6 +62,12 @@ export function Destinations() {
         </Loaded>
       </Card>
       <Card title="Queued mail by domain" tools={<Button onClick={summary.reload}>Refresh</Button>}>
+        {isPartial && (
+          <p class="quiet">
+            Partial result: each page counts about {count(SCAN_SIZE)} messages. For totals, run{' '}
+            <code>helios-cli queue summary</code>.
+          </p>
+        )}
         <Loaded from={summary}>
           {({ domains }) => (
             <Table
@@ -62,10 +76,11 @@ export function Destinations() {
               items={domains.slice(0, DOMAINS_SHOWN)}
               keyOf={({ domain }) => domain}
               link={({ domain }) => linkTo('mail', { find: domain })}
-              empty={<Empty icon="mail" title="The mail queue is empty" />}
+              empty={<Empty icon="mail" title={emptyText} />}
             />
           )}
         </Loaded>
+        <Pager pages={pages} next={next} />
       </Card>
     </>
   );

@@ -8,6 +8,8 @@ import { notify } from '../shell/notification.js';
 export const WAITING_STATES = 'active,incoming,deferred,hold';
 /** A longer timeout, for requests that may scan many messages. */
 export const SCAN_TIMEOUT_MS = 20_000;
+/** The approximate number of messages that one request examines. */
+export const SCAN_SIZE = 5000;
 
 export function messagePath(id: string): string {
   return `v1/mail/queue/${encodeURIComponent(id)}`;

@@ -10,6 +10,7 @@ import {
   SearchSelect,
 } from '../components/controls.js';
 import { Drawer } from '../components/dialog.js';
+import { Pager, usePages } from '../components/pager.js';
 import type { TableColumn } from '../components/table.js';
 import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
 import { ActionButtons, useLimit, WorkList } from '../components/work-list.js';
@@ -21,6 +22,7 @@ import {
   download,
   MAIL_ACTIONS,
   messagePath,
+  SCAN_SIZE,
   SCAN_TIMEOUT_MS,
   WAITING_STATES,
 } from './mail-actions.js';
@@ -67,12 +69,15 @@ function waitingIn({ counts }: MailPage): number {
   return counts.active + counts.incoming + counts.deferred + counts.hold;
 }
 
-/** `showsAll`: the page starts with the oldest waiting message, unless it is partial. */
-function summaryText(page: MailPage, showsAll: boolean): string {
+function summaryText(page: MailPage, state: string, isSearch: boolean): string {
+  if (isSearch && page.is_partial) {
+    return `Partial result: each page searches about ${count(SCAN_SIZE)} messages.`;
+  }
   const waiting = waitingIn(page);
   if (waiting === 0) return 'The mail queue is empty.';
   const text = `${pluralize(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`;
-  if (page.is_partial) return `${text}. Sorted by next attempt.`;
+  const showsAll = state === WAITING_STATES && !isSearch;
+  if (page.is_partial) return showsAll ? `${text}. Sorted by next attempt.` : `${text}.`;
   const [first] = page.messages;
   return showsAll && first ? `${text}, the oldest for ${age(first.receivedAt)}.` : `${text}.`;
 }
@@ -82,12 +87,15 @@ export function MailQueue() {
   const [state, tabName] = TABS.find(([name]) => name === params.state) ?? TABS[0]!;
   const find = params.find?.trim();
   const filter = find ? { [params.by === 'from' ? 'from' : 'to']: find } : {};
-  const scope = withQuery('v1/mail/queue', { state, ...filter });
+  const query = { state, ...filter, scan: String(SCAN_SIZE) };
+  const pages = usePages(JSON.stringify(query));
+  const scope = withQuery('v1/mail/queue', { ...query, cursor: pages.cursors.at(-1) });
   const polled = useApi<MailPage>(`${scope}&limit=${useLimit()}`, {
     scope,
     timeoutMs: SCAN_TIMEOUT_MS,
   });
   const page = polled.data;
+  const isPartialSearch = Boolean(find && page?.is_partial);
   // With a filter, only the current tab's count is known.
   const counts =
     page &&
@@ -99,7 +107,9 @@ export function MailQueue() {
     </SearchForm>
   );
   const empty = find ? (
-    <Empty title="No message matches." />
+    <Empty title={isPartialSearch ? 'No match in this part of the queue.' : 'No message matches.'}>
+      {page?.next && 'Select Next to continue the search.'}
+    </Empty>
   ) : (
     <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
       To send a message, start <code>helios-smtp</code> and run <code>helios-cli smtp test</code>.
@@ -107,13 +117,14 @@ export function MailQueue() {
   );
   return (
     <Card title="Mail queue" tools={search}>
-      {page && <p class="quiet">{summaryText(page, state === WAITING_STATES && !find)}</p>}
+      {page && <p class="quiet">{summaryText(page, state, Boolean(find))}</p>}
       <WorkList
         id="mail-queue"
         noun="message"
         tabs={TABS}
         state={state}
         counts={counts ?? {}}
+        isCountPartial={isPartialSearch}
         filter={filter}
         items={{ ...polled, data: page?.messages }}
         columns={columns}
@@ -121,6 +132,7 @@ export function MailQueue() {
         link={({ id }) => linkWith({ message: id })}
         empty={empty}
       />
+      <Pager pages={pages} next={page?.next ?? null} />
       {params.message && <QueuedMessage id={params.message} />}
     </Card>
   );

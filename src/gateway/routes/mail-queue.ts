@@ -18,6 +18,19 @@ import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
 const filterShape = { namespace, ...filterFields };
+const scanShape = {
+  scan: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .optional()
+    .describe('Examines about this many messages instead of the whole queue'),
+  cursor: z
+    .string()
+    .regex(/^\d{1,19}$/)
+    .optional()
+    .describe('The value of next in the previous response'),
+};
 const QUEUE_PATH = '/v1/mail/queue';
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 const messageInput = z.object({ id: z.string(), namespace });
@@ -39,6 +52,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Lists queued mail, oldest first',
       input: z.object({
         ...filterShape,
+        ...scanShape,
         limit: limitField(100),
       }),
     },
@@ -49,14 +63,9 @@ const readRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/mail/summary',
       summary: 'Queued mail by domain and age',
-      input: z.object({ ...filterShape, by: summaryByField }),
+      input: z.object({ ...filterShape, ...scanShape, by: summaryByField }),
     },
-    async (call) => ({
-      domains: await (await call.services.mail.read(call)).summary(
-        filterOf(call.input),
-        call.input.by,
-      ),
-    }),
+    (call) => call.services.mail.summary(call, filterOf(call.input), call.input.by),
   ),
   route(
     {

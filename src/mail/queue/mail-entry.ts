@@ -42,8 +42,13 @@ export interface MailList {
 /** A message list as the gateway returns it. */
 export interface MailPage extends MailList {
   readonly counts: Readonly<Record<MailState, number>>;
-  /** True if the queue is too large to sort by age. The list then has the messages due next. */
+  /**
+   * True if only part of the queue was read. A search then lists and counts the matches in that
+   * part, and an unfiltered list has the messages due next.
+   */
   readonly is_partial: boolean;
+  /** The cursor that continues a bounded search; absent at the end of the queue. */
+  readonly next?: string;
 }
 
 /** A destination to which delivery is slowed down or suspended. */
@@ -59,6 +64,13 @@ export interface DestinationStatus {
   /** The paused nodes, if other nodes have no such failures. */
   readonly nodes?: readonly string[];
   readonly reason: string;
+}
+
+/** A summary as the gateway returns it. */
+export interface DomainPage {
+  readonly domains: readonly DomainSummary[];
+  /** The cursor that continues a bounded summary; absent at the end of the queue. */
+  readonly next?: string;
 }
 
 /** Counts of messages by age. */

@@ -24,6 +24,7 @@ import type {
   MailState,
 } from './mail-entry.js';
 import type { MailPayload } from './queue.js';
+import { QueueScan } from './queue-scan.js';
 import { Removals } from './removals.js';
 
 const TO_MAIL_STATE = {
@@ -101,10 +102,10 @@ export class QueueControl {
   }
 
   /** The oldest messages, at most `limit`. */
-  async list(filter: MailFilter, limit: number): Promise<MailList> {
+  async list(filter: MailFilter, limit: number, scan?: QueueScan): Promise<MailList> {
     let kept = new Map<string, MailEntry>();
     let total = 0;
-    for await (const entries of this.#scanPages(filter)) {
+    for await (const entries of this.#scanPages(filter, scan)) {
       total += entries.length;
       for (const entry of entries) kept.set(entry.id, entry);
       if (kept.size > 2 * limit) kept = oldestOf(kept, limit);
@@ -261,10 +262,10 @@ export class QueueControl {
   }
 
   /** The domains of recipients, or of senders, with most messages first. */
-  async summary(filter: MailFilter, by: 'from' | 'to'): Promise<DomainSummary[]> {
+  async summary(filter: MailFilter, by: 'from' | 'to', scan?: QueueScan): Promise<DomainSummary[]> {
     const counts = new Map<string, number[]>();
     const now = this.#clock.now();
-    for await (const entries of this.#scanPages(filter)) {
+    for await (const entries of this.#scanPages(filter, scan)) {
       for (const { from, to, receivedAt } of entries) {
         const minutes = (now - receivedAt) / 60_000;
         const column = AGES_MINUTES.findIndex((limit) => minutes < limit);
@@ -281,28 +282,28 @@ export class QueueControl {
   }
 
   /** Scans the queue, unordered. Concurrent inserts can cause duplicates; a migration cannot. */
-  async *#scanPages(filter: MailFilter): AsyncGenerator<MailEntry[]> {
+  async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? PENDING_STATES;
     const now = this.#clock.now();
     const legacy = new Set<string>();
-    for await (const page of this.#legacy.pages()) {
+    // The 0.1.0 queue exists only until it is migrated. The first part of a scan reads it all.
+    for await (const page of scan.isResumed ? [] : this.#legacy.pages()) {
       const messages = page.filter(({ content }) => content !== null);
       for (const { id } of messages) legacy.add(id);
       const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
       const entries = wanted.map((each) => entryOf(each, each.content, now));
       yield entries.filter((entry) => matchesFilter(entry, filter, now));
     }
-    let next = '0';
-    do {
-      const page = await this.#jobs.admin.scan(next);
+    for (let hasMore = true; hasMore; ) {
+      const page = await this.#jobs.admin.scan(scan.cursor);
       const wanted = page.jobs.filter(
         (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
       );
       const contents = await this.#readPayloads(wanted);
       const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
       yield entries.filter((entry) => matchesFilter(entry, filter, now));
-      next = page.next;
-    } while (next !== '0');
+      hasMore = scan.advance(page.next, page.jobs.length);
+    }
   }
 
   async #find(id: string): Promise<FoundMessage | null> {

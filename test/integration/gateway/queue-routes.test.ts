@@ -1,6 +1,6 @@
 // The job and mail queue routes that the dashboard uses.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
@@ -219,6 +219,28 @@ describe('the mail queue API', () => {
     expect(await status(reader, 'POST', `${path}/hold`)).toBe(403);
     expect(await status(stranger, 'GET', path)).toBe(403);
     expect(await status(stranger, 'POST', `${path}/hold`)).toBe(403);
+  });
+
+  it('reads part of the queue with scan, and continues from a cursor', async () => {
+    const ids = Array.from({ length: 1200 }, (_, at) => `bulk${at}`);
+    await Promise.all(ids.map((id) => add(id, 'ann@bulk.test')));
+    onTestFinished(async () => void (await post(`${path}/delete`, { to: 'bulk.test' })));
+    const found: string[] = [];
+    for (let cursor: unknown = '0'; cursor !== undefined; ) {
+      const query = `to=bulk.test&scan=100&cursor=${cursor}`;
+      const page = await get(`${path}?${query}&limit=2000`);
+      expect(page.is_partial).toBe(true);
+      expect(page.total).toBeLessThan(ids.length);
+      const summary = await get(`/v1/mail/summary?${query}`);
+      expect(summary.next).toBe(page.next);
+      expect(summary.domains).toMatchObject(page.total === 0 ? [] : [{ total: page.total }]);
+      found.push(...(page.messages as { id: string }[]).map(({ id }) => id));
+      cursor = page.next;
+    }
+    expect(found.sort()).toEqual(ids.sort());
+    expect(await get(`${path}?state=hold&scan=100`)).toMatchObject({ is_partial: true });
+    expect(await get(`${path}?to=bulk.test`)).toMatchObject({ total: 1200, is_partial: false });
+    expect((await gateway.call('GET', `${path}?to=a&cursor=x`)).status).toBe(400);
   });
 });
 

@@ -43,7 +43,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   diagnostics: 'mail client/coordination client/jobs base platform',
   gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
-    mail/queue/queue-api mail/queue/queue-control mail/history/history-api diagnostics
+    mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
+    mail/history/history-api diagnostics
     service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/inspection base/rebalance-status gateway/api-types mail/history/history-types

@@ -1,7 +1,7 @@
 // Pages through a list whose cursors only lead forward.
 
 import { useState } from 'preact/hooks';
-import { Button } from '../components/controls.js';
+import { Button } from './controls.js';
 
 interface Pages {
   /** The cursors of the pages after the first, up to the current page. */
