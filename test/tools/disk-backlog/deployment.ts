@@ -97,7 +97,8 @@ export class Deployment {
 
   async crashAll(): Promise<void> {
     await this.cluster.killAll();
-    await Promise.all(this.cluster.daemons.map((member) => member.start()));
+    // Loading a large queue takes longer than `start` waits.
+    for (const member of this.cluster.daemons) member.launch();
     await this.#waitUntilServing();
   }
 
@@ -125,7 +126,7 @@ export class Deployment {
     const first = await this.#prepareMember();
     const from = join(this.cluster.directory, 'backups');
     await this.#cli('restore', '--from', from, '--data-dir', first.dataDir, '--node-id', first.id);
-    await first.start();
+    first.launch();
     await this.#waitUntilServing();
     await this.addMember();
     await this.addMember();
