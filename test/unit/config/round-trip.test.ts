@@ -55,6 +55,7 @@ const GENERATORS_BY_KIND: Readonly<Record<string, fc.Arbitrary<string>>> = {
   'index:crc,...': fc
     .array(fc.tuple(fc.integer({ min: 1 }), fc.stringMatching(/^[0-9a-f]{8}$/)), { maxLength: 3 })
     .map((marks) => marks.map((mark) => mark.join(':')).join(',')),
+  'size|auto': fc.constantFrom('64mb', 'auto', '0'),
   'size|percent': fc.constantFrom('64mb', '5%', '0'),
   percentiles: fc.constantFrom('', '50', '0 99.9 100'),
   classes: fc.constantFrom('KEA', 'Exn', 'Km$'),
@@ -86,7 +87,7 @@ const REQUIRED_FLAGS = new Map<Key, readonly string[]>([
 ]);
 
 /** Settings that are tested separately, below or with real files. */
-const TESTED_SEPARATELY: readonly Key[] = ['raftPeers', 'tlsPort', 'aclFile', 'discoveryMdns'];
+const TESTED_SEPARATELY: readonly Key[] = ['raftPeers', 'tlsPort', 'gatewayTlsAuthClients', 'aclFile', 'discoveryMdns'];
 
 describe('round trip', () => {
   it.each(keys.filter((key) => !TESTED_SEPARATELY.includes(key)))(

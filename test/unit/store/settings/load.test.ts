@@ -441,7 +441,7 @@ describe('configuration file validation', () => {
     ['- 1\n', 'c.yaml:1:1: the file is not a map; expected atlas, gateway, observability'],
     [
       'gateway: x\n',
-      'c.yaml:1:10: gateway: this is not a map; expected listen, grpc_addr, workers_max',
+      'c.yaml:1:10: gateway: this is not a map; expected listen, grpc_addr, tls_auth_clients, workers_max',
     ],
     [
       'atlas:\n  maxclients: [1]\n',
