@@ -87,7 +87,13 @@ const REQUIRED_FLAGS = new Map<Key, readonly string[]>([
 ]);
 
 /** Settings that are tested separately, below or with real files. */
-const TESTED_SEPARATELY: readonly Key[] = ['raftPeers', 'tlsPort', 'gatewayTlsAuthClients', 'aclFile', 'discoveryMdns'];
+const TESTED_SEPARATELY: readonly Key[] = [
+  'raftPeers',
+  'tlsPort',
+  'gatewayTlsAuthClients',
+  'aclFile',
+  'discoveryMdns',
+];
 
 describe('round trip', () => {
   it.each(keys.filter((key) => !TESTED_SEPARATELY.includes(key)))(

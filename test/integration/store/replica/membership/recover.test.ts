@@ -192,7 +192,11 @@ it("after a recovery, restore and retention prefer the recovered site's backups,
   const backUp = (n: number) => cli(['-p', nodes.port(n), 'backup', '--to', place]);
   const restore = async (name: string, ...args: string[]) =>
     (await cli(['restore', '--from', place, '--data-dir', `${directory}/${name}`, ...args])).out;
-  await eventually('there is a backup', newest);
+  const { commitIndex } = nodes.node(1).parts.core;
+  await eventually(
+    'a backup has the shared key',
+    async () => (await newest())!.last.index >= commitIndex,
+  );
   nodes.partition();
   for (let i = 0; i < 20; i++) await nodes.ask(1, `SET lost-${i} 1`);
   const lostAt = new Date().toISOString();
