@@ -20,6 +20,8 @@ type PlainValue = string | number | null | readonly PlainValue[];
 /** How long to run before yielding to the event loop. */
 const SLICE_MS = 5;
 const COMMANDS_PER_CLOCK_CHECK = 50;
+/** One of these can take a whole slice, so the clock is checked before each. */
+const BULK_COMMANDS = new Set(['hscan', 'mget']);
 /** ASCII text is the same in Latin-1 and UTF-8, so it needs no conversion. */
 const ASCII = /^[ -~]*$/;
 
@@ -48,7 +50,9 @@ export class LocalReads implements Pick<JobStore, 'command'> {
   async #read(name: string, args: readonly (string | Buffer | number)[]): Promise<Reply> {
     const { commands, group, clock } = this.#server;
     this.#commandCount += 1;
-    if (this.#commandCount % COMMANDS_PER_CLOCK_CHECK === 0 && clock.monotonic() > this.#yieldAt) {
+    const isCheckDue =
+      BULK_COMMANDS.has(name) || this.#commandCount % COMMANDS_PER_CLOCK_CHECK === 0;
+    if (isCheckDue && clock.monotonic() > this.#yieldAt) {
       await pause(clock, 0);
       this.#yieldAt = clock.monotonic() + SLICE_MS;
     }
