@@ -1,6 +1,6 @@
 // Reads the files of a log that a manifest lists: the position of the snapshot and the records
 // after it. Changes nothing on disk. The whole log is validated first, but only its tail stays in
-// memory (log-tail.ts); the records before the tail are read again on demand.
+// memory (log-tail.ts); earlier records are streamed from disk during replay.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, readBytes, readStart } from '../../platform/disk.js';
