@@ -80,6 +80,14 @@ interface FinishedAttempt {
 /** A message fails after this many consecutive worker crashes during its delivery. */
 const CRASHES_MAX = 8;
 
+/** Attributes the recipients that got no reply to a failure of the store. */
+function asStoreFault(result: SentTo): SentTo {
+  const refused = result.refused.map((one) =>
+    one.code === 0 ? { ...one, isStoreFault: true } : one,
+  );
+  return { ...result, refused };
+}
+
 export class Delivery {
   readonly #options: DeliveryOptions;
   readonly #scheduler: Scheduler;
@@ -262,7 +270,7 @@ export class Delivery {
       }
       // Earlier destinations may have the message, so the attempt has to be recorded.
       const result = await this.#sendTo(job, head, content, { ...request, job: null }).catch(
-        (error: unknown) => deferred(reasonOf(error)),
+        (error: unknown) => asStoreFault(deferred(reasonOf(error))),
       );
       results.push(
         result === null || 'is' in result ? deferred(result?.reason ?? STOPPING_REASON) : result,
@@ -298,12 +306,13 @@ export class Delivery {
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#awaitingFinalReply.delete(job.id);
-    if (result.accepted.length > 0) return result;
-    if (storeError instanceof StoreUnavailableError) throw storeError;
-    if (result.refused.some(({ code }) => code !== 0)) return result;
+    if (result.accepted.length === 0 && storeError instanceof StoreUnavailableError)
+      throw storeError;
+    if (storeError !== null && !(storeError instanceof PartMissingError))
+      return asStoreFault(result);
+    if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;
     if (storeError === null) return this.#aborted ? null : result;
-    const code = storeError instanceof PartMissingError ? 554 : 0;
-    return { ...allRefused(request.recipients, code, reasonOf(storeError)), server: result.server };
+    return { ...allRefused(request.recipients, 554, reasonOf(storeError)), server: result.server };
   }
 
   async #finishAttempt(

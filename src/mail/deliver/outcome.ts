@@ -28,6 +28,9 @@ export interface AttemptTimes {
   readonly now: number;
 }
 
+/** A last attempt that failed because of the store is repeated after this long. */
+const STORE_FAULT_RETRY_MS = 300_000;
+
 export function outcomeOf(
   settings: RetrySettings,
   { facts }: QueuedMessage,
@@ -45,7 +48,9 @@ export function outcomeOf(
   const next = ((): number | string => {
     if (attempt.number >= ATTEMPTS_MAX) return 'no attempts left';
     if (isEarly) return Math.max(1, dueAt - attempt.now);
-    return planRetry(settings, { attempt: round, ageMs }, random);
+    const planned = planRetry(settings, { attempt: round, ageMs }, random);
+    const isStoreFault = temporary.some((one) => one.isStoreFault);
+    return typeof planned === 'string' && isStoreFault ? STORE_FAULT_RETRY_MS : planned;
   })();
   const isLast = typeof next === 'string';
   const last = (temporary.length > 0 ? temporary : refused).at(-1)?.reason ?? '';

@@ -50,6 +50,8 @@ export interface ServerSession {
 export interface RecipientRefusal extends RecipientFailure {
   /** The server that refused the recipient or failed, for the bounce. */
   readonly server?: string;
+  /** The store failed, so this attempt says nothing about the recipient. */
+  readonly isStoreFault?: boolean;
 }
 
 export interface SendResult {

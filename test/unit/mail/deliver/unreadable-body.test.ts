@@ -20,15 +20,18 @@ async function send(_destination: unknown, { to, body }: OutgoingMessage) {
   return { accepted: [], refused, reply: '', server: 'mx' };
 }
 
-test('a store outage in the last attempt does not fail a recipient that RCPT accepted', async () => {
+async function lastAttemptWith(readError: Error) {
   const queue = {
     message: () => ({ id: '1', facts: { envelope, receivedAt: 0 }, failures: [], attempt: 1 }),
-    head: () => Promise.reject(new StoreUnavailableError('E_STORE_DOWN', 'no leader')),
+    head: () => Promise.reject(readError),
     fail: () => Promise.reject(new Error('the message has failed permanently')),
+    retry: vi.fn(async () => true),
     jobs: { release: vi.fn(), wakeWorker: vi.fn() },
   };
   const options = {
     queue,
+    log: { child: () => ({ info: vi.fn(), warn: vi.fn() }), warn: vi.fn() },
+    history: { isEnabled: false },
     clock: systemClock,
     maxAgeMs: 1000,
     retryScheduleMs: [1000],
@@ -41,5 +44,16 @@ test('a store outage in the last attempt does not fail a recipient that RCPT acc
     finish: async () => null,
   } as unknown as Scheduler;
   expect(await new Delivery(options, scheduler).run({ id: '1' } as Job)).toBe('retried');
+  return queue;
+}
+
+test('a store outage in the last attempt does not fail a recipient that RCPT accepted', async () => {
+  const queue = await lastAttemptWith(new StoreUnavailableError('E_STORE_DOWN', 'no leader'));
   expect(queue.jobs.release).toHaveBeenCalledOnce();
+});
+
+test('any other store error in the last attempt defers that recipient', async () => {
+  const queue = await lastAttemptWith(new Error('ERR no leader'));
+  const [, facts] = queue.retry.mock.calls[0] as unknown[];
+  expect(facts).toMatchObject({ envelope: { to: ['ann@example.org'] } });
 });
