@@ -66,7 +66,7 @@ async function backUpAllShards(session: CliSession, to: string): Promise<Answer>
     return shards.map(({ id, slots }) => `${id} ${slots}`).join();
   };
   const before = await owners();
-  const answer = await atEachShard(session, (shard) => backUpShard(shard, to));
+  const answer = await atEachShard(session, (shard) => backUpShard(shard, to), { needsAll: true });
   if ((await owners()) === before) return answer;
   const why = 'Slots migrated during the backup, so their keys may be missing. Repeat the backup.';
   return { ...answer, lines: [...answer.lines, '', why], status: STATUS.failed };

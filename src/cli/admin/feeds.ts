@@ -18,7 +18,7 @@ export const FEED_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'feeds list',
     args: '',
     help: 'list the change feeds of all databases and shards',
-    run: (session) => atEachShard(session, listFeeds),
+    run: (session) => atEachShard(session, listFeeds, { needsAll: true }),
   },
   {
     name: 'feeds create',

@@ -28,7 +28,9 @@ async function forgetRecipients(
 ): Promise<Answer> {
   const isSelected = who === undefined ? () => true : addressMatcherFor(who);
   const prefix = mailKeys(mailKeyPrefix(given)).recipient('');
-  return atEachShard(session, (shard) => clearShardCache(shard, prefix, isSelected));
+  return atEachShard(session, (shard) => clearShardCache(shard, prefix, isSelected), {
+    needsAll: true,
+  });
 }
 
 async function clearShardCache(

@@ -137,6 +137,19 @@ it('doctor warns a user who may not list the shards, unless the cluster is unsha
   expect((await at(first, 'doctor')).out).not.toContain(warning);
 });
 
+it('backup and feeds fail if they cannot list the shards', async () => {
+  const [first] = await twoShards();
+  await waitForReply(first, 'ACL SETUSER ann on >pw ~* &* +@all -groups|list', /^OK/);
+  for (const words of [
+    ['feeds', 'list'],
+    ['backup', '--to', join(nodes.directory, 'backups')],
+  ]) {
+    const { code, error } = await at(first, '--user', 'ann', '-a', 'pw', ...words);
+    expect(code).not.toBe(0);
+    expect(error).toContain('groups|list');
+  }
+});
+
 it('the old secret works until every shard has confirmed the new one', async () => {
   const [[first, second], third] = await Promise.all([twoShards(), nodes.start('c')]);
   await addShard(first, third);

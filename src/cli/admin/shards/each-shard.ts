@@ -3,14 +3,24 @@
 import { pluralize } from '../../../base/quantities.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
-import { addressOf, askAboutShards } from './shard-view.js';
+import { addressOf, askAboutShards, isUnsharded } from './shard-view.js';
 
 /** Cluster-wide information should be shown only if `isFirst` is true. */
 type ShardHandler = (session: CliSession, isFirst: boolean) => Promise<Answer>;
 
-/** JSON output has the first shard's data, plus every shard's data in `groups` if sharded. */
-export async function atEachShard(session: CliSession, run: ShardHandler): Promise<Answer> {
-  const shards = await askAboutShards(session, 'LIST').catch(() => []);
+/**
+ * JSON output has the first shard's data, plus every shard's data in `groups` if sharded. With
+ * `needsAll`, it rejects if the shards cannot be listed, instead of running on this shard alone.
+ */
+export async function atEachShard(
+  session: CliSession,
+  run: ShardHandler,
+  { needsAll = false } = {},
+): Promise<Answer> {
+  const shards = await askAboutShards(session, 'LIST').catch(async (error: unknown) => {
+    if (needsAll && !(await isUnsharded(session))) throw error;
+    return [];
+  });
   if (shards.length < 2) return run(session, true);
   const answers: (Answer & { readonly id: string })[] = [];
   for (const { id = '', count, members = '' } of shards) {

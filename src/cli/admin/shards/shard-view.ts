@@ -62,7 +62,7 @@ export async function askAboutShards(
 }
 
 /** For users who may run INFO but not GROUPS, such as those with the role `readonly`. */
-async function isUnsharded(session: CliSession): Promise<boolean> {
+export async function isUnsharded(session: CliSession): Promise<boolean> {
   const info = await session.ask(['INFO', 'cluster']).catch(() => '');
   return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
 }
