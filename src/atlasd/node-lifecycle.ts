@@ -31,6 +31,7 @@ import { GroupMember, type RestartRequest } from '../store/replica/group-member.
 import { loadingGroup } from '../store/replica/loading-group.js';
 import { placementProfile } from '../store/replica/membership/declared-placement.js';
 import { formatAddress } from '../store/replica/membership/member-addresses.js';
+import type { ReloadBackoff } from '../store/replica/reload-backoff.js';
 import { buildUsers, ConfiguredUsers } from '../store/server/acl/configured-users.js';
 import { KnownUsers } from '../store/server/acl/known-users.js';
 import { followUsers } from '../store/server/acl/user-connections.js';
@@ -73,6 +74,7 @@ export interface LifecycleOptions {
   readonly level: number;
   readonly shutdown: (save: boolean) => void;
   readonly restart: (order: RestartRequest) => void;
+  readonly reloadBackoff: ReloadBackoff;
   /** Reloads the configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
 }

@@ -9,6 +9,7 @@ import { FEATURE_LEVEL } from '../store/commands/spec.js';
 import type { GroupParts } from '../store/replica/assemble.js';
 import { REPLICATION_LIMITS } from '../store/replica/boot/start-core.js';
 import type { RestartRequest } from '../store/replica/group-member.js';
+import { ReloadBackoff } from '../store/replica/reload-backoff.js';
 import { type ReloadReport, reloadConfig } from '../store/settings/reload.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 
@@ -24,6 +25,9 @@ export class Node {
   #restarting = false;
   #previousShutdown: Promise<void> = Promise.resolve();
   #stopping = false;
+  #hasStarted = false;
+  /** A reload that was requested during start-up, and runs when that has finished. */
+  #deferredReload: RestartRequest | null = null;
 
   constructor(options: NodeOptions) {
     this.#options = {
@@ -33,6 +37,7 @@ export class Node {
       ...options,
       shutdown: (save) => this.onShutdown(save),
       restart: (order) => this.restart(order),
+      reloadBackoff: new ReloadBackoff((options.platform ?? systemPlatform).clock),
       reload: () => this.reload(),
     };
     this.#lifecycle = new NodeLifecycle(this.#options);
@@ -46,8 +51,10 @@ export class Node {
   /**
    * Resolves when clients can connect. Rejects with an OperationalError if the operator must act.
    */
-  start(): Promise<void> {
-    return this.#lifecycle.start();
+  async start(): Promise<void> {
+    await this.#lifecycle.start();
+    this.#hasStarted = true;
+    this.#runDeferredReload();
   }
 
   /**
@@ -75,8 +82,12 @@ export class Node {
       audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload(), AUDIT_LOG_LEVEL);
   }
 
-  /** Restarts in-process. Ignored while an earlier restart is still in progress. */
+  /** Restarts in-process. During an earlier restart, a reload waits and other requests are ignored. */
   restart(order: RestartRequest): void {
+    if (order.kind === 'reload' && (this.#restarting || !this.#hasStarted)) {
+      this.#deferredReload = order;
+      return;
+    }
     if (this.#restarting || this.#stopping) return;
     this.#restarting = true;
     this.#options.logger.warn('Starting again', { reason: order.reason });
@@ -97,5 +108,12 @@ export class Node {
     this.#lifecycle = new NodeLifecycle(this.#options);
     await this.#lifecycle.start();
     this.#restarting = false;
+    this.#runDeferredReload();
+  }
+
+  #runDeferredReload(): void {
+    const reload = this.#deferredReload;
+    this.#deferredReload = null;
+    if (reload !== null) this.restart(reload);
   }
 }

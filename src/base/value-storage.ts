@@ -34,3 +34,6 @@ export class UnreadableValueError extends OperationalError {
     super('E_VALUE_FILE', message, options);
   }
 }
+
+/** The value was dropped, because it fit neither on disk nor in memory. */
+export class MissingValueError extends UnreadableValueError {}

@@ -20,7 +20,7 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'unwritten-value-dropped-at-once',
     file: 'store/keyspace/external-values.ts',
-    from: 'this.#bufferedBytes <= memoryBytesMax',
+    from: 'this.#bufferedBytes <= memoryBytesMax()',
     to: 'false',
     profile: 'bodies',
   },

@@ -6,7 +6,11 @@
 // serve clients nor take snapshots (replica/value-maintenance.ts).
 
 import { assert } from '../../base/assert.js';
-import { UnreadableValueError, type ValueStorage } from '../../base/value-storage.js';
+import {
+  MissingValueError,
+  UnreadableValueError,
+  type ValueStorage,
+} from '../../base/value-storage.js';
 import { ExternalString } from './external-string.js';
 
 export interface SpillPolicy {
@@ -14,7 +18,7 @@ export interface SpillPolicy {
   /** The oldest values are written while the buffer is larger than this. */
   readonly bufferBytesMax: () => number;
   /** Values that cannot be written are dropped while the buffer is larger than this. */
-  readonly memoryBytesMax: number;
+  readonly memoryBytesMax: () => number;
 }
 
 export class ExternalValues {
@@ -113,7 +117,7 @@ export class ExternalValues {
     for (const value of this.#buffered) {
       value.location = storage.write(value.text!);
       this.#isFailing = value.location === null;
-      if (this.#isFailing && this.#bufferedBytes <= memoryBytesMax) break;
+      if (this.#isFailing && this.#bufferedBytes <= memoryBytesMax()) break;
       if (this.#isFailing) this.#dropped++;
       this.#unbuffer(value);
       value.text = null;
@@ -141,8 +145,8 @@ export class ExternalValues {
   }
 }
 
-function droppedError(): UnreadableValueError {
-  return new UnreadableValueError(
+function droppedError(): MissingValueError {
+  return new MissingValueError(
     'the mail queue fits neither into the value file nor into memory. No stored data is lost. ' +
       'Free disk space, or repair the disk.',
   );

@@ -33,6 +33,7 @@ import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
 import type { TimelineGuard } from './membership/timeline-guard.js';
 import { Reads } from './reads.js';
+import type { ReloadBackoff } from './reload-backoff.js';
 import { Replica, type ReplicaParts } from './replica.js';
 import { DataCopies } from './snapshots/data-copies.js';
 import { Integrity } from './snapshots/integrity.js';
@@ -72,6 +73,7 @@ export interface AssemblyOptions {
   readonly reset: (reason: string) => void;
   /** Restarts this node from its own files. */
   readonly reload: (reason: string) => void;
+  readonly reloadBackoff: ReloadBackoff;
   /** Rotates the member key; null if the operator supplies the key file. */
   readonly replaceKey: (() => Promise<string>) | null;
   readonly onTurnStart: () => void;
@@ -270,7 +272,7 @@ function makeAdministration(
 }
 
 function makeValueMaintenance(
-  { opened, reload }: AssemblyOptions,
+  { opened, reload, reloadBackoff }: AssemblyOptions,
   context: GroupContext,
   { integrity, diskMonitor }: DataPathParts,
   transfer: StateTransfer,
@@ -283,6 +285,7 @@ function makeValueMaintenance(
     diskMonitor,
     isReceiving: () => transfer.isStaging,
     reload,
+    reloadBackoff,
   });
 }
 

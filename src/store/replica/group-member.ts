@@ -2,6 +2,7 @@
 // members, runs the group, and shuts it down. assemble.ts constructs the components.
 
 import { OperationalError } from '../../base/errors.js';
+import { MissingValueError } from '../../base/value-storage.js';
 import type { Logger } from '../../observe/logger.js';
 import { isDiskFull } from '../../platform/disk-fault.js';
 import { listenOrExplain } from '../../platform/listen.js';
@@ -29,6 +30,7 @@ import { formatAddress, formatMembers, formatRoster } from './membership/member-
 import { PeerCheck } from './membership/peer-check.js';
 import { type GuardedLog, TimelineGuard } from './membership/timeline-guard.js';
 import { PeerPort } from './peer-port.js';
+import type { ReloadBackoff } from './reload-backoff.js';
 import { ServerPort } from './server-port.js';
 import { decodeEntry } from './writes/core-entry.js';
 
@@ -62,6 +64,7 @@ export interface GroupMemberOptions {
   readonly onGap: () => void;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;
+  readonly reloadBackoff: ReloadBackoff;
   /** Exits the process. */
   readonly fatal: (error: unknown) => void;
 }
@@ -165,18 +168,9 @@ export class GroupMember {
    * OperationalError if the operator must act.
    */
   async start(): Promise<Group | null> {
-    const { config, logger, limits, platform, profile } = this.#options;
-    const opened = await openMember({
-      ...this.#options,
-      logPieceBytes: limits.logPieceBytes,
-      valueMemory: limits.valueMemory,
-      logTailBytes: limits.unappliedBytesMax,
-      logger: logger.child('storage'),
-      fatal: (error) => {
-        this.#handleFatalError(error);
-        this.#abandonLogFlush();
-      },
-    });
+    const { config, logger, platform, profile } = this.#options;
+    const opened = await this.#openWhenQueueFits();
+    if (opened === null) return null;
     this.#openedMember = opened;
     // The volume can be measured only now that the directory exists.
     Object.assign(profile, { diskCapacity: String(estimateDiskCapacity(config, platform.disk)) });
@@ -199,6 +193,39 @@ export class GroupMember {
     parts.members.updateLinks();
     parts.replica.start();
     return this.#group;
+  }
+
+  /** Retries while replay needs a mail body that does not fit. Null if the node stops first. */
+  async #openWhenQueueFits(): Promise<OpenedMember | null> {
+    const { logger, limits, reloadBackoff } = this.#options;
+    for (;;) {
+      if (reloadBackoff.isWaiting) {
+        await reloadBackoff.wait(() => this.#stopping);
+        if (this.#stopping) return null;
+      }
+      try {
+        return await openMember({
+          ...this.#options,
+          logPieceBytes: limits.logPieceBytes,
+          valueMemory: limits.valueMemory,
+          logTailBytes: limits.unappliedBytesMax,
+          logger: logger.child('storage'),
+          fatal: (error) => {
+            this.#handleFatalError(error);
+            this.#abandonLogFlush();
+          },
+        });
+      } catch (error) {
+        if (!(error instanceof MissingValueError)) throw error;
+        this.#noteMissingValue(error);
+      }
+    }
+  }
+
+  #noteMissingValue({ message }: MissingValueError): void {
+    const { logger, reloadBackoff } = this.#options;
+    logger.error('Cannot apply the log; waiting for disk space', { reason: message });
+    reloadBackoff.noteFailure();
   }
 
   /** Set while a new node waits for a cluster. */
@@ -414,12 +441,17 @@ export class GroupMember {
     });
   }
 
-  /** Exits the process, unless this node can rejoin its cluster or is already stopping. */
+  /** Exits the process, unless this node can rejoin or reload, or is already stopping. */
   #handleFatalError(error: unknown): void {
     const { fatal, restart, logger } = this.#options;
     const lost = error instanceof OperationalError && error.code === 'E_LOG_LOST';
     if (lost && allMembers(this.parts!.core.membership).length > 1) {
       restart({ reason: error.message, kind: 'rejoin' });
+    } else if (error instanceof MissingValueError && !this.#stopping) {
+      // The entry is partly applied, so the data in memory must not be used again.
+      this.abandon();
+      this.#noteMissingValue(error);
+      restart({ reason: 'a write needs a mail body that was dropped', kind: 'reload' });
     } else if (!this.#waitsForDiskSpace && isDiskFull(error)) {
       logger.warn('The disk is full: stopping without the last writes', { path: error.path });
     } else {

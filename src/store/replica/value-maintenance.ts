@@ -7,6 +7,7 @@ import type { DiskSpace } from '../storage/disk-space.js';
 import type { ValueFile } from '../storage/value-file.js';
 import type { DiskMonitor } from './disk-monitor.js';
 import type { GroupContext } from './group-context.js';
+import type { ReloadBackoff } from './reload-backoff.js';
 import type { Integrity } from './snapshots/integrity.js';
 
 export interface ValueMaintenanceParts extends GroupContext {
@@ -18,6 +19,7 @@ export interface ValueMaintenanceParts extends GroupContext {
   readonly isReceiving: () => boolean;
   /** Restarts the member within the process, from its own snapshot and log. */
   readonly reload: (reason: string) => void;
+  readonly reloadBackoff: ReloadBackoff;
 }
 
 const SPILL_STEP_BYTES = 2 ** 20;
@@ -39,7 +41,6 @@ export class ValueMaintenance {
   /** When a write last failed, in monotonic ms. Null once writes have worked for SETTLE_MS. */
   #failedAt: number | null = null;
   #hadDropped = false;
-  #recoverAfter = 0;
 
   constructor(parts: ValueMaintenanceParts) {
     this.#parts = parts;
@@ -97,10 +98,10 @@ export class ValueMaintenance {
   }
 
   #trackDropped(): void {
-    const { clock, logger, isReceiving } = this.#parts;
+    const { logger, isReceiving, reloadBackoff } = this.#parts;
     const hasDropped = this.#values.dropped > 0;
     if (hasDropped && !this.#hadDropped) {
-      this.#recoverAfter = clock.monotonic() + SETTLE_MS;
+      reloadBackoff.noteFailure();
       logger.error('The mail queue fits neither on disk nor in memory; refusing clients', {
         next: 'free disk space; this node then recovers by itself',
       });
@@ -109,7 +110,7 @@ export class ValueMaintenance {
     }
     this.#hadDropped = hasDropped;
     if (!hasDropped || this.#failedAt !== null || isReceiving()) return;
-    if (clock.monotonic() >= this.#recoverAfter) this.#recoverDropped();
+    if (!reloadBackoff.isWaiting) this.#recoverDropped();
   }
 
   /** The member's own files are preferred. Another member's snapshot helps if the queue shrank. */

@@ -12,6 +12,8 @@ import { configOf, nodeAddresses } from './node-config.js';
 /** The default of disk_free_min. */
 const FREE_BYTES_MIN = 64 * 2 ** 20;
 const EPISODES = 4;
+/** The longest delay of ReloadBackoff. */
+const RELOAD_WAIT_MS = 300_000;
 
 export class MailBodiesRun extends BaseRun {
   readonly #hosts = nodeAddresses('10.0.0', 3).map((place, _, places) => {
@@ -26,16 +28,15 @@ export class MailBodiesRun extends BaseRun {
   };
   readonly #model = new Map<string, string>();
   #serial = 0;
-  /** A restart on a full disk can replay an edit of a value that it had to drop. */
-  #mayReplayMissingValue = false;
 
   protected override isExpectedExit({ disk }: SimHost, error: unknown): boolean {
     if (!(error instanceof UnreadableValueError)) return false;
-    return this.#mayReplayMissingValue || disk.faultState.scratchReads !== 'work';
+    return disk.faultState.scratchReads !== 'work';
   }
 
   protected async play(): Promise<void> {
     this.expectedErrors.add('The mail queue fits neither on disk nor in memory; refusing clients');
+    this.expectedErrors.add('Cannot apply the log; waiting for disk space');
     const episodes = [
       () => this.#failReads(),
       () => this.#failWrites(),
@@ -94,21 +95,31 @@ export class MailBodiesRun extends BaseRun {
     if (this.pick(false, true)) {
       victim.crash(this.pick(false, true));
       this.startWithin(victim, 100);
-      this.#mayReplayMissingValue = true;
       await this.runFor(5000, () => false);
-      this.#mayReplayMissingValue = false;
-      if (!victim.running) return victim.repair();
+      // If replay needs a dropped value, the member waits for disk space.
+      if (valuesOf(victim) === undefined) return victim.repair();
       await this.#until('a member does not start on a full disk', hasDropped);
     } else {
       const reply = await this.#connect(victim).ask(`MGET ${[...this.#model.keys()].join(' ')}`);
       expect(reply.startsWith('-LOADING'), 'a member with missing values serves clients');
     }
+    if (this.pick(false, true)) return this.#editDroppedValues(victim);
     const remedy = this.pick('free space', 'drain', 'drain partly');
     this.count(`full disk: ${remedy}`);
     if (remedy === 'free space') victim.repair();
     else if (remedy === 'drain') await this.#deleteAllBut(0);
     else await this.#leaveOneDroppedValue(victim);
+    await this.runFor(RELOAD_WAIT_MS, () => valuesOf(victim)?.dropped === 0);
     await this.#until(`no recovery after: ${remedy}`, () => valuesOf(victim)?.dropped === 0);
+    victim.repair();
+  }
+
+  /** The member cannot apply these writes yet. It must wait for disk space instead of exiting. */
+  async #editDroppedValues(victim: SimHost): Promise<void> {
+    this.count('full disk: edit of a dropped value');
+    const client = this.#connect(this.#leader!);
+    for (const key of [...this.#model.keys()]) await this.#append(client, key);
+    await this.runFor(6000, () => false);
     victim.repair();
   }
 
@@ -201,6 +212,7 @@ export class MailBodiesRun extends BaseRun {
     await this.runFor(1, () => false);
     for (const host of this.#hosts) host.start();
     const isReady = (): boolean => this.#leader !== undefined && this.#hosts.every(isServing);
+    await this.runFor(RELOAD_WAIT_MS, isReady);
     await this.#until('the members do not serve', isReady);
     const values = [...this.#model.values()].map((text) => `$${text.length}\r\n${text}\r\n`);
     const expected = `*${values.length + 1}\r\n$-1\r\n${values.join('')}`;
@@ -242,7 +254,8 @@ function holdsNoValue(host: SimHost): boolean {
 }
 
 function isServing({ active }: SimHost): boolean {
-  if (active?.ready !== true) return false;
-  const { lag, integrity, space } = active.parts!;
+  if (active?.ready !== true || active.parts === null) return false;
+  if (active.parts.machine.keyspace.externalValues.dropped > 0) return false;
+  const { lag, integrity, space } = active.parts;
   return !(lag.unsure || lag.behind || integrity.quarantined || space.full);
 }

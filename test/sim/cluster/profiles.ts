@@ -461,7 +461,7 @@ const PROFILES = {
       uncommittedBytesMax: 2 ** 30,
       snapshotChunkBytes: 2 ** 16,
       logPieceBytes: 2 ** 18,
-      valueMemory: { bufferBytes: pick(rng, 0, 5000), memoryBytes: 80_000 },
+      valueMemory: { bufferBytes: pick(rng, 0, 5000), memoryBytes: 140_000 },
     },
   }),
   feeds: (options, rng) => ({

@@ -45,11 +45,12 @@ export function openValueFile(
   const { bufferBytes, memoryBytes } = valueMemory ?? valueMemoryFor(capacity);
   // A small disk needs its space for snapshots, so it gets only what does not fit into memory.
   const isDiskSmall = estimateDiskCapacity(config, platform.disk) < capacity;
-  const unusedMemory = (): number => memoryBytes - keyspace.total.memoryBytes(Infinity);
+  const unusedMemory = (): number =>
+    Math.max(bufferBytes, memoryBytes - keyspace.total.memoryBytes(Infinity));
   keyspace.externalValues.spillTo({
     storage: file,
-    bufferBytesMax: () => (isDiskSmall ? Math.max(bufferBytes, unusedMemory()) : bufferBytes),
-    memoryBytesMax: memoryBytes,
+    bufferBytesMax: () => (isDiskSmall ? unusedMemory() : bufferBytes),
+    memoryBytesMax: unusedMemory,
   });
   return file;
 }
@@ -76,7 +77,7 @@ export async function withValueFile<T>(
   keyspace.externalValues.spillTo({
     storage: file,
     bufferBytesMax: () => (isDiskSmall ? memoryBytes : bufferBytes),
-    memoryBytesMax: memoryBytes,
+    memoryBytesMax: () => memoryBytes,
   });
   try {
     return await work();

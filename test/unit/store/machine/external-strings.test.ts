@@ -5,9 +5,12 @@ import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { EXTERNAL_STRINGS_LEVEL } from '../../../../src/base/feature-levels.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { UnreadableValueError } from '../../../../src/base/value-storage.js';
+import { systemPlatform } from '../../../../src/platform/platform.js';
 import { openScratch, volumeOf } from '../../../../src/platform/scratch-file.js';
 import { OUT_OF_MEMORY } from '../../../../src/store/commands/errors.js';
+import { openValueFile } from '../../../../src/store/replica/boot/open-value-file.js';
 import { OK } from '../../../../src/store/resp/reply.js';
+import type { Config } from '../../../../src/store/settings/load.js';
 import { SnapshotWriter } from '../../../../src/store/storage/rdb/snapshot-writer.js';
 import { ValueFile } from '../../../../src/store/storage/value-file.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
@@ -32,7 +35,11 @@ function onDisk(level = EXTERNAL_STRINGS_LEVEL) {
   const file = new ValueFile({ disk, directory, freeBytesMin: 0 });
   onTestFinished(() => file.close());
   const { keyspace } = member.machine;
-  keyspace.externalValues.spillTo({ storage: file, bufferBytesMax: () => 0, memoryBytesMax: MB });
+  keyspace.externalValues.spillTo({
+    storage: file,
+    bufferBytesMax: () => 0,
+    memoryBytesMax: () => MB,
+  });
   const spill = () => keyspace.externalValues.spill(Infinity);
   return { member, keyspace, file, scratch, spill };
 }
@@ -183,4 +190,16 @@ describe('limits', () => {
     expect(member.machine.readTogether(() => [read(), read()])).toMatchObject(secondIsRefused);
     expect([read(), read(), member.write(...mget)].every(Array.isArray)).toBe(true);
   });
+});
+
+test('values that cannot be written get only the memory that other keys leave', () => {
+  const member = inMemory();
+  const { keyspace } = member.machine;
+  const sizes = { memoryCapacity: 4 * MB, diskCapacity: 100 * MB, diskFreeMin: Infinity };
+  const config = { ...sizes, dataDir: directory } as Config;
+  openValueFile(keyspace, { config, platform: systemPlatform, fatal() {} }, { spend() {} });
+  member.write('SET', 'cache', 'x'.repeat(3 * MB));
+  for (let at = 0; at < 60; at++) member.write('SET', `{q}:job:${at}`, 'x'.repeat(MB / 16));
+  expect(keyspace.externalValues.bufferedBytes).toBeGreaterThan(MB);
+  expect(keyspace.externalValues.bufferedBytes).toBeLessThan(2 * MB);
 });

@@ -7,6 +7,7 @@ import { systemPlatform } from '../../../../src/platform/platform.js';
 import { REPLICATION_LIMITS } from '../../../../src/store/replica/boot/start-core.js';
 import type { Group } from '../../../../src/store/replica/group.js';
 import { GroupMember } from '../../../../src/store/replica/group-member.js';
+import { ReloadBackoff } from '../../../../src/store/replica/reload-backoff.js';
 import type { Reply } from '../../../../src/store/resp/reply.js';
 import { encodeCommand } from '../../../../src/store/resp/request.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
@@ -18,6 +19,7 @@ function memberIn(directory: string): GroupMember {
     throw new Error('the member cannot go on', { cause });
   };
   return new GroupMember({
+    reloadBackoff: new ReloadBackoff(systemPlatform.clock),
     config: configOf(`-data-dir=${directory}`, '-raft=false', '-disk-reserve=0'),
     limits: REPLICATION_LIMITS,
     commands: allCommands,
