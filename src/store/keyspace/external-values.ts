@@ -28,6 +28,7 @@ export class ExternalValues {
   readonly #buffered = new Set<ExternalString>();
   /** Written values without references. RENAME still needs its value after deleting the key. */
   readonly #released = new Set<ExternalString>();
+  readonly #droppedValues = new WeakSet<ExternalString>();
   #bufferedBytes = 0;
   #dropped = 0;
   #isFailing = false;
@@ -90,9 +91,10 @@ export class ExternalValues {
     else this.#dropped--;
   }
 
-  read({ location, references }: ExternalString): Buffer {
-    if (location !== null) return this.#policy!.storage.read(location);
-    throw references > 0 ? droppedError() : new UnreadableValueError('a deleted value was read');
+  read(value: ExternalString): Buffer {
+    if (value.location !== null) return this.#policy!.storage.read(value.location);
+    if (this.#droppedValues.has(value)) throw droppedError();
+    throw new UnreadableValueError('a deleted value was read');
   }
 
   /** Throws if any value was dropped. */
@@ -118,7 +120,10 @@ export class ExternalValues {
       value.location = storage.write(value.text!);
       this.#isFailing = value.location === null;
       if (this.#isFailing && this.#bufferedBytes <= memoryBytesMax()) break;
-      if (this.#isFailing) this.#dropped++;
+      if (this.#isFailing) {
+        this.#dropped++;
+        this.#droppedValues.add(value);
+      }
       this.#unbuffer(value);
       value.text = null;
       if (!this.#isBufferFull) break;

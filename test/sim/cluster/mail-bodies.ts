@@ -118,7 +118,15 @@ export class MailBodiesRun extends BaseRun {
   async #editDroppedValues(victim: SimHost): Promise<void> {
     this.count('full disk: edit of a dropped value');
     const client = this.#connect(this.#leader!);
-    for (const key of [...this.#model.keys()]) await this.#append(client, key);
+    const renames = this.pick(false, true);
+    for (const key of [...this.#model.keys()]) {
+      if (!renames) {
+        await this.#append(client, key);
+        continue;
+      }
+      await client.call(`RENAME ${key} plain:moved`);
+      await client.call(`RENAME plain:moved ${key}`);
+    }
     await this.runFor(6000, () => false);
     victim.repair();
   }
