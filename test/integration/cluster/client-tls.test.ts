@@ -175,6 +175,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     const file = join(directory, 'gateway.yaml');
     writeFileSync(file, 'gateway: { workers_max: 10 }');
     await start(`-tls-ca-cert-file=${authority.cert}`, FREE_HTTP_PORT, `-config=${file}`);
+    await daemon.prints('Ready to accept connections');
     await expect(overHttps('/healthz')).rejects.toThrow();
     writeFileSync(file, 'gateway: { tls_auth_clients: no }');
     process.kill(daemon.pid, 'SIGHUP');

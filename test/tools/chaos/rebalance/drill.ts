@@ -66,11 +66,13 @@ async function rebalanceWithKills(
     );
     assert(performance.now() < end, `the rebalance does not finish: ${JSON.stringify(status)}`);
     if (status.shards.some(({ usage }) => usage === null)) continue;
-    const summaries = shards.map((shard) => {
-      return status.shards.find(({ nodes }) =>
+    const summaries = shards.flatMap((shard) =>
+      status.shards.filter(({ nodes }) =>
         nodes.some(({ address }) => address === addressOf(shard)),
-      )!;
-    });
+      ),
+    );
+    // The plan may not list a shard that was just added.
+    if (summaries.length < shards.length) continue;
     if (status.state === 'idle') {
       assert(kills > 0, 'the rebalance finished before a leader was killed');
       return summaries.map(({ count }) => count);
