@@ -31,6 +31,8 @@ export interface LivenessThread {
   stop(): Promise<void>;
 }
 
+type LivenessClock = Pick<Clock, 'now' | 'every'>;
+
 export type Connect = (to: LivenessTarget, opened: () => void) => Connection;
 
 /** Expected ticks per poll. The main thread counts as stalled below half of this. */
@@ -99,7 +101,7 @@ interface HeartbeatLink {
 export class Liveness {
   readonly #mainTicks: MainThreadTicks;
   readonly #connect: Connect;
-  readonly #clock: Clock;
+  readonly #clock: LivenessClock;
   readonly #tickMs: number;
   readonly #timer: Timer;
   readonly #pollMs: number;
@@ -108,7 +110,7 @@ export class Liveness {
   #lastTickCount = 0;
   #pollsWithoutTick = 0;
 
-  constructor(main: MainThreadTicks, tickMs: number, clock: Clock, connect: Connect) {
+  constructor(main: MainThreadTicks, tickMs: number, clock: LivenessClock, connect: Connect) {
     const pollMs = TICKS_PER_POLL * tickMs;
     this.#mainTicks = main;
     this.#connect = connect;
@@ -116,6 +118,10 @@ export class Liveness {
     this.#tickMs = tickMs;
     this.#pollMs = pollMs;
     this.#timer = clock.every(pollMs, () => this.#poll());
+  }
+
+  get hasConnections(): boolean {
+    return this.#links.size > 0;
   }
 
   order(order: LivenessOrder): void {

@@ -35,6 +35,8 @@ const TURN_MS_MAX = 100;
 /** The normal probe interval, and the retry delay after a refusal. */
 const PROBE_MS = 250;
 const PROBE_RETRY_MS = 20;
+/** Added to the interval under light load, where probes would be a large part of all messages. */
+const QUIET_PROBE_DELAY_MS = 1750;
 /** A probe that is unanswered for this long is considered lost. */
 const PROBE_TIMEOUT_MS = 2000;
 
@@ -71,19 +73,20 @@ export class LagMonitor {
   }
 
   /** To be called at the beginning of each turn, before writes are given to the leader. */
-  turn(now: number): void {
+  turn(now: number, isQuiet = false): void {
     const { core } = this.#parts;
     this.#catchUpMs += Math.min(now - this.#lastTurnAt, TURN_MS_MAX);
     this.#lastTurnAt = now;
     if (core.leader === '') return;
     const wasAway = now - this.#leaderSeenAt > OUT_OF_CONTACT_MS;
     this.#leaderSeenAt = now;
+    const delayMs = isQuiet && this.#state === 'level' ? QUIET_PROBE_DELAY_MS : 0;
     if (wasAway) {
       if (this.#state !== 'behind') this.#enterState('unsure', now);
       this.#sendProbe(now);
     } else if (this.#targetIndex > 0) {
       this.#checkProgress(now);
-    } else if (now >= this.#probeAt && !this.#canSkipProbe) {
+    } else if (now >= this.#probeAt + delayMs && !this.#canSkipProbe) {
       this.#sendProbe(now);
     }
   }

@@ -37,6 +37,9 @@ export interface DiskSpaceOptions {
 const RESERVE_NAME = 'helios.reserve';
 const ZERO_CHUNK = Buffer.alloc(1024 * 1024);
 const CHECK_INTERVAL_MS = 500;
+/** A check is skipped for each multiple of this that is spare: few disks write more meanwhile. */
+const BYTES_PER_CHECK_MAX = 2 ** 30;
+const SKIPPED_CHECKS_MAX = 9;
 const RETRY_MS = 200;
 /** How long the disk counts as full after a failed write, which is more reliable than statfs. */
 const FULL_HOLD_MS = 2000;
@@ -48,6 +51,7 @@ export class DiskSpace implements DiskFullRetrier {
   readonly #reservePath: string;
   #timer: Timer | null = null;
   #isChecking = false;
+  #skippedChecks = 0;
   #freeBytes = Number.POSITIVE_INFINITY;
   #isFull = false;
   #hasReserveFile = false;
@@ -103,7 +107,7 @@ export class DiskSpace implements DiskFullRetrier {
     this.#updateIsFull();
     void this.#poll();
     this.#mayWaitForSpace = true;
-    this.#timer = this.#options.clock.every(CHECK_INTERVAL_MS, () => void this.#poll(), 'shared');
+    this.#timer = this.#options.clock.every(CHECK_INTERVAL_MS, () => this.#pollIfDue(), 'shared');
   }
 
   /** Writes that are waiting fail, and later ones do not wait. */
@@ -153,6 +157,13 @@ export class DiskSpace implements DiskFullRetrier {
     if (full)
       notice('Disk is full: writes that need more space are refused', { ...fields, freeBytesMin });
     else notice('Disk has free space again: writes are accepted', fields);
+  }
+
+  #pollIfDue(): void {
+    const skipsMax = Math.min(this.spareBytes / BYTES_PER_CHECK_MAX, SKIPPED_CHECKS_MAX);
+    if (!this.#isFull && ++this.#skippedChecks <= skipsMax) return;
+    this.#skippedChecks = 0;
+    void this.#poll();
   }
 
   async #poll(): Promise<void> {

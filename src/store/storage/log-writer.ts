@@ -39,7 +39,8 @@ export class LogWriter {
   readonly #onFatal: (error: Error) => void;
   readonly #fsyncLatency = new LatencyWindow();
   readonly #rounds: CommitRound[] = [newRound()];
-  readonly #syncTimer: Timer;
+  /** Null until the policy is first set to `interval`. */
+  #syncTimer: Timer | null = null;
   #policy: FsyncPolicy;
   #file: DiskFile;
   #busy = false;
@@ -69,7 +70,7 @@ export class LogWriter {
     this.#policy = policy;
     this.#clock = clock;
     this.#onFatal = onFatal;
-    this.#syncTimer = clock.every(SYNC_INTERVAL_MS, this.#onInterval);
+    this.#startSyncTimer();
   }
 
   get policy(): FsyncPolicy {
@@ -79,6 +80,7 @@ export class LogWriter {
   /** Takes effect with the next round. */
   set policy(policy: FsyncPolicy) {
     this.#policy = policy;
+    this.#startSyncTimer();
   }
 
   /** Bytes appended but not yet durable. */
@@ -128,7 +130,7 @@ export class LogWriter {
   fail(error: Error): void {
     if (this.#failed) return;
     this.#failed = true;
-    this.#syncTimer.cancel();
+    this.#syncTimer?.cancel();
     this.#rounds.length = 0;
     this.#onFatal(error);
   }
@@ -136,9 +138,14 @@ export class LogWriter {
   /** Writes and syncs what is queued, then accepts nothing more. */
   async close(): Promise<void> {
     await this.barrier(async () => {
-      this.#syncTimer.cancel();
+      this.#syncTimer?.cancel();
     });
     this.#failed = true;
+  }
+
+  #startSyncTimer(): void {
+    if (this.#policy !== 'interval' || this.#failed) return;
+    this.#syncTimer ??= this.#clock.every(SYNC_INTERVAL_MS, this.#onInterval);
   }
 
   readonly #onInterval = (): void => {

@@ -8,6 +8,9 @@ const MB = 2 ** 20;
 /** Reading the memory use costs a system call, so it is rare while memory is plentiful. */
 const CHECK_MS = 100;
 const TIGHT_CHECK_MS = 10;
+const CHECK_MS_MAX = 2000;
+/** Checks are spaced so that memory that grows at this rate is noticed before it is tight. */
+const GROWTH_BYTES_PER_MS = MB;
 /** The target for resident memory is twice the data limit, but at least this. */
 const TARGET_BYTES_MIN = 512 * MB;
 /** Above this share of the target, V8 starts its incremental collections earlier. */
@@ -43,10 +46,11 @@ export class GarbageLimit {
   check(dataBytes: number, dataLimit: number): void {
     const now = this.#clock.monotonic();
     if (now < this.#nextCheckAt) return;
-    this.#nextCheckAt = now + (this.#isMemoryTight ? TIGHT_CHECK_MS : CHECK_MS);
     const target = Math.min(this.#processLimit, Math.max(TARGET_BYTES_MIN, 2 * dataLimit));
     const { rss, used, heapUsed } = this.#process.memory();
     const isTight = rss > TIGHT_SHARE * target;
+    const safeMs = Math.min((TIGHT_SHARE * target - rss) / GROWTH_BYTES_PER_MS, CHECK_MS_MAX);
+    this.#nextCheckAt = now + (isTight ? TIGHT_CHECK_MS : Math.max(CHECK_MS, safeMs));
     if (isTight !== this.#isMemoryTight) this.#process.limitHeapGrowth?.(isTight);
     this.#isMemoryTight = isTight;
     this.#overheadBytes = Math.min(this.#overheadBytes, used - dataBytes);

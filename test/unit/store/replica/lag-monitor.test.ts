@@ -63,6 +63,18 @@ describe('a member', () => {
     expect(started.unsure).toBe(true);
   });
 
+  it('probes rarely under light load, and at once when the load rises', () => {
+    core.lastIndex++;
+    for (; now < 1500; now += 100) lag.turn(now, true);
+    expect(core.asked).toHaveLength(1);
+    advance(10);
+    expect(core.asked).toHaveLength(2);
+    answerProbe(100);
+    core.lastIndex++;
+    for (; now < 4000; now += 100) lag.turn(now, true);
+    expect(core.asked).toHaveLength(3);
+  });
+
   it("resumes after a pause once it has applied the leader's commit index", () => {
     now += 30_000;
     lag.turn(now);

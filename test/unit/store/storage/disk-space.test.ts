@@ -5,7 +5,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../src/platform/clock.js';
 import { openLevel } from '../../../../src/platform/key-value.js';
-import { DiskSpace } from '../../../../src/store/storage/disk-space.js';
+import { DiskSpace, type DiskSpaceOptions } from '../../../../src/store/storage/disk-space.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
 import { openStableStore } from '../../../../src/store/storage/stable-store.js';
 import { until } from '../../../harness/waiting.js';
@@ -28,7 +28,7 @@ afterEach(() => {
 /** A clock on which every delay ends at once. */
 const clock = { ...systemClock, after: (_: number, run: () => void) => systemClock.after(0, run) };
 
-function setup(overrides: { reserveBytes?: number; freeBytesMin?: number } = {}) {
+function setup(overrides: Partial<DiskSpaceOptions> = {}) {
   const full = new FullDisk();
   const directory = temporaryDirectory();
   const notices: string[] = [];
@@ -45,6 +45,34 @@ function setup(overrides: { reserveBytes?: number; freeBytesMin?: number } = {})
   spaces.push(space);
   return { full, directory, space, notices };
 }
+
+it.each([
+  [0.5, 20],
+  [3, 5],
+  [500, 2],
+])('with %f GB free, the disk is measured %i times in 20 intervals', async (gb, expected) => {
+  let measurements = 0;
+  let check = () => {};
+  const every = (_: number, run: () => void) => {
+    check = run;
+    return { cancel() {} };
+  };
+  const freeBytes = async () => {
+    measurements++;
+    return gb * 2 ** 30;
+  };
+  const { space } = setup({
+    clock: { ...clock, every },
+    disk: { ...new FullDisk().disk, freeBytes },
+  });
+  await space.start();
+  measurements = 0;
+  for (let interval = 0; interval < 20; interval++) {
+    await new Promise(setImmediate);
+    check();
+  }
+  expect(measurements).toBe(expected);
+});
 
 describe('the log', () => {
   it('subtracts its writes from the free space estimate between measurements', async () => {

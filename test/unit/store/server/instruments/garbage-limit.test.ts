@@ -30,3 +30,19 @@ test('garbage collection is not forced when memory is plentiful or the pause wou
   expect(collections(2048, 300, 60)).toBe(0);
   expect(collections(2048, 2048, 2048)).toBe(0);
 });
+
+test.each([
+  [100, 5],
+  [2400, 100],
+  [3000, 1000],
+])('a process that uses %i MB of 8 GB reads its memory use %i times in 10 s', (mb, expected) => {
+  let reads = 0;
+  let now = 0;
+  const memory = () => {
+    reads++;
+    return { rss: mb * MB, used: 0, heapUsed: 0, heapTotal: 0, external: 0 };
+  };
+  const garbageLimit = new GarbageLimit({ memory }, { monotonic: () => now }, 8192 * MB);
+  for (; now < 10_000; now += 10) garbageLimit.check(0, 4096 * MB);
+  expect(reads).toBe(expected);
+});
