@@ -107,6 +107,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The data disk of {{ $labels.instance }} will be full within 4 hours"
+      - alert: HeliosDiskLow
+        expr: helios_disk_low{job="helios"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A voter in the shard of {{ $labels.instance }} is low on disk space"
       - alert: HeliosMailNearDiskLimit
         expr: helios_external_bytes{job="helios"} / (helios_disk_hard_limit_bytes{job="helios"} > 0) > 0.8
         for: 5m

@@ -52,6 +52,7 @@ const CHECKS: readonly Check[] = [
   perMember(checkDiskLatency),
   perMember(checkValueFile),
   checkDiskLimit,
+  checkDiskLow,
   checkMaxmemory,
   checkHardMemoryLimit,
   perMember(checkMemoryUsage),
@@ -247,6 +248,8 @@ function checkLoading(info: InfoFields): CheckResult {
 
 function checkQuarantine(info: InfoFields): CheckResult {
   if (info.get('raft_quarantined') !== '1') return null;
+  // Missing mail bodies have their own finding.
+  if (numberIn(info, 'value_file_missing') > 0) return null;
   return [
     'problem',
     `its data differs from the others: ${info.get('raft_quarantine_reason')}`,
@@ -352,6 +355,14 @@ function checkDiskLimit({ members }: StoreView): Finding[] {
   const names = smallest.map(({ id }) => id).join(', ') || 'the smallest voter';
   const what = `queued mail takes ${bytesText(used)} of the disk limit, ${bytesText(limit)}`;
   const advice = `Mail beyond the limit counts as memory. Drain the queue, or give ${names} a larger disk.`;
+  return [{ level: 'warning', member: '', what, advice }];
+}
+
+/** Every member reports the same flag, whichever voter is low on space. */
+function checkDiskLow({ members }: StoreView): Finding[] {
+  if (!members.some(({ info }) => info?.get('helios_disk_low') === '1')) return [];
+  const what = 'a voter is low on disk space, so a mail backlog cannot grow';
+  const advice = 'Free up space on the fullest disk, or drain the queue.';
   return [{ level: 'warning', member: '', what, advice }];
 }
 

@@ -138,6 +138,7 @@ tests:
       - {series: 'helios_dataset_bytes{job="helios", instance="a"}', values: "85x90"}
       - {series: 'helios_memory_capacity_bytes{job="helios", instance="a"}', values: "100x90"}
       - {series: 'helios_memory_full{job="helios", instance="a"}', values: "1x90"}
+      - {series: 'helios_disk_low{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_disk_full{job="helios", instance="a"}', values: "1x90"}
       - {series: 'helios_external_bytes{job="helios", instance="a"}', values: "85x90"}
       - {series: 'helios_disk_hard_limit_bytes{job="helios", instance="a"}', values: "100x90"}
@@ -161,6 +162,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios, instance: a, severity: warning}
             exp_annotations: {summary: a uses 85% of its memory capacity}
+      - eval_time: 10m
+        alertname: HeliosDiskLow
+        exp_alerts:
+          - exp_labels: {job: helios, instance: a, severity: warning}
+            exp_annotations: {summary: A voter in the shard of a is low on disk space}
       - eval_time: 10m
         alertname: HeliosMailNearDiskLimit
         exp_alerts:

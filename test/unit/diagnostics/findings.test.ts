@@ -58,8 +58,12 @@ describe('findingsIn', () => {
       'warning b: it cannot write mail to its disk, and keeps 2.0 MB in memory',
     ],
     [
-      { value_file_failing: 1, value_file_missing: 3 },
+      { value_file_failing: 1, value_file_missing: 3, raft_quarantined: 1 },
       'problem b: it refuses clients: queued mail fits neither its disk nor its memory',
+    ],
+    [
+      { helios_disk_low: 1 },
+      'warning : a voter is low on disk space, so a mail backlog cannot grow',
     ],
     [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
     [
