@@ -97,6 +97,17 @@ export class ExternalValues {
     throw new UnreadableValueError('a deleted value was read');
   }
 
+  /** Frees the content of a value that is still in use. */
+  drop(value: ExternalString): void {
+    if (this.#droppedValues.has(value)) return;
+    if (value.location !== null) this.#policy!.storage.free(value.location);
+    else this.#unbuffer(value);
+    value.text = null;
+    value.location = null;
+    this.#dropped++;
+    this.#droppedValues.add(value);
+  }
+
   /** Throws if any value was dropped. */
   requireAll(): void {
     if (this.#dropped > 0) throw droppedError();
@@ -121,11 +132,11 @@ export class ExternalValues {
       this.#isFailing = value.location === null;
       if (this.#isFailing && this.#bufferedBytes <= memoryBytesMax()) break;
       if (this.#isFailing) {
-        this.#dropped++;
-        this.#droppedValues.add(value);
+        this.drop(value);
+      } else {
+        this.#unbuffer(value);
+        value.text = null;
       }
-      this.#unbuffer(value);
-      value.text = null;
       if (!this.#isBufferFull) break;
       if (this.#bufferedBytes <= target) return true;
     }

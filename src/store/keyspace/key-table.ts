@@ -118,9 +118,11 @@ export class KeyTable implements RecordOwner {
   /** The table's creator and each caller of `retain` call this once. */
   release(): void {
     if (--this.#references > 0 || !this.hasExternalStrings) return;
-    for (const value of this.#heapValues) {
-      if (value instanceof ExternalString) this.#externalValues!.release(value);
-    }
+    for (const value of this.externalStrings()) this.#externalValues!.release(value);
+  }
+
+  externalStrings(): ExternalString[] {
+    return this.#heapValues.filter((value) => value instanceof ExternalString);
   }
 
   /** Subtracts this table's size from its current byte counter, and counts it in `total`. */

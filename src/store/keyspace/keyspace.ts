@@ -182,6 +182,13 @@ export class Keyspace implements DatabaseOwner {
     for (const database of this.databases) database.flush();
   }
 
+  /** Keeps the keys, but frees the contents of all external strings. They become unreadable. */
+  dropExternalValues(): void {
+    for (const { table } of this.databases) {
+      for (const value of table.externalStrings()) this.externalValues.drop(value);
+    }
+  }
+
   /** Swaps contents with another keyspace, into which a snapshot was loaded. */
   adopt(other: Keyspace): void {
     for (const database of this.databases) {

@@ -274,7 +274,7 @@ function makeAdministration(
 function makeValueMaintenance(
   { opened, reload, reloadBackoff }: AssemblyOptions,
   context: GroupContext,
-  { integrity, diskMonitor }: DataPathParts,
+  { integrity, applier, diskMonitor }: DataPathParts,
   transfer: StateTransfer,
 ): ValueMaintenance {
   return new ValueMaintenance({
@@ -282,8 +282,9 @@ function makeValueMaintenance(
     file: opened.valueFile,
     space: opened.space,
     integrity,
+    applier,
     diskMonitor,
-    isReceiving: () => transfer.isStaging,
+    isReceiving: () => transfer.receiver.isReceiving || transfer.isStaging,
     reload,
     reloadBackoff,
   });
@@ -384,6 +385,7 @@ function makeSnapshots(
     links.identityOf(id)?.timeline?.id === timelines.current?.id;
   const transfer = new StateTransfer({
     ...shared,
+    space: opened.space,
     applier,
     durable,
     due,

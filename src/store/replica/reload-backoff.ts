@@ -11,6 +11,8 @@ const INCIDENT_GAP_MS = 3_600_000;
 const POLL_MS = 200;
 
 export class ReloadBackoff {
+  /** The last entry that needed a dropped body; 0 for none. */
+  failedIndex = 0;
   readonly #clock: Clock;
   #delayMs = 0;
   /** Monotonic ms. */

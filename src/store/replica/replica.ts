@@ -205,7 +205,7 @@ export class Replica {
     try {
       const now = this.#clock.monotonic();
       const { lag } = this.#parts;
-      lag.turn(now);
+      lag.turn(now, this.timers.asleep);
       if (!lag.unsure) this.#writes.forward();
       this.#writes.append(now);
       this.#processReady();
@@ -294,6 +294,10 @@ export class Replica {
   #applyCommitted(): void {
     if (this.#isDataReplaced) return;
     const { applier, integrity, own } = this.#parts;
+    if (applier.isBlocked) {
+      this.#parts.values.requestSnapshot();
+      return;
+    }
     const before = this.#machine.appliedIndex;
     this.#writes.committed(this.#core.commitIndex);
     own.trimMemoryIfAlone();

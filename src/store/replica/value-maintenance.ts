@@ -9,13 +9,15 @@ import type { DiskMonitor } from './disk-monitor.js';
 import type { GroupContext } from './group-context.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import type { Integrity } from './snapshots/integrity.js';
+import type { Applier } from './writes/applier.js';
 
 export interface ValueMaintenanceParts extends GroupContext {
   readonly file: ValueFile;
   readonly space: Pick<DiskSpace, 'spareBytes'>;
   readonly integrity: Pick<Integrity, 'quarantined' | 'replaceData'>;
+  readonly applier: Pick<Applier, 'isBlocked'>;
   readonly diskMonitor: Pick<DiskMonitor, 'othersCanLead'>;
-  /** True while a snapshot from another member is being loaded or installed. */
+  /** True while a snapshot from another member is being received, loaded or installed. */
   readonly isReceiving: () => boolean;
   /** Restarts the member within the process, from its own snapshot and log. */
   readonly reload: (reason: string) => void;
@@ -56,6 +58,16 @@ export class ValueMaintenance {
     this.#trackDropped();
     if (this.#isWorking || !(this.#values.spill(SPILL_STEP_BYTES) || this.#shouldShrink)) return;
     this.#work().catch(this.#parts.fatal);
+  }
+
+  /**
+   * Call when the applier is blocked. The data cannot advance any more, so its remaining values
+   * are dropped to make room for the snapshot that replaces it.
+   */
+  requestSnapshot(): void {
+    const { integrity, machine } = this.#parts;
+    integrity.replaceData('a write needs a mail body that was dropped', machine.appliedIndex + 1);
+    machine.keyspace.dropExternalValues();
   }
 
   stop(): void {
@@ -117,11 +129,17 @@ export class ValueMaintenance {
   #recoverDropped(): void {
     const { space, file, store, machine, integrity, diskMonitor, reload } = this.#parts;
     const { totalBytes, externalBytes } = machine.keyspace;
+    if (this.#parts.applier.isBlocked) {
+      // There may be no leader, or its snapshot may not fit.
+      reload('retrying a write that needs a dropped mail body');
+      return;
+    }
     if (integrity.quarantined) return;
-    if (space.spareBytes + file.bytes > (store.snapshot?.bytes ?? 0) + store.logBytes) {
+    const storedBytes = (store.snapshot?.bytes ?? 0) + store.logBytes;
+    if (space.spareBytes + file.bytes > Math.max(storedBytes, externalBytes)) {
       reload('the disk has room for the mail queue again');
     } else if (space.spareBytes > totalBytes + externalBytes && diskMonitor.othersCanLead()) {
-      integrity.replaceData('mail bodies did not fit on the disk');
+      integrity.replaceData('mail bodies did not fit on the disk', machine.appliedIndex);
     }
   }
 }

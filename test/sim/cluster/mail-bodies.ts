@@ -114,7 +114,7 @@ export class MailBodiesRun extends BaseRun {
     victim.repair();
   }
 
-  /** The member cannot apply these writes yet. It must wait for disk space instead of exiting. */
+  /** The member cannot apply these writes yet. It needs disk space or the leader's snapshot. */
   async #editDroppedValues(victim: SimHost): Promise<void> {
     this.count('full disk: edit of a dropped value');
     const client = this.#connect(this.#leader!);
@@ -128,7 +128,17 @@ export class MailBodiesRun extends BaseRun {
       await client.call(`RENAME plain:moved ${key}`);
     }
     await this.runFor(6000, () => false);
+    if (this.pick(false, true)) await this.#drainWithoutRepair(victim);
     victim.repair();
+  }
+
+  /** The member's value file stays unusable, so its own log can never be applied. */
+  async #drainWithoutRepair(victim: SimHost): Promise<void> {
+    this.count('full disk: drain after an edit');
+    victim.disk.faultState.scratchWrites = 'ENOSPC';
+    victim.disk.faultState.bytesLeft = 2 * FREE_BYTES_MIN;
+    await this.#deleteAllBut(0);
+    await this.#expectIntact();
   }
 
   /** The member's own snapshot and log no longer fit, but a new snapshot from the leader does. */

@@ -41,6 +41,7 @@ import {
 import { damagedSnapshot } from '../../storage/storage-errors.js';
 import type { ValueFile } from '../../storage/value-file.js';
 import { addressesOf, parseRoster } from '../membership/member-addresses.js';
+import type { ReloadBackoff } from '../reload-backoff.js';
 import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
 import { markOf, type SnapshotMark } from '../snapshots/snapshot-schedule.js';
 import { entryOf } from '../writes/core-entry.js';
@@ -64,6 +65,7 @@ export interface OpenOptions extends MemberValueOptions {
   readonly logPieceBytes?: number;
   /** Memory for the tail of the log. The entries before the tail are applied from disk. */
   readonly logTailBytes?: number;
+  readonly reloadBackoff?: ReloadBackoff;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -298,13 +300,13 @@ async function openDirectories(
 }
 
 async function loadState(
-  { config, platform: { disk, clock }, logger }: OpenOptions,
+  { config, platform: { disk, clock }, logger, reloadBackoff }: OpenOptions,
   machine: Machine,
   log: RecoveredLog,
 ): Promise<LoadedState> {
   const snapshot = await loadSnapshot(machine, log.store, disk, logger);
   const snapshotMark = markOf(machine);
-  const entryApplier = new EntryApplier(machine, config.skipEntry, logger);
+  const entryApplier = new EntryApplier(machine, config.skipEntry, logger, reloadBackoff);
   const applied = await replayPrefix(log.readPrefix(), snapshot, entryApplier, clock, logger);
   const entries = log.records.map(entryOf);
   if (!config.raftEnabled) requireSingleMember(newestMembership({ entries, applied }), config);

@@ -13,7 +13,10 @@ import { NULL_RESULT_SINK } from './own-data.js';
 /** The node answers probes between slices. */
 const SLICE_MS = 20;
 
-/** Resolves with the position of the last applied entry, or with `snapshot` if there is none. */
+/**
+ * Resolves with the position of the last entry, or with `snapshot` if there is none. If the applier
+ * is blocked, the machine stays behind that position, and the member starts in quarantine.
+ */
 export async function replayPrefix(
   prefix: RecordBatches,
   snapshot: SnapshotMeta | null,
@@ -28,7 +31,7 @@ export async function replayPrefix(
   for await (const records of prefix) {
     for (const logged of records) {
       const { index, term, membership } = entryOf(logged);
-      applier.apply(logged, NULL_RESULT_SINK);
+      if (!applier.isBlocked) applier.apply(logged, NULL_RESULT_SINK);
       // A log without a snapshot begins with a membership.
       applied = { index, term, membership: membership ?? applied!.membership };
       bytes += logged.bytes.length;

@@ -17,6 +17,8 @@ import { DigestComparison } from './digest-comparison.js';
 const DIGEST_WAIT_MS = 5000;
 /** Interval between snapshot requests, which rotate among the healthy members. */
 const SNAPSHOT_REQUEST_INTERVAL_MS = 1000;
+/** Incomplete data may wait for hours until a snapshot fits on the disk. */
+const INCOMPLETE_REQUEST_INTERVAL_MS_MAX = 30_000;
 
 export interface IntegrityParts extends GroupContext {
   /** The quarantine has begun: fail the requests clients are waiting on. */
@@ -106,7 +108,9 @@ export class Integrity {
   poll(): void {
     const { core, links, clock } = this.#parts;
     if (!core.quarantined || clock.monotonic() < this.#nextRequestAt) return;
-    this.#nextRequestAt = clock.monotonic() + SNAPSHOT_REQUEST_INTERVAL_MS;
+    const steps = this.#isIncomplete ? this.#snapshotRequests + 1 : 1;
+    const ms = Math.min(steps * SNAPSHOT_REQUEST_INTERVAL_MS, INCOMPLETE_REQUEST_INTERVAL_MS_MAX);
+    this.#nextRequestAt = clock.monotonic() + ms;
     const right = this.#comparison.majorityDigest(this.#mismatchIndex, core.membership);
     const isHolder = (id: string): boolean =>
       this.#isIncomplete
@@ -119,12 +123,13 @@ export class Integrity {
     links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, core.firstIndex - 1));
   }
 
-  /** Enters quarantine to replace incomplete data with a current snapshot of the leader. */
-  replaceData(reason: string): void {
-    const { machine, logger } = this.#parts;
+  /** Enters quarantine to replace incomplete data with a leader's snapshot from `index` on. */
+  replaceData(reason: string, index: number): void {
+    const { logger } = this.#parts;
     logger.warn("Replacing this member's data with the leader's snapshot", { reason });
     this.#isIncomplete = true;
-    this.#beginQuarantine(machine.appliedIndex, reason);
+    this.#snapshotRequests = 0;
+    this.#beginQuarantine(index, reason);
   }
 
   /** The data was replaced. Clients are served again when the machine has applied `until`. */

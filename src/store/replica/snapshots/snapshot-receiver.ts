@@ -50,6 +50,7 @@ export interface ReceiverPort {
   readonly clock: Clock;
   /** This node's term. Streams of an older term are refused. */
   term(): number;
+  hasRoomFor(bytes: number): boolean;
   createSink(): Promise<SnapshotSink>;
   /** Takes ownership of a complete, durable snapshot. Resolves with an error message or ''. */
   onReceived(snapshot: ReceivedSnapshot): Promise<string>;
@@ -83,6 +84,10 @@ export class SnapshotReceiver {
 
   constructor(port: ReceiverPort) {
     this.#port = port;
+  }
+
+  get isReceiving(): boolean {
+    return this.#incoming !== null;
   }
 
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void {
@@ -131,6 +136,11 @@ export class SnapshotReceiver {
     const rival = this.#competingSender(link, begin);
     if (rival !== null) {
       this.#refuse(link, `a snapshot of ${rival} is on its way`);
+      return;
+    }
+    const partial = this.#incoming?.part ?? this.#resumable;
+    if (!this.#port.hasRoomFor(begin.bytes - (partial?.received ?? 0))) {
+      this.#refuse(link, `the disk has no room for ${begin.bytes} bytes`);
       return;
     }
     link.pause();

@@ -7,6 +7,7 @@ import { Pacer } from '../../../platform/pacer.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { MachineState } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
+import type { DiskSpace } from '../../storage/disk-space.js';
 import { loadRdb } from '../../storage/rdb/reader.js';
 import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { Applier } from '../writes/applier.js';
@@ -18,6 +19,7 @@ import type { SnapshotSchedule } from './snapshot-schedule.js';
 import { SLICE_MS } from './snapshot-walk.js';
 
 export interface TransferParts extends SnapshotParts {
+  readonly space: Pick<DiskSpace, 'spareBytes'>;
   readonly applier: Applier;
   readonly durable: DurableStream;
   readonly due: SnapshotSchedule;
@@ -45,11 +47,12 @@ export class StateTransfer {
   #loading = 0;
 
   constructor(parts: TransferParts) {
-    const { clock, core, store, logger, links } = parts;
+    const { clock, core, store, logger, links, applier, space } = parts;
     this.#parts = parts;
     this.receiver = new SnapshotReceiver({
       clock,
       term: () => core.term,
+      hasRoomFor: (bytes) => !applier.isBlocked || bytes < space.spareBytes,
       createSink: () => store.createSnapshot(),
       onReceived: (snapshot) => this.#stage(snapshot),
       onFailed: (from, reason) => logger.warn('Snapshot not received', { from, reason }),

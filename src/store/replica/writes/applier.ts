@@ -43,6 +43,11 @@ export class Applier {
     return this.#entries.lastSkipped;
   }
 
+  /** True if nothing can be applied until the data is reloaded or replaced. */
+  get isBlocked(): boolean {
+    return this.#entries.isBlocked;
+  }
+
   /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
   repeatTo(index: number): void {
     this.#replayEnd = index;
@@ -54,7 +59,7 @@ export class Applier {
     if (machine.appliedIndex >= this.#core.commitIndex) return true;
     assert(!this.#core.quarantined, 'nothing is applied to quarantined data');
     const deadline = this.#clock.monotonic() + SLICE_MS;
-    while (machine.appliedIndex < this.#core.commitIndex) {
+    while (machine.appliedIndex < this.#core.commitIndex && !this.isBlocked) {
       const entries = this.#core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
       // Committed, but not durable here yet: the completed write starts the next turn.
       if (entries.length === 0) return true;
@@ -63,7 +68,7 @@ export class Applier {
         this.#entries.apply(entry.body, entry.index > this.#replayEnd ? this.#sink : NO_RESULTS);
         assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
-        if (this.#clock.monotonic() > deadline) break;
+        if (this.#clock.monotonic() > deadline || this.isBlocked) break;
       }
       this.#core.applied(machine.appliedIndex);
       if (this.#clock.monotonic() > deadline) break;

@@ -3,10 +3,12 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
+import { MissingValueError } from '../../../base/value-storage.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Machine, ResultSink } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { crcOf } from '../../storage/record.js';
+import type { ReloadBackoff } from '../reload-backoff.js';
 
 const PREVIEW_LENGTH_MAX = 60;
 
@@ -16,19 +18,28 @@ export class EntryApplier {
   readonly #machine: Machine;
   readonly #logger: Pick<Logger, 'warn' | 'error'>;
   readonly #crcsToSkip = new Map<number, string>();
+  readonly #reloads: Pick<ReloadBackoff, 'failedIndex'>;
 
   /** Construct this after loading the snapshot and before applying any entry. */
   constructor(
     machine: Machine,
     skips: readonly EntryMark[],
     logger: Pick<Logger, 'warn' | 'error'>,
+    reloads: Pick<ReloadBackoff, 'failedIndex'> = { failedIndex: 0 },
   ) {
+    this.#reloads = reloads;
     this.#machine = machine;
     this.#logger = logger;
     for (const { index, crc } of skips) {
       if (index > machine.appliedIndex) this.#crcsToSkip.set(index, crc);
       else logger.warn('-skip-entry has no effect: the entry is in the snapshot', { index, crc });
     }
+  }
+
+  /** True if the next entry failed on a dropped mail body before a reload, and could fail again. */
+  get isBlocked(): boolean {
+    const { appliedIndex, keyspace } = this.#machine;
+    return appliedIndex + 1 === this.#reloads.failedIndex && keyspace.externalValues.dropped > 0;
   }
 
   apply(logged: LoggedRecord, sink: ResultSink): void {
@@ -40,6 +51,7 @@ export class EntryApplier {
     try {
       this.#machine.apply(record, sink);
     } catch (error) {
+      if (error instanceof MissingValueError) this.#reloads.failedIndex = record.index;
       if (error instanceof OperationalError) throw error;
       throw this.#reportApplyFailure(logged, error);
     }

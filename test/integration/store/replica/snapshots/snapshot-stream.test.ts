@@ -60,6 +60,7 @@ function createReceiver(outcome: () => Promise<string> = async () => ''): Receiv
   const receiver = new SnapshotReceiver({
     clock: systemClock,
     term: () => 3,
+    hasRoomFor: () => true,
     createSink: async () => new SnapshotSink(systemDisk, join(directory, `temp-${++state.sinks}`)),
     onReceived: (snapshot) => {
       state.received.push(snapshot);
