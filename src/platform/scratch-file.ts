@@ -1,4 +1,4 @@
-// Temporary files with positional I/O. A scratch file has no name and is never synced, so the
+// Temporary files with positional I/O. A scratch file is not durable. It has no name, so the
 // operating system frees its space when it is closed or the process dies.
 
 import { randomUUID } from 'node:crypto';
@@ -28,6 +28,11 @@ export interface Volume {
 const TMPFS_MAGIC = 0x01021994;
 const RAMFS_MAGIC = 0x858458f6;
 const PREFETCH_BYTES = 2 ** 20;
+/**
+ * Write-back starts at this size. The kernel would collect gigabytes and write them in one burst,
+ * which stalls the syncs of the log.
+ */
+const DIRTY_BYTES_MAX = 4 * 2 ** 20;
 
 export function volumeOf(directory: string): Volume {
   const { blocks, bavail, bsize, type } = attempt('statfs', directory, () =>
@@ -67,6 +72,8 @@ class SystemScratchFile implements ScratchFile {
   readonly #discarded = Buffer.allocUnsafeSlow(PREFETCH_BYTES);
   /** Prefetches run one at a time, to leave the thread pool to the log's syncs. */
   #lastPrefetch = Promise.resolve();
+  #dirtyBytes = 0;
+  #writingBack: Promise<void> | null = null;
 
   constructor(fd: number, path: string) {
     this.#fd = fd;
@@ -79,6 +86,17 @@ class SystemScratchFile implements ScratchFile {
         at += fs.writeSync(this.#fd, bytes, at, bytes.length - at, position + at);
       }
     });
+    this.#dirtyBytes += bytes.length;
+    if (this.#dirtyBytes >= DIRTY_BYTES_MAX) this.#writingBack ??= this.#writeBack();
+  }
+
+  /** Errors are ignored, because readers verify the contents. */
+  async #writeBack(): Promise<void> {
+    while (this.#dirtyBytes >= DIRTY_BYTES_MAX) {
+      this.#dirtyBytes = 0;
+      await new Promise((done) => fs.fdatasync(this.#fd, done));
+    }
+    this.#writingBack = null;
   }
 
   read(position: number, target: Uint8Array): void {
@@ -108,7 +126,7 @@ class SystemScratchFile implements ScratchFile {
   }
 
   async close(): Promise<void> {
-    await this.#lastPrefetch;
+    await Promise.all([this.#lastPrefetch, this.#writingBack]);
     // An error is harmless, because the contents are no longer needed.
     await new Promise((done) => fs.close(this.#fd, done));
   }
