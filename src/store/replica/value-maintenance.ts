@@ -6,6 +6,7 @@ import type { ExternalValues } from '../keyspace/external-values.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import type { ValueFile } from '../storage/value-file.js';
 import type { DiskMonitor } from './disk-monitor.js';
+import { DrainWatch } from './drain-watch.js';
 import type { GroupContext } from './group-context.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import type { Integrity } from './snapshots/integrity.js';
@@ -37,6 +38,7 @@ const SETTLE_MS = 2000;
 export class ValueMaintenance {
   readonly #parts: ValueMaintenanceParts;
   readonly #values: ExternalValues;
+  readonly #drain: DrainWatch;
   #isWorking = false;
   #isStopped = false;
   #shrinkAfter = 0;
@@ -46,6 +48,7 @@ export class ValueMaintenance {
 
   constructor(parts: ValueMaintenanceParts) {
     this.#parts = parts;
+    this.#drain = new DrainWatch(parts.clock);
     this.#values = parts.machine.keyspace.externalValues;
   }
 
@@ -91,7 +94,9 @@ export class ValueMaintenance {
     const { file, space, clock } = this.#parts;
     const isLow = space.spareBytes < LOW_DISK_FACTOR * file.bytes;
     const slack = (isLow ? LOW_DISK_SLACK_FACTOR : SLACK_FACTOR) * file.usedBytes;
-    return file.bytes > file.usedBytes + slack && clock.monotonic() >= this.#shrinkAfter;
+    const hasSlack = file.bytes > file.usedBytes + slack;
+    const isDue = isLow ? hasSlack : this.#drain.shouldReclaim(hasSlack, file.usedBytes);
+    return isDue && clock.monotonic() >= this.#shrinkAfter;
   }
 
   #trackFailures(): void {

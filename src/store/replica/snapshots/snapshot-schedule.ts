@@ -6,6 +6,7 @@ import type { Clock } from '../../../platform/clock.js';
 import { WORK_PER_MS } from '../../keyspace/work.js';
 import type { Machine } from '../../machine/machine.js';
 import type { LogStore } from '../../storage/log-store.js';
+import { DrainWatch } from '../drain-watch.js';
 
 export interface SnapshotPolicy {
   /** A snapshot is due after this many writes, if the log is large enough; 0 for never. */
@@ -57,6 +58,7 @@ export class SnapshotSchedule {
   readonly #machine: ScheduledMachine;
   readonly #store: Pick<LogStore, 'logBytes' | 'snapshot'>;
   readonly #capacity: { readonly hardLimit: number };
+  readonly #drain: DrainWatch;
   /** Wall clock when the last snapshot ended. */
   #endedAtUnixMs: number;
   /** Monotonic time when the last snapshot ended. */
@@ -82,6 +84,7 @@ export class SnapshotSchedule {
     this.#clock = clock;
     this.#machine = machine;
     this.#store = store;
+    this.#drain = new DrainWatch(clock);
     this.#endedAtUnixMs = clock.now();
     this.#endedAt = clock.monotonic();
     this.#lastMark = loaded;
@@ -152,7 +155,8 @@ export class SnapshotSchedule {
     const now = this.#clock.monotonic();
     const age = now - this.#endedAt;
     if (age < intervalMsMin) return false;
-    if (this.#hasShrunk || this.#isComparisonDue(now)) return true;
+    if (this.#drain.shouldReclaim(this.#hasShrunk, this.#machine.keyspace.totalBytes)) return true;
+    if (this.#isComparisonDue(now)) return true;
     if (writes === 0) return false;
     if (this.#isReplaySlow) return true;
     const isWorthwhile = logBytes >= LOG_SHARE_MIN * this.#snapshotBytes;

@@ -62,9 +62,18 @@ describe('a snapshot', () => {
     machine.keyspace.totalBytes = 51 * MB;
     expect(dueAt(POLICY.intervalMsMin)).toBe(false);
     machine.keyspace.totalBytes = 49 * MB;
-    expect(schedule.due).toBe(true);
+    expect([20_000, 23_000].map(dueAt)).toEqual([false, true]);
     schedule.succeeded(schedule.mark());
     expect(dueAt(2 * DAY)).toBe(false);
+  });
+
+  it('waits while a backlog drains, but not while its size fluctuates', () => {
+    const { machine, dueAt } = memberWith(100 * MB);
+    const due = [49, 40, 30, 20, 10, 15, 10].map((megabytes, step) => {
+      machine.keyspace.totalBytes = megabytes * MB;
+      return dueAt(POLICY.intervalMsMin + 2000 * step);
+    });
+    expect(due.indexOf(true)).toBe(6);
   });
 
   it('of large data is due at each interval while restarts cannot stream the log', () => {
