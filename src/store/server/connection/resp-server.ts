@@ -352,6 +352,6 @@ export class RespServer implements SessionServer {
     this.#lastHour.sample();
     for (const session of [...this.clients.values()]) session.check(now);
     this.#clientMemory.check();
-    this.#idleCollector.check(bytes);
+    this.#idleCollector.check(bytes, this.stats.callsOn('read') + this.group.machine.writes);
   }
 }

@@ -20,6 +20,11 @@ const IDLE_CHECKS_MIN = 6;
  * checks, the required idle time doubles.
  */
 const IDLE_CHECKS_MAX = 300;
+/**
+ * With more requests than this between checks, the idle collection is skipped. Clients would notice
+ * its pause, and the node allocates enough for V8 to collect by itself.
+ */
+const IDLE_REQUESTS_MAX = 5;
 /** Maximum live heap for a forced collection, which blocks for about 1 ms per MB. */
 const LIVE_HEAP_MAX = 128 * 2 ** 20;
 /**
@@ -41,6 +46,7 @@ export class ReleasedMemory {
   #gcBackoff = 0;
   #checksUntilGc = 0;
   #lastCpuSeconds = 0;
+  #lastRequests = 0;
   /** Number of consecutive idle checks. */
   #idleChecks = Number.POSITIVE_INFINITY;
   /** Idle checks required before the first collection. */
@@ -55,13 +61,15 @@ export class ReleasedMemory {
     this.#usedAtStart = process.memory().used;
   }
 
-  /** Call once per second with the data size. */
-  check(bytes: number): void {
-    this.#collectWhenIdle(bytes);
+  /** Call once per second with the data size and the total number of reads and writes. */
+  check(bytes: number, requests = 0): void {
+    const isServing = requests - this.#lastRequests > IDLE_REQUESTS_MAX;
+    this.#lastRequests = requests;
+    this.#collectWhenIdle(bytes, isServing);
     this.#collectAfterDeletion(bytes);
   }
 
-  #collectWhenIdle(bytes: number): void {
+  #collectWhenIdle(bytes: number, isServing: boolean): void {
     const seconds = this.#cpuSeconds();
     const isBusy = seconds - this.#lastCpuSeconds > IDLE_CPU_SECONDS_MAX;
     this.#lastCpuSeconds = seconds;
@@ -80,7 +88,7 @@ export class ReleasedMemory {
     const isTime =
       this.#idleChecks === this.#idleChecksNeeded ||
       this.#idleChecks === this.#idleChecksNeeded + IDLE_CHECKS_MIN;
-    if (isTime && this.#process.memory().heapUsed < SMALL_HEAP_BYTES) this.#collect();
+    if (isTime && !isServing && this.#process.memory().heapUsed < SMALL_HEAP_BYTES) this.#collect();
   }
 
   /**

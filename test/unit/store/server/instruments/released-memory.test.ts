@@ -57,7 +57,11 @@ it('collection is left to V8 when little was deleted or much data remains', () =
 });
 
 /** Runs 1,000 checks, busy where `isBusy` says so, and returns those that collected garbage. */
-function idleCollections(isBusy: (check: number) => boolean, heapUsed = 30 * MB): number[] {
+function idleCollections(
+  isBusy: (check: number) => boolean,
+  heapUsed = 30 * MB,
+  requestsPerCheck = 0,
+): number[] {
   const found: number[] = [];
   let check = 0;
   let user = 0;
@@ -71,7 +75,7 @@ function idleCollections(isBusy: (check: number) => boolean, heapUsed = 30 * MB)
   });
   for (; check < 1000; check++) {
     user += isBusy(check) ? 0.5 : 0.02;
-    released.check(0);
+    released.check(0, check * requestsPerCheck);
   }
   return found;
 }
@@ -80,6 +84,12 @@ it('garbage is collected twice when a small process is quiet after work', () => 
   const works = (check: number): boolean => check < 5 || check === 500;
   expect(idleCollections(works)).toEqual([10, 16, 506, 512]);
   expect(idleCollections(works, 500 * MB)).toEqual([]);
+});
+
+it('a node with light traffic skips the idle collections', () => {
+  const works = (check: number): boolean => check < 5;
+  expect(idleCollections(works, 30 * MB, 1)).toEqual([10, 16]);
+  expect(idleCollections(works, 30 * MB, 10)).toEqual([]);
 });
 
 it('an idle collection waits as long as the preceding work lasted, up to five minutes', () => {
