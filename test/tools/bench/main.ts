@@ -26,7 +26,7 @@ import { relay } from './relay.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
-import { platform, reads, throttle, writes } from './throughput.js';
+import { freshWrites, platform, reads, throttle, writes } from './throughput.js';
 import { tokenExpiry } from './token-expiry.js';
 import { workloads } from './workloads.js';
 
@@ -51,6 +51,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   eviction: { about: 'write errors of a full cache', run: eviction },
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
+  'fresh-writes': { about: 'SET in the first 5 s after a start', run: freshWrites },
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },

@@ -12,6 +12,7 @@ import {
   redisReplicated,
   startHeliosCluster,
   startHeliosNode,
+  stopTargets,
   type Target,
 } from './targets.js';
 
@@ -21,6 +22,7 @@ const TURNS = 5;
 const SECONDS = 0.4;
 /** Not measured. V8 takes several seconds to optimize code that runs once per batch. */
 const WARM_UP_ROUNDS = 3;
+const FRESH_SECONDS = 5;
 const SET = ['SET', 'k:#', 'v:#ab'];
 const GET = ['GET', 'k:#'];
 
@@ -99,6 +101,24 @@ export async function* writes(bench: Bench): AsyncGenerator<Figure> {
   const goals = { 1: atLeast(1.2), 16: atLeast(1.2), 64: atLeast(1.2) };
   const ours = [{ what: 'SET, three nodes (redis: with WAIT 1)', target: three, goals }];
   yield* compare(bench, SET, replicated, ours, [1, 16, 64]);
+}
+
+/** The first seconds of new processes, in which V8 has not optimized the code yet. */
+export async function* freshWrites({ load, rounds }: Bench): AsyncGenerator<Figure> {
+  const rateOf = async ({ port }: Target, wait: boolean): Promise<number> => {
+    const options = { keys: KEYS, seconds: FRESH_SECONDS, pipeline: 1, wait };
+    const { requests, seconds } = load(port, SET, options);
+    await stopTargets();
+    return requests / seconds;
+  };
+  const ours: number[] = [];
+  const base: number[] = [];
+  for (let round = 0; round < rounds; round++) {
+    ours.push(await rateOf(await startHeliosCluster('every'), false));
+    base.push(await rateOf(await redisReplicated(), true));
+  }
+  const what = 'SET, three nodes (redis: with WAIT 1), pipeline 1';
+  yield { what, unit: '/s', ...medianPair(ours, base) };
 }
 
 export async function* platform(bench: Bench): AsyncGenerator<Figure> {
