@@ -248,8 +248,6 @@ function checkLoading(info: InfoFields): CheckResult {
 
 function checkQuarantine(info: InfoFields): CheckResult {
   if (info.get('raft_quarantined') !== '1') return null;
-  // Missing mail bodies have their own finding.
-  if (numberIn(info, 'value_file_missing') > 0) return null;
   return [
     'problem',
     `its data differs from the others: ${info.get('raft_quarantine_reason')}`,
@@ -361,7 +359,7 @@ function checkDiskLimit({ members }: StoreView): Finding[] {
 /** Every member reports the same flag, whichever voter is low on space. */
 function checkDiskLow({ members }: StoreView): Finding[] {
   if (!members.some(({ info }) => info?.get('helios_disk_low') === '1')) return [];
-  const what = 'a voter is low on disk space, so a mail backlog cannot grow';
+  const what = 'a voter is low on disk space, so new mail may be refused';
   const advice = 'Free up space on the fullest disk, or drain the queue.';
   return [{ level: 'warning', member: '', what, advice }];
 }

@@ -29,7 +29,7 @@ const TMPFS_MAGIC = 0x01021994;
 const RAMFS_MAGIC = 0x858458f6;
 const PREFETCH_BYTES = 2 ** 20;
 /**
- * Write-back starts at this size. The kernel would collect gigabytes and write them in one burst,
+ * Write-back starts after this many unsynced bytes. The kernel would write gigabytes in one burst,
  * which stalls the syncs of the log.
  */
 const DIRTY_BYTES_MAX = 4 * 2 ** 20;

@@ -289,10 +289,8 @@ const RAFT_METRICS: readonly MetricRow[] = [
   gauge('helios_disk_full', '1: less free space than disk_free_min', ({ status }) =>
     Number(status.disk.full),
   ),
-  gauge(
-    'helios_disk_low',
-    '1: a voter is low on disk, so a mail backlog cannot grow',
-    ({ server }) => Number(server.group.isDiskLow),
+  gauge('helios_disk_low', '1: a voter is low on disk, so new mail may be refused', ({ server }) =>
+    Number(server.group.isDiskLow),
   ),
   gauge('helios_disk_refusing_growth', '1: writes that need more space are refused', ({ status }) =>
     Number(status.disk.refusing),

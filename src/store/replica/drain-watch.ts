@@ -9,7 +9,7 @@ const INTERVAL_MS = 3000;
 
 export class DrainWatch {
   readonly #clock: Pick<Clock, 'monotonic'>;
-  /** Only a new low counts, so data that fluctuates cannot postpone the work forever. */
+  /** Only a new minimum restarts the interval, so a fluctuating size cannot postpone the work. */
   #lowestBytes = Number.POSITIVE_INFINITY;
   #lowestAt = 0;
 

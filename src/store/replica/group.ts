@@ -113,7 +113,7 @@ export interface WriteStages {
 export type DigestVerdict = 'open' | 'agreed' | 'differs' | 'split';
 
 export interface IntegrityStatus {
-  /** Empty, or why this member is in quarantine. */
+  /** Empty, or the digest mismatch for which this member is in quarantine. */
   readonly quarantine: string;
   /** Newest checkpoint of which this member has a digest; 0 and empty for none. */
   readonly checkpoint: number;

@@ -136,6 +136,7 @@ export class ValueMaintenance {
     const { totalBytes, externalBytes } = machine.keyspace;
     if (this.#parts.applier.isBlocked) {
       // There may be no leader, or its snapshot may not fit.
+      this.#parts.reloadBackoff.failedIndex = 0;
       reload('retrying a write that needs a dropped mail body');
       return;
     }

@@ -37,7 +37,7 @@ export interface DiskSpaceOptions {
 const RESERVE_NAME = 'helios.reserve';
 const ZERO_CHUNK = Buffer.alloc(1024 * 1024);
 const CHECK_INTERVAL_MS = 500;
-/** A check is skipped for each multiple of this that is spare: few disks write more meanwhile. */
+/** One check is skipped per GB of spare space. Few disks can write 1 GB between two checks. */
 const BYTES_PER_CHECK_MAX = 2 ** 30;
 const SKIPPED_CHECKS_MAX = 9;
 const RETRY_MS = 200;

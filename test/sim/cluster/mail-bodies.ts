@@ -136,9 +136,13 @@ export class MailBodiesRun extends BaseRun {
   async #drainWithoutRepair(victim: SimHost): Promise<void> {
     this.count('full disk: drain after an edit');
     victim.disk.faultState.scratchWrites = 'ENOSPC';
-    victim.disk.faultState.bytesLeft = 2 * FREE_BYTES_MIN;
+    victim.disk.faultState.bytesLeft = this.pick(0.5, 2) * FREE_BYTES_MIN;
     await this.#deleteAllBut(0);
-    await this.#expectIntact();
+    const { appliedIndex } = this.#leader!.active!.parts!.machine;
+    const hasCaughtUp = (): boolean =>
+      (victim.active?.parts?.machine.appliedIndex ?? 0) >= appliedIndex;
+    await this.runFor(RELOAD_WAIT_MS, hasCaughtUp);
+    await this.#until('a blocked member does not fetch a snapshot', hasCaughtUp);
   }
 
   /** The member's own snapshot and log no longer fit, but a new snapshot from the leader does. */

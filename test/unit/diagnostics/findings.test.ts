@@ -58,13 +58,10 @@ describe('findingsIn', () => {
       'warning b: it cannot write mail to its disk, and keeps 2.0 MB in memory',
     ],
     [
-      { value_file_failing: 1, value_file_missing: 3, raft_quarantined: 1 },
+      { value_file_failing: 1, value_file_missing: 3 },
       'problem b: it refuses clients: queued mail fits neither its disk nor its memory',
     ],
-    [
-      { helios_disk_low: 1 },
-      'warning : a voter is low on disk space, so a mail backlog cannot grow',
-    ],
+    [{ helios_disk_low: 1 }, 'warning : a voter is low on disk space, so new mail may be refused'],
     [{ rdb_last_bgsave_status: 'err' }, 'warning b: its last snapshot failed, so its log grows'],
     [
       { number_of_legacy_scripts: 400, used_memory_legacy_scripts: 200 * 2 ** 20 },

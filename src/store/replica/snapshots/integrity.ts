@@ -3,6 +3,7 @@
 // goes into quarantine: it does not vote, lead or acknowledge, refuses clients with a definite
 // error, and replaces its data with the snapshot of a member that agreed with the majority. Its log
 // is still good. If no majority agrees, it is unknown which data is right, and an error is logged.
+// A member that lacks mail bodies uses the same quarantine to fetch the leader's snapshot.
 
 import type { DigestMessage } from '../../peer/digest-codec.js';
 import { allMembers } from '../../raft/membership.js';
@@ -17,7 +18,7 @@ import { DigestComparison } from './digest-comparison.js';
 const DIGEST_WAIT_MS = 5000;
 /** Interval between snapshot requests, which rotate among the healthy members. */
 const SNAPSHOT_REQUEST_INTERVAL_MS = 1000;
-/** Incomplete data may wait for hours until a snapshot fits on the disk. */
+/** Maximum interval between snapshot requests while mail bodies are missing. */
 const INCOMPLETE_REQUEST_INTERVAL_MS_MAX = 30_000;
 
 export interface IntegrityParts extends GroupContext {
@@ -56,7 +57,8 @@ export class Integrity {
   status(): IntegrityStatus {
     const checkpoint = this.#comparison.newestOwn;
     return {
-      quarantine: this.#quarantineReason,
+      // Missing mail bodies have their own status fields and alert.
+      quarantine: this.#isIncomplete ? '' : this.#quarantineReason,
       checkpoint,
       digest: this.#comparison.digestOf(this.#parts.nodeId, checkpoint) ?? '',
       verdict: this.#verdict(checkpoint),
@@ -123,7 +125,7 @@ export class Integrity {
     links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, core.firstIndex - 1));
   }
 
-  /** Enters quarantine to replace incomplete data with a leader's snapshot from `index` on. */
+  /** Enters quarantine to replace incomplete data with a leader's snapshot at `index` or later. */
   replaceData(reason: string, index: number): void {
     const { logger } = this.#parts;
     logger.warn("Replacing this member's data with the leader's snapshot", { reason });

@@ -169,6 +169,7 @@ export class OwnSnapshots {
     if (this.#running) return Promise.reject(new Error('Background save already in progress'));
     if (base.adopting) return Promise.reject(new SupersededError());
     if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NO_DATA_MESSAGE));
+    if (this.#parts.applier.isBlocked) return Promise.reject(new Error('mail bodies are missing'));
     const { generation } = base;
     const ending = this.#stopping;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;

@@ -81,13 +81,15 @@ export class SnapshotReceiver {
   /** The partial file from an interrupted stream. */
   #resumable: PartialFile | null = null;
   #resumeTimer: Timer | null = null;
+  #lastChunkAt = Number.NEGATIVE_INFINITY;
 
   constructor(port: ReceiverPort) {
     this.#port = port;
   }
 
+  /** True while chunks arrive, and during a short interruption. */
   get isReceiving(): boolean {
-    return this.#incoming !== null;
+    return this.#port.clock.monotonic() - this.#lastChunkAt < STALLED_MS;
   }
 
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void {
@@ -103,6 +105,7 @@ export class SnapshotReceiver {
       return;
     }
     incoming.progressAt = this.#port.clock.monotonic();
+    this.#lastChunkAt = incoming.progressAt;
     link.pause();
     const step = async (): Promise<void> => {
       await this.#writeFrame(incoming, kind, body);

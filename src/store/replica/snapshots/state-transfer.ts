@@ -19,7 +19,7 @@ import type { SnapshotSchedule } from './snapshot-schedule.js';
 import { SLICE_MS } from './snapshot-walk.js';
 
 export interface TransferParts extends SnapshotParts {
-  readonly space: Pick<DiskSpace, 'spareBytes'>;
+  readonly space: Pick<DiskSpace, 'spareBytes' | 'freeBytes'>;
   readonly applier: Applier;
   readonly durable: DurableStream;
   readonly due: SnapshotSchedule;
@@ -52,7 +52,9 @@ export class StateTransfer {
     this.receiver = new SnapshotReceiver({
       clock,
       term: () => core.term,
-      hasRoomFor: (bytes) => !applier.isBlocked || bytes < space.spareBytes,
+      // A small snapshot may use the space below disk_free_min, because it frees the old files.
+      hasRoomFor: (bytes) =>
+        !applier.isBlocked || bytes < Math.max(space.spareBytes, space.freeBytes / 2),
       createSink: () => store.createSnapshot(),
       onReceived: (snapshot) => this.#stage(snapshot),
       onFailed: (from, reason) => logger.warn('Snapshot not received', { from, reason }),
