@@ -97,7 +97,7 @@ async function open(directory: string, image: Image): Promise<StartupState> {
     ...silentLogger,
     child: () => logger,
     warn: (event) => {
-      cut ||= event.includes('Cut');
+      cut ||= event.startsWith('Truncated');
     },
   };
   const opened = await openMember({

@@ -77,7 +77,7 @@ async function open(directory: string, kind: NodeKind): Promise<StartupState> {
   const logger = {
     ...silentLogger,
     warn: (event: string) => {
-      cut ||= event.includes('Cut');
+      cut ||= event.startsWith('Truncated');
     },
   };
   const opened = await openMember({
