@@ -199,19 +199,19 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'recovery from a leader failure in 1 to 2 s',
-    measured: 'at most 127 ms after a crash, and 846 ms after the loss of a machine',
+    measured: 'at most 417 ms after a crash, and 1,028 ms after the loss of a machine',
   },
   {
     fact: 'linear scaling up to 5 nodes',
-    notMet: 'by the CPU time of the busiest node, two shards scale 1.7 times and four 2.9 times',
+    notMet: 'by the CPU time of the busiest node, two shards scale 1.6 times and four 2.6 times',
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
-    notMet: '2,200, 2,000 and 2,400 with one job per request; batches exceed all three figures',
+    notMet: '2,900, 2,400 and 3,000 with one job per request; batches exceed all three figures',
   },
   {
     fact: 'a latency of 2 to 10 ms in a local cluster',
-    measured: 'a mean of 4 to 5 ms on three nodes',
+    measured: 'a mean of 3 ms on three nodes',
   },
   { fact: 'a latency of 1 to 5 ms on one node', notChecked: 'the benchmark has three nodes' },
   { fact: 'clusters of 7 nodes', notChecked: 'npm run tool -- chaos --nodes 7 runs one' },
