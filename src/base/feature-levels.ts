@@ -155,3 +155,5 @@ export const SKETCH_WORK_LEVEL = 5;
 export const USAGE_REPORTS_LEVEL = 5;
 /** Adds FEED, and the definitions of change feeds in snapshots and slot migrations. */
 export const FEEDS_LEVEL = 5;
+
+// Level 6: version 0.6.0.

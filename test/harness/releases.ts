@@ -15,6 +15,7 @@ const COMMITS = {
   '0.2.0': '9769456',
   '0.3.0': 'd5a4145',
   '0.4.0': '6af7273',
+  '0.5.0': '1b58ef0',
 } as const;
 
 export type Release = keyof typeof COMMITS;
