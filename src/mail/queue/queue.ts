@@ -39,6 +39,8 @@ export interface RecipientFailure {
 export interface MessageFacts extends ReceivedMessage {
   /** The client sent only ASCII. Older versions do not record it. */
   readonly isAscii?: boolean;
+  /** Submitted from a relay network or with a login. Older versions do not record it. */
+  readonly isOwn?: boolean;
   /** The sender in outgoing MAIL commands, if a rewrite rule matched. */
   readonly rewrittenFrom?: string;
   /** True once a delay warning has been sent. */

@@ -276,6 +276,7 @@ class MessageWriter {
     const rewrittenFrom = this.#origin.isOwn ? this.#options.rewriter.sender(envelope.from) : null;
     return {
       envelope,
+      ...(this.#origin.isOwn && { isOwn: true }),
       ...(rewrittenFrom !== null && { rewrittenFrom }),
       sizeBytes: this.#sizeBytes,
       isAscii: this.#isAscii,
