@@ -15,33 +15,40 @@ const LOCKED_PASSWORD = /^(?:\{[\w.-]+\})?(?:[!*]|x?$)/;
 /** A whole line, or the text after the hash. In later fields, `#` is data, as in "Room #5". */
 const COMMENT = /#(?<=^\s*#|^[^:]*:[^:]*\s#)/;
 const WARNINGS_SHOWN = 20;
+const INVALID_LINE = 'is not a user name with a supported hash';
+const UNSUPPORTED_HASH = 'its password is not a supported hash';
 
 export const userList: Kind<readonly AuthUser[]> = kind(
   'user:hash,...',
   'name:hash, with the hash that helios-smtp -hash-password prints, or bcrypt, SHA-crypt, MD5-crypt, Argon2 or {SSHA}',
   (text) => {
     const users: AuthUser[] = [];
+    const invalid = (line: number): InvalidValue =>
+      new InvalidValue(/[\r\n]/.test(text) ? `line ${line} ${INVALID_LINE}` : INVALID_LINE);
+    let firstUnsupported = 0;
     for (const line of listLines(text, COMMENT)) {
       const user = parseUser(line.text);
-      if (!(user instanceof InvalidValue)) users.push(user);
-      else return /[\r\n]/.test(text) ? new InvalidValue(`line ${line.number} ${user.what}`) : user;
+      if (user === null) return invalid(line.number);
+      if (user.problem === UNSUPPORTED_HASH) firstUnsupported ||= line.number;
+      users.push(user);
     }
-    return users;
+    // If no hash is usable, the format is wrong, and a reload must keep the previous users.
+    const isUnusable = firstUnsupported > 0 && users.every(({ password }) => password === null);
+    return isUnusable ? invalid(firstUnsupported) : users;
   },
   { isList: true, itemKeys: ['name', 'hash'] },
 );
 
-function parseUser(line: string): AuthUser | InvalidValue {
+function parseUser(line: string): AuthUser | null {
   const [name = '', hash, ...fields] = line.split(':');
-  const invalid = 'is not a user name with a supported hash';
-  if (name === '' || hash === undefined) return new InvalidValue(invalid);
+  if (name === '' || hash === undefined) return null;
   if (LOCKED_PASSWORD.test(hash.trim()))
     return { name, password: null, problem: 'its password is locked or missing' };
   const [restriction] = LOGIN_RESTRICTION.exec(fields.join(' ')) ?? [];
   if (restriction !== undefined)
     return { name, password: null, problem: `it has the field ${restriction}` };
   const password = parseHash(hash.trim());
-  return password === null ? new InvalidValue(invalid) : { name, password };
+  return password === null ? { name, password, problem: UNSUPPORTED_HASH } : { name, password };
 }
 
 export function disabledUserWarnings(users: readonly AuthUser[]): string[] {

@@ -115,7 +115,7 @@ describe('UserList', () => {
     ];
     const read = (...more: string[]) => userList.parse([...lines, ...more].join(ending));
     expect(read()).toMatchObject([{ name: 'a' }, { name: 'b' }]);
-    expect(read('c:secret')).toMatchObject({
+    expect(read('secret')).toMatchObject({
       what: 'line 5 is not a user name with a supported hash',
     });
   });
@@ -124,6 +124,9 @@ describe('UserList', () => {
     'HASH:1:1:Room #5:/home/c::nologin',
     'HASH::::::allow_nets=::1,10.0.0.0/8',
     '!HASH',
+    '{PLAIN}x',
+    '{CRAM-MD5}0123456789abcdef:1:1',
+    '$y$j9T$salt$hash',
     '{CRYPT}*:1:1',
     '::::::nopassword',
     '!\nc:HASH',
