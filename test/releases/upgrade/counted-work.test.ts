@@ -19,6 +19,7 @@ import {
 const RELEASES = [
   { release: '0.3.0', levels: [2, 3] },
   { release: '0.4.0', levels: [4] },
+  { release: '0.5.0', levels: [5] },
 ] as const;
 const CALLS_PER_COMMAND = 8;
 
@@ -181,25 +182,31 @@ describe.each(RELEASES)(
   },
 );
 
-test.skipIf(!hasRelease('0.4.0'))('snapshots and digests at level 4 equal those of 0.4.0', () => {
-  const released = releasedMember('0.4.0');
-  const current = new LoneMachine();
-  for (const member of [released, current]) {
-    member.raise(4);
-    for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);
-    member.write('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
-    member.write('EVAL', PROGRAMS[0]!, '0');
-    member.write('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)");
-    member.write('DEL', '1');
-  }
-  const code = {
-    ...releasedModule('0.4.0', 'replica/snapshots/snapshot-aux.js'),
-    ...releasedModule('0.4.0', 'storage/rdb/snapshot-writer.js'),
-  };
-  const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
-  const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
-  while (!writer.step(1000));
-  const { file, digest } = current.beginSnapshot()();
-  expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
-  expect(digest).toBe(code.withState(writer.digest, aux));
-});
+for (const { release, levels } of RELEASES.slice(1)) {
+  test.skipIf(!hasRelease(release))(`snapshots and digests equal those of ${release}`, () => {
+    const released = releasedMember(release);
+    const current = new LoneMachine();
+    for (const member of [released, current]) {
+      member.raise(levels[0]);
+      for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);
+      member.write('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
+      member.write('EVAL', PROGRAMS[0]!, '0');
+      member.write(
+        'FUNCTION',
+        'LOAD',
+        "#!lua name=l\nredis.register_function('f', function() end)",
+      );
+      member.write('DEL', '1');
+    }
+    const code = {
+      ...releasedModule(release, 'replica/snapshots/snapshot-aux.js'),
+      ...releasedModule(release, 'storage/rdb/snapshot-writer.js'),
+    };
+    const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
+    const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
+    while (!writer.step(1000));
+    const { file, digest } = current.beginSnapshot()();
+    expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
+    expect(digest).toBe(code.withState(release === '0.4.0' ? writer.digest : writer, aux));
+  });
+}

@@ -1,5 +1,5 @@
-// A script can store the reply of any command, even an error. At level 4, every server command must
-// therefore look to scripts exactly as it does in 0.4.0.
+// A script can store the reply of any command, even an error. At the feature level of a release,
+// every server command must therefore look to scripts exactly as it does in that release.
 
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../../src/store/commands/spec.js';
@@ -32,9 +32,14 @@ describe.skipIf(!hasRelease('0.4.0'))('at feature level 4', () => {
       '../../../src/store/server/commands/released-docs.ts',
     );
   });
+});
 
-  it('scripts get the replies of 0.4.0 from COMMAND, INFO and every other server command', () => {
-    const run = createComparer('0.4.0', 4);
+describe.each([
+  { release: '0.4.0', level: 4 },
+  { release: '0.5.0', level: 5 },
+] as const)('scripts get the replies of $release', ({ release, level }) => {
+  it.skipIf(!hasRelease(release))('from COMMAND, INFO and every other server command', () => {
+    const run = createComparer(release, level);
     const call = (...args: string[]) => run('EVAL', CALL_AND_FLUSH_WORK, '0', ...args);
     run('SET', 'key', 'value', 'EX', '100');
     for (const { name } of allCommands.firstWords) {
