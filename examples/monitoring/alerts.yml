@@ -141,6 +141,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+      - alert: HeliosConfigNotApplied
+        expr: helios_config_last_reload_successful == 0 or helios_config_unapplied_settings > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not run the configuration in its files"
 
   - name: helios-mail
     rules:

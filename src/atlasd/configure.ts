@@ -4,8 +4,11 @@
 import { ConfigError } from '../config/problem.js';
 import { infoText } from '../config/show.js';
 import type { Invocation } from '../config/sources.js';
+import { systemClock } from '../platform/clock.js';
+import { certificateProblems } from '../service/reloader.js';
 import { ATLASD } from '../store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../store/settings/load.js';
+import { storeCertificates } from '../store/settings/reload.js';
 
 export interface Printer {
   readonly out: (text: string) => void;
@@ -31,7 +34,7 @@ export function configure(
     if ('config' in command) validate(command.config);
     if (command.do === 'run') return { config: command.config, exitCode: null };
     output.out(infoText(ATLASD, command));
-    const notes = command.do === 'check' ? command.config.notes : [];
+    const notes = command.do === 'check' ? warningsOf(command.config) : [];
     for (const note of notes) output.err(`helios-atlasd: ${note}\n`);
     return { config: null, exitCode: 0 };
   } catch (error) {
@@ -39,4 +42,8 @@ export function configure(
     for (const problem of error.problems) output.err(`helios-atlasd: ${problem}\n`);
     return { config: null, exitCode: 2 };
   }
+}
+
+function warningsOf(config: Config): string[] {
+  return [...config.notes, ...certificateProblems(storeCertificates(config), systemClock.now())];
 }

@@ -33,6 +33,7 @@ export async function main(config: Config, platform: Platform = systemPlatform):
       node.onShutdown = (save) => exitAfter(node.stop(save), logger);
       return {
         async start() {
+          node.watchCertificates();
           await node.start();
           await writeProbeFile(config, platform, logger);
         },

@@ -3,6 +3,7 @@
 // clients and closes the files. A final snapshot, which leaves a plain Redis directory, can be slow
 // and is taken only on request. node.ts handles restarts.
 
+import type { ConfigStatus } from '../base/config-status.js';
 import { Rng } from '../base/rng.js';
 import { sha1Hex } from '../base/sha1.js';
 import { Audit } from '../gateway/audit.js';
@@ -56,7 +57,7 @@ import { Settings } from '../store/server/settings/settings.js';
 import { Shards } from '../store/server/sharding/shards.js';
 import { SharedSettings } from '../store/server/shared-settings.js';
 import { Tracking } from '../store/server/tracking/tracking.js';
-import { atlasSettings } from '../store/settings/atlas-settings.js';
+import { type AtlasValues, atlasSettings } from '../store/settings/atlas-settings.js';
 import { checkElectionTimeout } from '../store/settings/check.js';
 import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from '../store/settings/client-ports.js';
 import type { Config } from '../store/settings/load.js';
@@ -77,6 +78,8 @@ export interface LifecycleOptions {
   readonly reloadBackoff: ReloadBackoff;
   /** Reloads the configuration. Throws ConfigError. */
   readonly reload: () => ReloadReport;
+  readonly configStatus: () => ConfigStatus;
+  readonly onCertificateFailure: (error: unknown) => void;
 }
 
 /** Interval of the server's periodic tasks. */
@@ -342,10 +345,34 @@ export class NodeLifecycle {
     this.#sharedSettings?.reload(reload);
     this.#loadingServer?.settings.reload(config, reload.changed);
     this.#configuredUsers.reload(config.users);
-    this.#tls?.reload();
-    this.#member.reload(config).catch((error: unknown) => {
-      this.#options.logger.error('Member key reload failed', { error: String(error) });
-    });
+    this.reloadCertificates(config);
+  }
+
+  reloadCertificates(config: Config): void {
+    const { logger, onCertificateFailure } = this.#options;
+    const clientPortError = this.#tls?.reload() ?? null;
+    this.#member.reload(config).then(
+      () => {
+        if (clientPortError !== null) onCertificateFailure(clientPortError);
+      },
+      (error: unknown) => {
+        logger.error('Member key reload failed', { error: String(error) });
+        onCertificateFailure(error);
+      },
+    );
+  }
+
+  /** The settings in effect, including changes by CONFIG SET. */
+  get values(): AtlasValues {
+    return (this.#server ?? this.#loadingServer)?.settings.values ?? this.#options.config;
+  }
+
+  #configStatus(): ConfigStatus {
+    const status = this.#options.configStatus();
+    const server = this.#server;
+    if (server === null || this.#sharedSettings === null || server.readiness.loading) return status;
+    const users = this.#configuredUsers.overridden(server);
+    return { ...status, overridden: [...this.#sharedSettings.overridden, ...users] };
   }
 
   /** Resolves when the process may exit. `save`: take a final snapshot. */
@@ -409,6 +436,7 @@ export class NodeLifecycle {
     const settings = new Settings(config);
     const identity = { version, runId, replicationId, configFile };
     const instruments = new Instruments(settings, process, identity);
+    instruments.configStatus = () => this.#configStatus();
     instruments.discoveryIdentity = () => identityOf(this.#member, config);
     return new RespServer({
       clock,

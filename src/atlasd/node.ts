@@ -3,14 +3,22 @@
 // leaves its own cluster to join another. It also restarts to reload data that a full disk had no
 // room for.
 
+import { reasonOf } from '../base/errors.js';
 import { AUDIT_LOG_LEVEL } from '../base/feature-levels.js';
 import { systemPlatform } from '../platform/platform.js';
+import { type PreparedReload, Reloader, secretFilesOf } from '../service/reloader.js';
 import { FEATURE_LEVEL } from '../store/commands/spec.js';
 import type { GroupParts } from '../store/replica/assemble.js';
 import { REPLICATION_LIMITS } from '../store/replica/boot/start-core.js';
 import type { RestartRequest } from '../store/replica/group-member.js';
 import { ReloadBackoff } from '../store/replica/reload-backoff.js';
-import { type ReloadReport, reloadConfig } from '../store/settings/reload.js';
+import {
+  NEEDS_RESTART,
+  type Reload,
+  type ReloadReport,
+  reloadConfig,
+  storeCertificates,
+} from '../store/settings/reload.js';
 import { type LifecycleOptions, NodeLifecycle } from './node-lifecycle.js';
 
 type RequiredOption = 'config' | 'version' | 'logger' | 'fatal';
@@ -22,6 +30,7 @@ export class Node {
   onShutdown: (save: boolean) => void = () => {};
   #options: LifecycleOptions;
   #lifecycle: NodeLifecycle;
+  readonly #reloader: Reloader<ReloadReport>;
   #restarting = false;
   #previousShutdown: Promise<void> = Promise.resolve();
   #stopping = false;
@@ -39,8 +48,20 @@ export class Node {
       restart: (order) => this.restart(order),
       reloadBackoff: new ReloadBackoff((options.platform ?? systemPlatform).clock),
       reload: () => this.reload(),
+      configStatus: () => this.#reloader.status,
+      onCertificateFailure: (error) => this.#reloader.noteCertificateFailure(reasonOf(error)),
     };
     this.#lifecycle = new NodeLifecycle(this.#options);
+    this.#reloader = new Reloader({
+      clock: this.#options.platform.clock,
+      log: options.logger,
+      files: () => ({
+        certificates: storeCertificates(this.#lifecycle.values),
+        secrets: secretFilesOf(this.#options.config.origins),
+      }),
+      prepare: () => this.#prepareReload(),
+      reloadCertificates: () => this.#lifecycle.reloadCertificates(this.#options.config),
+    });
   }
 
   /** For tests and the simulator. Null until the Raft group has started. */
@@ -62,8 +83,30 @@ export class Node {
    * anything, if they are invalid.
    */
   reload(): ReloadReport {
-    const { logger } = this.#options;
+    return this.#reloader.reload();
+  }
+
+  /** From now on, replaced certificate files are loaded without a signal. */
+  watchCertificates(): void {
+    this.#reloader.start();
+  }
+
+  #prepareReload(): PreparedReload<ReloadReport> {
     const reload = reloadConfig(this.#options.config, this.#lifecycle.isAlone);
+    const needsRestart = reload.kept
+      .filter(({ needs }) => needs === NEEDS_RESTART)
+      .map(({ setting }) => setting);
+    return {
+      files: {
+        certificates: storeCertificates(this.#lifecycle.values, reload),
+        secrets: secretFilesOf(reload.config.origins),
+      },
+      apply: () => ({ report: this.#applyReload(reload), needsRestart }),
+    };
+  }
+
+  #applyReload(reload: Reload): ReloadReport {
+    const { logger } = this.#options;
     this.#lifecycle.reload(reload);
     this.#options = { ...this.#options, config: reload.config };
     const changed = [...reload.changed, ...reload.written].map(({ path }) => path);
@@ -98,6 +141,7 @@ export class Node {
   /** Resolves when the process may exit. `save`: take a final snapshot. */
   async stop(save: boolean): Promise<void> {
     this.#stopping = true;
+    this.#reloader.stop();
     await this.#previousShutdown;
     await this.#lifecycle.stop(save);
   }

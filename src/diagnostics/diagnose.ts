@@ -3,6 +3,7 @@
 import type { JobStore } from '../client/jobs/store.js';
 import { restrictedDestinations } from '../mail/queue/destination-status.js';
 import type { StoreView } from './cluster-view.js';
+import { mailConfigFindings, storeConfigFindings } from './config-findings.js';
 import { type Finding, findingsIn } from './findings.js';
 import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
 import { placementFindings } from './placement-findings.js';
@@ -27,6 +28,7 @@ export function diagnose(
     ...mail,
     ...findingsIn(view),
     ...placementFindings(view),
+    ...storeConfigFindings(view),
     ...shardStatus,
   ];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
@@ -46,6 +48,7 @@ export async function mailServiceFindings(
       ...pauseFindings(await restrictedDestinations(store, namespace), at),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
+      ...(await mailConfigFindings(store, namespace)),
     ];
   } catch (error) {
     // Only a warning, because the store may be healthy. Strip the internal command name.

@@ -2,8 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Rows, Values } from '../config/setting.js';
-import type { ParsedInvocation } from '../config/sources.js';
-import type { Logger, LogOutput } from '../observe/logger.js';
+import type { Logger } from '../observe/logger.js';
 
 export interface ReloadPlan<R extends Rows> {
   /** The new configuration, except for the settings in `kept`. */
@@ -12,19 +11,6 @@ export interface ReloadPlan<R extends Rows> {
   readonly changed: readonly string[];
   /** Names of the settings that keep their old value until a restart. */
   readonly kept: readonly string[];
-}
-
-/** Passes a newly loaded configuration to `apply`, sets the log level, and logs warnings. */
-export function applyReload<Config extends { readonly logLevel: LogOutput['level'] }>(
-  loaded: ParsedInvocation<{ readonly values: Config; readonly notes: readonly string[] }>,
-  log: LogOutput,
-  apply: (config: Config) => void,
-): void {
-  if (loaded.do !== 'run') return;
-  const { values, notes } = loaded.config;
-  apply(values);
-  log.setLevel(values.logLevel);
-  for (const note of notes) log.warn(note);
 }
 
 /** `atStart`: the settings that need a restart. */

@@ -37,6 +37,7 @@ export function certificate(
   name: string,
   authority: Certificate | null = null,
   days = 30,
+  validFrom = Date.now(),
 ): Certificate {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const issuer = authority && new X509Certificate(readFileSync(authority.cert));
@@ -46,7 +47,7 @@ export function certificate(
     der('integer', Buffer.of(1), randomBytes(8)),
     ECDSA_SHA256,
     encodeName(issuer?.subject.slice('CN='.length) ?? name),
-    der('sequence', encodeTime(Date.now()), encodeTime(Date.now() + days * 86_400_000)),
+    der('sequence', encodeTime(validFrom), encodeTime(Date.now() + days * 86_400_000)),
     encodeName(name),
     publicKey.export({ type: 'spki', format: 'der' }),
     encodeExtensions(name),

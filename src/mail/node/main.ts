@@ -5,8 +5,8 @@ import { systemEntropy } from '../../platform/entropy.js';
 import { systemProcess } from '../../platform/process.js';
 import { askSecret } from '../../platform/terminal.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
-import { applyReload } from '../../service/reload.js';
 import { hashPassword } from '../access/password-hash.js';
+import { mailCertificates } from '../settings/certificate-files.js';
 import { loadMailConfig } from '../settings/config.js';
 import { readFiles } from '../settings/key-files.js';
 import { MAIL } from '../settings/settings.js';
@@ -31,15 +31,18 @@ export function main(input: MainInput): Promise<number | null> {
       ...greylistExemptions.warnings,
       ...(recipientFile?.warnings ?? []),
     ],
+    certificates: mailCertificates,
     openLog: openMailLog,
-    create(config, files, log) {
+    create(config, files, log, configStatus) {
       const random = (): number => systemEntropy.seed48() / 2 ** 48;
-      const node = new SmtpNode({ config, ...files, clock: systemClock, log, random });
+      const node = new SmtpNode(
+        { config, ...files, clock: systemClock, log, random },
+        configStatus,
+      );
       return {
         start: () => node.start(),
         stop: () => node.stop(),
-        reload: () =>
-          applyReload(load(), log, (next) => node.reload({ config: next, ...readFiles(next) })),
+        reload: (next, nextFiles) => node.reload({ config: next, ...nextFiles }),
       };
     },
   });

@@ -2,6 +2,11 @@
 // servers or a library user's server (shared-mail.ts).
 
 import type { SMTPServer } from 'smtp-server';
+import {
+  CONFIG_IN_EFFECT,
+  type ConfigStatus,
+  configStatusFields,
+} from '../../base/config-status.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import {
@@ -33,6 +38,7 @@ import {
   withNodeStates,
 } from '../status/cluster-status.js';
 import { statusHandler } from '../status/status-server.js';
+import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 import { addCapacityMetrics } from '../telemetry/metrics.js';
 import { type MailFiles, type MailParts, MailService } from './mail-service.js';
@@ -56,7 +62,7 @@ export class SmtpNode {
   #http: HttpListener | null = null;
   #shutdown: Promise<void> | null = null;
 
-  constructor(parts: MailParts) {
+  constructor(parts: MailParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
     const { config, clock, log } = parts;
     this.#config = config;
     this.#log = log;
@@ -66,7 +72,7 @@ export class SmtpNode {
       smtpPort: () => this.smtpPort,
     });
     this.service = service;
-    this.cluster = this.#openCluster(parts);
+    this.cluster = this.#openCluster(parts, configStatus);
     const { callbacks, sessions, store } = service;
     this.#listener = new SmtpListener({
       config,
@@ -92,6 +98,7 @@ export class SmtpNode {
     });
     this.#statusHandler = this.#buildHandler(new QueueControl(store, config.namespace, clock));
     addClusterMetrics(this.metrics.registry, () => this.cluster.view);
+    addConfigMetrics(this.metrics.registry, configStatus);
     addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
     this.metrics.watch({
       storeUp: () => store.up,
@@ -179,8 +186,8 @@ export class SmtpNode {
     });
   }
 
-  /** Applies a new configuration without downtime, and logs changes that need a restart. */
-  reload(files: MailFiles): void {
+  /** Applies a new configuration without downtime, and returns the changes that need a restart. */
+  reload(files: MailFiles): readonly string[] {
     const reload = planMailReload(this.#config, files.config);
     const { config } = reload;
     this.#config = config;
@@ -190,6 +197,7 @@ export class SmtpNode {
     this.#maintenance.renewWorker();
     logRelayRules(this.#log, config);
     logReload(this.#log, reload);
+    return reload.kept;
   }
 
   /**
@@ -226,7 +234,7 @@ export class SmtpNode {
     this.#log.info('Stopped');
   }
 
-  #openCluster({ clock, log, config }: MailParts): Cluster {
+  #openCluster({ clock, log, config }: MailParts, configStatus: () => ConfigStatus): Cluster {
     const startedAt = clock.now();
     const load = loadMeter();
     const { capacity } = this.service;
@@ -261,6 +269,7 @@ export class SmtpNode {
           refused: this.service.refusals.counts,
           limits: this.#config.limits,
           problems: this.service.problems,
+          ...configStatusFields(configStatus()),
           at: clock.now(),
         };
       },

@@ -4,9 +4,9 @@ import { createLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { systemProcess } from '../../platform/process.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
-import { applyReload } from '../../service/reload.js';
 import { allowlistWarnings } from '../address/access-list.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
+import { mailCertificates } from '../settings/certificate-files.js';
 import { readStoreFiles } from '../settings/key-files.js';
 import { loadPolicyConfig } from './config.js';
 import { PolicyServer } from './policy-server.js';
@@ -23,13 +23,14 @@ export function main(input: MainInput): Promise<number | null> {
       ...allowlistWarnings(config.allow),
       ...new GreylistExemptions(config).warnings,
     ],
+    certificates: mailCertificates,
     openLog: ({ logLevel: level, logFormat: format }) => createLogger({ level, format, file: '' }),
-    create(config, storeTls, log) {
-      const server = new PolicyServer({ config, storeTls, clock: systemClock, log });
+    create(config, storeTls, log, configStatus) {
+      const server = new PolicyServer({ config, storeTls, clock: systemClock, log }, configStatus);
       return {
         start: () => server.start(),
         stop: () => server.stop(),
-        reload: () => applyReload(load(), log, (next) => server.reload(next)),
+        reload: (next) => server.reload(next),
       };
     },
   });

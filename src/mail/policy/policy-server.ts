@@ -1,5 +1,10 @@
 // helios-policy: creates its parts, and starts and stops them in order.
 
+import {
+  CONFIG_IN_EFFECT,
+  type ConfigStatus,
+  configStatusFields,
+} from '../../base/config-status.js';
 import { reasonOf } from '../../base/errors.js';
 import { Store, type StoreTls, StoreUnavailableError } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
@@ -26,6 +31,7 @@ import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
 import { readStoreFiles } from '../settings/key-files.js';
 import { planStoreReload } from '../settings/store-reload.js';
+import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import { Decisions } from './decisions.js';
 import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
@@ -64,7 +70,7 @@ export class PolicyServer {
   #isStopping = false;
 
   /** Throws ConfigError. */
-  constructor(parts: PolicyParts) {
+  constructor(parts: PolicyParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
     const { config, clock, log } = parts;
     const exemptions = readExemptions(config, log);
     this.#deps = parts;
@@ -98,7 +104,8 @@ export class PolicyServer {
         };
       },
     });
-    this.#cluster = this.#openCluster();
+    this.#cluster = this.#openCluster(configStatus);
+    addConfigMetrics(this.#metrics.registry, configStatus);
   }
 
   /** 0 for a Unix socket. */
@@ -131,8 +138,8 @@ export class PolicyServer {
     log.info('Ready', { node: config.nodeId, policy: at, http: this.httpPort });
   }
 
-  /** Applies the reloadable settings. Throws ConfigError before changing anything. */
-  reload(next: PolicyConfig): void {
+  /** Returns the changes that need a restart. Throws ConfigError before changing anything. */
+  reload(next: PolicyConfig): readonly string[] {
     const { log } = this.#deps;
     const reload = planStoreReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
     const { config } = reload;
@@ -143,6 +150,7 @@ export class PolicyServer {
     this.#limits.use(config.limits);
     this.#decisions.use({ config, greylist: new Greylist(this.#store, config, exemptions) });
     logReload(log, reload);
+    return reload.kept;
   }
 
   /** Answers pending requests before closing. */
@@ -217,7 +225,7 @@ export class PolicyServer {
     });
   }
 
-  #openCluster(): Cluster {
+  #openCluster(configStatus: () => ConfigStatus): Cluster {
     const { config, clock, log } = this.#deps;
     const startedAt = clock.now();
     return new Cluster(this.#store, config.nodeId, {
@@ -232,6 +240,7 @@ export class PolicyServer {
         refused: this.#refusals.counts,
         would_refuse: this.#dryRunRefusals.counts,
         limits: this.#deps.config.limits,
+        ...configStatusFields(configStatus()),
       }),
       onError: (error) => {
         const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';

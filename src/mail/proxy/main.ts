@@ -7,7 +7,7 @@ import { ConfigError } from '../../config/problem.js';
 import { createLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { type MainInput, runDaemon } from '../../service/daemon.js';
-import { applyReload } from '../../service/reload.js';
+import { mailCertificates } from '../settings/certificate-files.js';
 import { readKeyFiles } from '../settings/key-files.js';
 import type { Chooser } from './balance.js';
 import { loadProxyConfig } from './config.js';
@@ -25,24 +25,25 @@ export function main(input: ProxyInput): Promise<number | null> {
     program: PROXY,
     load: () => loadProxyConfig(input),
     readFiles: readKeyFiles,
+    certificates: mailCertificates,
     openLog: ({ logLevel: level, logFormat: format }) => createLogger({ level, format, file: '' }),
-    async create(config, { tls, storeTls }, log) {
-      const proxy = new SmtpProxy({
-        config,
-        tls: tls && tlsContextOf(tls),
-        storeTls,
-        chooser: await loadChooser(config.chooser, input),
-        clock: systemClock,
-        log,
-      });
+    async create(config, { tls, storeTls }, log, configStatus) {
+      const proxy = new SmtpProxy(
+        {
+          config,
+          tls: tls && tlsContextOf(tls),
+          storeTls,
+          chooser: await loadChooser(config.chooser, input),
+          clock: systemClock,
+          log,
+        },
+        configStatus,
+      );
       return {
         start: () => proxy.start(),
         stop: () => proxy.stop(),
-        reload: () =>
-          applyReload(loadProxyConfig(input), log, (next) => {
-            const files = readKeyFiles(next);
-            proxy.reload({ ...files, config: next, tls: files.tls && tlsContextOf(files.tls) });
-          }),
+        reload: (next, files) =>
+          proxy.reload({ ...files, config: next, tls: files.tls && tlsContextOf(files.tls) }),
       };
     },
   });

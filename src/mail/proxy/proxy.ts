@@ -1,10 +1,12 @@
 // helios-proxy: creates its parts, and starts and stops them in order.
 
 import type { SecureContext } from 'node:tls';
+import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../base/config-status.js';
 import { Store, type StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/clock.js';
 import type { HttpListener } from '../../platform/http.js';
+import { systemProcess } from '../../platform/process.js';
 import {
   getRoute,
   healthRoutes,
@@ -19,6 +21,8 @@ import { mailKeys } from '../keys.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import type { MailPort } from '../settings/ports.js';
 import { CREDENTIAL_SETTINGS, planStoreReload } from '../settings/store-reload.js';
+import { startProxyReports } from '../status/proxy-reports.js';
+import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import { Affinity } from './affinity.js';
 import type { Chooser } from './balance.js';
 import { NodeConnector } from './connector.js';
@@ -53,12 +57,17 @@ export class SmtpProxy {
   readonly #listener: ProxyListener;
   readonly #metrics: ProxyMetrics;
   #http: HttpListener | null = null;
+  readonly #clock: Clock;
+  readonly #configStatus: () => ConfigStatus;
+  #reports: Timer | null = null;
   #isStopping = false;
 
-  constructor(parts: ProxyParts) {
+  constructor(parts: ProxyParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
     const { config, tls, storeTls, clock, log } = parts;
     this.#config = config;
     this.#log = log;
+    this.#clock = clock;
+    this.#configStatus = configStatus;
     this.#store = new Store({
       address: config.storeUrl,
       dns: config.storeDns,
@@ -109,6 +118,7 @@ export class SmtpProxy {
       onMove: () => this.#metrics.moves.inc(),
     });
     this.#metrics = new ProxyMetrics(this.#pool, () => this.#listener.active);
+    addConfigMetrics(this.#metrics.registry, configStatus);
   }
 
   get smtpPort(): number {
@@ -134,25 +144,39 @@ export class SmtpProxy {
       await this.#close();
       throw error;
     }
+    this.#reports = startProxyReports({
+      store: this.#store,
+      namespace: this.#config.namespace,
+      id: `${systemProcess.hostname}:${this.smtpPort}`,
+      status: this.#configStatus,
+      clock: this.#clock,
+      log: this.#log,
+    });
     const nodes = this.#pool.nodes.map(({ id }) => id);
     const ports = this.smtpPorts.map(({ port }) => port);
     const smtp = ports.length > 1 ? ports.join() : ports[0];
     this.#log.info('Ready', { smtp, http: this.httpPort, nodes });
   }
 
-  /** Replaces the certificate for new sessions, and the credentials for the store. */
-  reload({ config, tls, storeTls }: Pick<ProxyParts, 'config' | 'tls' | 'storeTls'>): void {
+  /** Replaces the certificate and store credentials. Returns the changes that need a restart. */
+  reload({
+    config,
+    tls,
+    storeTls,
+  }: Pick<ProxyParts, 'config' | 'tls' | 'storeTls'>): readonly string[] {
     const reload = planStoreReload(proxySettings, NEEDS_RESTART, this.#config, config);
     this.#config = reload.config;
     // A port with implicit TLS stays open until a restart, and needs a certificate.
     if (tls !== null) this.#listener.tls = tls;
     reload.updateCredentials(this.#store, storeTls);
     logReload(this.#log, reload);
+    return reload.kept;
   }
 
   /** Finishes the running transactions within the drain timeout. */
   async stop(): Promise<void> {
     this.#isStopping = true;
+    this.#reports?.cancel();
     const { drainTimeoutMs } = this.#config;
     this.#log.info('Stopping', { drainMs: drainTimeoutMs });
     await this.#listener.stop(drainTimeoutMs);

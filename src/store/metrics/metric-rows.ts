@@ -1,5 +1,6 @@
 // The metric definitions. Where Valkey dashboards have an equivalent metric, its name is used.
 
+import { CONFIG_GAUGES } from '../../base/config-status.js';
 import { SLOTS } from '../../base/key-slot.js';
 import type { Latencies } from '../replica/group.js';
 import { certificateDaysLeft } from '../server/info/process.js';
@@ -175,6 +176,9 @@ const SERVER_METRICS: readonly MetricRow[] = [
       if (end !== 0) emit(end / 1000);
     },
   },
+  ...CONFIG_GAUGES.map(({ name, help, read }) =>
+    gauge(name, help, ({ server }) => read(server.instruments.configStatus())),
+  ),
   gauge(
     'atlas_store_keys',
     'Keys in all databases',

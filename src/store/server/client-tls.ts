@@ -1,5 +1,5 @@
-// TLS for the client port and the HTTP API. CONFIG SET and SIGHUP reload the certificate files. If
-// they are invalid, the previous certificate stays in use.
+// TLS for the client port and the HTTP API. If reloaded certificate files are invalid,
+// the previous certificate stays in use.
 
 import { OperationalError } from '../../base/errors.js';
 import type { Setting } from '../../config/setting.js';
@@ -57,12 +57,15 @@ export class ClientTls {
     this.#port.begin(socket, accept, alpn);
   }
 
-  reload(): void {
+  /** Returns the error, or null on success. */
+  reload(): unknown {
     try {
       this.#loadCertificates(this.#server.settings.values);
       this.#logger.info('Client port certificate reloaded');
+      return null;
     } catch (error) {
       this.#logger.error('Client port certificate reload failed', { error });
+      return error;
     }
   }
 

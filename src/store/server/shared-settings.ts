@@ -65,6 +65,12 @@ export class SharedSettings {
     });
   }
 
+  /** Names of the configured settings that have another value in the cluster. */
+  get overridden(): string[] {
+    const names = this.#differingSettings().map(([name]) => name);
+    return this.#hasOtherPassword() ? [...names, 'requirepass'] : names;
+  }
+
   get isAlone(): boolean {
     return this.#server.group.membership().members.length === 1;
   }
@@ -126,14 +132,18 @@ export class SharedSettings {
       const fields = { setting, here, cluster: machine.settings.text(setting), toChange };
       this.#logger.warn('A setting of this node differs from that of the cluster', fields);
     }
-    const own = configuredHash(this.#config.requirepass);
-    if (own !== '' && !machine.users.default.rules.passwords.includes(own)) {
+    if (this.#hasOtherPassword()) {
       this.#logger.warn("This node's requirepass is not the password of the cluster", {
         counts: 'the password of the cluster',
         toChange: 'CONFIG SET requirepass PASSWORD, at any member',
       });
     }
     this.#comparisonState = 'done';
+  }
+
+  #hasOtherPassword(): boolean {
+    const own = configuredHash(this.#config.requirepass);
+    return own !== '' && !this.#server.group.machine.users.default.rules.passwords.includes(own);
   }
 
   #differingSettings(): ConfigPair[] {

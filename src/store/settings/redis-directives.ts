@@ -59,7 +59,7 @@ export const OTHER_DIRECTIVES: ReadonlyMap<string, DirectivePolicy> = new Map([
     'tls-port is advertised to TLS clients',
     'cluster-announce-tls-port cluster-announce-client-tls-port',
   ),
-  ...ignore('SIGHUP reloads the certificates', 'tls-auto-reload-interval'),
+  ...ignore('replaced certificates are always reloaded', 'tls-auto-reload-interval'),
   ...ignore(
     'the TLS defaults of Node.js apply',
     `tls-dh-params-file tls-prefer-server-ciphers tls-session-cache-size tls-session-cache-timeout

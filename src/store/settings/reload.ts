@@ -1,10 +1,15 @@
 // Reloads the configuration at runtime. Live settings are applied, and other changes are reported
 // with the action that they need. An invalid configuration changes nothing.
 
+import { isDeepStrictEqual } from 'node:util';
 import { namesOf, type Setting } from '../../config/setting.js';
+import type { CertificateFiles } from '../../platform/credential-files.js';
 import { type AtlasValues, atlasSettings } from './atlas-settings.js';
+import { tlsFilesOf, usesTls } from './client-ports.js';
 import { isClusterSetting } from './cluster-settings.js';
 import type { Config } from './load.js';
+
+export const NEEDS_RESTART = 'a restart of this node';
 
 export interface SkippedSetting {
   /** The setting's YAML path. */
@@ -47,10 +52,14 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
     if (isAlone && isGiven && isClusterSetting(row)) written.push(row);
     else if (row.scope === 'cluster') kept.push({ setting, needs: configSetHint(row, next) });
     else if (row.set === 'live' || row.secret === true) changed.push(row);
-    else kept.push({ setting, needs: 'a restart of this node' });
+    else kept.push({ setting, needs: NEEDS_RESTART });
   }
   if (JSON.stringify(before.bind.slice(1)) !== JSON.stringify(after.bind.slice(1))) {
-    kept.push({ setting: 'bind', needs: 'a restart of this node' });
+    kept.push({ setting: 'bind', needs: NEEDS_RESTART });
+  }
+  for (const row of new Set([...before.parameters.keys(), ...after.parameters.keys()])) {
+    if (isDeepStrictEqual(before.parameters.get(row), after.parameters.get(row))) continue;
+    kept.push({ setting: namesOf(row)[0]!, needs: NEEDS_RESTART });
   }
   return {
     config: { ...before, ...values, users: after.users, origins: after.origins },
@@ -64,4 +73,14 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
 function configSetHint(row: Setting, next: unknown): string {
   const value = row.secret === true ? 'VALUE' : row.kind.formatRedis(next) || '""';
   return `CONFIG SET ${namesOf(row)[0]} ${value}, at any member`;
+}
+
+/** The certificates that a node with the `running` values uses, after `reload` if one is given. */
+export function storeCertificates(running: AtlasValues, reload?: Reload): CertificateFiles[] {
+  const changes = Object.entries<Setting>(atlasSettings)
+    .filter(([, row]) => reload?.changed.includes(row))
+    .map(([key]) => [key, reload?.config[key as keyof AtlasValues]]);
+  const values: AtlasValues = { ...running, ...Object.fromEntries(changes) };
+  const { raftTlsCertFile: cert, raftTlsKeyFile: key, raftTlsCaFile: ca } = values;
+  return [...(usesTls(values) ? [tlsFilesOf(values)] : []), { cert, key, ca }];
 }

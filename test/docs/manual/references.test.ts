@@ -4,8 +4,10 @@ import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { CONFIG_IN_EFFECT } from '../../../src/base/config-status.js';
 import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
+import { addConfigMetrics } from '../../../src/mail/telemetry/config-metrics.js';
 import { startAlone } from '../../harness/daemon.js';
 import { readPage } from '../../harness/manual.js';
 import { freePort } from '../../harness/ports.js';
@@ -76,6 +78,7 @@ it('the metrics reference matches what the programs export', async () => {
     rmSync(directory, { recursive: true });
   });
   const policy = new PolicyMetrics('policy', { storeUp: () => true, connections: () => 0 });
+  addConfigMetrics(policy.registry, () => CONFIG_IN_EFFECT);
   await expect(`# Metrics
 
 Each program serves Prometheus metrics at \`/metrics\`; see

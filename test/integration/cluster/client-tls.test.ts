@@ -218,7 +218,7 @@ describe.skipIf(!CAN_RUN)('TLS for clients', () => {
     const renewed = certificate(directory, 'renewed', authority);
     writeFileSync(next.cert, pem(renewed.cert));
     process.kill(daemon.pid, 'SIGHUP');
-    await daemon.prints('Client port certificate reload failed');
+    await daemon.prints('does not match the certificate');
     expect(await presentedName()).toBe('next');
     writeFileSync(next.key, pem(renewed.key));
     process.kill(daemon.pid, 'SIGHUP');

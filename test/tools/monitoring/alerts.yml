@@ -261,3 +261,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios-mail, webhook: w, severity: critical}
             exp_annotations: {summary: Webhook w has lost events}
+
+  - name: configuration
+    interval: 1m
+    input_series:
+      - {series: 'helios_config_last_reload_successful{instance="a"}', values: "0x60"}
+      - {series: 'helios_config_unapplied_settings{instance="b"}', values: "2x60"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: HeliosConfigNotApplied
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations: {summary: a does not run the configuration in its files}
+          - exp_labels: {instance: b, severity: warning}
+            exp_annotations: {summary: b does not run the configuration in its files}

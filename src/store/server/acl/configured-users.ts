@@ -57,6 +57,8 @@ export class ConfiguredUsers {
   #definitions: UserDefinitions;
   #lastApplied: { readonly cluster: string; readonly users: Fingerprints } | null = null;
   #needsSync: boolean;
+  /** The users of each list of definitions, cached because INFO compares them. */
+  readonly #builtUsers = new WeakMap<readonly ConfiguredUser[], Users>();
   #isSyncing = false;
   #lastError = '';
   /** Admits each waiting connection; null once connections no longer wait. */
@@ -127,6 +129,12 @@ export class ConfiguredUsers {
     this.#needsSync = definitions !== null;
   }
 
+  /** Labels of the configured users whose rules differ in the cluster. */
+  overridden(server: Server): string[] {
+    if (this.#definitions === null) return [];
+    return this.#usersThatDiffer(server, this.#definitions).map(({ name }) => `user ${name}`);
+  }
+
   /** To be called periodically. Retries until the cluster has the changes. */
   poll(server: Server): void {
     if (!this.#needsSync || this.#isSyncing) return;
@@ -179,7 +187,8 @@ export class ConfiguredUsers {
     { group, commands }: Server,
     definitions: readonly ConfiguredUser[],
   ): ConfiguredUser[] {
-    const wanted = buildUsers(definitions, commands);
+    const wanted = this.#builtUsers.get(definitions) ?? buildUsers(definitions, commands);
+    this.#builtUsers.set(definitions, wanted);
     const rulesOf = (users: Users, name: string): string => String(users.find(name)?.rules);
     return definitions.filter(
       ({ name }) => rulesOf(wanted, name) !== rulesOf(group.machine.users, name),

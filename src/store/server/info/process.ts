@@ -1,6 +1,7 @@
 // The sections of INFO about this process: server, clients, memory, cpu. Fields of Redis that have
 // no meaning in Helios are left out; the test lists them.
 
+import { configStatusFields } from '../../../base/config-status.js';
 import { isWildcard } from '../../../config/endpoint.js';
 import { hasPlainPort } from '../../settings/client-ports.js';
 import { type ConnectedClient, modeFor } from '../instruments/client-port.js';
@@ -51,6 +52,7 @@ export function serverFields(server: Server, client: ConnectedClient): InfoField
     ['lru_clock', Math.floor(now / 1000) % 2 ** 24],
     ['executable', process.executable],
     ['config_file', identity.configFile],
+    ...Object.entries(configStatusFields(server.instruments.configStatus())),
     ['io_threads_active', 0],
     ['availability_zone', settings.values.availabilityZone],
     ...[...plain, ...tls].map((text, at): InfoField => [`listener${at}`, text]),

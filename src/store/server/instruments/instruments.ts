@@ -1,6 +1,7 @@
 // The server's identity and its measurements other than counters: recent rates, peak memory, the
 // slow log and latencies.
 
+import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../../base/config-status.js';
 import type { ProvenIdentity } from '../../../platform/discovery-proof.js';
 import type { ProcessInfo } from '../../../platform/process.js';
 import type { Settings } from '../settings/settings.js';
@@ -71,6 +72,7 @@ export class Instruments {
   tlsKey = '';
   /** Supplies this node's identity for discovery challenges. */
   discoveryIdentity: (() => ProvenIdentity) | null = null;
+  configStatus = (): ConfigStatus => CONFIG_IN_EFFECT;
   #sampledAt = 0;
 
   constructor(settings: Settings, process: ProcessInfo, identity: Identity) {

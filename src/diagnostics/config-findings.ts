@@ -1,0 +1,62 @@
+// `doctor` checks for failed reloads, and for configured settings that are not in effect.
+
+import { type ConfigStatus, parseConfigStatus } from '../base/config-status.js';
+import { lookAtCluster } from '../client/coordination/cluster.js';
+import { policyPrefix } from '../client/coordination/refusals.js';
+import type { JobStore } from '../client/jobs/store.js';
+import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
+import type { StoreView } from './cluster-view.js';
+import type { Finding } from './findings.js';
+
+export function storeConfigFindings({ members }: StoreView): Finding[] {
+  return members.flatMap(({ id, info }) => {
+    const status = parseConfigStatus((name) => info?.get(name));
+    return findingsOf(status).map((finding) => ({ ...finding, member: id }));
+  });
+}
+
+export async function mailConfigFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const check = async (program: string, prefix: string): Promise<Finding[]> => {
+    const { nodes } = await lookAtCluster(store, prefix);
+    return nodes
+      .filter(({ isRunning }) => isRunning)
+      .flatMap(({ id, facts }) =>
+        findingsOf(parseConfigStatus((name) => facts[name])).map((finding) => ({
+          ...finding,
+          member: '',
+          what: `${program} ${id}: ${finding.what}`,
+        })),
+      );
+  };
+  const found = await Promise.all([
+    check('SMTP node', namespace),
+    check('helios-policy at', policyPrefix(namespace)),
+    check('helios-proxy at', proxyReportPrefix(namespace)),
+  ]);
+  return found.flat();
+}
+
+function findingsOf(status: ConfigStatus): Omit<Finding, 'member'>[] {
+  const findings: Omit<Finding, 'member'>[] = [];
+  const warn = (names: readonly string[], what: string, advice: string): void => {
+    if (names.length === 0) return;
+    findings.push({ level: 'warning', what: `${what}: ${names.join(', ')}`, advice });
+  };
+  if (status.reloadError !== '') {
+    findings.push({
+      level: 'problem',
+      what: `its last reload failed: ${status.reloadError}`,
+      advice:
+        'It keeps its previous settings, and may not survive a restart. Fix the file, then ' +
+        'deploy again or send SIGHUP.',
+    });
+  }
+  warn(status.needsRestart, 'changed settings need a restart', 'Restart one node at a time.');
+  warn(status.needsReload, 'changed secret files are not loaded', 'Send SIGHUP, or restart it.');
+  warn(
+    status.overridden,
+    'the cluster overrides its configuration',
+    "These values are replicated. Change them with CONFIG SET or ACL SETUSER, or correct this node's files.",
+  );
+  return findings;
+}

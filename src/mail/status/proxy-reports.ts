@@ -1,0 +1,58 @@
+// Lets `doctor` see the reload status of proxies, which have no heartbeat. A proxy writes to the
+// store only while its configuration is not in effect.
+
+import { type ConfigStatus, configStatusFields } from '../../base/config-status.js';
+import { reasonOf } from '../../base/errors.js';
+import { Cluster } from '../../client/coordination/cluster.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+
+const HEARTBEAT_MS = 2_000;
+const HEARTBEAT_TIMEOUT_MS = 8_000;
+
+interface ReporterOptions {
+  readonly store: JobStore;
+  readonly namespace: string;
+  readonly id: string;
+  readonly status: () => ConfigStatus;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export function proxyReportPrefix(namespace: string): string {
+  return `${namespace}proxy-reports:`;
+}
+
+export function startProxyReports(options: ReporterOptions): Timer {
+  const { store, namespace, id, status, clock, log } = options;
+  const onError = (error: unknown): void => {
+    log.debug('Failed to publish the reload status', { reason: reasonOf(error) });
+  };
+  let registration: Cluster | null = null;
+  const withdraw = (): void => {
+    registration?.leave().catch(onError);
+    registration = null;
+  };
+  const timer = clock.every(HEARTBEAT_MS, () => {
+    const { reloadError, needsRestart, needsReload } = status();
+    if (reloadError === '' && needsRestart.length + needsReload.length === 0) withdraw();
+    else if (registration === null) {
+      registration = new Cluster(store, id, {
+        prefix: proxyReportPrefix(namespace),
+        heartbeatMs: HEARTBEAT_MS,
+        failureMs: HEARTBEAT_TIMEOUT_MS,
+        facts: () => configStatusFields(status()),
+        clock,
+        onError,
+      });
+      registration.join().catch(onError);
+    }
+  });
+  return {
+    cancel() {
+      timer.cancel();
+      withdraw();
+    },
+  };
+}
