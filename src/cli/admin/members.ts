@@ -6,6 +6,7 @@ import { pause } from '../../platform/deadline.js';
 import { formatReply } from './data.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
+import { SET_PEERS_SUBCOMMAND } from './set-peers.js';
 import type { Answer, Subcommand } from './subcommand.js';
 
 const WAIT_OPTION = {
@@ -25,6 +26,7 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
     options: [WAIT_OPTION, REPLICA_OPTION, SPARE_OPTION],
   },
   raftAction('removepeer', '<id>', 'remove a member; its data is not deleted'),
+  SET_PEERS_SUBCOMMAND,
   raftAction('promote', '<id>', 'promote a learner to voter'),
   {
     ...raftAction('demote', '<id>', 'make a member a read replica'),

@@ -366,7 +366,7 @@ slaveof <host port | NO ONE>
 slowlog|get [count]
 swapdb index1 index2
 
-addpeer id host:port [key] [REPLICA | SPARE]
+addpeer id host:port [key | RESET] [REPLICA | SPARE]
 cluster|addslots slot ...
 cluster|addslotsrange <start-slot end-slot> ...
 cluster|count-failure-reports node-id
@@ -403,7 +403,7 @@ groups|remove group
 groups|rotatesecret [AUTH [username] password]
 groups|secret generation secret
 groups|tell change [argument] ...
-raft.addpeer id host:port [key] [REPLICA | SPARE]
+raft.addpeer id host:port [key | RESET] [REPLICA | SPARE]
 raft.demote id [REPLICA | SPARE]
 raft.promote id
 raft.readmit id [host:port]

@@ -67,6 +67,8 @@ export interface MemberIdentity extends Partial<MemberProfile> {
    * from here.
    */
   readonly members: string;
+  /** In an invitation: the UUID of a removed data directory, which the invited node must wipe. */
+  readonly wipes?: string;
 }
 
 /** A peer after the handshake: its claimed identity and its verified credentials. */
@@ -164,7 +166,7 @@ const IDENTITY_FIELDS = [
   'proofs',
   'vouchers',
 ] as const;
-const PROFILE_FIELDS = [
+const OPTIONAL_FIELDS = [
   'httpUrl',
   'program',
   'tlsPort',
@@ -175,6 +177,7 @@ const PROFILE_FIELDS = [
   'priority',
   'role',
   'replication',
+  'wipes',
 ] as const;
 /** Maximum length of a string field in a handshake. */
 export const FIELD_LENGTH_MAX = 4096;
@@ -198,7 +201,7 @@ function parseFields(body: Buffer, names: readonly string[]): Record<string, unk
     }
     fields[name] = field;
   }
-  for (const name of PROFILE_FIELDS) {
+  for (const name of OPTIONAL_FIELDS) {
     const field = (value as Record<string, unknown>)[name];
     if (typeof field === 'string' && field.length <= FIELD_LENGTH_MAX) fields[name] = field;
   }

@@ -151,10 +151,7 @@ export class GroupMember {
       fence: this.#fence,
       requiresCredentials,
       logger: logger.child('peer'),
-      leaveCluster: () => {
-        const reason = 'a cluster lists this node as a member, and its own cluster is empty';
-        restart({ reason, kind: 'forget' });
-      },
+      leaveCluster: (reason) => restart({ reason, kind: 'forget' }),
     });
   }
 

@@ -32,6 +32,7 @@ import {
 import { needsUpgrade } from './membership/membership-requests.js';
 import { hasData } from './membership/own-cluster.js';
 import { type PeerCheck, untrusted } from './membership/peer-check.js';
+import { asksToWipe } from './membership/returning-member.js';
 import type { TimelineGuard } from './membership/timeline-guard.js';
 
 export interface PeerPortParts {
@@ -44,8 +45,8 @@ export interface PeerPortParts {
   /** True if a cluster secret or a CA is configured. */
   readonly requiresCredentials: () => boolean;
   readonly logger: Logger;
-  /** Discards this node's empty single-node cluster, so that it can join another. */
-  readonly leaveCluster: () => void;
+  /** Discards this node's data and membership, so that it can join a cluster. */
+  readonly leaveCluster: (reason: string) => void;
 }
 
 export class PeerPort implements LinkEvents {
@@ -205,6 +206,10 @@ export class PeerPort implements LinkEvents {
       return refusalOf(needsUpgrade('the role replica'));
     }
     if (hello.kind === 'join' && running !== null) {
+      if (this.#mustWipe(hello, running)) {
+        this.#parts.leaveCluster('the cluster that removed this node is adding it again');
+        return refusalOf(`${this.#parts.nodeId} is discarding its outdated data; retry`, 'again');
+      }
       const answer = answerJoin(hello, this.#ownStanding(running));
       if (answer.refusal !== null) return this.#applyJoinAnswer(answer);
       const rival = running.formation.invite(hello.clusterId);
@@ -227,8 +232,15 @@ export class PeerPort implements LinkEvents {
     return answer?.refusal ?? applied ?? refusal;
   }
 
+  #mustWipe(hello: Hello, { members }: GroupParts): boolean {
+    const { peerCheck, fence } = this.#parts;
+    const isAuthentic = hello.trusted || peerCheck.hasKey(hello.nodeId, hello.key);
+    return isAuthentic && !fence.isUp && asksToWipe(hello, members.identity());
+  }
+
   #applyJoinAnswer({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {
-    if (leave) this.#parts.leaveCluster();
+    const reason = 'a cluster lists this node as a member, and its own cluster is empty';
+    if (leave) this.#parts.leaveCluster(reason);
     return refusal;
   }
 

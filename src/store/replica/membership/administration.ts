@@ -52,6 +52,7 @@ import {
 } from './own-placement.js';
 import { untrusted } from './peer-check.js';
 import { Recovery, type RecoveryParts, SURVIVOR_REPORT } from './recovery.js';
+import { reasonNotToWipe } from './returning-member.js';
 
 export interface AdministrationParts
   extends OwnOperationsParts,
@@ -314,12 +315,14 @@ export class Administration {
     return JSON.stringify(this.#parts.members.list());
   }
 
-  /** `options`: the fingerprint of the node's key, then its role. Both are optional. */
+  /** `options`: RESET or the fingerprint of the node's key, then its role. Both are optional. */
   async add(id: string, address: string, options: readonly string[]): Promise<AdminOutcome> {
     const role = parseRole(options.at(-1));
-    const [expected, extra] = role === undefined ? options : options.slice(0, -1);
+    const [first, extra] = role === undefined ? options : options.slice(0, -1);
     if (extra !== undefined) return refused(`expected REPLICA or SPARE, not ${extra}`);
-    const newcomer = await this.#inviteNewcomer(id, address);
+    const mayWipe = first?.toLowerCase() === 'reset';
+    const expected = mayWipe ? undefined : first;
+    const newcomer = await this.#inviteNewcomer(id, address, mayWipe);
     if (typeof newcomer === 'string') return refused(newcomer);
     const { key } = newcomer;
     if (key !== (expected ?? key)) return refused(`the node at ${address} has another key, ${key}`);
@@ -371,24 +374,36 @@ export class Administration {
   }
 
   /** Validates the ID and address, then fetches the node's identity. A string is a refusal. */
-  async #inviteNewcomer(id: string, address: string): Promise<Newcomer | string> {
+  async #inviteNewcomer(id: string, address: string, mayWipe = false): Promise<Newcomer | string> {
     const { core } = this.#parts;
     const to = parseAddress(id, address);
     if (to === null) return `${id} ${address}: expected an id and host:port`;
     const fault = reasonNotToAdd(core.membership, { id, uuid: '', address });
     if (fault !== null) return fault;
-    const answer = await this.#askToJoin(to);
+    const answer = await (mayWipe ? this.#askToReturn(to) : this.#askToJoin(to));
     if (typeof answer === 'string') return answer;
     // Prefer the operator's address: the advertised one may be unreachable from here.
     return { id, uuid: answer.uuid, key: answer.key, address, declared: declaredPlacement(answer) };
   }
 
+  /** Like #askToJoin, but a node that this cluster has removed first discards its data. */
+  async #askToReturn(to: MemberAddress): Promise<AuthenticatedPeer | string> {
+    const { core, members, changes } = this.#parts;
+    const node = await this.#askToJoin(to);
+    const committed = core.committedMembership;
+    if (typeof node === 'string' || !committed.roster.removed.includes(node.uuid)) return node;
+    const isAlive = (id: string): boolean => core.role === 'leader' && changes.facts(id).alive;
+    const refusal = reasonNotToWipe(node, members.identity(), committed, isAlive);
+    return refusal ?? this.#askToJoin(to, node.uuid);
+  }
+
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
-  async #askToJoin(to: MemberAddress): Promise<AuthenticatedPeer | string> {
+  async #askToJoin(to: MemberAddress, wipes?: string): Promise<AuthenticatedPeer | string> {
     const { members, net, clock, nodeId, capacities } = this.#parts;
     const check = (node: AuthenticatedPeer): HandshakeRefusal | null =>
       node.trusted || !net.requiresCredentials ? null : untrusted(node.nodeId, nodeId);
-    const answer = await askToJoin({ to, self: () => members.invitation(to), check, net, clock });
+    const self = () => ({ ...members.invitation(to), ...(wipes !== undefined && { wipes }) });
+    const answer = await askToJoin({ to, self, check, net, clock });
     if (typeof answer === 'string') return answer;
     return capacities.refusal(to.id, answer) ?? answer;
   }

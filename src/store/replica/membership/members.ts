@@ -118,13 +118,15 @@ export class Members {
 
   /** Whether this node knows that it has been removed. */
   get removed(): boolean {
-    const { core, nodeId, fence } = this.#parts;
-    if (fence.isUp) return true;
+    const { core, nodeId, uuid, fence, peerCheck } = this.#parts;
+    if (fence.isUp || this.#peerReportedRemoval) return true;
+    // After a restart, no leader tells a removed node which of its entries are committed.
+    if (peerCheck.storedRoster.removed.includes(uuid)) return true;
     const { committedMembership, admission } = core;
     if (admission !== 'admitted' || committedMembership.roster.clusterId === '') return false;
     // After a restart, this node may not know yet that the entry that added it is committed.
     const known = [committedMembership, core.membership].flatMap(allMembers);
-    return this.#peerReportedRemoval || !known.includes(nodeId);
+    return !known.includes(nodeId);
   }
 
   /** A peer reported this node's removal. Removal is permanent: rejoining needs a new UUID. */

@@ -6,6 +6,10 @@ client|id summary:
 Returns the number of this connection.
 client|maint_notifications summary:
 Sets whether to tell this connection of planned stops and failovers.
+raft.addpeer syntax:
+id host:port [key] [REPLICA | SPARE]
+addpeer syntax:
+id host:port [key] [REPLICA | SPARE]
 cluster|slots summary:
 Returns who owns the slots: the leader, then the others.
 cluster|bumpepoch summary:
