@@ -32,6 +32,8 @@ x-smtp-environment: &smtp-environment
 x-smtp: &smtp
   image: helios:latest
   restart: unless-stopped
+  # More than smtp.drain_timeout plus next_hop.drain_timeout.
+  stop_grace_period: 70s
   entrypoint: ["node", "bin/helios-smtp"]
   command: []
   # The health check of the image is for atlasd.

@@ -59,6 +59,7 @@ export class Node {
         certificates: storeCertificates(this.#lifecycle.values),
         secrets: secretFilesOf(this.#options.config.origins),
       }),
+      followsSecrets: options.config.requirepassFollow,
       prepare: () => this.#prepareReload(),
       reloadCertificates: () => this.#lifecycle.reloadCertificates(this.#options.config),
     });

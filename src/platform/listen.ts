@@ -14,6 +14,11 @@ const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOTFOUND: 'the host name is unknown',
 };
 
+/** For settings in which `::` means all interfaces, even on a machine without IPv6. */
+export function withIpv4Fallback(host: string, port: number): Endpoint {
+  return { host: host === '::' ? '' : host, port };
+}
+
 /**
  * Calls `open` with the address, where an empty host means all interfaces. Rejects with E_LISTEN,
  * which names the address and `use`: the setting, or the service.

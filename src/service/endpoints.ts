@@ -15,7 +15,7 @@ import {
   type HttpResponse,
   listenHttp,
 } from '../platform/http.js';
-import { listenOrExplain } from '../platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../platform/listen.js';
 import { json, plainText } from './response.js';
 import { type Routable, Router } from './router.js';
 
@@ -89,7 +89,7 @@ export function listenStatus(
   const onError = (error: unknown): void => {
     log.warn('HTTP request failed', { reason: reasonOf(error) });
   };
-  return listenOrExplain({ host: config.metricsHost, port: config.metricsPort }, 'HTTP', (at) =>
+  return listenOrExplain(withIpv4Fallback(config.metricsHost, config.metricsPort), 'HTTP', (at) =>
     listenHttp({ ...at, onError }, handler),
   );
 }

@@ -35,6 +35,8 @@ interface ReloaderOptions<Report> {
   readonly files: () => CredentialFiles;
   readonly prepare: () => PreparedReload<Report>;
   readonly reloadCertificates: () => void;
+  /** A changed secret file causes a full reload. By default it is only reported. */
+  readonly followsSecrets?: boolean;
 }
 
 type Digests = ReadonlyMap<string, string>;
@@ -150,6 +152,8 @@ export class Reloader<Report> {
     const { files, clock } = this.#options;
     const { certificates, secrets } = files();
     this.#needsReload = secrets.filter((path) => hasChanged(path, this.#loadedSecrets));
+    if (this.#options.followsSecrets && this.#needsReload.length > 0)
+      failureOf(() => this.reload());
     const isRenewed = this.#renew(certificates);
     const awaited = this.#awaitedCertificates;
     const isUnblocked =

@@ -1,20 +1,21 @@
 // Validates the deployment files and runs the examples. smtp/balancers.test.ts runs the load
-// balancers in front of SMTP nodes.
+// balancers in front of SMTP nodes, and helm-chart.test.ts covers Kubernetes.
 
 import { execFile, spawnSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { parseDuration } from '../../src/config/duration.js';
 import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
 import { loadMailConfig } from '../../src/mail/settings/config.js';
 import { loadConfig } from '../../src/store/settings/load.js';
 import { freePort } from '../harness/ports.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { mailConfigOf } from '../harness/settings.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
-import { isService, isWorkload, manifestsOf } from '../tools/kubernetes/manifests.js';
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -98,6 +99,7 @@ interface Service {
   readonly entrypoint?: string[];
   readonly environment?: Record<string, string>;
   readonly ports?: string[];
+  readonly stop_grace_period?: string;
 }
 
 describe('docker-compose.yml', () => {
@@ -132,48 +134,16 @@ describe('docker-compose.yml', () => {
     expect(policy.refusal('203.0.113.9', '', 'bob@example.org')?.responseCode).toBe(554);
   });
 
+  it.each([1, 2, 3])('gives SMTP node %i time to drain', (n) => {
+    const { environment = {}, stop_grace_period: grace = '10s' } = services[`smtp-node${n}`]!;
+    const { drainTimeoutMs, nextHopDrainMs } = mailConfigOf('', [], environment);
+    expect(parseDuration(grace)).toBeGreaterThan(drainTimeoutMs + nextHopDrainMs);
+  });
+
   it('publishes every port once', () => {
     const published = Object.values(services).flatMap((service) => service.ports ?? []);
     const hostPorts = published.map((port) => port.split(':').at(-2));
     expect(new Set(hostPorts).size).toBe(hostPorts.length);
-  });
-});
-
-describe('examples/kubernetes', () => {
-  /** Returns a workload's container, with the environment of its first pod. */
-  function containerOf(file: string, name: string) {
-    const manifests = manifestsOf(file);
-    const [container] = manifests.filter(isWorkload)[0]!.spec.template.spec.containers;
-    const given = container.env.map((one) => [one.name, one.value ?? `${name}-0`] as const);
-    const expandVariables = (text: string): string =>
-      text.replace(/\$\((\w+)\)/g, (_, variable: string) => new Map(given).get(variable)!);
-    const env = Object.fromEntries(given.map(([key, text]) => [key, expandVariables(text)]));
-    return { manifests, env, argv: container.args.map(expandVariables) };
-  }
-
-  it('starts nodes that find each other by service DNS names', () => {
-    const { manifests, env, argv } = containerOf('store.yaml', 'helios');
-    const { HELIOS_REQUIREPASS_FILE: _, HELIOS_CLUSTER_SECRET_FILE: __, ...plain } = env;
-    const loaded = loadConfig({ argv, env: plain });
-    if (loaded.do !== 'run') throw new Error(loaded.do);
-    const { raftNodeId, raftAdvertiseAddr, raftMembers } = loaded.config;
-    expect(raftNodeId).toBe('helios-0');
-    expect(raftAdvertiseAddr).toEqual({ host: 'helios-0.helios-members', port: 7000 });
-    expect(raftMembers).toHaveLength(3);
-    const service = manifests.filter(isService).find(({ spec }) => spec.publishNotReadyAddresses);
-    expect(service?.metadata.name).toBe('helios-members');
-  });
-
-  it('configures mail nodes that accept mail only for the listed domains', () => {
-    const { manifests, env } = containerOf('mail.yaml', 'helios-smtp');
-    const config = manifests.find((one) => 'data' in one)!;
-    const file = `${directory}/smtp.yaml`;
-    writeFileSync(file, 'data' in config ? config.data['smtp.yaml']! : '');
-    const loaded = loadMailConfig({ argv: [`-config=${file}`], env }, 'machine');
-    if (loaded.do !== 'run') throw new Error(loaded.do);
-    const policy = new RelayPolicy(loaded.config.values);
-    expect(policy.refusal('203.0.113.9', '', 'bob@example.org')).toBeNull();
-    expect(policy.refusal('203.0.113.9', '', 'bob@example.net')?.responseCode).toBe(554);
   });
 });
 

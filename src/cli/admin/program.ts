@@ -12,6 +12,8 @@ import { resolveSrvHosts } from '../../client/connection/store-hosts.js';
 import { parseStoreUrl, type StoreAddress } from '../../client/connection/store-url.js';
 import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
+import { InvalidValue } from '../../config/problem.js';
+import { readSecret } from '../../config/secret-file.js';
 import { commandLine, hideInProcessList, packageVersion } from '../../platform/process.js';
 import { runAudited } from './audit.js';
 import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
@@ -91,7 +93,7 @@ const GLOBAL_OPTIONS: readonly (readonly [flags: string, help: string])[] = [
   ['-u, --url <url>', 'connection URL (or VALKEY_URL): valkey://:password@host:port,host:port'],
   ['--profile <file>', 'YAML file with url, cacert, cert and key (or HELIOS_PROFILE)'],
   ['--user <name>', 'ACL user (default: default)'],
-  ['-a, --password <password>', 'password (or HELIOS_PASSWORD)'],
+  ['-a, --password <password>', 'password (or HELIOS_PASSWORD, or HELIOS_PASSWORD_FILE)'],
   ['--tls', 'connect with TLS'],
   ['--cacert <file>', 'CA certificate for verifying the nodes (PEM)'],
   ['--cert <file>', 'client certificate for mTLS (PEM)'],
@@ -230,7 +232,7 @@ function reportError(error: unknown, terminal: Terminal): number {
 
 function openSession(options: GlobalFlags, terminal: Terminal, at: StoreAddress): CliSession {
   const { env } = terminal;
-  const password = options.password ?? (at.password || (env.HELIOS_PASSWORD ?? ''));
+  const password = options.password ?? (at.password || passwordFromEnvironment(env));
   const urls = commandLine().filter((word) => /:\/\/.*@/.test(word));
   const secrets = [password, ...urls].filter((secret) => secret !== '');
   hideInProcessList(secrets, REDACTED);
@@ -238,6 +240,14 @@ function openSession(options: GlobalFlags, terminal: Terminal, at: StoreAddress)
   const tls = at.tls || options.tls === true;
   const address = { ...at, username, password, tls };
   return new CliSession(terminal, options.json === true, address, () => tlsOptions(options));
+}
+
+function passwordFromEnvironment(env: Terminal['env']): string {
+  const { HELIOS_PASSWORD: password = '', HELIOS_PASSWORD_FILE: file = '' } = env;
+  if (password !== '' || file === '') return password;
+  const secret = readSecret(file);
+  if (secret instanceof InvalidValue) throw new CliError(`HELIOS_PASSWORD_FILE: ${secret.what}`);
+  return secret;
 }
 
 /** The profile's password is not used with --url, or for another user. */

@@ -50,6 +50,7 @@ import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import type { MailConfig } from '../settings/settings.js';
+import { storeAddressOf } from '../settings/store-address.js';
 import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
 import { logRemoved } from '../telemetry/mail-log.js';
@@ -364,7 +365,7 @@ export class MailService {
   #openStore(): Store {
     const { config, storeTls, clock, log } = this.#deps;
     return new Store({
-      address: config.storeUrl,
+      address: storeAddressOf(config),
       dns: config.storeDns,
       discoverySecrets: config.storeDiscoverySecret,
       zone: config.storeZone,

@@ -18,7 +18,7 @@ import {
 import type { ClusterView, NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
 import type { HttpHandler, HttpListener } from '../../platform/http.js';
-import { listenOrExplain } from '../../platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { loadMeter } from '../../platform/load.js';
 import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
@@ -163,7 +163,7 @@ export class SmtpNode {
       await this.service.limits.loadOverrides();
       if (this.#shutdown !== null) return;
       const { smtpHost: host, proxyPort: port } = this.#config;
-      await listenOrExplain({ host, port }, 'helios-proxy', (at) =>
+      await listenOrExplain(withIpv4Fallback(host, port), 'helios-proxy', (at) =>
         this.#proxyPort.listen(at.host, at.port),
       );
       await this.#maintenance.start();

@@ -30,6 +30,7 @@ import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
 import { readStoreFiles } from '../settings/key-files.js';
+import { storeAddressOf } from '../settings/store-address.js';
 import { planStoreReload } from '../settings/store-reload.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import { Decisions } from './decisions.js';
@@ -183,7 +184,7 @@ export class PolicyServer {
   #openStore(): Store {
     const { config, storeTls, clock, log } = this.#deps;
     return new Store({
-      address: config.storeUrl,
+      address: storeAddressOf(config),
       dns: config.storeDns,
       discoverySecrets: config.storeDiscoverySecret,
       zone: config.storeZone,

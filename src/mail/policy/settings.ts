@@ -33,6 +33,7 @@ const { metricsHost, metricsPort, logLevel, logFormat } = mailSettings;
 export const policySettings = {
   nodeId,
   storeUrl,
+  storePassword: mailSettings.storePassword,
   storeDns,
   storeDiscoverySecret: mailSettings.storeDiscoverySecret,
   storeZone: mailSettings.storeZone,

@@ -6,7 +6,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { listenOrExplain } from '../../platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { canonicalIp } from '../address/ip-address.js';
 import type { MailPort, Purpose } from '../settings/ports.js';
 import { ClientConnection } from './client-connection.js';
@@ -66,7 +66,7 @@ export class ProxyListener {
     const { smtpHost: host } = this.#options.config;
     try {
       for (const { server, port } of this.#ports) {
-        await listenOrExplain({ host, port }, 'SMTP', (at) => this.#bind(server, at));
+        await listenOrExplain(withIpv4Fallback(host, port), 'SMTP', (at) => this.#bind(server, at));
       }
     } catch (error) {
       for (const { server } of this.#ports) server.close();

@@ -20,6 +20,7 @@ import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
 import { ProxyKey } from '../receive/proxy-link.js';
 import type { MailPort } from '../settings/ports.js';
+import { storeAddressOf } from '../settings/store-address.js';
 import { CREDENTIAL_SETTINGS, planStoreReload } from '../settings/store-reload.js';
 import { startProxyReports } from '../status/proxy-reports.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
@@ -69,7 +70,7 @@ export class SmtpProxy {
     this.#clock = clock;
     this.#configStatus = configStatus;
     this.#store = new Store({
-      address: config.storeUrl,
+      address: storeAddressOf(config),
       dns: config.storeDns,
       discoverySecrets: config.storeDiscoverySecret,
       zone: config.storeZone,

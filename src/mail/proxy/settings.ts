@@ -11,6 +11,7 @@ const { proxyFrom, metricsHost, logLevel, logFormat } = mailSettings;
 
 export const proxySettings = {
   storeUrl,
+  storePassword: mailSettings.storePassword,
   storeDns,
   storeDiscoverySecret: mailSettings.storeDiscoverySecret,
   storeZone: mailSettings.storeZone,

@@ -5,7 +5,7 @@ import type { SMTPServer } from 'smtp-server';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import { listenOrExplain } from '../../platform/listen.js';
+import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { isSubmission, type MailPort, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import type { SmtpCallbacks } from './callbacks.js';
@@ -99,7 +99,7 @@ export class SmtpListener {
     try {
       for (const one of this.#ports.filter(({ server }) => !server.server.listening)) {
         const { host, port: last } = one.opened;
-        const port = await listenOrExplain({ host, port: last || one.port }, 'SMTP', (at) =>
+        const port = await listenOrExplain(withIpv4Fallback(host, last || one.port), 'SMTP', (at) =>
           bindServer(one.server, at),
         );
         one.opened = { host, port };

@@ -22,6 +22,8 @@ export interface SharedMailSettings {
      * valkey[s]+srv:// or +mdns://. Default: valkey://127.0.0.1:6379
      */
     readonly url?: string | undefined;
+    /** Replaces the password in store.url, and needs no percent-encoding. */
+    readonly password?: string | undefined;
     /** Connect to store.url as a Redis Cluster; also detected automatically. Default: false */
     readonly cluster?: boolean | undefined;
     /** DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers. */
@@ -48,6 +50,8 @@ export interface SharedMailSettings {
     };
     /** A file with store.url. */
     readonly url_file?: string | undefined;
+    /** A file with store.password. */
+    readonly password_file?: string | undefined;
     /** A file with store.discovery_secret. */
     readonly discovery_secret_file?: string | undefined;
   };

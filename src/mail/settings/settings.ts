@@ -122,6 +122,13 @@ export const mailSettings = {
     'the store: valkey[s]://[user:password@]host:port[,host:port...][/db], or a name after valkey[s]+srv:// or +mdns://',
     { flag: 'valkey-url', secret: true },
   ),
+  storePassword: setting(
+    'store.password',
+    optional(password()),
+    '',
+    'replaces the password in store.url, and needs no percent-encoding',
+    { secret: true },
+  ),
   storeCluster: setting(
     'store.cluster',
     boolean(),

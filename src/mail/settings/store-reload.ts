@@ -6,9 +6,11 @@ import { describeHost, type StoreAddress } from '../../client/connection/store-u
 import type { Rows, Values } from '../../config/setting.js';
 import { planReload, type ReloadPlan } from '../../service/reload.js';
 import { type MailConfig, mailSettings } from './settings.js';
+import { storeAddressOf } from './store-address.js';
 
 export const CREDENTIAL_SETTINGS = [
   'storeUrl',
+  'storePassword',
   'storeDiscoverySecret',
   'storeCa',
   'storeCert',
@@ -37,12 +39,12 @@ export function planStoreReload<R extends Rows>(
   const storeUrl = { ...before.storeUrl, username, password };
   const plan = planReload(rows, needsRestart, before, { ...next, storeUrl });
   const isComplete = isDeepStrictEqual(storeUrl, next.storeUrl);
+  const login = { username, password: storeAddressOf(next).password };
   const discoverySecrets = next.storeDiscoverySecret;
   return {
     ...plan,
     kept: isComplete ? plan.kept : [...plan.kept, mailSettings.storeUrl.path],
-    updateCredentials: (store, tls) =>
-      store.useCredentials({ username, password, tls, discoverySecrets }),
+    updateCredentials: (store, tls) => store.useCredentials({ ...login, tls, discoverySecrets }),
   };
 }
 

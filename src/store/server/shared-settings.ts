@@ -4,7 +4,8 @@
 // If they differ, a member of a multi-node cluster only logs a warning. A single node writes its
 // configured values to the log instead. So does any member if the cluster has never changed a
 // setting, as after an upgrade from 0.1.0. A configured password is written only if the cluster
-// never had one, so that a restart cannot bring back a replaced password.
+// never had one, so that a restart cannot bring back a replaced password. With
+// `requirepass_follow`, a changed password is added, and the old one stays valid for its clients.
 
 import type { Logger } from '../../observe/logger.js';
 import { NODE, UNLESS_PASSWORD_SET } from '../machine/acl/users.js';
@@ -68,7 +69,10 @@ export class SharedSettings {
   /** Names of the configured settings that have another value in the cluster. */
   get overridden(): string[] {
     const names = this.#differingSettings().map(([name]) => name);
-    return this.#hasOtherPassword() ? [...names, 'requirepass'] : names;
+    if (this.#hasOtherPassword()) return [...names, 'requirepass'];
+    const { passwords } = this.#server.group.machine.users.default.rules;
+    const isRotating = this.#config.requirepassFollow && passwords.length > 1;
+    return isRotating ? [...names, 'requirepass (another password is still valid)'] : names;
   }
 
   get isAlone(): boolean {
@@ -91,12 +95,10 @@ export class SharedSettings {
     }
     const counts = this.isAlone || group.machine.settings.areInitial;
     const pairs = counts ? this.#differingSettings().flat() : [];
-    const own = configuredHash(this.#config.requirepass);
-    const user = group.machine.users.default;
-    const rules = [UNLESS_PASSWORD_SET, ...passwordRules(own)];
+    const rules = this.#passwordChange();
     const commands = [
       ...(pairs.length > 0 ? [['CONFIG', 'SET', ...pairs]] : []),
-      ...(own !== '' && user.passwordSince === 0 ? [setUserCommand(user.name, rules)] : []),
+      ...(rules.length > 0 ? [setUserCommand('default', rules)] : []),
     ];
     if (commands.length === 0) {
       this.#warnOfDifferences();
@@ -107,6 +109,14 @@ export class SharedSettings {
       else this.#comparisonState = 'due';
     });
     group.write(write);
+  }
+
+  /** The ACL rules that bring the configured password into the cluster, if it belongs there. */
+  #passwordChange(): readonly string[] {
+    const own = configuredHash(this.#config.requirepass);
+    const { passwordSince } = this.#server.group.machine.users.default;
+    if (own !== '' && passwordSince === 0) return [UNLESS_PASSWORD_SET, ...passwordRules(own)];
+    return this.#config.requirepassFollow && this.#hasOtherPassword() ? [`#${own}`] : [];
   }
 
   /**

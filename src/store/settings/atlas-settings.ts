@@ -168,6 +168,12 @@ export const atlasSettings = {
     'password of the default user; empty: none',
     { set: 'live', secret: true, scope: 'cluster' },
   ),
+  requirepassFollow: setting(
+    'atlas.requirepass_follow',
+    boolean(),
+    'false',
+    'reload when a secret file changes, and add a changed requirepass to the passwords of the default user',
+  ),
   protectedMode: setting(
     'atlas.protected_mode',
     boolean(),

@@ -104,6 +104,7 @@ it('never wipes a member that a recovery left behind', async () => {
   await Promise.all([second.kill(), third.kill()]);
   await eventually('the recovery', async () => (await at(first, 'recover', 'node-1')).code === 0);
   await serves(first);
+  expect((await setPeers(first, [first])).code).toBe(0);
   await second.start();
   const { raft_node_uuid: uuid } = await raftInfo(second.port);
   const { error } = await setPeers(first, [first, second], '--timeout=3s');
