@@ -153,6 +153,10 @@ export class NodeLifecycle {
         this.#server?.flushOutputs();
       },
       onGap: () => this.#server?.noteGap(),
+      onReturn: (absentMs) => {
+        for (const session of this.#server?.clients.values() ?? []) session.noteReturn(absentMs);
+        this.#blockedClients?.cancelOverdue();
+      },
     });
   }
 

@@ -157,3 +157,6 @@ export const USAGE_REPORTS_LEVEL = 5;
 export const FEEDS_LEVEL = 5;
 
 // Level 6: version 0.6.0.
+
+/** Proposals carry a term and a deadline. Older members would close the connection. */
+export const PROPOSAL_EXPIRY_LEVEL = 6;

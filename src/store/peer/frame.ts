@@ -36,6 +36,9 @@ export const FrameKind = {
   /** See block-codec.ts. Only for members that offer compression. */
   deflatedBlock: 22,
   storedBlock: 23,
+  /** See proposal-codec.ts. Only from PROPOSAL_EXPIRY_LEVEL on. */
+  proposeExpiring: 24,
+  proposalExpired: 25,
 } as const;
 
 export type FrameKindCode = (typeof FrameKind)[keyof typeof FrameKind];
@@ -121,7 +124,8 @@ export class FrameDecoder {
 
   /** Compressed blocks bypass the pool: they hold several frames, which share one buffer. */
   #allocate(length: number, kind: number | undefined): Buffer {
-    const hasEntries = kind === FrameKind.raft || kind === FrameKind.propose;
+    const hasEntries =
+      kind === FrameKind.raft || kind === FrameKind.propose || kind === FrameKind.proposeExpiring;
     if (hasEntries && this.#buffers !== undefined) return this.#buffers.allocate(length);
     return Buffer.allocUnsafeSlow(length);
   }

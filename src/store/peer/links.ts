@@ -36,6 +36,7 @@ import type { PeerNet } from './peer-net.js';
 import {
   decodeNack,
   decodeProposal,
+  decodeProposalExpired,
   encodeNack,
   encodeProposal,
   type ForwardedBatch,
@@ -56,6 +57,7 @@ export interface LinkEvents {
   onMessage(message: PeerMessage): void;
   onProposal(from: string, proposal: ForwardedBatch): void;
   onNack(from: string, nack: ProposeNack): void;
+  onProposalExpired(from: string, clusterTime: number): void;
   onDigest(from: string, note: DigestMessage): void;
   /** A quarantined member needs a snapshot at `index` or later. */
   onSnapshotWanted(from: string, index: number): void;
@@ -394,8 +396,8 @@ export class PeerLinks {
       return null;
     }
     if (!known && !KINDS_FROM_UNKNOWN.has(kind)) return null;
-    if (kind === FrameKind.propose) {
-      const proposal = decodeProposal(body);
+    if (kind === FrameKind.propose || kind === FrameKind.proposeExpiring) {
+      const proposal = decodeProposal(body, kind === FrameKind.proposeExpiring);
       if (typeof proposal === 'string') return proposal;
       events.onProposal(from, proposal);
       return null;
@@ -408,6 +410,10 @@ export class PeerLinks {
     switch (kind) {
       case FrameKind.proposeNack:
         return deliverDecoded(decodeNack(body), (nack) => events.onNack(from, nack));
+      case FrameKind.proposalExpired:
+        return deliverDecoded(decodeProposalExpired(body), (time) =>
+          events.onProposalExpired(from, time),
+        );
       case FrameKind.digest:
         return deliverDecoded(decodeDigest(body), (note) => events.onDigest(from, note));
       case FrameKind.snapshotWanted:

@@ -3,6 +3,8 @@
 //   propose      u32 incarnation, u32 run count, per run {number firstSeq, u32 count, number
 //   watchIndex, number user}, u32 CRC-32 of all that and the payload, payload
 //   proposeNack  u8 reason, number expectedSeq, with a CRC
+//   proposeExpiring  number term, number deadline, then like propose
+//   proposalExpired  number clusterTime, with a CRC
 //
 // A payload starts and ends in database 0, so payloads can be joined.
 
@@ -12,7 +14,15 @@ import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
+/** A leader accepts the proposal only in this term, and up to this cluster time in Unix ms. */
+export interface ProposalExpiry {
+  readonly term: number;
+  readonly deadline: number;
+}
+
 export interface ForwardedBatch {
+  /** Missing below PROPOSAL_EXPIRY_LEVEL. */
+  readonly expiry?: ProposalExpiry | undefined;
   readonly incarnation: number;
   readonly runs: readonly WriteRun[];
   readonly payload: Buffer;
@@ -37,12 +47,21 @@ export interface ProposeNack {
 
 const RUN_BYTES = 28;
 const NACK_BYTES = 9;
+const EXPIRY_BYTES = 16;
+const TIME_BYTES = 8;
 
 export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
-  const fixed = 8 + RUN_BYTES * proposal.runs.length + 4;
+  const { expiry } = proposal;
+  const kind = expiry === undefined ? FrameKind.propose : FrameKind.proposeExpiring;
+  const fixed =
+    (expiry === undefined ? 0 : EXPIRY_BYTES) + 8 + RUN_BYTES * proposal.runs.length + 4;
   const bodyBytes = proposal.chunks.reduce((bytes, chunk) => bytes + chunk.length, fixed);
-  const head = frameHead(FrameKind.propose, bodyBytes, fixed);
+  const head = frameHead(kind, bodyBytes, fixed);
   const writer = new FieldWriter(head, BODY_OFFSET);
+  if (expiry !== undefined) {
+    writer.number(expiry.term);
+    writer.number(expiry.deadline);
+  }
   writer.u32(proposal.incarnation);
   writer.u32(proposal.runs.length);
   for (const run of proposal.runs) {
@@ -56,8 +75,9 @@ export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
   return [head, ...proposal.chunks];
 }
 
-export function decodeProposal(body: Buffer): ForwardedBatch | string {
+export function decodeProposal(body: Buffer, expires = false): ForwardedBatch | string {
   const reader = new FieldReader(body);
+  const expiry = expires ? { term: reader.number(), deadline: reader.number() } : undefined;
   const incarnation = reader.u32();
   const count = reader.u32();
   if (count * RUN_BYTES > reader.left) return `proposal claims ${count} runs`;
@@ -77,7 +97,7 @@ export function decodeProposal(body: Buffer): ForwardedBatch | string {
   if (!reader.ok || count === 0) return 'truncated proposal';
   // The payload is covered too: nothing else would detect damage to a client's write.
   if (sum !== crc32(payload, crc32(body.subarray(0, own)))) return 'proposal with a wrong CRC';
-  return { incarnation, runs, payload };
+  return { expiry, incarnation, runs, payload };
 }
 
 export function encodeNack(nack: ProposeNack): Buffer {
@@ -92,4 +112,16 @@ export function decodeNack(body: Buffer): ProposeNack | string {
   if (typeof reader === 'string') return reader;
   const nack = { reason: reader.u8(), expectedSeq: reader.number() };
   return reader.ok ? nack : 'nack with a number out of range';
+}
+
+/** Refuses an expired proposal. The leader's `clusterTime` lets the origin set a valid deadline. */
+export function encodeProposalExpired(clusterTime: number): Buffer {
+  return crcFrame(FrameKind.proposalExpired, TIME_BYTES, (writer) => writer.number(clusterTime));
+}
+
+export function decodeProposalExpired(body: Buffer): number | string {
+  const reader = openCrcFrame('expiry notice', body, TIME_BYTES);
+  if (typeof reader === 'string') return reader;
+  const clusterTime = reader.number();
+  return reader.ok ? clusterTime : 'expiry notice with a time out of range';
 }

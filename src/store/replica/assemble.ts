@@ -79,6 +79,7 @@ export interface AssemblyOptions {
   readonly onTurnStart: () => void;
   readonly onTurnEnd: () => void;
   readonly onGap: () => void;
+  readonly onReturn: (absentMs: number) => void;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -192,7 +193,9 @@ function makeReadWritePath(
     maker,
     time,
     clocks,
+    onReturn: options.onReturn,
   });
+  machine.on('longScript', () => writes.absence.noteLongScript());
   const reads = new Reads((id) => core.readIndex(id));
   writes.proposals.onFirstApply = () => reads.becomeCurrent();
   const durable = new DurableStream({

@@ -8,6 +8,9 @@ import { ErrorReply } from '../resp/reply.js';
 export const CLUSTER_DOWN = new ErrorReply(
   'CLUSTERDOWN No leader within the time limit; the command was not executed',
 );
+export const CANCELLED = new ErrorReply(
+  'CLUSTERDOWN This node was out of contact with the cluster; the command was not executed',
+);
 export const READ_TIMEOUT = new ErrorReply(
   'CLUSTERDOWN No quorum confirmed the read within the time limit; use READONLY for local reads',
 );

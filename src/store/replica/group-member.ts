@@ -62,6 +62,8 @@ export interface GroupMemberOptions {
   readonly onTurnEnd: () => void;
   /** Called when local clients may have missed entries, and so messages or invalidations. */
   readonly onGap: () => void;
+  /** Called when this node is back in a cluster that has continued without it. */
+  readonly onReturn: (absentMs: number) => void;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;
   readonly reloadBackoff: ReloadBackoff;

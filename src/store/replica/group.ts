@@ -14,8 +14,21 @@ import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { LatencySummary } from '../storage/latency-window.js';
 import type { FenceCause } from '../storage/stable-state.js';
 
+/** The connection that sent a write. */
+export interface WriteSource {
+  /** True if the client has closed or half-closed the connection. */
+  readonly hasEnded: boolean;
+}
+
 /** A client's write. */
 export interface PendingWrite extends WriteBytes {
+  /** Missing for the node's own writes. */
+  readonly source?: WriteSource | undefined;
+  /**
+   * If true, the write is neither sent nor resent. A copy that was sent earlier may still be
+   * applied. A write whose own reply can be an empty array must not be cancelled once it is sent.
+   */
+  readonly isCancelled?: boolean;
   /** If true, the write does not time out once it is sent, as long as there is a leader. */
   readonly patient?: boolean;
   /** True if applying the write takes negligible time, regardless of the data. */

@@ -92,6 +92,10 @@ export class PeerPort implements LinkEvents {
     this.running?.replica.schedule();
   }
 
+  onProposalExpired(from: string, clusterTime: number): void {
+    this.running?.writes.onProposalExpired(from, clusterTime);
+  }
+
   onDigest(from: string, note: DigestMessage): void {
     this.running?.integrity.onDigest(from, note);
     this.running?.replica.schedule();

@@ -206,6 +206,7 @@ export class Replica {
       const now = this.#clock.monotonic();
       const { lag } = this.#parts;
       lag.turn(now, this.timers.asleep);
+      this.#writes.beginTurn(now, this.requestTimeoutMs);
       if (!lag.unsure) this.#writes.forward();
       this.#writes.append(now);
       this.#processReady();

@@ -48,6 +48,8 @@ export interface ClientMulti {
 }
 
 export interface Client {
+  /** True if the client has closed or half-closed the connection. */
+  readonly hasEnded: boolean;
   /** Grows by one for each connection, never reused (CLIENT ID). */
   readonly id: number;
   readonly remote: string;

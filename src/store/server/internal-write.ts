@@ -1,7 +1,7 @@
 // A write that the node proposes itself, such as an eviction or a blocking command's pop attempt.
 
 import { encodeTransaction } from '../machine/payload.js';
-import type { PendingWrite } from '../replica/group.js';
+import type { PendingWrite, WriteSource } from '../replica/group.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { encodeCommand } from '../resp/request.js';
 
@@ -14,6 +14,7 @@ export class InternalWrite implements PendingWrite {
   readonly watchIndex: number;
   readonly user: number;
   readonly patient: boolean;
+  source: WriteSource | undefined;
   readonly #onEnd: (reply: Reply, applied: boolean) => void;
 
   /**
@@ -36,6 +37,12 @@ export class InternalWrite implements PendingWrite {
     this.patient = patient;
     this.watchIndex = watchIndex;
     this.#onEnd = onEnd;
+  }
+
+  /** Marks the write as a client's command, so that it is abandoned like that client's writes. */
+  onBehalfOf(source: WriteSource): this {
+    this.source = source;
+    return this;
   }
 
   beforeApply(): void {}

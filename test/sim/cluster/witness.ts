@@ -3,6 +3,7 @@
 // - An acknowledged write is in the log once, with the reply of a sequential replay. A refused
 //   write is not in it. A write with an unknown outcome is in it at most once.
 // - An operation that was answered before another one was sent comes before it.
+// - A write that got UNKNOWN comes before every write that was sent a write timeout later.
 // - A read's reply is that of the replay at some point between the operations answered before the
 //   read was sent and the read's own return. At a lone member keys may have expired since then, up
 //   to the time of the next entry.
@@ -94,9 +95,10 @@ export class Witness {
    * First checks the writes, since they limit where reads can be. Then replays again with the
    * reads.
    */
-  verify(): Verdict {
+  verify(writeTimeoutMs: number): Verdict {
     this.#placeWrites();
     this.#checkWrites();
+    this.#checkLateWrites(writeTimeoutMs);
     this.#checkReads();
     return this.verdict;
   }
@@ -120,7 +122,8 @@ export class Witness {
 
   #recordWrite(unit: ReplayedWrite): void {
     this.#position++;
-    if (!unit.ran) return;
+    // An empty transaction stands in for an abandoned write.
+    if (!unit.ran || unit.identity === '') return;
     const operation = this.#writes.get(unit.identity);
     if (operation === undefined) {
       if (unit.identity.startsWith('BLPOP ')) {
@@ -207,6 +210,18 @@ export class Witness {
       if (position < previous)
         this.#reportViolation('wrong', operation, 'not in the order of its connection');
       byConnection.set(operation.connection, position);
+    }
+  }
+
+  #checkLateWrites(writeTimeoutMs: number): void {
+    let newestSentAt = 0;
+    // The map is in log order.
+    for (const identity of this.#found.keys()) {
+      const write = this.#writes.get(identity)!;
+      if (!isAnswered(write) && write.returnedAt + 1000 * writeTimeoutMs < newestSentAt) {
+        this.#reportViolation('wrong', write, 'abandoned, but applied after a much newer write');
+      }
+      newestSentAt = Math.max(newestSentAt, write.invokedAt);
     }
   }
 
@@ -343,7 +358,7 @@ export class Witness {
   }
 }
 
-/** A write with an unknown outcome may take effect at any time after its reply. */
+/** A write with an unknown outcome may take effect after its reply. */
 function isAnswered({ reply }: Operation): boolean {
   return reply !== null && !UNKNOWN.test(reply);
 }

@@ -2,14 +2,23 @@
 // Invariants: sequence numbers have no gap and follow the order of arrival; a batch keeps its bytes
 // until it is applied, so that it can be sent to another leader; each write is answered exactly
 // once.
+//
+// A write that was answered with an error is never sent again, because it could overwrite newer
+// data. A no-op takes its sequence number, and whichever of the two reaches the log first wins.
 
 import { assert } from '../../../base/assert.js';
 import { RingBuffer } from '../../../base/ring-buffer.js';
+import { NODE } from '../../machine/acl/users.js';
 import type { ResultSink } from '../../machine/machine.js';
-import { type GatheredPayload, gatherPayload } from '../../machine/payload.js';
+import {
+  encodeTransaction,
+  type GatheredPayload,
+  gatherPayload,
+  type WriteBytes,
+} from '../../machine/payload.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
-import { CLUSTER_DOWN, UNKNOWN_OUTCOME, UNKNOWN_RESULT } from '../errors.js';
-import type { PendingWrite } from '../group.js';
+import { CANCELLED, CLUSTER_DOWN, UNKNOWN_OUTCOME, UNKNOWN_RESULT } from '../errors.js';
+import type { PendingWrite, WriteSource } from '../group.js';
 
 /** Writes with consecutive sequence numbers that travel together. */
 export interface ProposalBatch extends GatheredPayload {
@@ -18,7 +27,24 @@ export interface ProposalBatch extends GatheredPayload {
   readonly writes: (PendingWrite | null)[];
   /** When the oldest write arrived, on the clock passed to `expire`. */
   readonly arrivedAt: number;
+  /** How many of the writes are no-ops in the payload. */
+  noOps: number;
 }
+
+/** An empty transaction. Every version applies it without effect, and replies with an empty array. */
+const EMPTY_TRANSACTION = encodeTransaction(null, null, []);
+const NO_OP: WriteBytes = {
+  chunk: EMPTY_TRANSACTION,
+  start: 0,
+  end: EMPTY_TRANSACTION.length,
+  db: 0,
+  endDb: 0,
+  watchIndex: 0,
+  user: NODE,
+};
+
+/** Selects pending writes. `isSent` is true if the write has a sequence number. */
+type WriteFilter = (write: PendingWrite, arrivedAt: number, isSent: boolean) => boolean;
 
 /** Soft limit on the size of a batch. */
 const BATCH_BYTES_MAX = 4 * 2 ** 20;
@@ -72,20 +98,43 @@ export class Proposals implements ResultSink {
     const writes: PendingWrite[] = [];
     let taken = 0;
     while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX) {
+      if (this.#queue.peek()!.isCancelled === true) {
+        this.#failFirstQueued(CANCELLED);
+        continue;
+      }
       const write = this.#queue.shift()!;
       this.#arrivedAt.shift();
       taken += write.end - write.start;
       writes.push(write);
     }
+    if (writes.length === 0) return null;
     this.#queuedBytes -= taken;
     const firstSeq = this.#nextSeq;
     assert(this.#queue.length === this.#arrivedAt.length, 'each queued write has an arrival time');
     this.#nextSeq += writes.length;
     const { runs, chunks, bytes } = gatherPayload(writes, firstSeq);
     this.#batchedBytes += bytes;
-    const batch: ProposalBatch = { firstSeq, runs, chunks, bytes, writes, arrivedAt };
+    const batch: ProposalBatch = { firstSeq, runs, chunks, bytes, writes, arrivedAt, noOps: 0 };
     this.#batches.push(batch);
     return batch;
+  }
+
+  /** Like `unapplied`, with no-ops in place of the writes that have failed or are cancelled. */
+  *toResend(fromSeq: number): IterableIterator<ProposalBatch> {
+    for (const batch of this.unapplied(fromSeq)) {
+      this.#insertNoOps(batch);
+      yield batch;
+    }
+  }
+
+  #insertNoOps(batch: ProposalBatch): void {
+    const kept = batch.writes.map((write) => (write === null || write.isCancelled ? NO_OP : write));
+    const noOps = kept.filter((write) => write === NO_OP).length;
+    if (noOps === batch.noOps) return;
+    const payload = gatherPayload(kept, batch.firstSeq);
+    this.#batchedBytes += payload.bytes - batch.bytes;
+    Object.assign(batch, payload);
+    batch.noOps = noOps;
   }
 
   /** Batches not applied yet whose last sequence number is at least `fromSeq`, in order. */
@@ -105,7 +154,10 @@ export class Proposals implements ResultSink {
   }
 
   applied(seq: number, reply: Reply): void {
-    this.#writeOf(seq)?.onApplied(reply);
+    const write = this.#writeOf(seq);
+    const mayBeNoOp = this.#batches.peek()!.noOps > 0 && write?.isCancelled === true;
+    if (mayBeNoOp && Array.isArray(reply) && reply.length === 0) write.onFailed(CANCELLED);
+    else write?.onApplied(reply);
     this.#dropBatchIfDone(seq);
   }
 
@@ -123,22 +175,55 @@ export class Proposals implements ResultSink {
   }
 
   /**
-   * Times out writes that arrived before `before`. A write without a sequence number was definitely
-   * not executed; otherwise its outcome is unknown. Batches are kept, because a sequence gap would
-   * block later writes. `patient` writes time out only if `leaderless`.
+   * Times out writes that arrived before `before`. Once sent, `patient` writes time out only if
+   * `leaderless`.
    */
   expire(before: number, leaderless: boolean): void {
-    while (this.#queue.length > 0 && this.#arrivedAt.peek()! < before) {
-      this.#failFirstQueued(CLUSTER_DOWN);
-    }
+    if (Math.min(this.oldestSent, this.#arrivedAt.peek() ?? before) >= before) return;
+    this.#abandon(CLUSTER_DOWN, ({ patient }, arrivedAt, isSent) => {
+      return arrivedAt < before && (leaderless || !isSent || patient !== true);
+    });
+  }
+
+  /** Fails the writes of connections that have ended. */
+  abandonEnded(): void {
+    this.#abandon(CANCELLED, ({ source }) => source?.hasEnded === true);
+  }
+
+  /**
+   * Fails the selected writes, and the later writes of their connections, so that a pipeline gets
+   * no hole. A write without a sequence number gets `notExecuted`; otherwise its outcome is
+   * unknown. Batches are kept, because a sequence gap would block later writes.
+   */
+  #abandon(notExecuted: ErrorReply, isSelected: WriteFilter): void {
+    const sources = new Set<WriteSource>();
+    const isAbandoned: WriteFilter = (write, arrivedAt, isSent) => {
+      const { source } = write;
+      if (!isSelected(write, arrivedAt, isSent)) return source !== undefined && sources.has(source);
+      if (source !== undefined) sources.add(source);
+      return true;
+    };
     for (const batch of this.unapplied(0)) {
-      if (batch.arrivedAt >= before) break;
       for (let i = 0; i < batch.writes.length; i++) {
-        if (leaderless || batch.writes[i]?.patient !== true) {
+        const write = batch.writes[i];
+        if (write && isAbandoned(write, batch.arrivedAt, true)) {
           answer(batch.writes, i, UNKNOWN_OUTCOME);
         }
       }
     }
+    for (const write of this.#removeQueued(isAbandoned)) write.onFailed(notExecuted);
+  }
+
+  #removeQueued(isRemoved: WriteFilter): readonly PendingWrite[] {
+    const removed: PendingWrite[] = [];
+    for (let left = this.#queue.length; left > 0; left--) {
+      const write = this.#queue.shift()!;
+      const arrivedAt = this.#arrivedAt.shift()!;
+      this.#queuedBytes -= write.end - write.start;
+      if (isRemoved(write, arrivedAt, false)) removed.push(write);
+      else this.add(write, arrivedAt);
+    }
+    return removed;
   }
 
   /** Answers the writes that have no sequence number yet; they are never executed. */
@@ -153,7 +238,9 @@ export class Proposals implements ResultSink {
 
   /** Fails all pending writes, for example at shutdown or on quarantine. */
   failAll(): void {
-    this.expire(Number.POSITIVE_INFINITY, true);
+    this.#abandon(CLUSTER_DOWN, () => true);
+    // The callbacks may have added writes.
+    this.refuseQueued(CLUSTER_DOWN);
   }
 
   #failFirstQueued(error: ErrorReply): void {

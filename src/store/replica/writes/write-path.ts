@@ -1,19 +1,32 @@
 // The path of writes into the log. Local writes get sequence numbers and are sent to the leader in
 // batches, with retries until this node has applied them. The leader combines all members' batches
 // into entries. Writes wait while no leader is known.
+//
+// A forwarded batch expires when its writes time out, so a delayed copy cannot replace newer data.
 
-import { MEMORY_LIMITS_LEVEL, STREAMED_LOG_LEVEL } from '../../../base/feature-levels.js';
+import {
+  MEMORY_LIMITS_LEVEL,
+  PROPOSAL_EXPIRY_LEVEL,
+  STREAMED_LOG_LEVEL,
+} from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import { originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
-import { type ForwardedBatch, NackReason, type ProposeNack } from '../../peer/proposal-codec.js';
+import {
+  encodeProposalExpired,
+  type ForwardedBatch,
+  NackReason,
+  type ProposalExpiry,
+  type ProposeNack,
+} from '../../peer/proposal-codec.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { ClusterTime } from '../cluster-time.js';
 import { lostWritesError } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import type { VoterClocks } from '../voter-clocks.js';
+import { Absence } from './absence.js';
 import { CommitTimer } from './commit-timer.js';
 import type { EntryMaker } from './entry-maker.js';
 import { EntryPace } from './entry-pace.js';
@@ -30,6 +43,8 @@ export interface WritePathParts extends GroupContext {
   readonly maker: EntryMaker;
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
+  /** Called when this node is back in a cluster that has continued without it (absence.ts). */
+  readonly onReturn: (absentMs: number) => void;
 }
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
@@ -38,6 +53,7 @@ const RESEND_MS = 1000;
 export class WritePath {
   readonly proposals = new Proposals();
   readonly timer: CommitTimer;
+  readonly absence: Absence;
   /** The out-of-memory flag for new entries. */
   outOfMemory = false;
   /** The memory limits for new entries. */
@@ -58,6 +74,11 @@ export class WritePath {
   /** The time of the last poll: precise enough for time limits. */
   #lastPollAt = 0;
   #resentAt = 0;
+  /** The next turn resends the writes from this sequence number on; null if none are due. */
+  #resendFrom: number | null = null;
+  /** When the current turn began, in monotonic ms. */
+  #turnAt = 0;
+  #writeTimeoutMs = 0;
   /** The last applied entry that had left the log in memory at the previous turn. */
   #lastTrimmedIndex = 0;
 
@@ -66,6 +87,14 @@ export class WritePath {
     this.#core = parts.core;
     this.#machine = parts.machine;
     this.timer = new CommitTimer(parts.clock);
+    this.absence = new Absence({
+      core: parts.core,
+      schedule: parts.schedule,
+      onReturn: (absentMs) => {
+        parts.onReturn(absentMs);
+        this.proposals.abandonEnded();
+      },
+    });
     this.#forwarded = new ForwardedWrites(parts.nodeId);
     this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
@@ -78,9 +107,21 @@ export class WritePath {
     this.proposals.add(write, this.#lastPollAt);
   }
 
+  /** Call before `forward`. Resends the writes that are due. `now`: monotonic ms. */
+  beginTurn(now: number, writeTimeoutMs: number): void {
+    this.#turnAt = now;
+    this.#writeTimeoutMs = writeTimeoutMs;
+    this.absence.turn(now, writeTimeoutMs);
+    const fromSeq = this.#resendFrom;
+    if (fromSeq === null || this.absence.holdsWrites) return;
+    this.#resendFrom = null;
+    if (this.#core.role !== 'leader' && !this.#leaderIsUp()) return;
+    for (const batch of this.proposals.toResend(fromSeq)) this.#submitBatch(batch);
+  }
+
   /** Gives this node's new writes to the leader. */
   forward(): void {
-    if (this.proposals.queued === 0) return;
+    if (this.proposals.queued === 0 || this.absence.holdsWrites) return;
     if (this.#core.role === 'leader') {
       if (this.#pipelineFull()) return;
     } else if (!this.#leaderIsUp()) {
@@ -163,6 +204,10 @@ export class WritePath {
       links.sendNack(from, { reason: NackReason.notLeader, expectedSeq: 0 });
       return;
     }
+    if (proposal.expiry !== undefined && this.#hasExpired(proposal.expiry)) {
+      links.sendFrame(from, encodeProposalExpired(this.#parts.time.forEntry()));
+      return;
+    }
     this.timer.queued();
     this.#pace.expediteCommits();
     const { incarnation, runs, payload } = proposal;
@@ -173,15 +218,26 @@ export class WritePath {
     links.sendNack(from, { reason: NackReason.gap, expectedSeq: result.expectedSeq });
   }
 
+  #hasExpired({ term, deadline }: ProposalExpiry): boolean {
+    return term !== this.#core.term || this.#parts.time.forEntry() > deadline;
+  }
+
+  /** Renews the writes whose clients still wait. */
+  onProposalExpired(from: string, clusterTime: number): void {
+    if (from !== this.#core.leader) return;
+    this.#parts.time.note(clusterTime);
+    this.resend(0);
+  }
+
   onNack({ reason, expectedSeq }: ProposeNack): void {
     if (reason === NackReason.gap) this.resend(expectedSeq);
   }
 
-  /** Sends the unapplied writes from number `fromSeq` on again, in order. */
+  /** Has the next turn resend the unapplied writes from number `fromSeq` on, in order. */
   resend(fromSeq: number): void {
     this.#resentAt = this.#lastPollAt;
-    if (this.#core.role !== 'leader' && !this.#leaderIsUp()) return;
-    for (const batch of this.proposals.unapplied(fromSeq)) this.#submitBatch(batch);
+    this.#resendFrom = Math.min(this.#resendFrom ?? fromSeq, fromSeq);
+    this.#parts.schedule();
   }
 
   /** This node's role, the leader or the term has changed. */
@@ -290,13 +346,25 @@ export class WritePath {
     return leader !== '' && this.#parts.links.isUp(leader);
   }
 
-  #submitBatch({ runs, chunks, bytes }: ProposalBatch): void {
+  #submitBatch({ runs, chunks, bytes, arrivedAt }: ProposalBatch): void {
     const { origin, incarnation, links } = this.#parts;
     if (this.#core.role === 'leader') {
       this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes });
     } else {
-      links.sendProposal(this.#core.leader, { incarnation, runs, chunks });
+      const expiry = this.#expiryOf(arrivedAt);
+      links.sendProposal(this.#core.leader, { expiry, incarnation, runs, chunks });
     }
+  }
+
+  #expiryOf(arrivedAt: number): ProposalExpiry | undefined {
+    if (this.#machine.level < PROPOSAL_EXPIRY_LEVEL) return undefined;
+    const { time, clock } = this.#parts;
+    const leftMs = arrivedAt + this.#writeTimeoutMs - this.#lastPollAt;
+    // A batch that has timed out contains only no-ops and patient writes.
+    const lifetimeMs = leftMs < 0 ? this.#writeTimeoutMs : leftMs;
+    // The lifetime counts from the start of the turn, in case the process was frozen since.
+    const start = time.forEntry() - (clock.monotonic() - this.#turnAt);
+    return { term: this.#core.term, deadline: Math.max(0, Math.floor(start + lifetimeMs)) };
   }
 
   /**

@@ -6,7 +6,8 @@
 // match Redis, where they are part of the push.
 //
 // A pop attempt is a write without a timeout, because a late pop would lose the element. A blocking
-// timeout or CLIENT UNBLOCK therefore waits for the attempt's result.
+// timeout or CLIENT UNBLOCK therefore waits for the attempt's result. If the client disconnects,
+// its attempt is no longer sent or resent. An element that was popped is never put back.
 
 import type { Rng } from '../../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
@@ -109,6 +110,20 @@ export class BlockedClients {
     }
   }
 
+  /**
+   * Call when this node returns from an absence. A client whose timeout has passed may have closed
+   * its connection, although that has not arrived here yet.
+   */
+  cancelOverdue(): void {
+    const now = this.#server.clock.monotonic();
+    for (const waiter of [...this.#waiters.values()]) {
+      const { timeout } = waiter.wait;
+      if (timeout === 0 || now < waiter.arrivedAt + timeout) continue;
+      waiter.isOverdue = true;
+      this.#end(waiter, NULL_ARRAY);
+    }
+  }
+
   /** False while writes are refused or paused. */
   get #canWrite(): boolean {
     const { group, gate, clock } = this.#server;
@@ -162,6 +177,7 @@ export class BlockedClients {
 
   #blockClient(client: Client, command: Command, args: readonly string[]): void {
     const waiter = new BlockedClient(client, command, args, this.#waitOf(client, command, args));
+    waiter.arrivedAt = this.#server.clock.monotonic();
     this.#waiters.set(client, waiter);
     client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
     this.#longWork.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
@@ -314,6 +330,10 @@ class PopAttempt extends InternalWrite {
     this.#waiter = waiter;
   }
 
+  get isCancelled(): boolean {
+    return this.#waiter.ended || this.#waiter.isOverdue;
+  }
+
   override beforeApply(): void {
     if (!this.#waiter.ended) this.#server.writer = this.#waiter.client;
   }
@@ -321,6 +341,12 @@ class PopAttempt extends InternalWrite {
   override onApplied(reply: Reply): void {
     this.#server.writer = null;
     super.onApplied(reply);
+  }
+
+  override onFailed(error: ErrorReply): void {
+    // A cancelled attempt fails after `beforeApply` if a no-op has replaced it.
+    this.#server.writer = null;
+    super.onFailed(error);
   }
 }
 

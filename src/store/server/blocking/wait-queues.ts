@@ -50,6 +50,10 @@ export class BlockedClient {
   /** A timeout or unblock reply, deferred until the current attempt finds nothing. */
   last: Reply | undefined = undefined;
   timer: Timer | null = null;
+  /** When the command arrived, in monotonic ms. */
+  arrivedAt = 0;
+  /** True if the timeout passed while this node was absent, so the client may be gone. */
+  isOverdue = false;
   /** The read hold on the client whose write triggered the current attempt, if known. */
   hold: ReadHold | null = null;
   readonly places: WaitLink[] = [];

@@ -127,7 +127,7 @@ function proposeChange(
   const onEnd = (reply: Reply): void =>
     client.resolve(reply instanceof ErrorReply ? present(reply) : reply);
   if (forwardsChanges(server)) forwardChange(server, client, [command], onEnd);
-  else group.write(new InternalWrite(command, 0, client.user.number, onEnd));
+  else group.write(new InternalWrite(command, 0, client.user.number, onEnd).onBehalfOf(client));
   return DEFERRED;
 }
 

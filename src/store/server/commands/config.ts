@@ -71,7 +71,7 @@ function configSet(client: Client, args: readonly string[], server: Server): Ser
   const onEnd = (reply: Reply): void =>
     client.resolve(reply instanceof ErrorReply ? reply : setOwn());
   if (forwardsChanges(server)) forwardChange(server, client, shared, onEnd);
-  else group.write(internalTransaction(shared, client.user.number, onEnd));
+  else group.write(internalTransaction(shared, client.user.number, onEnd).onBehalfOf(client));
   return DEFERRED;
 }
 

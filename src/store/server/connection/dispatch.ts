@@ -18,6 +18,7 @@ import { recordDenial } from '../acl/denials.js';
 import { DEFERRED, NO_REPLY } from '../command.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
+import { CLIENT_LEFT } from './departure.js';
 import { refusalForDiskSpace } from './disk-shortage.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
 import { HOLD } from './hold.js';
@@ -200,6 +201,7 @@ function refusalOf(
     const denied = denialOf(server, session, entry, request);
     if (denied !== null) return denied;
   }
+  if (session.hasLeft) return CLIENT_LEFT;
   if (session.redirected) {
     const redirection = redirectToLeader(session, entry, request.arguments());
     if (redirection !== null) return redirection;

@@ -65,6 +65,10 @@ export class Proposal implements PendingWrite {
     this.expectedMicros = session.server.slices.beginWrite(session);
   }
 
+  get source(): Session {
+    return this.session;
+  }
+
   get isQuick(): boolean {
     return this.entry.isQuick;
   }

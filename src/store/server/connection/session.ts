@@ -19,6 +19,7 @@ import type { Server } from '../server.js';
 import type { Arrivals } from './arrivals.js';
 import { Backpressure, type BackpressureOwner, LONG_INPUT_BYTES } from './backpressure.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
+import { Departure } from './departure.js';
 import type { Executor } from './executor.js';
 import { HOLD } from './hold.js';
 import { Intake, type IntakeOwner } from './intake.js';
@@ -115,6 +116,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
   #isHalfClosed = false;
+  /** Null unless the connection was open when this node returned from an absence. */
+  #departure: Departure | null = null;
   #lingerTimer: Timer | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
@@ -195,6 +198,15 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     return this.#isHalfClosed && this.decoder.waiting === 0;
   }
 
+  get hasEnded(): boolean {
+    return this.#isHalfClosed || this.closed || this.hasLeft;
+  }
+
+  /** True if the client gave up while this node was absent. Its commands must not run. */
+  get hasLeft(): boolean {
+    return this.#departure?.hasLeft === true;
+  }
+
   get answersLater(): boolean {
     return this.#deferred !== null;
   }
@@ -214,6 +226,16 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   // Input.
+
+  /** This node is back in a cluster that has continued without it. */
+  noteReturn(absentMs: number): void {
+    const { clock, arrivals, settings } = this.server;
+    // Backpressure hides the end of a long pipeline, so only its age can tell that it is abandoned.
+    const isOverdue = this.#intake.paused && absentMs > settings.values.writeTimeout;
+    if (isOverdue) this.leave();
+    const runInput = (): void => arrivals.add(this, this.decoder.buffered);
+    this.#departure = new Departure(clock, absentMs, this.hasEnded || isOverdue, runInput);
+  }
 
   #onData(chunk: Buffer): void {
     if (this.closed) return;
@@ -238,6 +260,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const { stats, arrivals, slices } = this.server;
     stats.bytesIn += bytes;
     this.receivedBytes += bytes;
+    if (this.#departure?.delaysInput(this.decoder.buffered)) return;
     arrivals.add(this, this.decoder.buffered);
     if (this.decoder.reserved <= LONG_INPUT_BYTES) return;
     // Receiving a large command takes time, so it yields to other connections.
@@ -252,6 +275,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    * command is treated as disconnected.
    */
   #onHalfClose(): void {
+    this.#departure?.noteEnd();
     this.server.arrivals.run();
     this.#isHalfClosed = true;
     if (this.#deferred === null) this.wake();

@@ -21,24 +21,30 @@ function bodyOf(proposal: ForwardedBatch): Buffer {
   return Buffer.concat(encodeProposal({ ...proposal, chunks })).subarray(5);
 }
 
-describe('a proposal', () => {
-  it('round-trips through the codec', () => {
-    expect(decodeProposal(bodyOf(PROPOSAL))).toEqual(PROPOSAL);
-  });
+describe.each([undefined, { term: 3, deadline: 1_700_000_000_000 }])(
+  'a proposal with expiry %j',
+  (expiry) => {
+    const proposal = { ...PROPOSAL, expiry };
+    const decode = (body: Buffer) => decodeProposal(body, expiry !== undefined);
 
-  it('is refused if any bit is flipped', () => {
-    const intact = bodyOf(PROPOSAL);
-    for (let bit = 0; bit < intact.length * 8; bit++) {
-      const copy = Buffer.from(intact);
-      copy[bit >> 3] = copy[bit >> 3]! ^ (1 << (bit & 7));
-      expect(typeof decodeProposal(copy), `bit ${bit}`).toBe('string');
-    }
-  });
+    it('round-trips through the codec', () => {
+      expect(decode(bodyOf(proposal))).toEqual(proposal);
+    });
 
-  it('is refused if bytes are missing at the end', () => {
-    const intact = bodyOf(PROPOSAL);
-    for (let at = 0; at < intact.length; at++) {
-      expect(typeof decodeProposal(intact.subarray(0, at)), `at ${at}`).toBe('string');
-    }
-  });
-});
+    it('is refused if any bit is flipped', () => {
+      const intact = bodyOf(proposal);
+      for (let bit = 0; bit < intact.length * 8; bit++) {
+        const copy = Buffer.from(intact);
+        copy[bit >> 3] = copy[bit >> 3]! ^ (1 << (bit & 7));
+        expect(typeof decode(copy), `bit ${bit}`).toBe('string');
+      }
+    });
+
+    it('is refused if bytes are missing at the end', () => {
+      const intact = bodyOf(proposal);
+      for (let at = 0; at < intact.length; at++) {
+        expect(typeof decode(intact.subarray(0, at)), `at ${at}`).toBe('string');
+      }
+    });
+  },
+);

@@ -31,6 +31,7 @@ function memberIn(directory: string): GroupMember {
     onTurnEnd: () => {},
     checkPorts: () => Promise.resolve(),
     onGap: () => {},
+    onReturn: () => {},
     restart: fail,
     fatal: fail,
   });

@@ -131,6 +131,41 @@ describe('proposals of this node', () => {
     expect([...proposals.unapplied(0)]).toHaveLength(0);
   });
 
+  it('are resent as no-ops once they or an earlier write of their connection have timed out', () => {
+    const proposals = new Proposals();
+    const source = { hasEnded: false };
+    const own = ['a', 'b', 'c'].map((key) => Object.assign(Write.of(`INCR ${key}`, 2), { source }));
+    const other = Write.of('INCR d', 2);
+    proposals.add(own[0]!, 1);
+    proposals.nextBatch();
+    proposals.add(own[1]!, 9);
+    proposals.add(other, 9);
+    proposals.nextBatch();
+    proposals.add(own[2]!, 9);
+    proposals.expire(5, false);
+    const resent = [...proposals.toResend(0)].map(({ chunks, runs }) => {
+      expect(checkPayload(Buffer.concat(chunks), runs)).toBeNull();
+      return String(Buffer.concat(chunks)).match(/^\w+/gm)!.join(' ');
+    });
+    expect(resent).toEqual(['MULTI EXEC', 'MULTI EXEC SELECT 2 INCR d SELECT 0']);
+    for (const seq of [1, 2, 3]) proposals.applied(seq, seq);
+    expect(own.map(({ seen }) => seen)).toEqual([['UNKNOWN'], ['UNKNOWN'], ['CLUSTERDOWN']]);
+    expect([other.seen, proposals.bytes]).toEqual([['reply 3'], 0]);
+  });
+
+  it('are not sent once they are cancelled, but get the reply of a copy that was sent before', () => {
+    const proposals = new Proposals();
+    const pops = [Write.of('BLPOP a 0'), Write.of('BLPOP b 0')];
+    proposals.add(pops[0]!, 1);
+    proposals.nextBatch();
+    proposals.add(pops[1]!, 1);
+    for (const pop of pops) Object.assign(pop, { isCancelled: true });
+    expect(proposals.nextBatch()).toBeNull();
+    expect([...proposals.toResend(0)]).toMatchObject([{ noOps: 1 }]);
+    proposals.applied(1, ['a', 'job']);
+    expect(pops.map(({ seen }) => seen)).toEqual([['reply a,job'], ['CLUSTERDOWN']]);
+  });
+
   it('marked as `patient` time out only when there is no leader', () => {
     const proposals = new Proposals();
     const patient = Object.assign(Write.of('LPOP a'), { patient: true });

@@ -1,0 +1,103 @@
+// Notices that this member was frozen or partitioned. Its clients may have given up meanwhile and
+// written newer values through other members, while their old commands still wait here. After an
+// absence, the member therefore holds its writes until it has read which connections have ended.
+
+export interface AbsenceParts {
+  readonly core: {
+    readonly role: string;
+    readonly term: number;
+    readonly leader: string;
+    readonly isAlone: boolean;
+  };
+  /** Schedules a turn. */
+  readonly schedule: () => void;
+  /**
+   * Called before writes are released, if the cluster has continued without this member: the term
+   * changed, or a follower was absent for longer than the write timeout.
+   */
+  readonly onReturn: (absentMs: number) => void;
+}
+
+/** A longer time without a turn or a leader is an absence. An idle replica has turns more often. */
+const ABSENCE_MS_MIN = 800;
+/** A resumed member learns of a new term within this time, or loses contact with its leader. */
+const NEW_TERM_MS_MAX = 5000;
+/** Node accepts one connection per turn, and a listener's backlog holds 511. */
+const READING_TURNS = 520;
+/** If turns are slow, writes are released after this time. Closed sockets still need some turns. */
+const READING_MS_MAX = 500;
+const READING_TURNS_MIN = 4;
+
+interface InputReading {
+  readonly startedAt: number;
+  readonly reportsReturn: boolean;
+  turns: number;
+}
+
+export class Absence {
+  readonly #parts: AbsenceParts;
+  /** The last turn in which a leader was known, in monotonic ms, and that leader's term. */
+  #contactAt = Number.POSITIVE_INFINITY;
+  #term = 0;
+  /** When the last absence ended, and its length. */
+  #endedAt = Number.NEGATIVE_INFINITY;
+  #absentMs = 0;
+  #ranLongScript = false;
+  #reading: InputReading | null = null;
+
+  constructor(parts: AbsenceParts) {
+    this.#parts = parts;
+  }
+
+  /** True while writes must be neither sent nor resent. */
+  get holdsWrites(): boolean {
+    return this.#reading !== null;
+  }
+
+  /** A long script stalls all members alike, so the cluster does not continue without this one. */
+  noteLongScript(): void {
+    this.#ranLongScript = true;
+  }
+
+  /** Call at the beginning of each turn, before writes are given to the leader. */
+  turn(now: number, writeTimeoutMs: number): void {
+    if (this.#parts.core.leader !== '') this.#noteContact(now, writeTimeoutMs);
+    this.#ranLongScript = false;
+    if (this.#reading !== null) this.#continueReading(this.#reading, now);
+  }
+
+  #noteContact(now: number, writeTimeoutMs: number): void {
+    const { core } = this.#parts;
+    const gapMs = now - this.#contactAt;
+    this.#contactAt = now;
+    if (gapMs > ABSENCE_MS_MIN && !core.isAlone) {
+      this.#absentMs = Math.max(gapMs, this.#isRecent(now - gapMs) ? this.#absentMs : 0);
+      this.#endedAt = now;
+      // Even a short absence needs the input: it shows which blocked clients have disconnected.
+      if (core.role !== 'leader' && !this.#ranLongScript) this.#read(now, gapMs > writeTimeoutMs);
+    }
+    if (core.term === this.#term) return;
+    this.#term = core.term;
+    if (this.#isRecent(now)) this.#read(now, true);
+  }
+
+  #isRecent(now: number): boolean {
+    return now - this.#endedAt < NEW_TERM_MS_MAX;
+  }
+
+  #read(now: number, reportsReturn: boolean): void {
+    // Repeated short stalls must not hold the writes indefinitely.
+    if (this.#reading !== null && !reportsReturn) return;
+    this.#reading = { startedAt: now, reportsReturn, turns: 0 };
+  }
+
+  #continueReading(reading: InputReading, now: number): void {
+    const isSlow = now - reading.startedAt > READING_MS_MAX;
+    if (++reading.turns < (isSlow ? READING_TURNS_MIN : READING_TURNS)) {
+      this.#parts.schedule();
+      return;
+    }
+    this.#reading = null;
+    if (reading.reportsReturn) this.#parts.onReturn(this.#absentMs);
+  }
+}

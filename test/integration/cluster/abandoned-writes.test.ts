@@ -1,0 +1,66 @@
+// Commands whose clients gave up on a frozen member do not run when that member resumes.
+// test/sim/cluster/abandoned-writes.ts covers partitions and delayed links.
+
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import { RawClient } from '../../harness/raw-client.js';
+import { ask, raftInfo } from '../../harness/resp-client.js';
+import { eventually, sleep } from '../../harness/waiting.js';
+
+const WRITE_TIMEOUT_MS = 3000;
+let cluster: Cluster;
+
+beforeEach(async () => {
+  cluster = await Cluster.start(3, [`-write-timeout=${WRITE_TIMEOUT_MS}ms`]);
+  await cluster.ready();
+});
+
+afterEach(() => cluster.stop());
+
+async function connected(port: number) {
+  const client = new RawClient(port).lines('PING');
+  await client.expect('+PONG\r\n');
+  return client;
+}
+
+function write(port: number, line: string) {
+  return eventually(line, async () => (await ask(port, line)) === 'OK');
+}
+
+test.each(['leader', 'follower'])(
+  'a resumed %s serves only clients that still wait',
+  async (role) => {
+    const leader = await cluster.leader();
+    const frozen = role === 'leader' ? leader : cluster.others(leader)[0]!;
+    const { port } = cluster.others(frozen)[0]!;
+    await ask(frozen.port, 'RPUSH jobs a b c d');
+    const waiting = await connected(frozen.port);
+    const leaving = [await connected(frozen.port), await connected(frozen.port)];
+
+    frozen.pause();
+    await sleep(200);
+    // Clients reconnect after a timeout. Those connections wait in the listener's backlog.
+    for (let i = 0; i < 100; i++) leaving.push(new RawClient(frozen.port));
+    for (const [i, client] of leaving.entries()) {
+      client.lines(i % 2 === 0 ? 'SET order pending' : 'BRPOP jobs 0').socket.end();
+    }
+    leaving.push(new RawClient(frozen.port).send('SET order pending\r\n'.repeat(30_000)));
+    leaving.at(-1)!.socket.end();
+    waiting.lines('INCR served');
+    await sleep(WRITE_TIMEOUT_MS);
+    await write(port, 'SET order paid');
+    expect((await raftInfo(port)).raft_leader).not.toBe(frozen.id);
+    frozen.resume();
+
+    await waiting.expect(':1\r\n');
+    expect(await leaving[0]!.closed()).toMatch(/-(CLUSTERDOWN|UNKNOWN) /);
+    await Promise.all(leaving.map((client) => client.closed()));
+    await write(frozen.port, 'SET resumed yes');
+    expect([await ask(port, 'GET order'), await ask(port, 'LLEN jobs')]).toEqual(['paid', '4']);
+
+    const hasty = new RawClient(frozen.port).lines('INCR served');
+    hasty.socket.end();
+    expect(await hasty.closed()).toBe(':2\r\n');
+    waiting.destroy();
+  },
+);
