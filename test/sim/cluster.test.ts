@@ -1,17 +1,24 @@
-// The subset of the whole-node simulation in the test suite: one short seed per profile, one seed
-// run twice, and one mutant. Each runs in its own process, because the simulator replaces global
-// functions (cluster/guard.ts).
+// The subset of the whole-node simulation in the test suite: every fault of every profile, one seed
+// run twice, and a sample of mutants. Each runs in its own process, because the simulator replaces
+// global functions (cluster/guard.ts).
 
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { WITH_SLOW } from '../harness/scale.js';
-import { PROFILE_NAMES } from './cluster/profiles.js';
 import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
 
-/** A mutant that the first short seed finds. */
-const SAMPLE_MUTANT = 'ack-before-flush';
+/** Mutants from different layers. All but the first need a fault to show. */
+const SAMPLE_MUTANTS = [
+  'ack-before-flush',
+  'heartbeat-commit-uncapped',
+  'incarnation-not-counted',
+  'unknown-reported-as-refused',
+  'abandoned-write-is-resent',
+  'late-proposal-is-accepted',
+  'writes-of-ended-connections-stay',
+];
 
 function sim(...args: string[]): Promise<{ code: number | null; output: string }> {
   return new Promise((resolve) => {
@@ -30,8 +37,8 @@ function sim(...args: string[]): Promise<{ code: number | null; output: string }
 
 describe('simulated clusters', { timeout: 900_000 }, () => {
   it('recover from every fault profile without lost, duplicated or phantom writes', async () => {
-    const seeds = String(PROFILE_NAMES.length);
-    const { code, output } = await sim('--seeds', seeds, '--profile', 'all', '--ms', '300');
+    const args = ['--profile', 'all', '--cover', '--seeds', '40', '--ms', '5000', '--jobs', '1'];
+    const { code, output } = await sim(...args);
     expect(output).toContain('lost 0, duplicated 0, stale 0, wrong 0\nfailed seeds: 0\n');
     expect(code).toBe(0);
   });
@@ -43,11 +50,29 @@ describe('simulated clusters', { timeout: 900_000 }, () => {
     expect(code).toBe(0);
   });
 
-  it.runIf(WITH_SLOW)('detect a deliberately injected bug (a mutant)', async () => {
-    // With more jobs, the other processes would keep running after the mutant is caught.
-    const args = ['--mutants', '--mutant', SAMPLE_MUTANT, '--ms', '1500', '--jobs', '1'];
-    const { code, output } = await sim(...args);
-    expect(output).toContain('1 mutants, alive: none');
+  it('fail if a profile has no time to inject its faults', async () => {
+    const { code, output } = await sim(
+      '--profile',
+      'tails',
+      '--cover',
+      '--seeds',
+      '1',
+      '--ms',
+      '1',
+    );
+    expect(output).toContain('never happened: deposeAndSave, any fault, writes amid faults');
+    expect(code).toBe(1);
+  });
+
+  it.runIf(WITH_SLOW)('detect deliberately injected bugs (mutants)', async () => {
+    const { code, output } = await sim(
+      '--mutants',
+      '--mutant',
+      SAMPLE_MUTANTS.join(),
+      '--jobs',
+      '1',
+    );
+    expect(output).toContain(`${SAMPLE_MUTANTS.length} mutants, alive: none`);
     expect(code).toBe(0);
   });
 });

@@ -21,6 +21,8 @@ const HELP = `usage: npm run sim -- [--seeds N] [--seed S] [--profile P] [--muta
   --ms T        simulated ms of the phase with faults (default 20000, with --mutants 5000)
   --mutant M    build with this mutant (a one-line bug)
   --mutants     every mutant with its profile (or those of --mutant A,B), until each is caught
+  --cover       for each profile, run seeds until it has injected each of its faults and has
+                acknowledged writes meanwhile; fails if --seeds are not enough
   --jobs N      processes at a time (default: one for each core)
   --twice       run each seed twice and compare the traces
   --nightly     many seeds of every profile (default 5000), a sample of them twice, every mutant;
@@ -57,6 +59,7 @@ function options() {
         mutant: { type: 'string' },
         mutants: { type: 'boolean', default: false },
         verbose: { type: 'boolean', default: false },
+        cover: { type: 'boolean', default: false },
         twice: { type: 'boolean', default: false },
         nightly: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
@@ -112,6 +115,16 @@ function jobsFor(seeds, profiles, ms, processes, { verbose, twice }) {
   return jobs;
 }
 
+/** Divides the profiles among the processes. Each profile may use all seeds. */
+function coverJobs(seeds, profiles, ms, processes) {
+  return Array.from({ length: processes }, (_, job) => ({
+    seeds,
+    profiles: profiles.filter((_, at) => at % processes === job),
+    durationMs: ms,
+    cover: true,
+  }));
+}
+
 /** The mutants with these names, separated by commas; undefined when none are given. */
 function chooseMutants(all, names) {
   return names?.split(',').map((name) => {
@@ -154,9 +167,11 @@ function commit() {
 }
 
 /** Runs seeds and prints a summary. Returns 1 if anything failed. */
-async function sweep(directory, { seeds, profiles, ms, processes, verbose, twice, probes }) {
+async function sweep(directory, { seeds, profiles, ms, processes, verbose, twice, probes, cover }) {
   const summary = new Summary(commit());
-  const jobs = jobsFor(seeds, profiles, ms, processes, { verbose, twice });
+  const jobs = cover
+    ? coverJobs(seeds, profiles, ms, processes)
+    : jobsFor(seeds, profiles, ms, processes, { verbose, twice });
   let done = 0;
   const broken = await runSeeds(directory, jobs, processes, (outcome) => {
     summary.add(outcome);
@@ -212,7 +227,7 @@ async function main() {
   if (values.nightly) return nightly(base, MUTANTS, { ...common, profiles: PROFILE_NAMES });
   const mutant = chosen?.[0];
   const directory = mutant === undefined ? base : build(`mutant-${mutant.name}`, [patchOf(mutant)]);
-  return sweep(directory, { ...common, profiles });
+  return sweep(directory, { ...common, profiles, cover: values.cover });
 }
 
 process.exitCode = await main();

@@ -1,5 +1,6 @@
 // Mutants of consensus, storage and exactly-once writes, followed by the lists of the other files.
 
+import { ABANDONED_MUTANTS } from './abandoned-mutants.js';
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
@@ -526,6 +527,7 @@ export const MUTANTS: readonly Mutant[] = [
     to: '!member.trusted && false) {',
     profile: 'strangers',
   },
+  ...ABANDONED_MUTANTS,
   ...FEATURE_MUTANTS,
   ...VALUE_MUTANTS,
   ...ZONE_MUTANTS,

@@ -8,6 +8,7 @@ import { PASSWORDS, RESP_PORT } from './node-config.js';
 import { ReplyReader } from './reply-reader.js';
 
 export const SETTLE_MS = 60_000;
+export const SCRIPTED_CLIENT_ADDRESS = '10.1.0.250';
 export const OK = '+OK\r\n';
 
 export interface EpisodeContext {
@@ -42,6 +43,10 @@ export function partitionHosts(
   }
 }
 
+export function isServing({ active }: SimHost): boolean {
+  return active?.ready === true && !active.parts!.lag.unsure && !active.parts!.lag.behind;
+}
+
 export function expect(holds: boolean, failureMessage: string): void {
   if (!holds) throw new ExpectationError(failureMessage);
 }
@@ -63,6 +68,7 @@ export class ScriptedClient implements Actor {
   readonly backlog: SimEvent[] = [];
   /** Replies and messages since the last command. */
   received: string[] = [];
+  readonly close: () => void;
   readonly #context: EpisodeContext;
   readonly #write: (bytes: Buffer) => void;
   #isAuthenticated = false;
@@ -72,11 +78,12 @@ export class ScriptedClient implements Actor {
     this.#context = context;
     const reader = new ReplyReader();
     const connection = context.net
-      .of(`10.1.0.${this.number}`, this)
+      .of(SCRIPTED_CLIENT_ADDRESS, this)
       .connect({ host, port: RESP_PORT }, () =>
         this.#write(encodeCommand(['AUTH', PASSWORDS[0]!])),
       );
     this.#write = (bytes) => connection.write(bytes);
+    this.close = () => connection.end();
     connection.onClose(() => {
       this.#isClosed = true;
     });

@@ -231,10 +231,13 @@ const INJECTORS: { readonly [F in Fault]: Injector } = {
   },
 };
 
-export function injectFault(simulation: Simulation): void {
+/** Returns false if the fault that it drew is not possible now. */
+export function injectFault(simulation: Simulation): boolean {
   const { rng, options } = simulation;
   const fault = options.faults[rng.below(options.faults.length)]!;
-  if (INJECTORS[fault](simulation, simulation.anyHost())) simulation.count(`fault ${fault}`);
+  const isInjected = INJECTORS[fault](simulation, simulation.anyHost());
+  if (isInjected) simulation.count(`fault ${fault}`);
+  return isInjected;
 }
 
 function raftAddressOf({ address }: SimHost): string {

@@ -139,7 +139,7 @@ export abstract class InterruptedMigration extends BaseRun {
     await this.until(`step ${step} is not reached`, () => this.#step! >= step);
     await this.runFor(this.pick(0, 0, 1, 10), () => false);
     this.log(`${event} at step ${step}`);
-    this.count(`${event} after ${STEPS[step % STEPS.length]}`);
+    this.count(`fault ${event} after ${STEPS[step % STEPS.length]}`);
   }
 
   /** Each shard gets a client that ignores redirects, like a client with an old slot map. */

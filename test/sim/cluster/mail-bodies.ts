@@ -105,7 +105,7 @@ export class MailBodiesRun extends BaseRun {
     }
     if (this.pick(false, true)) return this.#editDroppedValues(victim);
     const remedy = this.pick('free space', 'drain', 'drain partly');
-    this.count(`full disk: ${remedy}`);
+    this.count(`fault full disk: ${remedy}`);
     if (remedy === 'free space') victim.repair();
     else if (remedy === 'drain') await this.#deleteAllBut(0);
     else await this.#leaveOneDroppedValue(victim);

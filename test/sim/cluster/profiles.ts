@@ -448,6 +448,16 @@ const PROFILES = {
       unappliedBytesMax: pick(rng, 1500, 4000),
     },
   }),
+  /** Clients give up on a frozen or partitioned member, which then returns. */
+  abandoned: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: pick(rng, 3, 3, 5),
+    writeTimeoutMs: 2000,
+    snapshotWrites: 0,
+    drift: 0,
+    net: { ...options.net, pieceMax: 0, lateOneIn: 0, timeoutMicros: 60_000_000 },
+    disk: { ...options.disk, syncMax: 3000 },
+  }),
   /** A member's value file fails, rots or runs out of space. */
   bodies: (options, rng) => ({
     ...scripted(options, rng),

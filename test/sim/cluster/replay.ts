@@ -9,6 +9,7 @@ import { noPermission, noPermissionInExec } from '../../../src/store/commands/pe
 import { Scripting } from '../../../src/store/commands/scripting/runtime.js';
 import type { Execute } from '../../../src/store/commands/scripting/script-run.js';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.js';
+import { KEY_BYTES } from '../../../src/store/keyspace/memory.js';
 import { LuaInterpreter } from '../../../src/store/lua/lua-vm.js';
 import { type User, Users } from '../../../src/store/machine/acl/users.js';
 import { ClusterSettings } from '../../../src/store/machine/cluster-settings.js';
@@ -81,9 +82,12 @@ export class Replay {
     this.#at = 0;
     this.#db = 0;
     this.#context.begin(this.time, this.time, record.seed, 0);
-    this.#context.outOfMemory = record.outOfMemory;
+    const limit = record.memoryLimits?.refuseAbove ?? Number.POSITIVE_INFINITY;
     for (const run of record.runs) {
-      for (let i = 0; i < run.count; i++) this.#applyWrite(run, run.firstSeq + i);
+      for (let i = 0; i < run.count; i++) {
+        this.#context.outOfMemory = record.outOfMemory || this.keyspace.bytes + KEY_BYTES > limit;
+        this.#applyWrite(run, run.firstSeq + i);
+      }
     }
   }
 

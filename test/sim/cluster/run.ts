@@ -2,15 +2,17 @@
 // test/sim/main.mjs and by the tests, always as a separate Node process.
 
 import RedisParser from 'redis-parser';
+import { AbandonedWritesRun } from './abandoned-writes.js';
 import type { BaseRun } from './base-run.js';
 import { ChangeFeedsRun } from './change-feeds.js';
+import { FaultCoverage } from './fault-coverage.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
 import { MailBodiesRun } from './mail-bodies.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
-import type { ProfileName } from './profiles.js';
+import { PROFILE_NAMES, type ProfileName } from './profiles.js';
 import { RebalancingRun } from './rebalancing.js';
 import { RecoveryRun } from './recovery.js';
 import { RemovalRun } from './removal.js';
@@ -31,6 +33,8 @@ interface Job {
   readonly untilFailure: boolean;
   /** Do not run a failing seed again. */
   readonly once: boolean;
+  /** Run the seeds with each profile, until its faults are covered (fault-coverage.ts). */
+  readonly cover: boolean;
 }
 
 function profileOf(seed: number, { profiles }: Job): ProfileName {
@@ -39,6 +43,7 @@ function profileOf(seed: number, { profiles }: Job): ProfileName {
 
 function createRun(profile: ProfileName, seed: number, durationMs: number): BaseRun | Simulation {
   if (profile === 'formation') return new FormationRun(seed, durationMs);
+  if (profile === 'abandoned') return new AbandonedWritesRun(seed, profile, durationMs);
   if (profile === 'slots') return new MovingSlotsRun(seed, durationMs);
   if (profile === 'rebalance') return new RebalancingRun(seed, durationMs);
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
@@ -50,7 +55,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   return new Simulation(seed, profile, durationMs);
 }
 
-async function runSeed(seed: number, job: Job): Promise<Outcome> {
+async function runSeed(seed: number, job: Job, coverage?: FaultCoverage): Promise<Outcome> {
   const profile = profileOf(seed, job);
   const simulation = createRun(profile, seed, job.durationMs);
   const lines: string[] = [];
@@ -66,6 +71,7 @@ async function runSeed(seed: number, job: Job): Promise<Outcome> {
     },
   );
   for (const line of lines) process.stderr.write(`${line}\n`);
+  coverage?.add(simulation.options.faults, outcome);
   if (escaped !== '') return { ...outcome, failure: `used the real ${escaped}` };
   return outcome;
 }
@@ -85,20 +91,45 @@ function disableParserTimer(): void {
   Object.assign(globalThis, real);
 }
 
+/** Runs the seed again if the job asks for that, and prints the outcome. */
+async function report(outcome: Outcome, job: Job): Promise<void> {
+  const { seed } = outcome;
+  let same = true;
+  if (job.twice || (outcome.failure !== '' && !job.once)) {
+    const again = await runSeed(seed, { ...job, verbose: false });
+    same = again.trace === outcome.trace && again.failure === outcome.failure;
+  }
+  const counts = Object.fromEntries(outcome.counts);
+  process.stdout.write(
+    `${JSON.stringify({ ...outcome, profile: profileOf(seed, job), counts, same })}\n`,
+  );
+}
+
+async function cover(profile: ProfileName, whole: Job): Promise<void> {
+  const job = { ...whole, profiles: [profile], once: true };
+  const coverage = new FaultCoverage(profile);
+  // A seed draws the same network and disks in every profile, so each profile gets its own seeds.
+  const seeds = job.seeds.map((seed) => seed + PROFILE_NAMES.indexOf(profile) * job.seeds.length);
+  for (const seed of seeds) {
+    const outcome = await runSeed(seed, job, coverage);
+    const { gaps } = coverage;
+    const missing =
+      seed === seeds.at(-1) && gaps.length > 0 ? `never happened: ${gaps.join(', ')}` : '';
+    await report({ ...outcome, failure: outcome.failure || missing }, job);
+    if (gaps.length === 0) return;
+  }
+}
+
 async function main(job: Job): Promise<void> {
   preloadLua();
   disableParserTimer();
+  if (job.cover) {
+    for (const profile of job.profiles) await cover(profile, job);
+    return;
+  }
   for (const seed of job.seeds) {
     const outcome = await runSeed(seed, job);
-    let same = true;
-    if (job.twice || (outcome.failure !== '' && !job.once)) {
-      const again = await runSeed(seed, { ...job, verbose: false });
-      same = again.trace === outcome.trace && again.failure === outcome.failure;
-    }
-    const counts = Object.fromEntries(outcome.counts);
-    process.stdout.write(
-      `${JSON.stringify({ ...outcome, profile: profileOf(seed, job), counts, same })}\n`,
-    );
+    await report(outcome, job);
     if (outcome.failure !== '' && job.untilFailure) return;
   }
 }

@@ -12,6 +12,7 @@ import { type FaultAtlas, mayDamage } from './atlas.js';
 import { DEFAULT_USER, type Operation, resetConnectionNumbers, SimClient } from './client.js';
 import { DurableLog } from './durable-log.js';
 import { type Actor, Events } from './events.js';
+import { WRITES_AMID_FAULTS } from './fault-coverage.js';
 import { injectFault, isolateTemporarily, isolateWithNewMember, readmitLater } from './faults.js';
 import { type FeatureClients, makeFeatureClients } from './features.js';
 import { chooseCore, isolateFromCore } from './healing.js';
@@ -62,6 +63,8 @@ export class Simulation {
   readonly #featureClients: FeatureClients | null;
   #clientNumber = 1000;
   #failure = '';
+  /** In microseconds; null until a fault has been injected. */
+  #firstFaultAt: number | null = null;
   /** Some disk's data was changed or lost in this run. */
   #diskHarmed = false;
   #phase: 'safety' | 'core' | 'whole' = 'safety';
@@ -111,8 +114,7 @@ export class Simulation {
     }
     this.#startClients();
     this.#featureClients?.start();
-    if (this.options.faults.length > 0) this.#faultLater();
-    await this.runFor(this.options.durationMs, () => false);
+    await this.#injectFaults();
     await this.#checkLiveness();
     let verdict: Verdict | null = null;
     if (this.#failure === '') verdict = this.#verify();
@@ -222,6 +224,21 @@ export class Simulation {
   }
 
   // The phases of a run.
+
+  /** Faults begin after the first commit. The profile `formation` covers the time before it. */
+  async #injectFaults(): Promise<void> {
+    const { faults, durationMs, electionMs } = this.options;
+    const hasCommitted = (): boolean => this.#invariants.commitIndex > 0;
+    await this.runFor(RECOVERY_ELECTION_TIMEOUTS * electionMs, hasCommitted);
+    if (!hasCommitted()) this.fail(`no first commit: ${this.#describe(this.hosts)}`);
+    if (faults.length > 0) this.#faultLater();
+    await this.runFor(durationMs, () => false);
+    const since = faults.length === 0 ? 0 : (this.#firstFaultAt ?? this.events.now);
+    const writes = this.history.filter(({ plan, reply, invokedAt }) => {
+      return plan.kind === 'write' && invokedAt > since && reply !== null && reply[0] !== '-';
+    });
+    this.counts.set(WRITES_AMID_FAULTS, writes.length);
+  }
 
   async #checkLiveness(): Promise<void> {
     if (this.#failure !== '') return;
@@ -531,7 +548,7 @@ export class Simulation {
   #faultLater(): void {
     this.later(this.rng.below(2 * this.options.faultEveryMs), () => {
       if (this.#phase !== 'safety') return;
-      injectFault(this);
+      if (injectFault(this)) this.#firstFaultAt ??= this.events.now;
       this.#faultLater();
     });
   }
@@ -596,7 +613,7 @@ export class Simulation {
     if (this.options.skewsMinorityClocks)
       this.#catchViolation(() => this.#invariants.checkLifetimes());
     const witness = new Witness(history, committed, committedAt, this.#luaBinary);
-    const verdict = witness.verify();
+    const verdict = witness.verify(this.options.writeTimeoutMs);
     this.#featureClients?.verify(witness);
     if (verdict.findings.length > 0) this.fail(verdict.findings.join('\n'));
     for (const host of this.hosts) {

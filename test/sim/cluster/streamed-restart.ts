@@ -7,6 +7,7 @@ import {
   type EpisodeContext,
   expect,
   failureOf,
+  isServing,
   partitionHosts,
   ScriptedClient,
   until,
@@ -129,7 +130,7 @@ export class StreamedRestartRun extends BaseRun {
         await until(this.#context, 'a restart hangs', () => !host.running || host.active !== null);
         host.repair();
         if (host.running) this.#expectStreamed(host, keys);
-        else this.count('crash during a restart');
+        else this.count('fault crash during a restart');
       }
       starting = starting.filter(({ running }) => !running);
     }
@@ -150,10 +151,6 @@ export class StreamedRestartRun extends BaseRun {
       expect(value === this.#expected, 'the data differs from the acknowledged writes');
     }
   }
-}
-
-function isServing({ active }: SimHost): boolean {
-  return active?.ready === true && !active.parts!.lag.unsure && !active.parts!.lag.behind;
 }
 
 function memberKeys({ active }: SimHost): string {

@@ -48,12 +48,13 @@ export class WaitingClients implements FeatureClients {
   /** Waits until all lists are empty. */
   async drain(): Promise<void> {
     const simulation = this.#simulation;
-    for (let taken = -1; this.#nonEmptyList() !== ''; taken = this.#delivered().length) {
-      if (this.#delivered().length === taken) {
+    while (this.#nonEmptyList() !== '') {
+      const before = this.#delivered().length;
+      await simulation.runFor(DRAIN_MS, () => this.#nonEmptyList() === '');
+      if (this.#nonEmptyList() !== '' && this.#delivered().length === before) {
         simulation.fail(`a client stays blocked on a non-empty list: ${this.#nonEmptyList()}`);
         return;
       }
-      await simulation.runFor(DRAIN_MS, () => this.#nonEmptyList() === '');
     }
   }
 
