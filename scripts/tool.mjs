@@ -51,6 +51,7 @@ const SECTIONS = {
       `npm ci --prefix ${CLIENTS} && ${BUILD} && tsc -p ${CLIENTS} && vitest run --root ${CLIENTS}`,
     ],
     ['one-address', 'runs mail applications behind HAProxy', program('tools/one-address/main')],
+    ['sidekiq', 'runs Sidekiq through transfers and restarts', program('tools/sidekiq/main')],
     ['mail-programs', 'exchanges mail with other MTAs', program('tools/mail-programs/main')],
     ['postfix', 'rate-limits Postfix through a failover', program('tools/postfix/main')],
     ['migration', 'migrates data from and to Redis', program('tools/migration/main')],

@@ -107,7 +107,7 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     await client.call(command).finally(() => client.close());
   }
 
-  it('routes every connection to the leader, even after a leadership transfer', async () => {
+  it('routes new connections to the leader, and closes none in a leadership transfer', async () => {
     const allSeePrimary = async (): Promise<boolean> => {
       const roles = await Promise.all([0, 0, 0, 1, 1, 1].map((at) => rolesAt(ports[at]!)));
       return roles.every((each) => each === 'master master master Leader');
@@ -115,9 +115,35 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     await eventually('all connections reach the leader', allSeePrimary);
     const next = cluster.others(leader)[0]!;
     expect(await rolesAt(next.port)).toBe('slave slave replica Follower');
+    const workers = await Promise.all(
+      [0, 1].map((at) => RespClient.connect('127.0.0.1', ports[at]!, 60_000)),
+    );
+    for (const worker of workers) await worker.call(['AUTH', PASSWORD]);
+    const jobs = workers.map((worker) => worker.call(['BRPOP', 'queue', '0']).catch(String));
     await administer(leader, 'RAFT.TRANSFER', `node-${cluster.daemons.indexOf(next) + 1}`);
     leader = next;
     await eventually('all connections reach the new leader', allSeePrimary);
+    await administer(leader, 'LPUSH', 'queue', 'job', 'job');
+    for (const job of jobs) expect(await job).toEqual(['queue', 'job']);
+    for (const worker of workers) worker.close();
+  });
+
+  it('closes the connections of a former leader once it is not ready', async () => {
+    const client = await RespClient.connect('127.0.0.1', ports[0]!, 60_000);
+    await client.call(['AUTH', PASSWORD]);
+    const former = leader;
+    leader = cluster.others(former)[0]!;
+    output.plain = '';
+    await administer(former, 'RAFT.TRANSFER', leader.id);
+    const name = `node${cluster.daemons.indexOf(former) + 1}`;
+    await eventually('it gets no new connections', () =>
+      output.plain.includes(`${name} is stopping`),
+    );
+    expect(client.usable).toBe(true);
+    former.pause();
+    await eventually('HAProxy closes the connection', () => !client.usable).finally(() =>
+      former.resume(),
+    );
   });
 
   it('uses all nodes with report-primary, and refuses no connection in a failover', async () => {
