@@ -74,7 +74,10 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'queue show',
     args: '<id>',
     help: 'show envelope, timeline and header, also after delivery',
-    options: [NAMESPACE],
+    options: [
+      { flags: '--queued', help: 'exit with 1 if the message has left the queue' },
+      NAMESPACE,
+    ],
     run: showMessage,
   },
   {
@@ -240,6 +243,7 @@ async function showMessage(
 ): Promise<Answer> {
   const control = await openQueue(session, given);
   const found = await control.show(id);
+  if (found === null && given.queued === true) throw notInQueueError(id);
   const history = await control.history.message(id).catch(nullIfDenied);
   const timeline = history === null ? [] : timelineLines(history);
   if (found !== null) {

@@ -160,6 +160,10 @@ it('shows a delivered message in the CLI and both HTTP APIs, while a webhook han
   const id = queueIdOf(await sendOne(node.smtpPort));
   const message = await found('--id', id, '--outcome', 'delivered');
   expect(await queue('show', id)).toContain(`delivered on mx1, attempt 1, server ${hop.address}`);
+  expect(await at(store, 'queue', 'show', '--queued', id)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining(id),
+  });
   expect((await http(store, 'GET', `/v1/mail/history/${id}`)).body).toEqual(message);
   const search = `history?message_id=${id}@mx.test&since=2d`;
   expect((await http(store, 'GET', `/v1/mail/${search}`)).body).toMatchObject({

@@ -94,6 +94,7 @@ export function queueTests(member: () => Daemon): void {
       expect(out).not.toContain('nobody');
       const fullMessage = await at(member(), 'queue', 'cat', ids[0]!);
       expect(fullMessage.out).toContain(BODY.trim());
+      expect((await at(member(), 'queue', 'show', '--queued', ids[0]!)).code).toBe(0);
       const missing = await at(member(), 'queue', 'show', 'x');
       expect(missing).toMatchObject({
         code: 1,
