@@ -141,6 +141,29 @@ it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])(
   },
 );
 
+it('all nodes announce a failover under a master name that only the failed node was asked', async () => {
+  const leader = await cluster.leader();
+  const survivors = cluster.others(leader);
+  // This node misses the lookup.
+  await survivors[0]!.kill();
+  await ask(leader.port, 'SENTINEL GET-MASTER-ADDR-BY-NAME orders');
+  await cluster.startAll();
+  await cluster.ready();
+  const clients = survivors.map(({ port }) =>
+    new RawClient(port).lines('SUBSCRIBE +switch-master'),
+  );
+  await Promise.all(clients.map((client) => client.answer(/:1\r\n$/)));
+  await leader.kill();
+  const announcement = new RegExp(`\norders 127.0.0.1 ${leader.port} 127.0.0.1 \\d+\r`);
+  await cluster.leader();
+  for (const client of clients) {
+    expect(await client.answer(announcement)).toMatch(announcement);
+    client.destroy();
+  }
+  await cluster.startAll();
+  await cluster.ready();
+});
+
 it('a deposed leader does not report itself as master after a pause', async () => {
   const leader = await cluster.leader();
   const [follower] = cluster.others(leader);

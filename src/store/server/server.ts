@@ -8,6 +8,7 @@ import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { Client, SubscriptionCounts } from './client.js';
 import type { Instruments } from './instruments/instruments.js';
+import type { MasterNames } from './instruments/master-names.js';
 import type { MemberWatch } from './instruments/members.js';
 import type { Readiness } from './instruments/readiness.js';
 import type { ServerStats } from './instruments/stats.js';
@@ -84,6 +85,7 @@ export interface Server {
   readonly readiness: Readiness;
   readonly members: MemberWatch;
   readonly topology: Topology;
+  readonly masterNames: MasterNames;
   /** Numbers of channels and patterns with local subscribers, for INFO. */
   subscriptions: SubscriptionCounts;
   tracking: TrackingCounts;

@@ -167,8 +167,9 @@ const row: typeof serverRow = (name, arity, flags, serve, facts) =>
   serverRow(name, arity, flags, restrictToSentinelPort(serve), facts);
 
 /** A node that was removed does not know who leads now: clients ask the next one. */
-const masterAddress: Serve = (client, _args, { topology, group }) => {
+const masterAddress: Serve = (client, args, { topology, group, masterNames }) => {
   if (group.removed) return NULL_ARRAY;
+  masterNames.use(args[2]!);
   const { host, port } = topology.seenBy(client).leader;
   return [host, String(port)];
 };
@@ -176,7 +177,10 @@ const masterAddress: Serve = (client, _args, { topology, group }) => {
 const masters: Serve = (client, _args, server) => [
   masterMap(client, server, server.settings.values.sentinelMaster),
 ];
-const master: Serve = (client, args, server) => masterMap(client, server, args[2]!);
+const master: Serve = (client, args, server) => {
+  server.masterNames.use(args[2]!);
+  return masterMap(client, server, args[2]!);
+};
 
 const versionAdded = (name: string): string => (name.startsWith('master') ? '2.8.4' : '9.0.0');
 

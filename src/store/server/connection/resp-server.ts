@@ -16,6 +16,7 @@ import { memberReport } from '../info/report.js';
 import { INFO_REPORT, infoReport } from '../info/sections.js';
 import { ACTIVITY_REPORT, activityReport } from '../inspect/member-queries.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
+import { MASTER_NAMES_REPORT, MasterNames } from '../instruments/master-names.js';
 import { MemberWatch } from '../instruments/members.js';
 import { Readiness } from '../instruments/readiness.js';
 import { ReleasedMemory } from '../instruments/released-memory.js';
@@ -68,6 +69,7 @@ export class RespServer implements SessionServer {
   readonly readiness: Readiness;
   readonly members: MemberWatch;
   readonly topology: Topology;
+  readonly masterNames: MasterNames;
   readonly clients = new Map<number, Session>();
   readonly stats: ServerStats;
   readonly commands: Catalogue;
@@ -127,6 +129,7 @@ export class RespServer implements SessionServer {
     this.readiness.onLoaded = () => this.setGate(this.gate);
     this.members = new MemberWatch(options.group, options.clock);
     this.topology = new Topology(options.group, options.clock, options.settings);
+    this.masterNames = new MasterNames(options.group.reports);
     this.shutdown = options.shutdown;
     this.warn = options.warn;
     this.#options = options;
@@ -152,6 +155,7 @@ export class RespServer implements SessionServer {
       if (what === INFO_REPORT) return infoReport(this);
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       if (what.startsWith(ACTIVITY_REPORT)) return activityReport(this, what);
+      if (what.startsWith(MASTER_NAMES_REPORT)) return this.masterNames.report(what);
       return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));
     };
     this.#sampleTimer = this.clock.every(SAMPLE_INTERVAL_MS, () => this.#sample(), 'shared');

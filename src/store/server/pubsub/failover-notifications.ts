@@ -1,18 +1,41 @@
-// Publishes `+switch-master` to local Sentinel clients after a failover. The message bypasses the
-// log, because every member sees the leader change itself.
+// Publishes `+switch-master` to local Sentinel clients after a failover, once for each master name:
+// clients such as Jedis ignore other names. The messages bypass the log, because every member sees
+// the leader change itself.
 
 import { asSeenByClient } from '../instruments/client-port.js';
+import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { PubSub } from './pubsub.js';
 
+interface Failover {
+  readonly from: TopologyMember;
+  readonly to: TopologyMember;
+  readonly announcedNames: Set<string>;
+}
+
 export function announceLeaders(server: Server): void {
-  const { topology, settings } = server;
-  topology.onLeader((leader, before) => {
-    if (leader === null || before === null || leader.id === before.id) return;
-    PubSub.of(server).publishEach('+switch-master', (client) => {
-      const members = [before, leader].map((member) => asSeenByClient(client, settings, member));
-      const places = members.map(({ host, port }) => `${host} ${port}`);
-      return [settings.values.sentinelMaster, ...places].join(' ');
+  let latest: Failover | null = null;
+  server.topology.onLeader((leader, before) => {
+    if (leader === null) return;
+    if (before !== null && leader.id !== before.id) {
+      latest = { from: before, to: leader, announcedNames: new Set() };
+      announce(server, latest);
+    }
+    // This member may have missed names while it was down or partitioned.
+    void server.masterNames.fetch().then(() => {
+      if (latest !== null) announce(server, latest);
     });
   });
+}
+
+function announce(server: Server, { from, to, announcedNames }: Failover): void {
+  const { settings, masterNames } = server;
+  for (const name of [settings.values.sentinelMaster, ...masterNames.all]) {
+    if (announcedNames.has(name)) continue;
+    announcedNames.add(name);
+    PubSub.of(server).publishEach('+switch-master', (client) => {
+      const members = [from, to].map((member) => asSeenByClient(client, settings, member));
+      return [name, ...members.map(({ host, port }) => `${host} ${port}`)].join(' ');
+    });
+  }
 }

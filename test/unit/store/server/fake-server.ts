@@ -8,6 +8,7 @@ import type { Client, SubscriptionCounts } from '../../../../src/store/server/cl
 import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
+import { MasterNames } from '../../../../src/store/server/instruments/master-names.js';
 import { MemberWatch } from '../../../../src/store/server/instruments/members.js';
 import { Readiness } from '../../../../src/store/server/instruments/readiness.js';
 import { ServerStats } from '../../../../src/store/server/instruments/stats.js';
@@ -200,6 +201,7 @@ export class FakeServer implements Server {
   });
   readonly readiness = new Readiness(this.group, this.clock);
   readonly members = new MemberWatch(this.group, this.clock);
+  readonly masterNames = new MasterNames(this.group.reports);
   readonly topology = new Topology(this.group, this.clock, this.settings);
   subscriptions: SubscriptionCounts;
   replication: Server['replication'] = null;
