@@ -160,3 +160,7 @@ export const FEEDS_LEVEL = 5;
 
 /** Proposals carry a term and a deadline. Older members would close the connection. */
 export const PROPOSAL_EXPIRY_LEVEL = 6;
+/** A transaction that aborts for lack of WATCH history pins its keys, so that a retry succeeds. */
+export const PINNED_WATCHES_LEVEL = 6;
+/** Change feeds drop the pending IDs of trimmed events, and report a disaster recovery. */
+export const FEED_UPKEEP_LEVEL = 6;

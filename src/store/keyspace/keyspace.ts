@@ -8,6 +8,7 @@ import { type ChangeObserver, Database, type DatabaseOwner } from './database.js
 import type { EventName, KeyspaceListener } from './events.js';
 import { ExternalValues } from './external-values.js';
 import type { KeyTable } from './key-table.js';
+import { MassDeletions } from './mass-deletions.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RecentTouches } from './recent-touches.js';
 
@@ -44,6 +45,7 @@ export class Keyspace implements DatabaseOwner {
    */
   diskLimit = 0;
   readonly touches = new RecentTouches();
+  readonly massDeletions = new MassDeletions(this.total);
   /** Counters of this node for INFO, not replicated. */
   readonly stats = { hits: 0, misses: 0, expired: 0, expiredFields: 0, evicted: 0 };
   /** Number of changes since the last snapshot (rdb_changes_since_last_save). */
@@ -121,6 +123,8 @@ export class Keyspace implements DatabaseOwner {
 
   beginEntry(index: number): void {
     this.#applyingIndex = index;
+    this.touches.beginEntry(index);
+    this.massDeletions.observe();
   }
 
   noteAccess(table: KeyTable, slot: number): void {
@@ -150,6 +154,7 @@ export class Keyspace implements DatabaseOwner {
   /** Deletes all keys of the databases. */
   flush(databases: readonly Database[]): void {
     for (const listener of this.#listeners) listener.flushing?.();
+    const bytesBefore = this.totalBytes;
     for (const database of databases) {
       if (database.table.slotCount === 0) continue;
       const keys = sortedKeysIfFew([database]);
@@ -157,6 +162,7 @@ export class Keyspace implements DatabaseOwner {
       database.flush();
       this.#recordBulkChange([database], keys, 'flushdb');
     }
+    this.massDeletions.record(bytesBefore - this.totalBytes);
   }
 
   /** Swaps the contents of two databases. `changesAll` reports one change to every possible key. */
@@ -234,7 +240,7 @@ export class Keyspace implements DatabaseOwner {
   ): void {
     for (const { index } of databases) {
       if (keys === null) {
-        this.touches.recordAll(this.#applyingIndex);
+        this.touches.recordAll(this.#applyingIndex, index);
         this.#notifyAll(index, event);
       } else {
         for (const key of keys) this.changed(index, key, event);

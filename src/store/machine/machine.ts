@@ -9,10 +9,12 @@ import {
   BOUNDED_STATE_LEVEL,
   CHECKED_IMPORT_LEVEL,
   EXTERNAL_STRINGS_LEVEL,
+  FEED_UPKEEP_LEVEL,
   FORWARDING_LEVEL,
   FUNCTIONS_LEVEL,
   KEY_LAYOUT_LEVEL,
   MEMORY_LIMITS_LEVEL,
+  PINNED_WATCHES_LEVEL,
   SHARED_BUDGET_LEVEL,
   WATCH_HISTORY_LIMIT_LEVEL,
 } from '../../base/feature-levels.js';
@@ -409,7 +411,9 @@ export class Machine {
     this.audit.setLevel(roster.level, this.time);
     if (settings !== undefined) this.settings.set(settings);
     // The first entry after a recovery. Rosters have a timeline only from TIMELINES_LEVEL on.
-    if (roster.timeline?.fork.lastIndex === index - 1) this.slots.disownAfterRecovery();
+    if (roster.timeline?.fork.lastIndex !== index - 1) return;
+    if (this.level >= FEED_UPKEEP_LEVEL) this.feeds.reportRollback(this.time, this.#effectRecorder);
+    this.slots.disownAfterRecovery();
   }
 
   #setLevel(level: number): void {
@@ -421,6 +425,8 @@ export class Machine {
     this.slots.guard.level = level;
     if (this.scripting !== null) this.scripting.level = level;
     if (level >= WATCH_HISTORY_LIMIT_LEVEL) this.keyspace.touches.limitLength();
+    this.keyspace.touches.pinsKeys = level >= PINNED_WATCHES_LEVEL;
+    this.feeds.recorder.dropsTrimmedIds = level >= FEED_UPKEEP_LEVEL;
     this.#writeContext.level = level;
     this.#readContext.level = level;
   }
@@ -501,11 +507,7 @@ export class Machine {
   /** True if none of the current write's watched keys has changed since `watchIndex`. */
   #isUntouchedSince(watchIndex: number): boolean {
     const { db, watch } = this.#reader;
-    for (let i = 1; i < watch.length; i++) {
-      const { touches } = this.keyspace;
-      if (touches.touchedSince(db, watch[i]!, watchIndex, this.appliedIndex)) return false;
-    }
-    return true;
+    return this.keyspace.touches.admit(db, watch.slice(1), watchIndex, this.appliedIndex);
   }
 
   #applyTransaction(runs: boolean): Reply {

@@ -359,4 +359,6 @@ export interface PersistenceStatus {
   readonly snapshotBytes: number;
   readonly fsync: 'every' | 'interval' | 'none';
   readonly pendingFsync: number;
+  /** Applied entries below this index are synced to this node's disk. */
+  readonly unsyncedFrom: number;
 }

@@ -100,6 +100,7 @@ function emptyView(nodeId: string, clock: Clock): GroupView {
       snapshotBytes: 0,
       fsync: 'every',
       pendingFsync: 0,
+      unsyncedFrom: Number.POSITIVE_INFINITY,
     }),
   };
 }

@@ -5,6 +5,7 @@
 import type { Disk } from '../../platform/disk.js';
 import { DUMP_NAME, isOwnDump } from './dump-file.js';
 import { AOF_DIRECTORY, MANIFEST_NAME } from './manifest.js';
+import { UNDO_DIRECTORY } from './undo-copies.js';
 
 export const DISCARDED_DIRECTORY = `${AOF_DIRECTORY}.discarded`;
 
@@ -14,8 +15,12 @@ export async function discardLog(disk: Disk, dataDirectory: string): Promise<str
   const to = `${dataDirectory}/${DISCARDED_DIRECTORY}`;
   if (!(await disk.exists(from))) return '';
   if (await disk.exists(to)) {
+    await disk.removeDirectory(`${to}/${UNDO_DIRECTORY}`);
     for (const name of await disk.list(to)) await disk.remove(`${to}/${name}`);
   } else await disk.makeDirectory(to);
+  // A restore must not take these copies for the past of the next log.
+  const undo = `${dataDirectory}/${UNDO_DIRECTORY}`;
+  if (await disk.exists(undo)) await disk.rename(undo, `${to}/${UNDO_DIRECTORY}`);
   // Otherwise the next start would import dump.rdb as Redis data.
   if (await isOwnDump(disk, dataDirectory)) {
     await disk.rename(`${dataDirectory}/${DUMP_NAME}`, `${to}/${DUMP_NAME}`);

@@ -138,6 +138,10 @@ export class LogStore {
     this.#writer = new LogWriter(state.file, fsync, clock, onFatal, this.#diskSpace, pieceBytes);
   }
 
+  get dataDirectory(): string {
+    return this.#options.directory;
+  }
+
   /** The newest durable snapshot. */
   get snapshot(): SnapshotFile | null {
     return this.#snapshot;
@@ -167,6 +171,10 @@ export class LogStore {
 
   get pendingBytes(): number {
     return this.#writer.pendingBytes;
+  }
+
+  get unsyncedFrom(): number {
+    return this.#writer.unsyncedFrom;
   }
 
   /** A progress counter for multi-step writes, which tells a slow disk from a stalled one. */
@@ -211,7 +219,7 @@ export class LogStore {
       buffers[i] = bytes;
     }
     this.#diskSpace.spend(segment.bytes - before);
-    this.#writer.append(buffers, done);
+    this.#writer.append(buffers, done, items[0]?.index);
     if (ends || segment.bytes >= this.#segmentBytesMax) this.rotate().catch(this.#onFailed);
   }
 

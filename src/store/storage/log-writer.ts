@@ -20,6 +20,7 @@ export type FsyncPolicy = 'every' | 'interval' | 'none';
 
 export type DoneCallback = () => void;
 
+const NO_INDEX = Number.POSITIVE_INFINITY;
 const SYNC_INTERVAL_MS = 1000;
 /** Size of a large round's first piece. A disk that takes an election timeout for it is stalled. */
 export const PIECE_BYTES = 4 * 2 ** 20;
@@ -31,6 +32,8 @@ interface CommitRound {
   buffers: Uint8Array[];
   done: DoneCallback[];
   bytes: number;
+  /** The lowest log index in `buffers`. */
+  firstIndex: number;
   step: (() => Promise<void>) | null;
 }
 
@@ -55,6 +58,8 @@ export class LogWriter {
   readonly #pieceBytes: number;
   /** Counts the partial writes of large batches, to show that a slow disk is making progress. */
   pieces = 0;
+  /** The lowest log index that is written but not synced. */
+  unsyncedFrom = NO_INDEX;
 
   constructor(
     file: DiskFile,
@@ -95,13 +100,14 @@ export class LogWriter {
   }
 
   /** Queues immutable buffers. `done` runs asynchronously, once the fsync policy is satisfied. */
-  append(buffers: readonly Uint8Array[], done: DoneCallback): void {
+  append(buffers: readonly Uint8Array[], done: DoneCallback, firstIndex = NO_INDEX): void {
     if (this.#failed) return;
     const round = this.#rounds[this.#rounds.length - 1]!;
     for (const buffer of buffers) {
       round.buffers.push(buffer);
       round.bytes += buffer.length;
     }
+    round.firstIndex = Math.min(round.firstIndex, firstIndex);
     round.done.push(done);
     if (!this.#busy) this.#startNextRound();
   }
@@ -202,6 +208,7 @@ export class LogWriter {
       return;
     }
     this.#unsyncedBytes += round.bytes;
+    this.unsyncedFrom = Math.min(this.unsyncedFrom, round.firstIndex);
     round.bytes = 0;
     this.#afterWrite(round);
   };
@@ -256,6 +263,7 @@ export class LogWriter {
     }
     this.#fsyncLatency.record((this.#clock.monotonic() - this.#syncStartedAt) * 1000);
     this.#unsyncedBytes = 0;
+    this.unsyncedFrom = NO_INDEX;
     this.#completeRound();
   };
 
@@ -278,6 +286,7 @@ export class LogWriter {
     round.buffers.length = 0;
     round.done.length = 0;
     round.bytes = 0;
+    round.firstIndex = NO_INDEX;
     round.step = null;
     this.#recycledRound = round;
     this.#busy = false;
@@ -286,7 +295,7 @@ export class LogWriter {
 }
 
 function newRound(): CommitRound {
-  return { buffers: [], done: [], bytes: 0, step: null };
+  return { buffers: [], done: [], bytes: 0, firstIndex: NO_INDEX, step: null };
 }
 
 /** The same bytes in groups of `size()` bytes; the last one may be smaller. */

@@ -2,6 +2,7 @@
 // keyspace and decides itself which writes are repeats. Its replies are the ones that clients
 // should have received.
 
+import { PINNED_WATCHES_LEVEL } from '../../../src/base/feature-levels.js';
 import type { LogRecord, OriginRun } from '../../../src/base/log-entry.js';
 import { keyspaceDigest } from '../../../src/store/commands/digest.js';
 import { EVICT, evict } from '../../../src/store/commands/eviction.js';
@@ -76,6 +77,7 @@ export class Replay {
       const { settings, roster } = JSON.parse(String(this.#payload));
       this.#set(settings ?? []);
       this.users.level = roster.level;
+      this.keyspace.touches.pinsKeys = roster.level >= PINNED_WATCHES_LEVEL;
       this.isAlone = roster.members.length === 1;
     }
     if (record.kind !== 'batch') return;
@@ -183,7 +185,7 @@ export class Replay {
 
   #touched(guard: readonly string[], since: number): boolean {
     const { touches } = this.keyspace;
-    return guard.slice(1).some((key) => touches.touchedSince(this.#db, key, since, this.index));
+    return !touches.admit(this.#db, guard.slice(1), since, this.index);
   }
 
   #execute(args: readonly string[], author: User | null, inExec: boolean): Reply {

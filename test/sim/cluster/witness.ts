@@ -143,7 +143,7 @@ export class Witness {
       this.#reportViolation('wrong', operation, `EXEC ran on ${this.#valueBefore}`);
     }
     const known = this.#found.get(unit.identity);
-    if (known !== undefined) {
+    if (known !== undefined && !wasAborted(operation, known.reply)) {
       known.count++;
       this.#reportViolation('duplicated', operation, `applied ${known.count} times`);
       return;
@@ -160,7 +160,10 @@ export class Witness {
       if (reply === null || UNKNOWN.test(reply)) {
         this.verdict.unknown++;
         if (found !== undefined) this.verdict.unknownExecuted++;
-      } else if (found !== undefined) {
+      } else if (
+        found !== undefined &&
+        !(wasAborted(operation, found.reply) && isDefinite(reply))
+      ) {
         this.verdict.acknowledged++;
         if (reply !== found.reply) this.#wrongReply(operation, found.reply);
       } else if (isDefinite(reply)) {
@@ -370,4 +373,9 @@ function describe(operation: Operation, floor: number | undefined): string {
   const place = floor === undefined ? '' : ` floor ${floor / WRITES_PER_ENTRY_MAX}`;
   const at = `${invokedAt / 1000} to ${returnedAt / 1000} ms`;
   return `(${who}: ${text} at ${at}${place}, answered ${reply?.slice(0, 200)})`;
+}
+
+/** A node may propose a transaction again after WATCH has aborted it in the log. */
+function wasAborted({ watched }: Operation, replyInLog: string): boolean {
+  return watched !== null && replyInLog === NULL_ARRAY;
 }

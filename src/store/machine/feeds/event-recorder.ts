@@ -30,6 +30,8 @@ interface DetachedStream {
 export class EventRecorder implements FeedObserver {
   /** The replicated time, in ms. */
   now = 0;
+  /** True from FEED_UPKEEP_LEVEL on. */
+  dropsTrimmedIds = false;
   readonly #keyspace: Keyspace;
   /** By database; null if it has no feed. */
   #indexes: readonly (FeedIndex | null)[] = [];
@@ -112,7 +114,7 @@ export class EventRecorder implements FeedObserver {
     effects?.pause();
     if (this.#detached.length > 0) this.#reattachStreams(effects);
     for (const { feed, event, state } of this.#pending) {
-      feed.append(event, state, this.now, effects);
+      feed.append(event, state, this.now, effects, this.dropsTrimmedIds);
     }
     this.#pending = [];
     this.#lastRemoved = null;

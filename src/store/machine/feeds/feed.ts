@@ -6,9 +6,12 @@ import { type FeedDefinition, fieldBytesMax } from '../../commands/feeds/definit
 import type { Database } from '../../keyspace/database.js';
 import { type EventName, eventsOfClasses } from '../../keyspace/events.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import { formatId, idAfter } from '../../keyspace/stream-id.js';
+import { formatId, idAfter, isBefore } from '../../keyspace/stream-id.js';
 import type { TypeName } from '../../keyspace/value.js';
 import type { EffectRecorder } from '../effects.js';
+
+/** Bounds the pause when a large backlog of pending IDs becomes obsolete at once. */
+const DROPPED_IDS_PER_EVENT_MAX = 1024;
 
 /** A key as an event reports it: after the change, or just before its removal. */
 export interface KeyState {
@@ -54,10 +57,11 @@ export class ChangeFeed {
 
   /** An entry without a key tells readers to reload. */
   append(
-    event: EventName,
+    event: EventName | 'rollback',
     state: KeyState | null,
     now: number,
     effects: EffectRecorder | null,
+    dropsTrimmedIds: boolean,
   ): void {
     const { definition, database } = this;
     const stream = this.editStream();
@@ -71,10 +75,30 @@ export class ChangeFeed {
     const id = now > stream.lastId.ms ? { ms: now, seq: 0 } : idAfter(stream.lastId)!;
     stream.append(id, items, 0);
     stream.trimToBytes(definition.maxBytes);
+    if (dropsTrimmedIds) {
+      const limit = event === 'flushdb' ? Number.POSITIVE_INFINITY : DROPPED_IDS_PER_EVENT_MAX;
+      this.#dropTrimmedIds(stream, limit, effects);
+    }
     database.update(definition.stream, stream, 'xadd');
     effects?.propagate(
       ['XADD', definition.stream, 'MAXLEN', '=', String(stream.size), formatId(id), ...items],
       database,
     );
+  }
+
+  /**
+   * Removes up to `limit` pending IDs of trimmed events from each consumer group. Otherwise, a
+   * reader that never acknowledges would fill the store.
+   */
+  #dropTrimmedIds(stream: StreamValue, limit: number, effects: EffectRecorder | null): void {
+    const key = this.definition.stream;
+    for (const group of stream.groups) {
+      for (let dropped = 0; dropped < limit && group.pending.size > 0; dropped++) {
+        const id = group.pending.idAt(0);
+        if (!isBefore(id, stream.firstId)) break;
+        group.release(id);
+        effects?.propagate(['XACK', key, group.name, formatId(id)], this.database);
+      }
+    }
   }
 }

@@ -14,6 +14,7 @@ import type { Database } from '../../keyspace/database.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import type { EffectRecorder } from '../effects.js';
 import type { StatePart } from '../parts.js';
 import { GONE, refusal, type SlotState } from '../sharding/slot-state.js';
 import { EventRecorder } from './event-recorder.js';
@@ -70,6 +71,13 @@ export class Feeds implements FeedHost, StatePart {
     feed.database.delete(stream);
     this.#setFeeds(this.#feeds.filter((other) => other !== feed));
     return 1;
+  }
+
+  /** Tells all readers to reload, because a restore or a recovery may have undone writes. */
+  reportRollback(now: number, effects: EffectRecorder | null): void {
+    effects?.pause();
+    for (const feed of this.#feeds) feed.append('rollback', null, now, effects, false);
+    effects?.resume();
   }
 
   #feedOf(definition: FeedDefinition): ChangeFeed {

@@ -1,6 +1,7 @@
 // Extracts a key's history from the log: commands that name the key, commands that affect all keys,
 // and expiries. It also searches the log segments retained from before the snapshot.
 
+import { dirname, resolve } from 'node:path';
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord, LogRecord, OriginRun } from '../../../base/log-entry.js';
 import type { Disk } from '../../../platform/disk.js';
@@ -25,6 +26,7 @@ import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
 import { readSegment, recordsIn } from '../../storage/read-log.js';
+import { listUndoCopies } from '../../storage/undo-copies.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
 import { luaOf } from './own-data.js';
@@ -124,10 +126,11 @@ async function dataDirLog(disk: Disk, from: string): Promise<LogFiles> {
     const why = (await disk.exists(from)) ? 'contains no Helios log or backup' : 'does not exist';
     throw new OperationalError('E_BACKUP', `${from} ${why}`);
   }
-  segments.sort((a, b) => seqOfIncr(a)! - seqOfIncr(b)!);
+  const paths = await undoSegments(disk, dirname(resolve(directory)));
+  for (const name of segments) paths.set(seqOfIncr(name)!, `${directory}/${name}`);
   async function* files(): LogFiles['files'] {
-    for (const name of segments) {
-      for await (const records of readSegment(disk, `${directory}/${name}`)) yield { records };
+    for (const [, path] of [...paths].sort(([a], [b]) => a - b)) {
+      for await (const records of readSegment(disk, path)) yield { records };
     }
   }
   const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);
@@ -136,6 +139,18 @@ async function dataDirLog(disk: Disk, from: string): Promise<LogFiles> {
     ? await readAux(disk, path, INCLUDE_LUA_CODE)
     : { aux: new Map() };
   return { files: files(), aux };
+}
+
+/** The paths of the log segments in undo copies, by sequence number. */
+async function undoSegments(disk: Disk, dataDirectory: string): Promise<Map<number, string>> {
+  const paths = new Map<number, string>();
+  for (const { path } of await listUndoCopies(disk, dataDirectory)) {
+    for (const name of await disk.list(path)) {
+      const seq = seqOfIncr(name);
+      if (seq !== null) paths.set(seq, `${path}/${name}`);
+    }
+  }
+  return paths;
 }
 
 function usersIn(aux: AuxFields): ReadonlyMap<number, string> {

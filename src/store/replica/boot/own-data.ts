@@ -1,15 +1,19 @@
 // Loads a Helios data directory into a state machine, without starting a node.
 
+import { dirname, resolve } from 'node:path';
 import type { Logger } from '../../../observe/logger.js';
+import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
 import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
-import type { OwnBackup } from '../../storage/backup.js';
+import { findBackup, type OwnBackup } from '../../storage/backup.js';
+import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { allRecords, readLog } from '../../storage/read-log.js';
+import { listUndoCopies } from '../../storage/undo-copies.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
 
@@ -33,6 +37,22 @@ export interface ReplayEnd {
 export interface OwnDataReport extends ReplayEnd {
   /** Length of the unfinished write at the end of the log. */
   readonly cutBytes: number;
+}
+
+/** If the restore point precedes the current snapshot, returns the undo copy that may reach it. */
+export async function findUndoCopy(
+  disk: Disk,
+  { directory, files: { base } }: OwnBackup,
+  moment: RestorePoint | null,
+): Promise<OwnBackup | null> {
+  if (moment === null || base === null) return null;
+  const { aux } = await readAux(disk, `${directory}/${base.name}`);
+  const start = { index: Number(aux.get('helios-index')), time: Number(aux.get('helios-time')) };
+  if (isWithin(start, moment)) return null;
+  const copies = await listUndoCopies(disk, dirname(resolve(directory)));
+  const copy = copies.find((each) => each.isComplete && !isWithin(each, moment));
+  const found = copy === undefined ? null : await findBackup(disk, copy.path);
+  return found !== null && 'directory' in found ? found : null;
 }
 
 /** Loads the snapshot and replays the log up to the restore point. */

@@ -18,7 +18,13 @@ import { endRestore, markRestore, refuseUnfinishedRestore } from '../../storage/
 import { openStableStore } from '../../storage/stable-store.js';
 import { writeFirstSnapshot } from './first-snapshot.js';
 import { withValueFile } from './open-value-file.js';
-import { loadOwnData, luaOf, type OwnDataOptions, type ReplayEnd } from './own-data.js';
+import {
+  findUndoCopy,
+  loadOwnData,
+  luaOf,
+  type OwnDataOptions,
+  type ReplayEnd,
+} from './own-data.js';
 import { loadPlainData } from './plain-data.js';
 import { restoreUsers } from './restored-users.js';
 import { type KnownDigest, loadStoredData } from './stored-data.js';
@@ -91,6 +97,7 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
   const { slots } = machine;
   // An older feature level would discard these keys, which may be the only copy.
   if (slots.arriving?.complete && machine.level < SHARD_RECOVERY_LEVEL) machine.beginCluster();
+  machine.feeds.reportRollback(Math.max(machine.time, options.platform.clock.now()), null);
   if (options.alone === true) slots.standAlone();
   else slots.disown();
   const keys = machine.keyspace.size;
@@ -141,7 +148,9 @@ async function loadSource(options: RestoreSource, machine: Machine): Promise<Loa
   }
   const found = await findBackup(disk, from);
   if ('directory' in found) {
-    return { ...own, ...(await loadOwnData(options, found, machine, moment)) };
+    const undo = await findUndoCopy(disk, found, moment);
+    const reached = await loadOwnData(options, undo ?? found, machine, moment);
+    return { ...own, ...reached, from: undo?.directory ?? from };
   }
   if (moment !== null) {
     const problem = `${from} has data of Redis or Valkey, which does not support point-in-time recovery`;

@@ -40,3 +40,10 @@ export function compactionHelps({ free, log, snapshot, nextSnapshot }: DiskUsage
 export function isCompactionAtRisk({ spare, history, nextSnapshot }: DiskUsage): boolean {
   return spare + history < (SIZE_MARGIN + GAIN_SHARE_MIN) * nextSnapshot;
 }
+
+/** Undo copies are removed this many bytes before the lack of space would affect clients. */
+const UNDO_HEADROOM_BYTES = 64 * 2 ** 20;
+
+export function needsUndoSpace(use: DiskUsage): boolean {
+  return isCompactionAtRisk({ ...use, history: 0, spare: use.spare - UNDO_HEADROOM_BYTES });
+}

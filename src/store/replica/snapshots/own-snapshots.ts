@@ -11,12 +11,19 @@ import { linkDump } from '../../storage/dump-file.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
-import { compactionHelps, type DiskUsage, isCompactionAtRisk, isDiskLow } from './disk-pressure.js';
+import {
+  compactionHelps,
+  type DiskUsage,
+  isCompactionAtRisk,
+  isDiskLow,
+  needsUndoSpace,
+} from './disk-pressure.js';
 import { EntryMemory } from './entry-memory.js';
 import { writeKeyFile } from './key-file.js';
 import type { SnapshotParts } from './snapshot-base.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
 import { SnapshotWalk } from './snapshot-walk.js';
+import { UndoRetention } from './undo-retention.js';
 
 export interface OwnSnapshotParts extends SnapshotParts {
   readonly space: DiskSpace;
@@ -45,6 +52,9 @@ class UncommittedTailError extends Error {}
 export class OwnSnapshots {
   readonly #parts: OwnSnapshotParts;
   readonly #entryMemory: EntryMemory;
+  readonly #undo: UndoRetention;
+  /** The largest mass deletion between the base and the start of the latest snapshot. */
+  #deletedBytes = 0;
   /** True if the running snapshot was cancelled. */
   #cancelled = false;
   #running = false;
@@ -69,6 +79,13 @@ export class OwnSnapshots {
   constructor(parts: OwnSnapshotParts) {
     this.#parts = parts;
     this.#entryMemory = new EntryMemory(parts.core, parts.applier, parts.entriesKept);
+    this.#undo = new UndoRetention({
+      disk: parts.disk,
+      clock: parts.clock,
+      logger: parts.logger,
+      dataDirectory: parts.store.dataDirectory,
+      onSpaceFreed: () => parts.space.refresh(),
+    });
     parts.applier.onCheckpoint = (index) => this.#snapshotAtCheckpoint(index);
   }
 
@@ -99,6 +116,7 @@ export class OwnSnapshots {
       snapshotBytes: store.snapshot?.bytes ?? 0,
       fsync: store.fsync,
       pendingFsync: store.pendingBytes > 0 ? 1 : 0,
+      unsyncedFrom: store.unsyncedFrom,
     };
   }
 
@@ -131,6 +149,8 @@ export class OwnSnapshots {
     const use = this.#diskUse();
     const isLow = space.full || isDiskLow(use);
     if (isLow) this.#removeHistory();
+    const spare = use.spare + (this.#walk?.bytes ?? 0);
+    this.#undo.prune(space.full || needsUndoSpace({ ...use, spare }));
     if (this.#running || base.adopting || this.#stopping || integrity.quarantined) return;
     if (isLow && !space.blocked && (this.#lastSucceeded || due.retryDue) && compactionHelps(use)) {
       this.#compact(use);
@@ -240,6 +260,7 @@ export class OwnSnapshots {
     this.#walk?.cancel();
     this.#parts.integrity.stopWaiting();
     await this.#attempt.catch(() => {});
+    await this.#undo.idle();
   }
 
   get #hasRoom(): boolean {
@@ -380,7 +401,9 @@ export class OwnSnapshots {
     const { generation } = base;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;
     const begun = clock.monotonic();
-    const dataBytes = this.#parts.machine.keyspace.totalBytes;
+    const { keyspace, time } = this.#parts.machine;
+    const dataBytes = keyspace.totalBytes;
+    this.#deletedBytes = Math.max(this.#deletedBytes, keyspace.massDeletions.take());
     const sink = await walk.write(() => store.createSnapshot());
     if (compared && !this.#stopping && !isObsolete()) {
       const walkMs = clock.monotonic() - begun;
@@ -396,7 +419,11 @@ export class OwnSnapshots {
         throw new SupersededError();
       }
       assert(walk.digest !== '', 'a snapshot is verified before it replaces the log');
+      if (this.#deletedBytes > 0 && !this.#parts.space.full) {
+        await this.#undo.keep({ index: meta.index, time, deletedBytes: this.#deletedBytes });
+      }
       await store.replaceBase(meta, sink);
+      this.#deletedBytes = 0;
       assert(store.snapshot?.index === meta.index, 'a snapshot is durable before compaction');
       await this.#linkDump(store.snapshot!.path);
       this.#parts.space.refresh();

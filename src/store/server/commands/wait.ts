@@ -61,7 +61,8 @@ function waitAof(client: Client, args: readonly string[], server: Server): Serve
   if (wantedLocal < 0 || wantedLocal > 1) return NUMLOCAL_OUT_OF_RANGE;
   const wanted = integer(args[2]!, NOT_POSITIVE);
   if (wanted < 0) return NOT_POSITIVE;
-  const local = (): number => (server.group.persistence().pendingFsync === 0 ? 1 : 0);
+  const index = client.lastWriteIndex;
+  const local = (): number => (index < server.group.persistence().unsyncedFrom ? 1 : 0);
   return awaitReplicas(client, server, {
     timeout: milliseconds(args[3]!),
     isEnough: (holders) => local() >= wantedLocal && holders >= wanted,
@@ -85,6 +86,7 @@ export const waitCommands: readonly ServerCommand[] = [
   row('waitaof', 4, ['noscript'], waitAof, {
     categories: ['+connection', '-keyspace'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
+    differs: 'Another member counts before its fsync unless its `aof_fsync` is `every`.',
     docs: ['7.2.0', 'O(1)', 'Waits until the writes of this connection are on disk.'],
   }),
 ];

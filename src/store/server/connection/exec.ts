@@ -10,6 +10,7 @@ import { Proposal } from './proposal.js';
 import type { Session, SessionServer } from './session.js';
 import { redirectionOf } from './slot-routing.js';
 import { Transaction } from './transaction.js';
+import { WatchedProposal } from './watched-proposal.js';
 
 const NESTED_MULTI = new ErrorReply('ERR MULTI calls can not be nested');
 const EXEC_WITHOUT_MULTI = new ErrorReply('ERR EXEC without MULTI');
@@ -140,10 +141,13 @@ function execThroughLog(
   const { chunk, start, end, db, endDb } = bytes;
   // From here on the machine guards the keys: nothing up to the applied index has touched them.
   const watchIndex = session.multi.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
-  session.multi.discard();
+  session.multi.transaction = null;
+  const Write = watchIndex === 0 ? Proposal : WatchedProposal;
   server.group.write(
-    new Proposal(session, entry, chunk, start, end, db, endDb, watchIndex, transaction),
+    new Write(session, entry, chunk, start, end, db, endDb, watchIndex, transaction),
   );
+  // Later commands must not overtake a retry, or change the watch.
+  if (watchIndex > 0) session.backpressure.hold(HOLD.ORDER);
 }
 
 function execLocally(

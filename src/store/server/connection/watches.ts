@@ -1,6 +1,6 @@
 // Tracks the keys that local connections WATCH, so that EXEC can abort without going through the
-// log. The state machine checks for later changes (OriginRun.watchIndex). A watch lasts until EXEC,
-// DISCARD, UNWATCH, RESET or disconnect.
+// log. The state machine checks for later changes (OriginRun.watchIndex). A watch lasts until the
+// reply to EXEC, or until DISCARD, UNWATCH, RESET or disconnect.
 
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -15,6 +15,8 @@ export class Watch {
   readonly volatile: string[] = [];
   /** Keys that had already expired when WATCH ran. Reclaiming them is not a change. */
   readonly dead = new Set<string>();
+  /** True if any key existed when WATCH ran. */
+  hasExistingKey = false;
   /** A key has changed: EXEC answers null. */
   dirty = false;
 
@@ -51,7 +53,9 @@ export class WatchTable implements KeyspaceListener {
     else if (holders instanceof Set) holders.add(watch);
     else marks.set(key, new Set([holders, watch]));
     watch.keys.push(key);
-    const at = this.#keyspace.database(watch.db).expireAt(key);
+    const database = this.#keyspace.database(watch.db);
+    watch.hasExistingKey ||= database.has(key, 0);
+    const at = database.expireAt(key);
     if (at !== 0) {
       if (at <= this.#expiryCutoff(now)) watch.dead.add(key);
       else watch.volatile.push(key);
@@ -78,9 +82,11 @@ export class WatchTable implements KeyspaceListener {
     }
   }
 
-  databaseChanged(db: number): void {
-    for (const holders of this.#byKey[db]!.values()) {
-      for (const watch of watchesOf(holders)) watch.dirty = true;
+  /** A flush or swap does not change a key that is missing both before and after it. */
+  databaseChanged(db: number, event: 'flushdb' | 'swapdb' | null): void {
+    for (const [key, holders] of this.#byKey[db]!) {
+      const mayExist = event === null || this.#keyspace.database(db).has(key, 0);
+      for (const watch of watchesOf(holders)) watch.dirty ||= mayExist || watch.hasExistingKey;
     }
   }
 

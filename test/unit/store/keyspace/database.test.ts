@@ -119,9 +119,9 @@ describe('Database', () => {
     db.set('a', '1');
     keyspace.beginEntry(6);
     db.delete('absent');
-    expect(keyspace.touches.touchedSince(0, 'a', 4, 6)).toBe(true);
-    expect(keyspace.touches.touchedSince(0, 'a', 5, 6)).toBe(false);
-    expect(keyspace.touches.touchedSince(0, 'absent', 4, 6)).toBe(false);
+    expect(keyspace.touches.admit(0, ['a'], 4, 6)).toBe(false);
+    expect(keyspace.touches.admit(0, ['a'], 5, 6)).toBe(true);
+    expect(keyspace.touches.admit(0, ['absent'], 4, 6)).toBe(true);
   });
 
   it('swaps keys, expiries and counters with another database', () => {

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 
 function touched(keyspace: Keyspace, db: number, key: string): boolean {
-  return keyspace.touches.touchedSince(db, key, 1, 2);
+  return !keyspace.touches.admit(db, [key], 1, 2);
 }
 
 describe('Keyspace', () => {

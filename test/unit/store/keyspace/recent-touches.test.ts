@@ -15,9 +15,9 @@ describe('RecentTouches', () => {
     expect(touches.dump(50).marks.map((mark) => mark.index)).toEqual([47, 48, 49, 50]);
     for (let index = 51; index <= 100; index++) touches.record(0, key(index), index);
     expect(touches.dump(100).marks.map((mark) => mark.index)).toEqual([97, 98, 99, 100]);
-    expect(touches.touchedSince(0, 'other', 95, 101)).toBe(true);
-    expect(touches.touchedSince(0, 'other', 96, 101)).toBe(false);
-    expect(touches.touchedSince(0, key(97), 96, 101)).toBe(true);
+    expect(touches.admit(0, ['other'], 95, 101)).toBe(false);
+    expect(touches.admit(0, ['other'], 96, 101)).toBe(true);
+    expect(touches.admit(0, [key(97)], 96, 101)).toBe(false);
   });
 
   it('behaves identically after dump and load', () => {

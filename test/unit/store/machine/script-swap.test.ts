@@ -14,6 +14,6 @@ it.each([
   const { appliedIndex, keyspace } = member.machine;
   const { marks } = keyspace.touches.dump(appliedIndex);
   expect(marks.filter(({ index }) => index === appliedIndex)).toHaveLength(changes);
-  expect(keyspace.touches.touchedSince(0, 'key0', appliedIndex - 1, appliedIndex + 1)).toBe(true);
+  expect(keyspace.touches.admit(0, ['key0'], appliedIndex - 1, appliedIndex + 1)).toBe(false);
   expect(keyspace.database(1).size).toBe(100);
 });

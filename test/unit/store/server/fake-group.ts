@@ -199,6 +199,7 @@ export class FakeGroup implements Group {
     snapshotBytes: 500,
     fsync: 'every',
     pendingFsync: 0,
+    unsyncedFrom: Number.POSITIVE_INFINITY,
   };
   snapshots = 0;
   removed = false;

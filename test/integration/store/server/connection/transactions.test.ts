@@ -3,6 +3,8 @@
 // redis-server in test/compat/connections.test.ts.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { TOUCHES_MAX, TOUCHES_WINDOW } from '../../../../../src/store/keyspace/recent-touches.js';
+import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { nextCommand } from '../../../../../src/store/resp/request.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { sleep, until } from '../../../../harness/waiting.js';
@@ -82,6 +84,91 @@ describe('a transaction proposes', () => {
     await until(() => node.group.writes.length === 2);
     node.group.step(2);
     await client.expect(`+OK\r\n+OK\r\n${QUEUED}*1\r\n$1\r\n1\r\n+OK\r\n`);
+  });
+});
+
+describe('WATCH beside more changes than the replicated history holds', () => {
+  const rows = Array.from({ length: TOUCHES_MAX + 1 }, (_, n) => [`row:${n}`, 'x']).flat();
+  const loadRows = (): void => node.group.foreign('MSET', ...rows);
+
+  /** Commits other writes ahead of the next attempt of the transaction. */
+  async function overtake(commitOthers: () => void): Promise<void> {
+    expect(await proposedCommands()).toContain('EXEC');
+    expect(node.group.writes).toHaveLength(1);
+    commitOthers();
+    node.group.step();
+  }
+
+  function commitManyEntries(): void {
+    for (let n = 0; n <= TOUCHES_WINDOW; n++) node.group.foreign('INCR', 'other');
+  }
+
+  function swapOtherDatabases(): void {
+    node.group.foreign('SWAPDB', '1', '2');
+  }
+
+  beforeEach(async () => {
+    loadRows();
+    node.group.foreign('SWAPDB', '0', '1');
+    node.group.step();
+    await client.lines('WATCH a', 'MULTI', 'INCR a').expect(`+OK\r\n+OK\r\n${QUEUED}`);
+  });
+
+  test.each([
+    ['a bulk load', loadRows],
+    ['many entries', commitManyEntries],
+    ['swaps of other large databases', swapOtherDatabases],
+  ])('commits once, ahead of later commands, despite %s', async (_, commitOthers) => {
+    client.lines('EXEC', 'INCRBY a 10');
+    await overtake(commitOthers);
+    await overtake(commitOthers);
+    await client.expect('*1\r\n:1\r\n');
+    await proposedCommands();
+    node.group.step();
+    await client.expect(':11\r\n');
+    expect(node.server.watches.size).toBe(0);
+  });
+
+  test.each([0, 1])('aborts if a bulk load changes the key after %i attempts', async (attempts) => {
+    client.lines('EXEC');
+    if (attempts > 0) await overtake(loadRows);
+    await overtake(() => node.group.foreign('MSET', 'a', '7', ...rows));
+    await client.expect('*-1\r\n');
+    await client.lines('GET a').expect('$1\r\n7\r\n');
+  });
+
+  test('aborts if the key changes later in the entry of the first attempt', async () => {
+    client.lines('EXEC');
+    await proposedCommands();
+    const other = new RawClient(node.port).lines('SET a 7');
+    await until(() => node.group.writes.length === 2);
+    loadRows();
+    node.group.step(2);
+    await client.expect('*-1\r\n');
+    other.destroy();
+  });
+
+  test('a large flush aborts only if it deletes the key', async () => {
+    const flush = (): void => {
+      loadRows();
+      node.group.foreign('FLUSHALL');
+    };
+    client.lines('EXEC');
+    await overtake(flush);
+    await overtake(loadRows);
+    await client.expect('*1\r\n:1\r\n');
+    client.lines('WATCH a', 'MULTI', 'INCR a', 'EXEC');
+    await overtake(flush);
+    await client.expect(`+OK\r\n+OK\r\n${QUEUED}*-1\r\n`);
+  });
+
+  test('reports the failure of a retry, and ends the watch', async () => {
+    client.lines('EXEC');
+    await overtake(loadRows);
+    await proposedCommands();
+    node.group.writes.shift()!.onFailed(new ErrorReply('CLUSTERDOWN'));
+    await client.expect('-CLUSTERDOWN\r\n');
+    expect(node.server.watches.size).toBe(0);
   });
 });
 

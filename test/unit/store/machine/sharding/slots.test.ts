@@ -208,7 +208,7 @@ it('handing over a slot invalidates WATCH and client-side caches', () => {
   source.machine.keyspace.addListener({ keyChanged: () => {}, databaseChanged });
   copyAndFreeze('1');
   applyStep(source, 'give', '1');
-  expect(source.machine.keyspace.touches.touchedSince(0, 'k', before, before + 4)).toBe(true);
+  expect(source.machine.keyspace.touches.admit(0, ['k'], before, before + 4)).toBe(false);
   expect(invalidatedDatabases).toHaveLength(16);
 });
 

@@ -60,6 +60,20 @@ it('WAIT waits for more members until the timeout, and returns their number', as
   expect(caller.resolved).toEqual([2, 1]);
 });
 
+it("WAITAOF waits for the fsync of the connection's own write, not of later ones", async () => {
+  server.group.leads = true;
+  server.group.disk = { ...server.group.disk, pendingFsync: 1, unsyncedFrom: 40 };
+  expect(run('waitaof', '0', '0', '0')).toEqual([0, 0]);
+  expect(run('waitaof', '1', '0', '0')).toBe(DEFERRED);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([]);
+  server.group.disk = { ...server.group.disk, unsyncedFrom: 41 };
+  server.clock.advance(50);
+  await leaderResponse();
+  expect(caller.resolved).toEqual([[1, 0]]);
+  expect(run('waitaof', '1', '0', '0')).toEqual([1, 0]);
+});
+
 it('concurrent WAITs share one request to the leader', async () => {
   setMatchIndexes(0, 0);
   for (let i = 0; i < 100; i++) run('wait', '2', '0');

@@ -1,0 +1,36 @@
+// Detects deletions that an operator may want to undo: any flush, and the loss of a large share of
+// the data by other commands. This is local bookkeeping, not replicated state.
+
+const SHARE_MIN = 0.25;
+const BYTES_MIN = 2 ** 20;
+
+export class MassDeletions {
+  readonly #size: { readonly bytes: number };
+  #peakBytes = 0;
+  #largestBytes = 0;
+
+  constructor(size: { readonly bytes: number }) {
+    this.#size = size;
+  }
+
+  /** Call between log entries. */
+  observe(): void {
+    const { bytes } = this.#size;
+    const lost = this.#peakBytes - bytes;
+    if (lost < 0) this.#peakBytes = bytes;
+    else if (lost >= BYTES_MIN && lost >= SHARE_MIN * this.#peakBytes) this.record(lost);
+  }
+
+  record(bytes: number): void {
+    this.#largestBytes = Math.max(this.#largestBytes, bytes);
+  }
+
+  /** Returns the bytes of the largest mass deletion since the last call; 0 if there was none. */
+  take(): number {
+    this.observe();
+    const bytes = this.#largestBytes;
+    this.#largestBytes = 0;
+    this.#peakBytes = this.#size.bytes;
+    return bytes;
+  }
+}
