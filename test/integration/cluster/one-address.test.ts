@@ -126,6 +126,8 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
     await administer(leader, 'LPUSH', 'queue', 'job', 'job');
     for (const job of jobs) expect(await job).toEqual(['queue', 'job']);
     for (const worker of workers) worker.close();
+    // A check that times out on a follower's reply would close the connections seconds later.
+    expect(output.plain + output.tls).not.toMatch(/timeout.* at step 3/);
   });
 
   it('closes the connections of a former leader once it is not ready', async () => {

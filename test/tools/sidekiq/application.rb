@@ -19,6 +19,7 @@ end
 def enqueue_bursts
   (0..).each_slice(50) do |numbers|
     break if IO.select([$stdin], nil, nil, 0.05)
+    next if Sidekiq.redis { |redis| redis.llen('queue:default') }.positive?
 
     Sidekiq::Client.push_bulk('class' => NumberedJob, 'args' => numbers.zip)
     $stdout.write("enqueued #{numbers.join(' ')}\n")
@@ -29,8 +30,8 @@ def enqueue_bursts
 end
 
 Sidekiq.configure_server do |config|
-  config.redis = JSON.parse(ENV.fetch('REDIS_OPTIONS'), symbolize_names: true)
   config.logger.level = Logger::ERROR
+  config.redis = JSON.parse(ENV.fetch('REDIS_OPTIONS'), symbolize_names: true)
   config.on(:startup) { Thread.new { enqueue_bursts } }
 end
 Redis.silence_deprecations = true if Redis.respond_to?(:silence_deprecations=)

@@ -73,7 +73,7 @@ async function drill(
         await perform(cluster, node);
         await sidekiq.performs(JOBS_PER_STEP);
       }
-      await sidekiq.drain();
+      await sidekiq.drain(cluster.ports[0]!);
       sidekiq.kill();
       report(`${name}, ${steps.length} ${operation}`, sidekiq);
     }

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { REPOSITORY } from '../../harness/repository.js';
+import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
 const APPLICATION = join(REPOSITORY, 'test/tools/sidekiq/application.rb');
@@ -41,9 +42,11 @@ export class Sidekiq {
   }
 
   /** Stops the producer, and gives the workers time for the remaining jobs. */
-  async drain(): Promise<void> {
+  async drain(storePort: number): Promise<void> {
     this.#child.stdin!.end();
     await eventually('the producer stops', () => !this.#isEnqueueing);
+    const isEmpty = async () => (await ask(storePort, 'LLEN queue:default')) === '0';
+    await eventually('the queue is empty', isEmpty, 120_000);
     await eventually('all jobs are performed', () => this.missing === 0, 15_000).catch(() => {});
   }
 
