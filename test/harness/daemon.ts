@@ -11,7 +11,8 @@ import { eventually } from './waiting.js';
 
 /** Path of another built checkout, for A/B benchmarks. */
 const OTHER_BUILD = process.env.HELIOS_TEST_BUILD;
-export const ATLASD = join(OTHER_BUILD ?? REPOSITORY, 'bin/helios-atlasd');
+export const BUILD_UNDER_TEST = OTHER_BUILD ?? REPOSITORY;
+export const ATLASD = join(BUILD_UNDER_TEST, 'bin/helios-atlasd');
 /** Versions before 0.3.0 listen only once they are ready. */
 const LISTENING_MESSAGE = OTHER_BUILD === undefined ? 'Listening' : 'Ready to accept connections';
 /** A NODE_OPTIONS value that makes a child process exit with its parent. */

@@ -2,10 +2,8 @@
 
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
-import { JobQueue } from '../../../src/client/jobs/queue.js';
-import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { JobWorker } from '../../../src/client/jobs/worker.js';
 import { atLeast, atMost, type Bench, type Figure, median, medianPair } from './figure.js';
+import { jobsLibrary } from './jobs-library.js';
 import { startHeliosCluster, startHeliosNode, type Target } from './targets.js';
 
 const JOBS = 300;
@@ -34,6 +32,7 @@ const PAYLOAD = { to: 'user@example.com', subject: 'Hello' };
 
 function heliosLibrary({ port }: Target): Library {
   const redis = new Redis(port, '127.0.0.1');
+  const { JobQueue, JobWorker, RedisJobStore } = jobsLibrary();
   const queue = new JobQueue(new RedisJobStore(redis), 'ours');
   return {
     add: () => queue.enqueue({ payload: PAYLOAD }),

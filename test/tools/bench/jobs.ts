@@ -3,9 +3,8 @@
 
 import { Redis } from 'ioredis';
 import type { Job } from '../../../src/client/jobs/job.js';
-import { JobQueue } from '../../../src/client/jobs/queue.js';
-import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import { type Bench, type Figure, median } from './figure.js';
+import { jobsLibrary } from './jobs-library.js';
 import { cpuSeconds, redisReplicated, startHeliosCluster, type Target } from './targets.js';
 
 const JOBS = 40_000;
@@ -48,6 +47,7 @@ export async function* jobs({ rounds }: Bench): AsyncGenerator<Figure> {
 
 async function measure(target: Target): Promise<Record<Step, Sample>> {
   const redis = new Redis(target.port, '127.0.0.1');
+  const { JobQueue, RedisJobStore } = jobsLibrary();
   const queue = new JobQueue(new RedisJobStore(redis), 'bench');
   const leased: Job[] = [];
   const payload = { to: 'user@example.com', subject: 'Hello' };

@@ -10,9 +10,8 @@ import { SMTPServer } from 'smtp-server';
 import { largeMessage, SmtpClient, sendOne } from '../../e2e/smtp/client.js';
 import { refuse, startSink } from '../../e2e/smtp/next-hop.js';
 import { certificate } from '../../harness/certificates.js';
-import type { Daemon } from '../../harness/daemon.js';
+import { BUILD_UNDER_TEST, type Daemon } from '../../harness/daemon.js';
 import { builtRelease } from '../../harness/releases.js';
-import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { atMost, type Bench, type Figure, type Goal, median, medianPair } from './figure.js';
@@ -71,7 +70,7 @@ export async function* mailCosts({ rounds, part }: Bench): AsyncGenerator<Figure
     const ours: number[] = [];
     const base: number[] = [];
     for (let round = 0; round < rounds; round += 1) {
-      ours.push(await measureVersion(store, REPOSITORY, measure));
+      ours.push(await measureVersion(store, BUILD_UNDER_TEST, measure));
       base.push(await measureVersion(store, released, measure));
     }
     yield { ...figure, ...medianPair(ours, base) };

@@ -1,12 +1,15 @@
 // `npm run bench`: compares Helios with redis-server, alternating within one run. --only NAME or
 // NAME/PART selects one of BENCHMARKS, and --rounds N sets the measurements per server.
+// --against VERSION compares with a released version instead.
 
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { cpus, loadavg, totalmem } from 'node:os';
 import { parseArgs } from 'node:util';
 import { BINARY, HAS_REDIS } from '../../harness/redis-server.js';
+import { builtRelease, RELEASES } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { compareBuilds, type Measurement, measureBuild } from './against.js';
 import { bullmq } from './bullmq.js';
 import { eviction } from './eviction.js';
 import type { Bench, Figure } from './figure.js';
@@ -99,7 +102,7 @@ function printFigure({ what, unit, ours, base, goal }: Figure): void {
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { only: { type: 'string' }, rounds: { type: 'string' } },
+    options: { only: { type: 'string' }, rounds: { type: 'string' }, against: { type: 'string' } },
   });
   const [only, part = null] = values.only?.split('/') ?? [];
   const names = only === undefined ? Object.keys(BENCHMARKS) : [only];
@@ -109,6 +112,7 @@ async function main(): Promise<void> {
   const rounds = values.rounds === undefined ? null : Number(values.rounds);
   if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds must be at least 1');
   if (!HAS_REDIS) throw new Error('needs redis-server (Debian: apt-get install redis)');
+  if (values.against !== undefined) return runAgainst(values.against, names, part, rounds);
   const directory = temporaryDirectory();
   try {
     const load = compileLoad(directory);
@@ -125,6 +129,9 @@ async function main(): Promise<void> {
       print(`${name}: ${about}`, measures, baseline, 'ratio', 'goal');
       for await (const figure of run({ load, part, rounds: rounds ?? usual ?? ROUNDS })) {
         printFigure(figure);
+        const { what, unit, ours } = figure;
+        // With --against, the parent process collects the figures.
+        process.send?.({ what, unit, ours } satisfies Measurement);
       }
       await stopTargets();
     }
@@ -132,6 +139,37 @@ async function main(): Promise<void> {
     await stopTargets();
     rmSync(directory, { recursive: true });
   }
+}
+
+async function runAgainst(
+  version: string,
+  names: readonly string[],
+  part: string | null,
+  rounds: number | null,
+): Promise<void> {
+  const release = RELEASES.find((each) => each === version);
+  if (release === undefined) throw new Error(`--against must be one of ${RELEASES.join(', ')}`);
+  const released = builtRelease(release);
+  printMachine();
+  for (const name of names) {
+    const { about, rounds: usual = ROUNDS } = BENCHMARKS[name]!;
+    const selection = part === null ? name : `${name}/${part}`;
+    console.log('');
+    print(`${name}: ${about}`, 'this build', release, 'ratio');
+    // An old release may lack a feature. The other benchmarks still run.
+    try {
+      const measure = (checkout: string) => measureBuild(selection, checkout);
+      for (const figure of await compareBuilds(released, rounds ?? usual, measure))
+        printFigure(figure);
+    } catch (error) {
+      reportFailure(error);
+    }
+  }
+}
+
+function reportFailure(error: unknown): void {
+  console.error(`bench: ${(error as Error).message}`);
+  process.exitCode = 1;
 }
 
 function printMachine(): void {
@@ -145,6 +183,5 @@ function printMachine(): void {
 try {
   await main();
 } catch (error) {
-  console.error(`bench: ${(error as Error).message}`);
-  process.exitCode = 1;
+  reportFailure(error);
 }

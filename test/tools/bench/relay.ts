@@ -4,9 +4,8 @@
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { largeMessage, SmtpClient } from '../../e2e/smtp/client.js';
-import { Daemon } from '../../harness/daemon.js';
+import { BUILD_UNDER_TEST, Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
-import { REPOSITORY } from '../../harness/repository.js';
 import { eventually } from '../../harness/waiting.js';
 import { CountingSink } from './counting-sink.js';
 import { atMost, type Bench, type Figure } from './figure.js';
@@ -75,7 +74,7 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
 export async function prepareNode(
   store: Target,
   sections: object,
-  checkout = REPOSITORY,
+  checkout = BUILD_UNDER_TEST,
 ): Promise<Daemon> {
   const port = await freePort();
   // The node's files are deleted with those of the store.
