@@ -1,5 +1,6 @@
-import { readdirSync, statfsSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import './scripts/embed-lua.mjs';
@@ -29,6 +30,27 @@ function dataDirectory(): string {
   }
 }
 
+/** Holds all temporary files of this run, so that tests cannot leave any behind. */
+function createRunDirectory(): string {
+  // The name is short, because the path of a Unix socket is limited to about 100 bytes.
+  const directory = mkdtempSync(join(dataDirectory(), 'helios-'));
+  // Some tests start programs as other users.
+  chmodSync(directory, 0o1777);
+  process.once('exit', (code) => {
+    try {
+      // A failed chaos run marks its logs and data as evidence.
+      const isEvidence = (name: string) => existsSync(join(directory, name, 'keep'));
+      if (code !== 0 && readdirSync(directory).some(isEvidence)) return;
+      rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+    } catch (error) {
+      console.warn(`Cannot remove ${directory}: ${error}`);
+    }
+  });
+  return directory;
+}
+
+const runDirectory = createRunDirectory();
+const retries = process.env.CI === 'true' && process.env.HELIOS_TEST_RETRY !== 'no' ? 1 : 0;
 const tier = process.env.HELIOS_TEST_SLOW === 'yes' ? undefined : process.env.HELIOS_TEST_TIER;
 // test/tools/clients has its own configuration and packages.
 const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
@@ -49,7 +71,7 @@ function project(
       isolate: false,
       pool: 'forks',
       // Every start of Node would read the extra certificates of this machine. No test needs them.
-      env: { TMPDIR: dataDirectory(), NODE_EXTRA_CA_CERTS: '' },
+      env: { TMPDIR: runDirectory, NODE_EXTRA_CA_CERTS: '' },
       // Tests take long on a busy machine.
       testTimeout: 120_000,
       hookTimeout: 120_000,
@@ -60,8 +82,8 @@ function project(
 export default defineConfig({
   test: {
     projects: [
-      // On a busy CI machine a real process may miss a timeout. Vitest prints each retry.
-      project('processes', files.filter(startsProcesses), process.env.CI === 'true' ? 1 : 0),
+      // On a busy CI machine a real process may miss a timeout. The summary names each retry.
+      project('processes', files.filter(startsProcesses), retries),
       project(
         'in-process',
         files.filter((file) => !startsProcesses(file)),

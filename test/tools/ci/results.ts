@@ -10,7 +10,7 @@ export interface Result {
   /** Includes the names of the enclosing suites. */
   readonly name: string;
   readonly status: 'passed' | 'failed' | 'skipped';
-  /** The first line of a failed test's error. */
+  /** The first line of the test's error. A passed test has one only if it was retried. */
   readonly cause?: string | undefined;
 }
 
@@ -51,6 +51,10 @@ function resultsOf(report: FileReport): Result[] {
   return results;
 }
 
+export function wasRetried({ status, cause }: Result): boolean {
+  return status === 'passed' && cause !== undefined;
+}
+
 export function titleOf({ file, name }: Result): string {
   return `${file}: ${name}`;
 }
@@ -68,7 +72,8 @@ export function mergeRuns(runs: readonly (readonly Result[])[]): Result[] {
       seen.set(title, (seen.get(title) ?? 0) + 1);
       const key = `${seen.get(title)} ${title}`;
       const before = merged.get(key)?.status ?? 'skipped';
-      if (before === 'skipped' || result.status === 'failed') merged.set(key, result);
+      const isWorse = result.status === 'failed' || (before === 'passed' && wasRetried(result));
+      if (before === 'skipped' || isWorse) merged.set(key, result);
     }
   }
   return [...merged.values()];

@@ -1,8 +1,13 @@
 // CI fails whenever a test failed or did not run, in any of its runs.
 
-import { expect, it } from 'vitest';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
 import { type GuideCheck, isProven } from '../../docs/guides/line.js';
-import { mergeRuns, type Result, readResults } from './results.js';
+import { run } from '../../harness/programs.js';
+import { REPOSITORY } from '../../harness/repository.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { mergeRuns, type Result, readResults, wasRetried } from './results.js';
 import { verdictOf } from './verdict.js';
 
 const OTHER: Result = { file: 'unit/a.test.ts', name: 'other', status: 'passed' };
@@ -29,6 +34,40 @@ it('a listed skip passes and is printed with its reason', () => {
   });
 });
 
+it('a retried test is named, even if other runs passed it at once', () => {
+  const runs = [result('passed'), { ...result('passed'), cause: 'timeout' }, result('passed')];
+  expect(verdictOf(mergeRuns(runs.map((each) => [each])), [])).toEqual({
+    isPassed: true,
+    lines: [
+      'ci: RETRIED compat/lists.test.ts: lists agree (timeout)',
+      '1 passed, 0 failed, 0 skipped',
+    ],
+  });
+});
+
+it("Vitest's report tells a retried test from one that passed at once", async () => {
+  const root = temporaryDirectory();
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const tests = `let tries = 0;
+    it('flaky', () => expect(++tries).toBe(2));
+    it('steady', () => expect(tries).toBe(2));`;
+  writeFileSync(join(root, 'a.test.js'), tests);
+  const report = join(root, 'report.json');
+  const flags = [
+    `--root=${root}`,
+    '--globals',
+    '--retry=1',
+    '--reporter=json',
+    `--outputFile=${report}`,
+  ];
+  const { code, output } = await run(join(REPOSITORY, 'node_modules/.bin/vitest'), [
+    'run',
+    ...flags,
+  ]);
+  expect(code, output).toBe(0);
+  expect(readResults(report).map(wasRetried)).toEqual([true, false]);
+});
+
 it('a failure is printed with its cause', () => {
   const { lines } = verdictOf([OTHER, { ...result('failed'), cause: 'expected 1 to be 2' }], []);
   expect(lines[0]).toBe('ci: FAILED compat/lists.test.ts: lists agree (expected 1 to be 2)');
@@ -39,8 +78,8 @@ it.each<[string, Result[], string[]]>([
   ['another step failed', [OTHER], ['npm run check']],
   ['a report is missing', [OTHER, ...readResults('no-such-report.json')], []],
   ['a skipped test has the name of a passed one', [result('passed'), result('skipped')], []],
-])('CI fails if %s', (_, run, failures) => {
-  expect(verdictOf(mergeRuns([run]), failures).isPassed).toBe(false);
+])('CI fails if %s', (_, results, failures) => {
+  expect(verdictOf(mergeRuns([results]), failures).isPassed).toBe(false);
 });
 
 it('a claim of a document is proven only by a cited test that passed', () => {

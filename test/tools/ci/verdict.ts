@@ -1,6 +1,6 @@
 // Decides whether a CI run has passed, and builds its summary.
 
-import { type Result, titleOf } from './results.js';
+import { type Result, titleOf, wasRetried } from './results.js';
 import { reasonToSkip } from './skips.js';
 
 export interface Verdict {
@@ -25,6 +25,7 @@ export function verdictOf(results: readonly Result[], otherFailures: readonly st
     isPassed: failures.length === 0,
     lines: [
       ...skips.map((line) => `ci: skipped ${line}`),
+      ...results.filter(wasRetried).map((result) => `ci: RETRIED ${withCause(result)}`),
       ...failures.map((line) => `ci: FAILED ${line}`),
       `${passed} passed, ${failures.length} failed, ${skips.length} skipped`,
     ],
