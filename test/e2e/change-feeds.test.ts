@@ -76,7 +76,7 @@ it('a restored feed reports the keys that have expired since the backup', async 
   const { port } = await nodes.start('b');
   await ask(port, 'SET k new');
   expect(await ask(port, 'XRANGE events - +')).toMatch(
-    /seq,2,event,expired,key,k,type,string,value,old,[\d-]+,seq,3,event,set,.*new$/,
+    /seq,2,event,rollback,.*,seq,3,event,expired,key,k,type,string,value,old,[\d-]+,seq,4,event,set,.*new$/,
   );
 });
 
