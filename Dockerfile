@@ -16,8 +16,8 @@ FROM node:24-slim
 # As in the image of Redis, other containers may connect, to atlasd without a password. Publish ports
 # only where that is wanted, or set HELIOS_REQUIREPASS_FILE.
 ENV NODE_ENV=production HELIOS_PROTECTED_MODE=no SMTP_HOST=0.0.0.0 METRICS_HOST=0.0.0.0
-# Operators expect redis-cli, or valkey-cli, in the container of their store.
-RUN apt-get update && apt-get install -y --no-install-recommends redis-tools && rm -rf /var/lib/apt/lists/* \
+# Operators expect redis-cli, or valkey-cli, in the container of their store. `helios-cli init` needs openssl.
+RUN apt-get update && apt-get install -y --no-install-recommends redis-tools openssl && rm -rf /var/lib/apt/lists/* \
   && ln -s redis-cli /usr/bin/valkey-cli
 WORKDIR /app
 COPY --from=build /app/package.json ./
@@ -26,6 +26,7 @@ COPY --from=build /app/dist ./dist
 COPY bin ./bin
 COPY cluster-configs ./cluster-configs
 COPY docs ./docs
+COPY examples ./examples
 # Without -data-dir the data is in ./data.
 RUN mkdir /data && chown node:node /data && ln -s /data data \
   && ln -s /app/bin/helios-atlasd /usr/bin/redis-server && ln -s redis-server /usr/bin/valkey-server

@@ -48,6 +48,12 @@ await build([
       chunkFileNames: 'program-[name].cjs',
     },
   },
+  // The agent that `helios-cli deploy` sends to each host (src/cli/deploy/host-link.ts).
+  {
+    input: { 'deploy-agent': 'dist/cli/deploy/agent/main.js' },
+    platform: 'node',
+    output: { dir: output.dir, format: 'cjs', entryFileNames: '[name].cjs' },
+  },
   // The thread that verifies password hashes (src/platform/crypt-thread.ts).
   {
     input: 'dist/platform/crypt-worker.js',

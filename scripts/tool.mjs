@@ -31,6 +31,11 @@ const SECTIONS = {
     ['sites', 'fails over between three distant sites', program('tools/sites/main')],
     ['scenarios', 'runs or updates the Raft traces', 'node test/sim/scenarios/main.mjs'],
     [
+      'deploy',
+      'deploys over ssh through interruptions and failed hosts',
+      `scripts/fetch-ssh-packages.sh && ${tests('HELIOS_TEST_DEPLOY=all', 'manual/production --maxWorkers=1 --reporter=verbose')}`,
+    ],
+    [
       'dashboard',
       'uses the dashboard while nodes fail',
       tests('HELIOS_TEST_DASHBOARD=all', 'dashboard-faults --reporter=verbose'),

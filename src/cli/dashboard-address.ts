@@ -1,4 +1,4 @@
-// Builds the dashboard URL that helios-cluster prints.
+// Builds the dashboard URL that helios-cluster and helios-cli print.
 
 import { httpRequest } from '../platform/http-client.js';
 import { addressOf } from './cluster-plan.js';
@@ -12,11 +12,14 @@ export interface DashboardPlan {
   readonly password: string;
 }
 
-/** If the cluster has a password, the URL includes a one-time login code. */
-export async function dashboardAddress({ host, atlas, password }: DashboardPlan): Promise<string> {
-  const page = `http://${addressOf(host, atlas[0]!.httpPort)}/`;
+export function dashboardAddress({ host, atlas, password }: DashboardPlan): Promise<string> {
+  return withLoginCode(`http://${addressOf(host, atlas[0]!.httpPort)}/`, 'default', password);
+}
+
+/** If there is a password, the URL includes a one-time login code. */
+export async function withLoginCode(page: string, user: string, password: string): Promise<string> {
   if (password === '') return page;
-  const login = Buffer.from(`default:${password}`).toString('base64');
+  const login = Buffer.from(`${user}:${password}`).toString('base64');
   try {
     const { status, body } = await httpRequest(new URL('api/v1/auth/code', page), {
       method: 'POST',

@@ -4,6 +4,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { arch, hostname, networkInterfaces, release, totalmem, type } from 'node:os';
 import { basename } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.js';
 import { cgroupMemoryLimit } from './memory-limit.js';
@@ -148,9 +149,13 @@ export function exitFatal(error: unknown): never {
   process.exit(error instanceof OperationalError ? 1 : 70);
 }
 
-/** Reads a file that this package ships. `path` is relative to the package's root. */
+/** Locates a file that this package ships. `path` is relative to the package's root. */
+export function packagePath(path: string): string {
+  return fileURLToPath(new URL(`../../${path}`, import.meta.url));
+}
+
 export function readPackageFile(path: string): string {
-  return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+  return readFileSync(packagePath(path), 'utf8');
 }
 
 /** Version of this package, with the commit if the build knows it: `0.3.0+9769456`. */

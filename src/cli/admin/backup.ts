@@ -6,8 +6,12 @@ import { bytesText } from '../../base/quantities.js';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
-import { listBackups, noBackupsError } from '../../store/backup/catalogue.js';
+import { listBackups, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
+import { backupName } from '../../store/backup/names.js';
 import { openTarget } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
+import { withBackupSource } from './backup-source.js';
+import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { askAboutShards } from './shards/shard-view.js';
@@ -15,7 +19,8 @@ import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './s
 import { table } from './table.js';
 
 const TARGET_HELP = 'directory, or s3://bucket/prefix';
-const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: TARGET_HELP, isNeeded: true };
+const SOURCE_HELP = 'directory, s3://bucket/prefix, or deployment directory';
+const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: SOURCE_HELP, isNeeded: true };
 
 export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -32,7 +37,7 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'list backups',
     options: [FROM_FLAG],
     isDefault: false,
-    run: (session, _, { from }) => showBackups(session, String(from)),
+    run: (session, _, { from }) => withBackupSource(session, String(from), showBackups),
   },
   {
     name: 'backup verify',
@@ -41,6 +46,13 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
     options: [FROM_FLAG],
     run: (session, _, { from }) => verifyBackups(session, String(from)),
   },
+  {
+    name: 'backup check',
+    args: '',
+    help: 'test that this user can write to a location and read its backups',
+    options: [{ flags: '--to <place>', help: TARGET_HELP, isNeeded: true }],
+    run: (session, _, { to }) => checkTarget(session, String(to)),
+  },
 ];
 
 export const LOG_SUBCOMMAND: Subcommand = {
@@ -48,11 +60,13 @@ export const LOG_SUBCOMMAND: Subcommand = {
   args: '<key>',
   help: 'print the write history of a key',
   options: [
-    { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${TARGET_HELP}` },
+    { ...FROM_FLAG, flags: '--from <path>', help: `data directory, or backups: ${SOURCE_HELP}` },
   ],
-  async run({ variable }, [key = ''], { from }) {
+  async run(session, [key = ''], { from }) {
     const { keyLog } = await import('../restore/key-log.js');
-    const events = await keyLog(String(from), key, variable);
+    const events = await withBackupSource(session, String(from), (place) =>
+      keyLog(place, key, session.variable),
+    );
     const data = events.map(({ line: _, ...event }) => event);
     const none = [`${from} contains no writes to ${key}`];
     return { lines: events.length === 0 ? none : events.map(({ line }) => line), data };
@@ -104,22 +118,32 @@ async function backUpShard(session: CliSession, to: string): Promise<Answer> {
   }
 }
 
-async function showBackups(session: CliSession, from: string): Promise<Answer> {
-  const place = await openTarget(from, systemDisk, session.variable);
+async function checkTarget(session: CliSession, to: string): Promise<Answer> {
+  const { probeTarget } = await import('../../store/backup/write-backup.js');
+  const place = await openTarget(to, systemDisk, session.variable);
+  await probeTarget(place, backupName(Date.now(), randomBytes(3)));
+  const { backups, broken } = await listBackups(place);
+  const problems = broken.filter(({ isUnreadable }) => isUnreadable).map(({ problem }) => problem);
+  if (problems.length > 0) throw new CliError(problems.join('\n'));
+  return { lines: [`${place.title} is usable`], data: backups.map(describeBackup) };
+}
+
+function describeBackup({ title, about, last, bytes }: StoredBackup) {
+  return {
+    backup: title,
+    begins: isoTime(about.time),
+    ends: isoTime(last.time),
+    index: last.index,
+    bytes,
+    cluster: about.cluster,
+    timeline: about.timeline ?? '',
+  };
+}
+
+async function showBackups(place: BackupTarget): Promise<Answer> {
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
-  const data = backups.map(({ title, about, last, bytes }) => {
-    const [begins, ends] = [about.time, last.time].map(isoTime);
-    return {
-      backup: title,
-      begins,
-      ends,
-      index: last.index,
-      bytes,
-      cluster: about.cluster,
-      timeline: about.timeline ?? '',
-    };
-  });
+  const data = backups.map(describeBackup);
   const isMixed = new Set(data.map(({ cluster }) => cluster)).size > 1;
   const isForked = data.some(({ timeline }) => timeline !== '');
   const heading = [
@@ -132,8 +156,8 @@ async function showBackups(session: CliSession, from: string): Promise<Answer> {
   ];
   const rows = data.map(({ backup, begins, ends, bytes, cluster, timeline }) => [
     backup,
-    begins!,
-    ends!,
+    begins,
+    ends,
     bytesText(bytes),
     ...(isMixed ? [cluster.slice(0, 8)] : []),
     ...(isForked ? [timeline.slice(0, 8) || 'original'] : []),
@@ -144,10 +168,19 @@ async function showBackups(session: CliSession, from: string): Promise<Answer> {
 
 async function verifyBackups(session: CliSession, from: string): Promise<Answer> {
   const { verify: verifyAll } = await import('../restore/verify.js');
-  const data = await verifyAll(from, session.variable, (line) => session.terminal.error(line));
+  const unreachable: string[] = [];
+  const data = await withBackupSource(
+    session,
+    from,
+    (place) => verifyAll(place, session.terminal.error),
+    (problem) => {
+      unreachable.push(problem);
+      session.terminal.error(problem);
+    },
+  );
   const lines = data.map(({ backup, problem, keys, index, time }) =>
     problem === '' ? `${backup} is intact: ${keys} keys at entry ${index} of ${time}` : problem,
   );
-  const areIntact = data.every(({ problem }) => problem === '');
+  const areIntact = unreachable.length === 0 && data.every(({ problem }) => problem === '');
   return { lines, data, status: areIntact ? STATUS.done : STATUS.failed };
 }

@@ -5,6 +5,7 @@ import { InvalidArgumentError } from 'commander';
 import { CERTIFICATE_DAYS } from '../init/certificates.js';
 import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
 import { DeploymentDirectory } from '../init/directory.js';
+import { LOCAL_BACKUPS, shellWord } from '../init/templates.js';
 import { CliError } from './errors.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 
@@ -17,7 +18,15 @@ type Action = (
 ) => Promise<string[]>;
 
 const DEFAULT_DIRECTORY = 'helios-deploy';
-const LOCAL_BACKUPS = '/var/backups/helios';
+
+export const DIRECTORY_OPTION: SubcommandOption = {
+  flags: '--dir <path>',
+  help: `deployment directory (default: ${DEFAULT_DIRECTORY})`,
+};
+
+export function directoryOf({ dir }: Flags): DeploymentDirectory {
+  return new DeploymentDirectory(resolve(String(dir ?? DEFAULT_DIRECTORY)));
+}
 
 const ADDITION_OPTIONS: readonly SubcommandOption[] = [
   { flags: '--mail <hosts...>', help: 'hosts of mail nodes' },
@@ -28,7 +37,7 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
   initSubcommand(create, {
     name: 'init create',
     args: '<hosts...>',
-    help: 'write configuration, secrets, certificates and systemd units for these store hosts (default)',
+    help: 'write configuration, secrets, certificates and systemd units for these store hosts, each [user@]host (default)',
     isDefault: true,
     options: [
       ...ADDITION_OPTIONS,
@@ -61,14 +70,14 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
 ];
 
 function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcommand {
-  const help = `deployment directory (default: ${DEFAULT_DIRECTORY})`;
   return {
     ...spec,
-    options: [...(spec.options ?? []), { flags: '--dir <path>', help }],
+    options: [...(spec.options ?? []), DIRECTORY_OPTION],
     isOffline: true,
     async run(_session, hosts, given): Promise<Answer> {
-      const directory = new DeploymentDirectory(resolve(String(given.dir ?? DEFAULT_DIRECTORY)));
+      const directory = directoryOf(given);
       const lines = await action(directory, given, hosts);
+      if (action !== create) lines.push(...(await open(directory)).upgradeScript());
       return { lines, data: { directory: directory.path, files: directory.commit() } };
     },
   };
@@ -97,7 +106,7 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
   }
   return [
     ...lines,
-    'Install the Helios package on every host, then run:',
+    'Every host needs Node, and ssh access as root or with passwordless sudo. Run:',
     deployCommand(directory),
     `  export HELIOS_PROFILE=${shellWord(resolve(directory.path, PROFILE_FILE))}`,
     '  helios-cli doctor',
@@ -112,7 +121,7 @@ async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly
   if (nodes.length === 0) return [wrote];
   return [
     wrote,
-    'Repeat your own configuration changes there, install the Helios package, then run:',
+    'Repeat your own configuration changes there, then run:',
     `${deployCommand(directory)} ${nodes.join(' ')}`,
     '  helios-cli doctor',
   ];
@@ -162,8 +171,4 @@ function parseBackupTarget(text: string): string {
 
 function deployCommand({ path }: DeploymentDirectory): string {
   return `  ${shellWord(resolve(path, 'deploy.sh'))}`;
-}
-
-function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -18,7 +18,9 @@ import { commandLine, hideInProcessList, packageVersion } from '../../platform/p
 import { runAudited } from './audit.js';
 import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
 import { completionSubcommand } from './completion.js';
+import { DASHBOARD_SUBCOMMAND } from './dashboard.js';
 import { DATA_SUBCOMMANDS } from './data.js';
+import { DEPLOY_SUBCOMMAND } from './deploy.js';
 import { DOCTOR_SUBCOMMAND } from './doctor.js';
 import { CliError, UnreachableError } from './errors.js';
 import { EVENTS_SUBCOMMAND } from './events.js';
@@ -49,8 +51,11 @@ import { USAGE_SUBCOMMANDS } from './usage.js';
 export { terminalOn } from './terminal.js';
 
 const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly Subcommand[]])[] = [
-  ['Cluster:', [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND]],
-  ['Deployment:', INIT_SUBCOMMANDS],
+  [
+    'Cluster:',
+    [STATUS_SUBCOMMAND, DOCTOR_SUBCOMMAND, TOP_SUBCOMMAND, EVENTS_SUBCOMMAND, DASHBOARD_SUBCOMMAND],
+  ],
+  ['Deployment:', [...INIT_SUBCOMMANDS, DEPLOY_SUBCOMMAND]],
   ['Resource use:', USAGE_SUBCOMMANDS],
   ['Members:', MEMBER_SUBCOMMANDS],
   ['Sharding:', SHARD_SUBCOMMANDS],
@@ -111,7 +116,8 @@ Exit status:
   0  success
   1  the command failed, a node is unreachable, or doctor found a problem
   2  usage error
-  3  the outcome is unknown: check the cluster before you retry`;
+  3  the outcome is unknown: check the cluster before you retry
+  4  deploy rolled a node back`;
 
 /** Executes a command line and resolves with the exit status. */
 export async function runCli(args: readonly string[], terminal: Terminal): Promise<number> {

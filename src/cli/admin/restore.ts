@@ -6,9 +6,12 @@ import { actionText } from '../../base/audit-text.js';
 import { integer, type Kind, list, nodeId } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
 import { isoTime } from '../../platform/iso-time.js';
+import { olderBackupError } from '../../store/backup/catalogue.js';
 import { parseRestorePoint, type RestorePoint } from '../../store/backup/moment.js';
+import type { BackupTarget } from '../../store/backup/target.js';
 import { type EntryMark, entryMark } from '../../store/settings/entry-mark.js';
 import type { RestoreRequest } from '../restore/restore.js';
+import { withBackupSource } from './backup-source.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './subcommand.js';
@@ -32,10 +35,11 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
   options: [
     {
       flags: '--from <path>',
-      help: 'backup or backup location (directory, s3://bucket/prefix), data directory, RDB file, or redis.conf',
+      help: 'backup or backup location (directory, s3://bucket/prefix), deployment directory, data directory, RDB file, or redis.conf',
       isNeeded: true,
     },
     RESTORE_POINT_OPTION,
+    { flags: '--accept-older', help: 'restore even if a newer backup is damaged or unreachable' },
     { flags: '--strict', help: 'with --data-dir: fail if the log ends before --at' },
     {
       flags: '--match <pattern>',
@@ -68,7 +72,17 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
       session.terminal.error(`helios-cli: ${problem}`);
       return { lines: [], data: { problem }, status: STATUS.usage };
     }
-    return 'match' in given ? restoreIntoCluster(session, given) : restoreDirectory(session, given);
+    const restore = 'match' in given ? restoreIntoCluster : restoreDirectory;
+    const onUnreachable = (why: string): void => {
+      if (given.acceptOlder !== true) throw olderBackupError(why);
+      session.terminal.error(`Warning: ${why}`);
+    };
+    return withBackupSource(
+      session,
+      String(given.from),
+      (place) => restore(session, given, place),
+      onUnreachable,
+    );
   },
 };
 
@@ -87,10 +101,16 @@ function usageProblem(given: Flags): string | null {
   return null;
 }
 
-async function restoreIntoCluster(session: CliSession, given: Flags): Promise<Answer | undefined> {
+async function restoreIntoCluster(
+  session: CliSession,
+  given: Flags,
+  place: BackupTarget,
+): Promise<Answer | undefined> {
   const { restoreKeys } = await import('../restore/restore-keys.js');
   const request = {
     from: String(given.from),
+    place,
+    acceptOlder: given.acceptOlder === true,
     moment: (given.at ?? null) as RestorePoint | null,
     match: String(given.match),
     db: given.db as number | undefined,
@@ -111,12 +131,13 @@ async function restoreIntoCluster(session: CliSession, given: Flags): Promise<An
 async function restoreDirectory(
   { terminal, variable: env }: CliSession,
   given: Flags,
+  place: BackupTarget,
 ): Promise<Answer> {
   // Loaded lazily, because other subcommands do not need the store's modules.
   const { restore } = await import('../restore/restore.js');
   const { at: moment = null, ...named } = given;
   const defaults = { nodeId: 'node-1', skipEntry: [] };
-  const request = { ...defaults, ...named, moment, env } as unknown;
+  const request = { ...defaults, ...named, moment, env, place } as unknown;
   const lines = await restore(request as RestoreRequest, (line) => terminal.error(line));
   return { lines, data: lines };
 }

@@ -42,4 +42,4 @@ export interface Subcommand {
   ) => Promise<Answer | undefined>;
 }
 
-export const STATUS = { done: 0, failed: 1, usage: 2, unknown: 3 } as const;
+export const STATUS = { done: 0, failed: 1, usage: 2, unknown: 3, rolledBack: 4 } as const;

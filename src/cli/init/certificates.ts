@@ -17,7 +17,22 @@ export interface CertifiedKey {
 const CA_DAYS = 20 * 365;
 export const CERTIFICATE_DAYS = 365;
 /** Replaces the system's openssl.cnf, whose defaults vary. */
-const REQUEST_CONFIG = '[req]\ndistinguished_name=name\n[name]\n';
+const OPENSSL_CONFIG = `[req]
+distinguished_name=name
+[name]
+[ca]
+default_ca=issuer
+[issuer]
+database=index
+serial=serial
+new_certs_dir=.
+default_md=sha256
+policy=policy
+[policy]
+commonName=supplied
+`;
+/** A machine whose clock is behind, even by a wrong time zone, still accepts a new certificate. */
+const BACKDATING_MS = 24 * 3_600_000;
 
 export function createCa(name: string): CertifiedKey {
   return sign(name, null, [
@@ -62,18 +77,23 @@ function sign(name: string, ca: CertifiedKey | null, extensions: readonly string
   try {
     const inputs = {
       key,
-      config: REQUEST_CONFIG,
+      config: OPENSSL_CONFIG,
+      index: '',
+      serial: `01${randomBytes(16).toString('hex')}\n`,
       extensions: ['subjectKeyIdentifier=hash', ...extensions, ''].join('\n'),
       ca: ca === null ? '' : `${ca.cert}${ca.key}`,
     };
     for (const [file, text] of Object.entries(inputs)) writeFileSync(join(directory, file), text);
     openssl(directory, `req -new -config config -key key -subj /CN=${name} -out request`);
     const signer =
-      ca === null ? `-signkey key -days ${CA_DAYS}` : `-CA ca -CAkey ca -days ${CERTIFICATE_DAYS}`;
-    const serial = `0x${randomBytes(16).toString('hex')}`;
+      ca === null
+        ? `-selfsign -keyfile key -days ${CA_DAYS}`
+        : `-cert ca -keyfile ca -days ${CERTIFICATE_DAYS}`;
+    const start = new Date(Date.now() - BACKDATING_MS).toISOString().replace(/\.\d+|[-:T]/g, '');
+    // Before OpenSSL 3.4, only `ca` can set the start date.
     const cert = openssl(
       directory,
-      `x509 -req -in request -sha256 -extfile extensions -set_serial ${serial} ${signer}`,
+      `ca -batch -notext -config config -in request -extfile extensions -startdate ${start} ${signer}`,
     );
     return { cert, key };
   } finally {

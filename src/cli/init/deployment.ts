@@ -4,16 +4,16 @@
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { z } from 'zod';
-import { readPackageFile } from '../../platform/process.js';
+import { packagePath, readPackageFile } from '../../platform/process.js';
 import { CliError } from '../admin/errors.js';
 import { createCa, isIssuedBy, issueCertificate } from './certificates.js';
-import type { DeploymentDirectory } from './directory.js';
+import { type DeploymentDirectory, STATE_FILE } from './directory.js';
 import {
   aclFile,
   adminProfile,
   BUCKET_ENVIRONMENT,
-  backupDropIn,
   type DeployedNode,
+  deployScript,
   mailConfig,
   passwordRule,
   storeConfig,
@@ -28,7 +28,13 @@ export interface DeploymentAdditions {
   readonly clients: readonly string[];
 }
 
-const STATE_FILE = 'private/state.json';
+export interface NodeLogin extends DeployedNode {
+  /** The ssh destination: `host` or `user@host`. */
+  readonly login: string;
+}
+
+/** Lists the nodes that have received the new passwords of a rotation. */
+const ROTATION_FILE = 'private/rotation-deployed';
 export const PROFILE_FILE = 'admin/profile.yaml';
 /** The last label is not numeric, so a mistyped IPv4 address is not a name. */
 const HOST_NAME = /^(?:[a-z\d][a-z\d-]{0,62}\.)*(?!\d+$)[a-z\d][a-z\d-]{0,62}$/i;
@@ -74,7 +80,7 @@ export class Deployment {
     directory.stage('.gitignore', '*\n');
     directory.stage('private/ca.pem', ca.cert);
     directory.stage('private/ca.key', ca.key);
-    directory.stage('deploy.sh', readPackageFile('examples/deploy/deploy.sh'));
+    deployment.#stageScript();
     const peers = deployment.#add(additions, newSecret(), aclFile(passwords));
     directory.stage(PROFILE_FILE, adminProfile(storeUrl('default', passwords.default, peers)));
     deployment.#certify('admin');
@@ -90,6 +96,44 @@ export class Deployment {
     } catch {
       throw new CliError(`${directory.path}/${STATE_FILE} is damaged; restore it from a copy`);
     }
+  }
+
+  /** The store nodes, then the mail nodes. */
+  get logins(): NodeLogin[] {
+    return [...this.#nodes('node'), ...this.#nodes('mail')];
+  }
+
+  /** Replaces the deploy.sh of version 0.5.0, which verifies nothing. Returns lines to print. */
+  upgradeScript(): string[] {
+    const directory = this.#directory;
+    const script = directory.has('deploy.sh') ? directory.read('deploy.sh') : '';
+    if (!script.includes('install.sh')) return [];
+    directory.stage('deploy-0.5.0.sh', script);
+    this.#stageScript();
+    return [
+      'deploy.sh now runs "helios-cli deploy", which also upgrades the hosts to this version.',
+    ];
+  }
+
+  #stageScript(): void {
+    this.#directory.stage('deploy.sh', deployScript(packagePath('bin/helios-cli')));
+  }
+
+  /** Records that these nodes run the files that they had when the directory was opened. */
+  noteDeployed(ids: readonly string[]): void {
+    const { nextPasswords: next } = this.#state;
+    if (next === null) return;
+    const rotated = new Set([...this.#rotatedNodes(next), ...ids]);
+    this.#directory.stage(
+      ROTATION_FILE,
+      `${[passwordRule(next.default), ...rotated].join('\n')}\n`,
+    );
+  }
+
+  #rotatedNodes(next: UserPasswords): string[] {
+    if (!this.#directory.has(ROTATION_FILE)) return [];
+    const [rotation, ...ids] = this.#directory.read(ROTATION_FILE).trim().split(/\s+/);
+    return rotation === passwordRule(next.default) ? ids : [];
   }
 
   /** Returns the new folders. Existing folders stay unchanged. */
@@ -124,6 +168,14 @@ export class Deployment {
   finishRotation(): void {
     const { passwords, nextPasswords: next } = this.#state;
     if (next === null) throw new CliError('no rotation is in progress; run it without --finish');
+    const rotated = this.#rotatedNodes(next);
+    const pending = this.logins.map(({ id }) => id).filter((id) => !rotated.includes(id));
+    if (pending.length > 0) {
+      throw new CliError(
+        `the new passwords are not deployed to ${pending.join(', ')}, so removing the old ones ` +
+          'would lock clients out. Run "helios-cli deploy" first',
+      );
+    }
     this.#stageRotation(next, [next]);
     this.#replacePassword(PROFILE_FILE, [passwords.default, next.default], next.default);
     this.#state.passwords = next;
@@ -168,7 +220,6 @@ export class Deployment {
       directory.stage(`${id}/etc/atlasd.yaml`, storeConfig(node, peers, backupTo));
       directory.stage(`${id}/etc/cluster.secret`, clusterSecret);
       directory.stage(`${id}/etc/users.acl`, users);
-      directory.stage(`${id}/systemd/helios-atlasd.service.d/backup.conf`, backupDropIn(backupTo));
       if (backupTo.startsWith('s3://')) directory.stage(`${id}/etc/backup.env`, BUCKET_ENVIRONMENT);
     }
     const url = storeUrl('smtp', (nextPasswords ?? passwords).smtp, peers);
@@ -192,17 +243,14 @@ export class Deployment {
     const directory = this.#directory;
     const taken = new Map(this.#nodes(kind).map(({ id, host }) => [host, id]));
     const service = kind === 'node' ? 'helios-atlasd.service' : 'helios-smtp.service';
-    return hosts.map(parseHost).map((host) => {
+    return hosts.map(parseLogin).map(({ host, login }) => {
       if (taken.has(host)) throw new CliError(`${host} is already the host of ${taken.get(host)}`);
       const id = `${kind}-${this.#state.folders.filter((each) => each.startsWith(kind)).length + 1}`;
       taken.set(host, id);
       this.#claimFolder(id);
-      directory.stage(`${id}/host`, `${host}\n`);
+      directory.stage(`${id}/host`, `${login}\n`);
       directory.stage(`${id}/identity`, `${this.#state.id}-${id}\n`);
-      directory.stage(`${id}/install.sh`, readPackageFile('examples/deploy/install.sh'));
-      for (const unit of [service, 'helios-.service.d/common.conf']) {
-        directory.stage(`${id}/systemd/${unit}`, readPackageFile(`examples/systemd/${unit}`));
-      }
+      directory.stage(`${id}/systemd/${service}`, readPackageFile(`examples/systemd/${service}`));
       this.#certify(id);
       return { id, host };
     });
@@ -230,10 +278,11 @@ export class Deployment {
       return true;
     };
     if (folder.startsWith('node-')) {
-      const hosts = [this.#hostOf(folder), 'localhost', '127.0.0.1', '::1'];
+      const hosts = [this.#loginOf(folder).host, 'localhost', '127.0.0.1', '::1'];
       return issue(`${folder}/etc`, 'atlasd', hosts);
     }
-    if (folder.startsWith('mail-')) return issue(`${folder}/etc`, 'smtp', [this.#hostOf(folder)]);
+    if (folder.startsWith('mail-'))
+      return issue(`${folder}/etc`, 'smtp', [this.#loginOf(folder).host]);
     return issue(folder, 'client', []);
   }
 
@@ -242,18 +291,25 @@ export class Deployment {
     return this.#state.folders.filter((folder) => this.#directory.has(folder));
   }
 
-  #nodes(kind: NodeKind): DeployedNode[] {
+  #nodes(kind: NodeKind): NodeLogin[] {
     const ids = this.#folders().filter((folder) => folder.startsWith(kind));
-    return ids.map((id) => ({ id, host: this.#hostOf(id) }));
+    return ids.map((id) => ({ id, ...this.#loginOf(id) }));
   }
 
-  #hostOf(id: string): string {
-    return parseHost(this.#directory.read(`${id}/host`).trim());
+  #loginOf(id: string): Omit<NodeLogin, 'id'> {
+    return parseLogin(this.#directory.read(`${id}/host`).trim());
   }
 
   #stageState(): void {
     this.#directory.stage(STATE_FILE, `${JSON.stringify(this.#state, null, 2)}\n`);
   }
+}
+
+function parseLogin(text: string): Omit<NodeLogin, 'id'> {
+  const user = text.slice(0, text.lastIndexOf('@') + 1);
+  if (!/^(?:\w[\w.@-]*@)?$/.test(user)) throw new CliError(`"${text}" has an invalid user name`);
+  const host = parseHost(text.slice(user.length));
+  return { host, login: user + host };
 }
 
 function parseHost(text: string): string {

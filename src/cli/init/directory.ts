@@ -12,6 +12,8 @@ import { dirname, join } from 'node:path';
 import { reasonOf } from '../../base/errors.js';
 import { CliError } from '../admin/errors.js';
 
+export const STATE_FILE = 'private/state.json';
+
 export class DeploymentDirectory {
   readonly path: string;
   readonly #staged = new Map<string, string>();

@@ -12,6 +12,7 @@ export interface DeployedNode {
 export const USERS = ['default', 'smtp'] as const;
 export type UserPasswords = Readonly<Record<(typeof USERS)[number], string>>;
 
+export const LOCAL_BACKUPS = '/var/backups/helios';
 const CLIENT_PORT = 6379;
 const RAFT_PORT = 7000;
 
@@ -41,7 +42,6 @@ atlas:
   aclfile: /etc/helios/users.acl
 
   # A full backup every day, and the new log entries every minute.
-  # A different directory also needs ReadWritePaths in the unit's backup.conf.
   backup_to: "${backupTo}"
   backup_interval: 24h
   backup_log_interval: 1m
@@ -58,7 +58,7 @@ atlas:
     peers:
 ${peerLines.join('\n')}
 
-# The dashboard and the HTTP API, over HTTPS.
+# The dashboard and the HTTP API, over HTTPS. To open it, run: helios-cli dashboard
 gateway:
   listen: ":8443"
   # Uncomment to let browsers log in without a client certificate.
@@ -127,14 +127,20 @@ key: client.key
 `;
 }
 
-export function backupDropIn(backupTo: string): string {
-  const access = backupTo.startsWith('/')
-    ? `ReadWritePaths=-${backupTo}`
-    : 'EnvironmentFile=/etc/helios/backup.env';
-  return `# Gives the service access to backup_to.\n[Service]\n${access}\n`;
+/** `program` is the helios-cli that wrote the directory, which may not be on the PATH. */
+export function deployScript(program: string): string {
+  return `#!/bin/sh
+# Runs "helios-cli deploy" on this directory. See: deploy.sh --help
+cli=$(command -v helios-cli) || cli=${shellWord(program)}
+exec "$cli" deploy --dir "$(dirname "$0")" "$@"
+`;
 }
 
-export const BUCKET_ENVIRONMENT = `# Credentials for backup_to. A change needs a restart.
+export function shellWord(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+export const BUCKET_ENVIRONMENT = `# Credentials for backup_to.
 # AWS_ACCESS_KEY_ID=
 # AWS_SECRET_ACCESS_KEY=
 # AWS_REGION=us-east-1

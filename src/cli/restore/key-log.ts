@@ -3,6 +3,7 @@
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
+import type { BackupTarget } from '../../store/backup/target.js';
 import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
 import { keyHistory } from '../../store/replica/boot/key-history.js';
 import { allCommands } from '../../store/server/commands/registry.js';
@@ -16,14 +17,14 @@ export interface FormattedKeyEvent extends Omit<KeyEvent, 'time'> {
 }
 
 export async function keyLog(
-  from: string,
+  place: BackupTarget,
   key: string,
   env: Variables,
 ): Promise<readonly FormattedKeyEvent[]> {
-  const options = { platform: systemPlatform, env, commands: allCommands };
+  const options = { platform: systemPlatform, env, place, commands: allCommands };
   const bytes = Buffer.from(key).latin1Slice();
   try {
-    return (await keyHistory(options, from, bytes)).map(formatEvent);
+    return (await keyHistory(options, place.title, bytes)).map(formatEvent);
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
   }

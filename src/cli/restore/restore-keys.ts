@@ -9,7 +9,8 @@ import { infoOf } from '../../diagnostics/cluster-view.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
-import { isBucket, openTarget } from '../../store/backup/open-target.js';
+import { isBucket } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import type { Machine } from '../../store/machine/machine.js';
@@ -32,6 +33,8 @@ import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
 
 export interface KeyRestoreRequest {
   readonly from: string;
+  readonly place: BackupTarget;
+  readonly acceptOlder: boolean;
   readonly moment: RestorePoint | null;
   /** A glob pattern, as in KEYS. */
   readonly match: string;
@@ -54,12 +57,11 @@ export async function restoreKeys(
   request: KeyRestoreRequest,
   action: string,
 ): Promise<Answer | undefined> {
-  const { from, moment, dryRun } = request;
+  const { from, place, moment, dryRun } = request;
   const cluster = new LiveCluster(session);
   try {
     await cluster.discover();
     const live = (await cluster.askShards('INFO', 'raft')).map(infoOf);
-    const place = await openTarget(from, systemPlatform.disk, session.variable);
     const isStored = isBucket(from) || (await hasBackups(place));
     const backups = isStored ? await ShardBackups.find(place, moment, live) : null;
     const restore = new KeyRestore(session, request, cluster, await liveFeedStreams(cluster));
@@ -109,11 +111,13 @@ class KeyRestore {
 
   /** `backups` is null if the source is a data directory or a file. */
   async run(backups: ShardBackups | null): Promise<Answer> {
-    const { from, moment, skipEntry, dryRun } = this.#request;
+    const { from, place, acceptOlder, moment, skipEntry, dryRun } = this.#request;
     const { terminal, variable: env } = this.#session;
     const logger = warningLogger((line) => terminal.error(line));
     const source = {
       from,
+      place,
+      acceptOlder,
       moment,
       skipEntry,
       env,

@@ -6,7 +6,7 @@ import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
-import { openTarget } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
 import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
@@ -16,6 +16,8 @@ import { NEWER_LOG_ADVICE, type Warn, warningLogger, withAdvice } from './messag
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
   readonly from: string;
+  readonly place: BackupTarget;
+  readonly acceptOlder?: boolean;
   /** Environment variables, which supply the S3 credentials. */
   readonly env: Variables;
   /** The recovery point. Later writes are not restored. */
@@ -45,8 +47,7 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
     if (time > 0) lines.push(`The last entry was written at ${isoTime(time)}.`);
     if (report.endsEarly) {
       lines.push('WARNING: the log ends there, before --at. Any writes in between are missing.');
-      const place = await openTarget(from, systemPlatform.disk, request.env);
-      if (await hasBackups(place)) lines.push(NEWER_LOG_ADVICE);
+      if (await hasBackups(request.place)) lines.push(NEWER_LOG_ADVICE);
     }
     if (expired > 0) lines.push(`Skipped ${expired} keys that have expired since.`);
     if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);

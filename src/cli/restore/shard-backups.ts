@@ -6,11 +6,12 @@ import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
 import {
   backupsByCluster,
+  bestBackupFor,
   findBackupCovering,
   listBackups,
   type StoredBackup,
 } from '../../store/backup/catalogue.js';
-import { isWithin, type RestorePoint } from '../../store/backup/moment.js';
+import type { RestorePoint } from '../../store/backup/moment.js';
 import { startOf } from '../../store/backup/names.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
@@ -36,7 +37,7 @@ export class ShardBackups {
     const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
       live.find((info) => info.get('raft_cluster_id') === about.cluster);
     const all = backupsByCluster((await listBackups(place)).backups).flatMap(
-      (own) => survivingHistory(own).findLast(({ about }) => isWithin(about, moment)) ?? [],
+      (own) => bestBackupFor(survivingHistory(own), moment) ?? [],
     );
     const own = all.filter((backup) => infoOf(backup) !== undefined);
     // Another cluster's backups are used only if the location has nothing else.

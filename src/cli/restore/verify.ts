@@ -3,9 +3,8 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
-import type { Variables } from '../../store/backup/bucket.js';
 import { listBackups, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
-import { openTarget } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import { type Warn, warningLogger, withAdvice } from './messages.js';
@@ -21,13 +20,9 @@ export interface VerifyResult {
   readonly time: string;
 }
 
-/** `from` is a backup target or a single backup. */
-export async function verify(
-  from: string,
-  env: Variables,
-  warn: Warn,
-): Promise<readonly VerifyResult[]> {
-  const place = await openTarget(from, systemPlatform.disk, env);
+/** `place` is a backup target or a single backup. */
+export async function verify(place: BackupTarget, warn: Warn): Promise<readonly VerifyResult[]> {
+  const { title: from } = place;
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const results: VerifyResult[] = broken.map(({ folder, problem }) => {

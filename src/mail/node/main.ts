@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { systemProcess } from '../../platform/process.js';
+import { packageVersion, systemProcess } from '../../platform/process.js';
 import { askSecret } from '../../platform/terminal.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
 import { hashPassword } from '../access/password-hash.js';
@@ -38,6 +38,7 @@ export function main(input: MainInput): Promise<number | null> {
       const node = new SmtpNode(
         { config, ...files, clock: systemClock, log, random },
         configStatus,
+        packageVersion(),
       );
       return {
         start: () => node.start(),

@@ -62,7 +62,7 @@ export class SmtpNode {
   #http: HttpListener | null = null;
   #shutdown: Promise<void> | null = null;
 
-  constructor(parts: MailParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
+  constructor(parts: MailParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT, version = '') {
     const { config, clock, log } = parts;
     this.#config = config;
     this.#log = log;
@@ -72,7 +72,7 @@ export class SmtpNode {
       smtpPort: () => this.smtpPort,
     });
     this.service = service;
-    this.cluster = this.#openCluster(parts, configStatus);
+    this.cluster = this.#openCluster(parts, configStatus, version);
     const { callbacks, sessions, store } = service;
     this.#listener = new SmtpListener({
       config,
@@ -234,7 +234,11 @@ export class SmtpNode {
     this.#log.info('Stopped');
   }
 
-  #openCluster({ clock, log, config }: MailParts, configStatus: () => ConfigStatus): Cluster {
+  #openCluster(
+    { clock, log, config }: MailParts,
+    configStatus: () => ConfigStatus,
+    version: string,
+  ): Cluster {
     const startedAt = clock.now();
     const load = loadMeter();
     const { capacity } = this.service;
@@ -269,6 +273,7 @@ export class SmtpNode {
           refused: this.service.refusals.counts,
           limits: this.#config.limits,
           problems: this.service.problems,
+          version,
           ...configStatusFields(configStatus()),
           at: clock.now(),
         };

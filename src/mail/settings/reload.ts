@@ -3,7 +3,7 @@
 import { type MailConfig, type MailSettings, mailSettings } from './settings.js';
 import { planStoreReload, type StoreReloadPlan } from './store-reload.js';
 
-const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
+export const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'nodeId',
   'storeCluster',
   'storeDns',

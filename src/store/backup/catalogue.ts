@@ -19,6 +19,8 @@ export interface StoredBackup {
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
+  /** A log segment is missing, so the later ones cannot be used. */
+  readonly hasGap?: boolean;
   /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
   readonly abandonedAfter?: number;
   /** A recovery superseded this backup's timeline, but no backup records at which entry. */
@@ -31,6 +33,8 @@ export interface BrokenBackup {
   readonly files: readonly StoredFile[];
   /** False only if the backup is known to be unfinished. */
   readonly isComplete: boolean;
+  /** The backup may be intact, for example if it belongs to another user. */
+  readonly isUnreadable?: boolean;
   readonly problem: string;
 }
 
@@ -70,10 +74,10 @@ export async function listBackups(place: BackupTarget): Promise<BackupCatalogue>
       // Rejects if the whole target has become unavailable, rather than this one backup.
       if (files === null) await place.files('');
       const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
-      const subject = BACKUP_ERROR_CODES.has(error.code)
-        ? ''
-        : `${backupLocation(place, folder)} is unreadable: `;
-      broken.push({ folder, files: files ?? [], isComplete, problem: subject + reasonOf(error) });
+      const isUnreadable = !BACKUP_ERROR_CODES.has(error.code);
+      const subject = isUnreadable ? `${backupLocation(place, folder)} is unreadable: ` : '';
+      const problem = subject + reasonOf(error);
+      broken.push({ folder, files: files ?? [], isComplete, isUnreadable, problem });
     }
   }
   return { backups: oldestFirst(backups), broken };
@@ -107,13 +111,15 @@ async function readBackup(
     const what = bytes < 0 ? 'is missing' : `has ${bytes} bytes instead of ${about.bytes}`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${SNAPSHOT} ${what}`);
   }
-  const { pieces, last } = contiguousSegments(about, parseSegmentFiles(files));
+  const segments = parseSegmentFiles(files);
+  const { pieces, last } = contiguousSegments(about, segments);
   if (last.index < about.through) {
     const gap = `the log after entry ${last.index} is missing`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${gap}`);
   }
   const all = files.reduce((sum, file) => sum + file.bytes, 0);
-  return { place, folder, title, about, pieces, bytes: all, last };
+  const hasGap = segments.some(({ index }) => index > last.index);
+  return { place, folder, title, about, pieces, bytes: all, last, hasGap };
 }
 
 /** Selects contiguous log segments after the snapshot. Segments from two members may overlap. */
@@ -138,9 +144,9 @@ export async function noBackupsError(place: BackupTarget): Promise<OperationalEr
 }
 
 /**
- * Finds the newest backup that starts at or before the restore point, or the newest overall if the
- * point is null. Rejects with E_BACKUP. Calls `onSkipped` for each newer backup that is damaged or
- * unreadable. With `cluster`, the backups of other clusters are ignored.
+ * Finds the backup for the restore point, or for the latest state if the point is null. Rejects
+ * with E_BACKUP. Calls `onSkipped` for each damaged or unreadable backup that may have later
+ * writes. With `cluster`, the backups of other clusters are ignored.
  */
 export async function findBackupCovering(
   place: BackupTarget,
@@ -177,12 +183,46 @@ export async function findBackupCovering(
     );
   }
   const history = survivingHistory(backups);
-  const found = history.findLast(({ about }) => isWithin(about, moment));
+  const found = bestBackupFor(history, moment);
   if (found === undefined) throw pointTooEarlyError(place.title, history[0]!.about);
-  for (const { folder, isComplete, problem } of broken) {
-    if (isComplete && startOf(folder) >= startOf(found.folder)) onSkipped(problem);
+  if (extendsTo(found, moment)) return found;
+  if (found.hasGap)
+    onSkipped(`${found.title} is damaged: the log after entry ${found.last.index} is missing`);
+  for (const { folder, isComplete, isUnreadable, problem } of broken) {
+    // Members that cannot read each other's backups each extend their own, however old it is.
+    if (isComplete && (isUnreadable || startOf(folder) >= startOf(found.folder)))
+      onSkipped(problem);
   }
   return found;
+}
+
+/**
+ * The newest backup that starts at or before the restore point, unless an older one gets closer to
+ * it. That happens without shared storage, when a member resumes archiving into its own backup.
+ */
+export function bestBackupFor<Backup extends StoredBackup>(
+  history: readonly Backup[],
+  moment: RestorePoint | null,
+): Backup | undefined {
+  const started = history.filter(({ about }) => isWithin(about, moment));
+  const candidates = started.filter(
+    ({ about }) => about.timeline === started.at(-1)!.about.timeline,
+  );
+  return (
+    candidates.findLast((backup) => extendsTo(backup, moment)) ??
+    candidates.sort((a, b) => a.last.index - b.last.index).at(-1)
+  );
+}
+
+function extendsTo({ last }: StoredBackup, moment: RestorePoint | null): boolean {
+  if (moment === null) return false;
+  return 'index' in moment ? last.index >= moment.index : last.time >= moment.time;
+}
+
+export function olderBackupError(problem: string): OperationalError {
+  const advice =
+    'Newer writes may be there. Fix that, or add --accept-older to restore without them.';
+  return new OperationalError('E_BACKUP', `${problem}\n${advice}`);
 }
 
 export function pointTooEarlyError(what: string, { index, time }: TimedIndex): OperationalError {

@@ -70,6 +70,12 @@ export async function archiveLog<Backup extends Pick<GrowingBackup, 'place' | 'f
   return { ...backup, last };
 }
 
+/** Writes and removes a file. Rejects if that fails. `folder` is an unused backup name. */
+export async function probeTarget(place: BackupTarget, folder: string): Promise<void> {
+  await writeWhole(place, pathIn(folder, SNAPSHOT), Buffer.from('trial'));
+  await place.remove(folder, await place.files(folder));
+}
+
 async function removeUnfinished(place: BackupTarget, folder: string): Promise<void> {
   try {
     await place.remove(folder, await place.files(folder));

@@ -12,10 +12,15 @@ import type { Entropy } from '../../platform/entropy.js';
 import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
 import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
-import { backupName, SNAPSHOT } from '../backup/names.js';
-import { type BackupTarget, pathIn, writeWhole } from '../backup/target.js';
+import { backupName } from '../backup/names.js';
+import type { BackupTarget } from '../backup/target.js';
 import { leadsTo } from '../backup/timelines.js';
-import { archiveLog, type GrowingBackup, writeBackup } from '../backup/write-backup.js';
+import {
+  archiveLog,
+  type GrowingBackup,
+  probeTarget,
+  writeBackup,
+} from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
 import { BackupAge, CLOCK_SKEW_MS_MAX } from './backup-age.js';
 import type { MemberReport } from './info/report.js';
@@ -180,13 +185,9 @@ export class ScheduledBackups {
     return problems;
   }
 
-  /** Probes the target by writing and removing a file. Rejects if that fails. */
   async #probeTarget(): Promise<void> {
     const { server, entropy, openTarget } = this.#options;
-    const place = await openTarget();
-    const folder = backupName(server.clock.now(), entropy.bytes(3));
-    await writeWhole(place, pathIn(folder, SNAPSHOT), Buffer.from('trial'));
-    await place.remove(folder, await place.files(folder));
+    await probeTarget(await openTarget(), backupName(server.clock.now(), entropy.bytes(3)));
   }
 
   /** Resumes from the newest backup in the target, whichever member wrote it. */

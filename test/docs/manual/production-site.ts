@@ -1,15 +1,18 @@
 // A production cluster, deployed from the packed package with the commands of the manual. The
 // sandbox is the operator's workstation. Each host has network and mount namespaces inside it, so
-// addresses, ports and paths are the documented ones. site/ has stand-ins for ssh, sudo and systemd.
+// addresses, ports and paths are the documented ones. sshd and sudo are real, and site/host/ has
+// stand-ins for systemd.
 
-import { chmodSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { blocksOf } from '../../harness/manual.js';
 import { installPackage } from '../../harness/package.js';
+import { hasPrograms } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { ERROR_REPLY, Sandbox } from './sandbox.js';
+import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
 export const DEPLOY_PAGE = 'docs/deploy/systemd.md';
 export const STORE_HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
@@ -17,6 +20,20 @@ export const MAIL_HOST = '10.0.0.4';
 const WORKSTATION = '10.0.0.100';
 /** One command can start four services in turn. */
 const COMMAND_TIMEOUT_MS = 180_000;
+
+/** Filled by scripts/fetch-ssh-packages.sh. */
+const SSH_PACKAGES = join(
+  process.env.XDG_CACHE_HOME || join(homedir(), '.cache'),
+  'helios-ci/ssh-packages',
+);
+
+export const CAN_RUN_SITE =
+  process.getuid?.() === 0 &&
+  existsSync(SSH_PACKAGES) &&
+  hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter', 'curl') &&
+  sandboxUnavailableReason() === null;
+export const IS_DRILL = process.env.HELIOS_TEST_DEPLOY === 'all';
+export const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };
 
 export interface LoadFailures {
   readonly failedWrites: number;
@@ -37,32 +54,36 @@ export class ProductionSite {
     this.#sandbox = new Sandbox(directory, {
       PATH: `${directory}/site:${installed}/bin:${directory}/node/bin:${process.env.PATH}:/usr/sbin`,
       SITE: directory,
-      SITE_UID: String(process.getuid?.()),
     });
   }
 
-  async deploy(): Promise<void> {
+  /** Starts the hosts, which have no Helios yet. */
+  async boot(): Promise<void> {
     const installed = 'node_modules/helios-atlas';
     await this.#runAll([
-      `umask 022 && mkdir node backups ${installed}/node_modules && chmod -R a+rX site node_modules`,
+      `umask 022 && mkdir node ${installed}/node_modules && chmod -R a+rX site node_modules`,
       // The service user may have no access to the directories above Node and the repository.
       `mount --rbind ${quote(dirname(dirname(process.execPath)))} node`,
       `mount --rbind ${quote(join(REPOSITORY, 'node_modules'))} ${installed}/node_modules`,
-      'mount --bind backups /var/backups',
+      `prepare ${quote(SSH_PACKAGES)}`,
       'ip link add br0 address 02:00:00:00:01:00 type bridge',
       `ip address add ${WORKSTATION}/24 dev br0 && ip link set br0 up`,
       ...[...STORE_HOSTS, MAIL_HOST].map((host) => `boot-host ${host}`),
       `node ${installed}/dist/cli/mailbox-daemon.js :2500 mailbox >/dev/null &`,
     ]);
+  }
+
+  async install(): Promise<void> {
+    await this.boot();
     await this.runSection(DEPLOY_PAGE, '1. Generate the files');
-    this.#configure();
+    this.configure();
     await this.runSection(DEPLOY_PAGE, '2. Deploy');
     await this.runSection(DEPLOY_PAGE, '3. Check');
     await this.runSection('docs/deploy/tls.md', 'Connect an application');
   }
 
   /** Sets the smarthost, and adapts intervals to a short test on a busy machine. */
-  #configure(): void {
+  configure(): void {
     const edit = (name: string, from: RegExp, to: string): void => {
       const file = join(this.directory, 'helios-deploy', name);
       const text = readFileSync(file, 'utf8');
@@ -86,9 +107,58 @@ export class ProductionSite {
     return output;
   }
 
+  /** Runs `helios-cli deploy`, which must exit with `status`. */
+  async deploy(status: number, args = ''): Promise<string> {
+    const result = await this.#sandbox.run(`helios-cli deploy ${args}`, COMMAND_TIMEOUT_MS);
+    if (IS_DRILL) process.stdout.write(`$ helios-cli deploy ${args}\n${result.output}`);
+    expect(result.status, result.output).toBe(status);
+    return result.output;
+  }
+
+  /** Kills `helios-cli deploy` and its ssh processes once it has printed `step`. */
+  async interruptDeploy(step: string): Promise<void> {
+    await this.run(': >deploy.out; setsid helios-cli deploy >>deploy.out 2>&1 &');
+    await this.run(`until grep -q '${step}' deploy.out || ! kill -0 $!; do sleep 0.05; done`);
+    await this.run('cat deploy.out; kill -KILL -- -$! && ! wait $!');
+    await this.until('helios-cli set interrupted yes', /^OK/);
+  }
+
+  /** Sets keys in the files of all store nodes. A new key goes into the section `atlas`. */
+  async setOnStores(values: Readonly<Record<string, string | number>>): Promise<void> {
+    const files = 'helios-deploy/node-*/etc/atlasd.yaml';
+    for (const [key, value] of Object.entries(values)) {
+      await this.run(`grep -q '^  ${key}:' ${files} || sed -i 's|^atlas:|&\\n  ${key}:|' ${files}`);
+      await this.run(`sed -i 's|^  ${key}:.*|  ${key}: ${value}|' ${files}`);
+    }
+  }
+
+  /** Afterwards reverts the edits that `action` made in the deployment directory. */
+  async withEdits(action: () => Promise<void>): Promise<void> {
+    await this.run('cp -a helios-deploy unedited');
+    await action().finally(() => this.run('rm -r helios-deploy && mv unedited helios-deploy'));
+  }
+
+  /** Changes when a service restarts or reloads, or a deployed file is written. */
+  fingerprint(): Promise<string> {
+    const paths =
+      'hosts/*/{etc/helios,etc/systemd,usr/local/sbin,var/lib/helios-deploy,helios-*.pid}';
+    return this.run(
+      `find ${paths} -printf '%p %C@\\n'; grep -c 'Configuration reload' hosts/*/*.log; true`,
+    );
+  }
+
+  async pid(host: string): Promise<number> {
+    return Number(await this.run(`cat hosts/${host}/helios-*.pid`));
+  }
+
+  async leader(): Promise<string> {
+    const field = /raft_leader:(node-\d)/;
+    return field.exec(await this.until('helios-cli call INFO raft', field))![1]!;
+  }
+
   /** Runs a command as root on a host. */
   on(host: string, command: string): Promise<string> {
-    return this.run(`ssh ${host} ${quote(command)}`);
+    return this.run(`on-host ${host} ${quote(command)}`);
   }
 
   /** Runs the commands below a heading on the workstation. `doctor` is repeated until it is clean. */
@@ -121,7 +191,9 @@ export class ProductionSite {
   /** Writes keys and sends mail during `action`. Fails if anything acknowledged is lost. */
   async underLoad(action: () => Promise<unknown>): Promise<LoadFailures> {
     const run = `run${++this.#loadRuns}`;
-    await this.run(`ssh ${MAIL_HOST} "cd $SITE && node site/load.mjs ${run}" >${run}.log 2>&1 &`);
+    await this.run(
+      `on-host ${MAIL_HOST} "cd $SITE && node site/load.mjs ${run}" >${run}.log 2>&1 &`,
+    );
     try {
       await this.until(`cat ${run}.log`, /started .*started /s);
       await action();

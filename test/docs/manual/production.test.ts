@@ -1,15 +1,20 @@
 // Deploys a cluster with `helios-cli init`, and runs the manual's runbooks on it under load.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { hasPrograms } from '../../harness/programs.js';
-import { DEPLOY_PAGE, MAIL_HOST, ProductionSite, STORE_HOSTS } from './production-site.js';
+import { testDeployChanges } from './deploy-changes.js';
+import { testDeployFaults } from './deploy-faults.js';
+import {
+  CAN_RUN_SITE,
+  DEPLOY_PAGE,
+  IS_DRILL,
+  MAIL_HOST,
+  NO_FAILURES,
+  ProductionSite,
+  STORE_HOSTS,
+} from './production-site.js';
 import { testRestoreRunbooks } from './restore-runbooks.js';
-import { sandboxUnavailableReason } from './sandbox.js';
 
-const CAN_RUN =
-  hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter') && sandboxUnavailableReason() === null;
 const TIMEOUT_MS = 240_000;
-const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };
 const SEND_MAIL = 'node $SITE/node_modules/helios-atlas/examples/send-mail.mjs';
 const ADMIN = 'helios-deploy/admin';
 
@@ -29,13 +34,13 @@ async function reconnectMailNode(): Promise<void> {
     closed += Number(await site.run(`${await redisCli(host)} CLIENT KILL USER smtp`));
   }
   expect(closed).toBeGreaterThan(0);
-  await site.until(`ssh ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
+  await site.until(`on-host ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
 }
 
-describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_MS }, () => {
+describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
     site = new ProductionSite();
-    await site.deploy().catch(async (error: unknown) => {
+    await site.install().catch(async (error: unknown) => {
       throw new Error(await site.logs(), { cause: error });
     });
   }, TIMEOUT_MS);
@@ -46,7 +51,7 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
 
   it('runs without privileges, except for binding port 25', async () => {
     const capabilities = (unit: string): string =>
-      `grep CapEff /proc/$(cat $SITE_HOST/${unit}.pid)/status`;
+      `grep CapEff /proc/$(cat /var/log/${unit}.pid)/status`;
     for (const host of STORE_HOSTS) {
       expect(await site.on(host, capabilities('helios-atlasd'))).toMatch(/\s0+$/m);
     }
@@ -54,7 +59,7 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
   });
 
   it('relays mail only from loopback', async () => {
-    await site.until(`ssh ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
+    await site.until(`on-host ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
     await site.until('cat mailbox/*', /Hello from Helios/);
     expect(await site.run(`! ${SEND_MAIL} ${MAIL_HOST}:25`)).toContain('Relay access denied');
   });
@@ -66,33 +71,22 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
     }
   });
 
+  it('gives the service user the same ID on all hosts', async () => {
+    expect(await site.run('grep -h ^helios: hosts/*/etc/passwd | uniq -c')).toMatch(/^ +4 .*\n$/);
+  });
+
+  it('ships the dependencies that load only on demand', async () => {
+    const script = "require('@grpc/grpc-js'); require('@grpc/proto-loader'); console.log('loaded')";
+    expect(await site.on('10.0.0.1', `cd /opt/helios/releases/* && node -e "${script}"`)).toBe(
+      'loaded\n',
+    );
+  });
+
   it('takes scheduled backups', async () => {
-    await site.until('find /var/backups/helios', /backup\.json/);
+    await site.until('cat hosts/*/helios-atlasd.log', /Backup completed/);
   });
 
-  it("overwrites neither a host's own edits nor another node's files", async () => {
-    const file = '/etc/helios/atlasd.yaml';
-    await site.on('10.0.0.1', `echo '# edited' >>${file}`);
-    try {
-      expect(await site.run('! helios-deploy/deploy.sh')).toContain(`${file} was edited`);
-      await site.on('10.0.0.1', `grep -x '# edited' ${file}`);
-    } finally {
-      await site.on('10.0.0.1', `sed -i '/^# edited$/d' ${file}`);
-    }
-    const wrongHost = '! ssh 10.0.0.1 $SITE/helios-deploy/node-2/install.sh';
-    expect(await site.run(wrongHost)).toContain('belongs to another node');
-  });
-
-  it('keeps the previous configuration if the new one is invalid', async () => {
-    const file = 'helios-deploy/node-1/etc/atlasd.yaml';
-    await site.run(`echo 'misspelt: 1' >>${file}`);
-    try {
-      expect(await site.run('! helios-deploy/deploy.sh')).toMatch(/unknown key.*node-1 failed/s);
-      await site.on('10.0.0.1', '! grep misspelt /etc/helios/atlasd.yaml');
-    } finally {
-      await site.run(`sed -i /^misspelt/d ${file}`);
-    }
-  });
+  testDeployChanges(() => site);
 
   it('rotates the passwords without failing a request', async () => {
     const urls = await site.run(`cat ${ADMIN}/profile.yaml helios-deploy/mail-1/etc/store.url`);
@@ -153,4 +147,5 @@ describe.skipIf(!CAN_RUN)('a cluster from helios-cli init', { timeout: TIMEOUT_M
   });
 
   testRestoreRunbooks(() => site, redisCli);
+  if (IS_DRILL) testDeployFaults(() => site);
 });

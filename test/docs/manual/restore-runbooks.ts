@@ -7,7 +7,7 @@ import { blocksOf } from '../../harness/manual.js';
 import { MAIL_HOST, type ProductionSite } from './production-site.js';
 
 const PAGE = 'docs/operate/backup.md';
-const BACKUPS = '/var/backups/helios';
+const BACKUPS = 'hosts/*/var/backups/helios';
 
 let mistakes = 0;
 
@@ -17,7 +17,7 @@ async function loseKey(site: ProductionSite, mistake: string): Promise<string> {
   await site.until(`find ${BACKUPS}`, /backup\.json/);
   await site.run(`helios-cli set user:1 ${value} && ${mistake}`);
   const history = new RegExp(`^(\\S+) .*: SET user:1 ${value}\\n.*: (?:DEL|FLUSHALL)`, 'im');
-  await site.until(`helios-cli log user:1 --from ${BACKUPS}`, history);
+  await site.until(`helios-cli log user:1 --from helios-deploy`, history);
   const [, time] = history.exec(await site.runSection(PAGE, 'Point-in-time recovery'))!;
   await site.run(`AT=${time}`);
   return value;
@@ -28,7 +28,7 @@ async function withStuckMessage(
   site: ProductionSite,
   action: () => Promise<unknown>,
 ): Promise<string> {
-  const send = `ssh ${MAIL_HOST} node $SITE/node_modules/helios-atlas/examples/send-mail.mjs 127.0.0.1:25`;
+  const send = `on-host ${MAIL_HOST} node $SITE/node_modules/helios-atlas/examples/send-mail.mjs 127.0.0.1:25`;
   const route = 'prohibit 10.0.0.100/32';
   await site.on(MAIL_HOST, `ip route add ${route} && systemctl restart helios-smtp`);
   try {
@@ -61,15 +61,28 @@ export function testRestoreRunbooks(
     );
   });
 
-  it('recovers flushed mail', async () => {
+  it('refuses a restore while the host of a possibly newer backup is unreachable', async () => {
+    const site = siteOf();
+    await site.withEdits(async () => {
+      await site.run('echo bob@10.0.0.2 >helios-deploy/node-2/host');
+      const output = await site.run("! helios-cli restore --from helios-deploy --match '*'");
+      expect(output).toMatch(/backups of node-2 cannot be read.*--accept-older/s);
+    });
+  });
+
+  it('undoes a FLUSHALL from the workstation, and recovers the mail', async () => {
     const site = siteOf();
     const flush = `${await redisCli('10.0.0.1')} FLUSHALL`;
     const id = await withStuckMessage(site, () => loseKey(site, flush));
     await site.run(`! grep -r ${id} mailbox`);
-    const blocks = blocksOf(PAGE).filter(({ section }) => section === 'Recover flushed mail');
+    expect(await site.runSection(PAGE, 'Restore keys')).toContain('Restored 1 key');
+    const [copy, ...blocks] = blocksOf(PAGE).filter(
+      ({ section }) => section === 'Recover flushed mail',
+    );
+    await site.run(copy!.code);
     writeFileSync(join(site.directory, 'rescue.sh'), blocks.map(({ code }) => code).join(''));
     await site.run(
-      `(ssh ${MAIL_HOST} AT=$AT timeout 100 bash -e $SITE/rescue.sh; echo "status $?") >rescue.log 2>&1 &`,
+      `(on-host ${MAIL_HOST} timeout 100 bash -e $SITE/rescue.sh; echo "status $?") >rescue.log 2>&1 &`,
     );
     await site.until('cat rescue.log', /released/);
     await site.until('cat rescue.log', /^status 0$/m);

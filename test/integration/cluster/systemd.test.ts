@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { backupDirectoryDropIn } from '../../../src/cli/deploy/units.js';
 import { startAlone } from '../../harness/daemon.js';
 import { hasPrograms, run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
@@ -29,9 +30,16 @@ it.skipIf(!hasPrograms('systemd-analyze'))('systemd accepts the units', async ()
   expect(names).toHaveLength(4);
   for (const name of names) {
     const text = readFileSync(join(units, name), 'utf8');
+    expect(text).toMatch(/^User=helios$/m);
     // systemd looks for the program in npm's install location.
     writeFileSync(join(units, name), text.replace('ExecStart=', `ExecStart=${REPOSITORY}/bin/`));
   }
+  const backups = '/mnt/nas-1/my backups';
+  const dropIn = backupDirectoryDropIn(backups);
+  const mount = await run('systemd-escape', ['--path', '--suffix=mount', backups]);
+  expect(/^After=.*$/m.exec(dropIn)![0].split(' ')).toContain(mount.output.trim());
+  mkdirSync(join(units, 'helios-atlasd.service.d'));
+  writeFileSync(join(units, 'helios-atlasd.service.d/backup-to.conf'), dropIn);
   const env = { SYSTEMD_UNIT_PATH: `${units}:/lib/systemd/system` };
   const files = names.map((name) => join(units, name));
   expect(await run('systemd-analyze', ['verify', ...files], { env })).toMatchObject({
@@ -41,10 +49,7 @@ it.skipIf(!hasPrograms('systemd-analyze'))('systemd accepts the units', async ()
 });
 
 it('a reload needs no program but the shell', async () => {
-  const text = readFileSync(
-    join(REPOSITORY, 'examples/systemd/helios-.service.d/common.conf'),
-    'utf8',
-  );
+  const text = readFileSync(join(REPOSITORY, 'examples/systemd/helios-atlasd.service'), 'utf8');
   const command = /^ExecReload=(.+)$/m.exec(text)?.[1] ?? '';
   const programs = join(directory, 'programs');
   mkdirSync(programs);

@@ -15,7 +15,7 @@ import {
 } from '../../backup/catalogue.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
-import { pathIn, readWhole } from '../../backup/target.js';
+import { type BackupTarget, pathIn, readWhole } from '../../backup/target.js';
 import { survivingHistory } from '../../backup/timelines.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { keysOf } from '../../commands/key-specifications.js';
@@ -43,6 +43,8 @@ interface LogFiles {
 export interface KeyHistoryOptions {
   readonly platform: Platform;
   readonly env: Variables;
+  /** The backups that `from` names, if the caller has opened them. */
+  readonly place?: BackupTarget;
   readonly commands: Catalogue;
 }
 
@@ -56,7 +58,7 @@ export async function keyHistory(
   key: string,
 ): Promise<readonly KeyEvent[]> {
   const { disk } = options.platform;
-  const place = await openTarget(from, disk, options.env);
+  const place = options.place ?? (await openTarget(from, disk, options.env));
   const isStored = isBucket(from) || (await hasBackups(place));
   if (!isStored) return historyIn(await dataDirLog(disk, from), options, key);
   const { backups } = await listBackups(place);
@@ -104,9 +106,15 @@ const INCLUDE_LUA_CODE = { withCode: true };
 async function backupLog(backups: readonly StoredBackup[]): Promise<LogFiles> {
   const newest = backups.at(-1)!;
   const { place } = newest;
+  // A repeated index discards the later ones, so the longest log of each timeline must come last.
+  const timelines = backups.map(({ about }) => about.timeline);
+  const rank = ({ about }: StoredBackup): number => timelines.indexOf(about.timeline);
+  const history = survivingHistory(backups).sort(
+    (a, b) => rank(a) - rank(b) || a.last.index - b.last.index,
+  );
   const snapshot = { open: () => place.open(pathIn(newest.folder, SNAPSHOT)) };
   async function* files(): LogFiles['files'] {
-    for (const { folder, title, pieces, abandonedAfter } of survivingHistory(backups)) {
+    for (const { folder, title, pieces, abandonedAfter } of history) {
       for (const { name } of pieces) {
         const bytes = await readWhole(place, pathIn(folder, name));
         yield { records: recordsIn(`${title}/${name}`, bytes), abandonedAfter };

@@ -7,9 +7,15 @@ import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import type { Disk } from '../../../platform/disk.js';
 import { scratchDirectory } from '../../../platform/scratch-file.js';
 import type { Variables } from '../../backup/bucket.js';
-import { findBackupCovering, hasBackups, type StoredBackup } from '../../backup/catalogue.js';
+import {
+  findBackupCovering,
+  hasBackups,
+  olderBackupError,
+  type StoredBackup,
+} from '../../backup/catalogue.js';
 import type { RestorePoint } from '../../backup/moment.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
+import type { BackupTarget } from '../../backup/target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { Machine } from '../../machine/machine.js';
 import { findBackup } from '../../storage/backup.js';
@@ -35,6 +41,10 @@ export interface RestoreSource extends OwnDataOptions {
    * redis.conf.
    */
   readonly from: string;
+  /** The backups that `from` names, if the caller has opened them. */
+  readonly place?: BackupTarget;
+  /** Only warns if a backup that may have later writes is unusable. */
+  readonly acceptOlder?: boolean;
   /** Supplies the S3 settings and credentials. */
   readonly env: Variables;
   /** Later writes are skipped. Null restores everything. */
@@ -127,14 +137,13 @@ async function loadSource(options: RestoreSource, machine: Machine): Promise<Loa
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
   const own = { libraries: [], users: [], plain: null, from };
-  const place = await openTarget(from, disk, env);
+  const place = options.place ?? (await openTarget(from, disk, env));
   if (isBucket(from) || (await hasBackups(place))) {
-    const backup = await findBackupCovering(
-      place,
-      moment,
-      (problem) => options.logger.warn('Skipping a newer backup', { problem }),
-      options.cluster,
-    );
+    const onSkipped = (problem: string): void => {
+      if (options.acceptOlder !== true) throw olderBackupError(problem);
+      options.logger.warn('Skipping a newer backup', { problem });
+    };
+    const backup = await findBackupCovering(place, moment, onSkipped, options.cluster);
     if (backup.isForkUnknown) {
       options.logger.warn(
         'The restored data may include writes that a disaster recovery discarded',

@@ -3,17 +3,22 @@
 import { X509Certificate } from 'node:crypto';
 import {
   appendFileSync,
+  cpSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { createCa } from '../../../../src/cli/init/certificates.js';
+import { Deployment } from '../../../../src/cli/init/deployment.js';
+import { DeploymentDirectory } from '../../../../src/cli/init/directory.js';
 import { hasPrograms, run } from '../../../harness/programs.js';
+import { REPOSITORY } from '../../../harness/repository.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
 
@@ -61,12 +66,15 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
   });
 
   it('issues strictly valid certificates for one host and purpose each', async () => {
-    await changedBy('a.test,192.0.2.1,2001:db8::1');
+    await changedBy('Ann@a.test,192.0.2.1,root@2001:db8::1');
+    expect(files()['node-1/host']).toBe('Ann@a.test\n');
+    const anHourAgo = Math.floor(Date.now() / 1_000) - 3_600;
     for (const [file, flags, isValid] of [
       ['node-1/etc/atlasd.pem', '-purpose sslserver -verify_hostname a.test', true],
       ['node-2/etc/atlasd.pem', '-purpose sslclient -verify_ip 192.0.2.1', true],
       ['node-3/etc/atlasd.pem', '-verify_ip 2001:db8::1', true],
       ['node-3/etc/atlasd.pem', '-verify_hostname a.test', false],
+      ['admin/client.pem', `-attime ${anHourAgo}`, true],
       ['admin/client.pem', '-purpose sslclient', true],
       ['admin/client.pem', '-purpose sslserver', false],
     ] as const) {
@@ -80,6 +88,7 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
   it.each([
     ['a.test:6379', 'without a port'],
     ['10.0.0.256', 'not a host'],
+    ['a.test,-oX@b.test', 'invalid user name'],
     ['0.0.0.0', 'not a host'],
     ['a.test A.test', 'already the host of node-1'],
     ['a.test --client ../x', 'not a client name'],
@@ -89,6 +98,19 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
   ])('refuses "%s" and writes nothing', async (words, message) => {
     expect((await init(words)).error).toContain(message);
     expect(readdirSync(directory)).toEqual([]);
+  });
+
+  it('works with only the files of the container image', async () => {
+    const image = readFileSync(join(REPOSITORY, 'Dockerfile'), 'utf8')
+      .split(/^FROM /m)
+      .at(-1)!;
+    expect(image).toMatch(/apt-get install .* openssl/);
+    for (const [, name = ''] of image.matchAll(/^COPY (?:--from=build \/app\/)?(\S+)/gm)) {
+      if (name === 'node_modules') symlinkSync(join(REPOSITORY, name), pathOf(name));
+      else cpSync(join(REPOSITORY, name), pathOf(name), { recursive: true });
+    }
+    const result = await run(pathOf('bin/helios-cli'), ['init', 'a.test', '--dir', pathOf('out')]);
+    expect(result.code, result.output).toBe(0);
   });
 
   it('never overwrites a deployment, a host or a client', async () => {
@@ -139,6 +161,12 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     expect(await changedBy('rotate-passwords')).toEqual([]);
     const both = hashes();
     expect(both).toHaveLength(4);
+    for (const id of ['node-1', 'mail-1']) {
+      expect((await init('rotate-passwords --finish')).error).toContain(`not deployed to ${id}`);
+      const staged = new DeploymentDirectory(directory);
+      Deployment.open(staged).noteDeployed([id]);
+      staged.commit();
+    }
     expect(await changedBy('rotate-passwords --finish')).toEqual([
       'admin/profile.yaml',
       acl,
@@ -146,6 +174,8 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     ]);
     expect(hashes()).toEqual(both.filter((hash) => !old.includes(hash)));
     expect(files()[acl]).toContain('user shop off');
+    await changedBy('rotate-passwords');
+    expect((await init('rotate-passwords --finish')).error).toContain('not deployed');
   });
 });
 

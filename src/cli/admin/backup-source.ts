@@ -1,0 +1,56 @@
+// Opens the --from of the subcommands that read backups. A deployment directory stands for the
+// backups of its cluster, wherever they are.
+
+import { basename, dirname } from 'node:path';
+import { systemDisk } from '../../platform/disk.js';
+import { hasBackups, noBackupsError } from '../../store/backup/catalogue.js';
+import { isBackupName } from '../../store/backup/names.js';
+import { isBucket, openTarget } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
+import { DeploymentDirectory, STATE_FILE } from '../init/directory.js';
+import { CliError } from './errors.js';
+import type { CliSession } from './session.js';
+
+/** Calls `onUnreachable` for each host whose backups are missing from the location. */
+export async function withBackupSource<T>(
+  session: CliSession,
+  from: string,
+  use: (place: BackupTarget) => Promise<T>,
+  onUnreachable = (problem: string): void => session.terminal.error(`Warning: ${problem}`),
+): Promise<T> {
+  const only = isBackupName(basename(from)) ? basename(from) : '';
+  const directory = new DeploymentDirectory(only === '' ? from : dirname(from));
+  if (!directory.has(STATE_FILE)) return use(await openTarget(from, systemDisk, session.variable));
+  const { bucketVariables, readNodeFolders } = await import('../deploy/node-folder.js');
+  const { HostBackups } = await import('../deploy/host-backups.js');
+  const nodes = readNodeFolders(directory).filter(({ backupTo }) => backupTo !== '');
+  const bucket = nodes.find(({ backupTo }) => isBucket(backupTo));
+  const useIfFilled = async (place: BackupTarget): Promise<T> => {
+    if (!(await hasBackups(place))) throw await noBackupsError(place);
+    return use(place);
+  };
+  if (bucket !== undefined) {
+    if (nodes.some(({ backupTo }) => backupTo !== bucket.backupTo)) {
+      throw new CliError(
+        'the nodes have different values of backup_to; pass one of them to --from',
+      );
+    }
+    const own = bucketVariables(bucket);
+    // Two sets of credentials must not mix.
+    const variable = (name: string) =>
+      own[name] ?? (own.AWS_ACCESS_KEY_ID ? undefined : session.variable(name));
+    return useIfFilled(
+      await openTarget(bucket.backupTo.replace(/\/*$/, `/${only}`), systemDisk, variable),
+    );
+  }
+  const place = new HostBackups(from.replace(/(?<=.)\/+$/, ''));
+  try {
+    for (const node of nodes) await place.addHost(node, only);
+    if (only === '' || !(await hasBackups(place))) {
+      for (const problem of place.unreachable) onUnreachable(problem);
+    }
+    return await useIfFilled(place);
+  } finally {
+    place.close();
+  }
+}

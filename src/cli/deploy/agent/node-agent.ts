@@ -1,0 +1,184 @@
+// Answers the calls that concern one node. protocol.ts describes them.
+
+import { existsSync, rmSync } from 'node:fs';
+import {
+  BACKUP_DROP_IN,
+  type CallHandlers,
+  type DesiredNode,
+  type FileSet,
+  type HostFacts,
+  type NodeCalls,
+  type PendingChanges,
+  type ProgramResult,
+  type RestartOptions,
+  type RestartResult,
+  type RollbackResult,
+  type ServiceState,
+  UNIT_DIRECTORY,
+} from '../protocol.js';
+import { ownerOf, prepareBackupDirectory } from './backup-directory.js';
+import { hasUnfinishedService, Installation } from './installation.js';
+import {
+  installedVersion,
+  linkTarget,
+  pruneReleases,
+  publishRelease,
+  releasePath,
+  unpackRelease,
+} from './releases.js';
+import { asServiceUser, createAccount, findAccount, takenUserIds } from './service-user.js';
+import { outputOf, readBase64, runProgram } from './system.js';
+import { recentLog, removeSharedDropIn, restartService, serviceState } from './systemd.js';
+import { Trial } from './trial.js';
+
+/** Programs that the agent needs, with the packages that contain them. */
+const REQUIRED_PROGRAMS = { systemctl: 'systemd', setpriv: 'util-linux', useradd: 'passwd' };
+
+export class NodeAgent implements CallHandlers<NodeCalls> {
+  readonly trial: Trial;
+  readonly createUser = createAccount;
+  readonly #node: DesiredNode;
+  readonly #installation: Installation;
+
+  constructor(node: DesiredNode) {
+    this.#node = node;
+    this.#installation = new Installation(node);
+    this.trial = new Trial(node, this.#installation.obsoleteFiles);
+  }
+
+  async inspect(): Promise<HostFacts> {
+    const { service, release, backupDirectory } = this.#node;
+    const problems = this.#installation
+      .foreignFiles()
+      .map(
+        (path) =>
+          `${path} was edited on this host, or belongs to another node. ` +
+          "Copy it into the node's folder, or move it away",
+      );
+    for (const [program, source] of Object.entries(REQUIRED_PROGRAMS)) {
+      const { status } = await runProgram(['sh', '-c', `command -v ${program}`]);
+      if (status !== 0) problems.push(`${program} is missing. Install the package ${source}`);
+    }
+    if (this.trial.command[0] !== service) {
+      problems.push(
+        `the unit would not run the deployed program. Begin ExecStart with ${service}, without a path`,
+      );
+    }
+    return {
+      problems,
+      userId: (await findAccount())?.uid ?? null,
+      takenUserIds: await takenUserIds(),
+      backupOwner: await ownerOf(backupDirectory),
+      hasRelease: existsSync(releasePath(release)),
+      version: installedVersion(service),
+      previousVersion: this.#installation.undo?.version ?? installedVersion(service),
+      baseline: this.#installation.baseline,
+    };
+  }
+
+  async changes(): Promise<PendingChanges> {
+    return this.#installation.changes(await serviceGroup());
+  }
+
+  state(): Promise<ServiceState> {
+    return serviceState(this.#node.service);
+  }
+
+  async addRelease(archive: string, isTemporary: boolean): Promise<void> {
+    unpackRelease(archive, this.trial.uploadDirectory);
+    if (!isTemporary) await publishRelease(this.trial.uploadDirectory, this.#node.release);
+  }
+
+  checkConfig(): Promise<ProgramResult> {
+    return this.trial.checkConfig();
+  }
+
+  async prepareBackupDirectory(path: string, isDryRun: boolean): Promise<boolean> {
+    const { backupDirectory, files } = this.#node;
+    const wasMissing = path === backupDirectory && !existsSync(path);
+    const hasChanged = await prepareBackupDirectory(path, isDryRun);
+    // ReadWritePaths skips a directory that is missing at the start, so the service must restart.
+    const isDropInCurrent = readBase64(BACKUP_DROP_IN) === files[BACKUP_DROP_IN];
+    if (wasMissing && hasChanged && !isDryRun && isDropInCurrent) rmSync(BACKUP_DROP_IN);
+    return hasChanged;
+  }
+
+  runCli(args: readonly string[], profile: FileSet): Promise<ProgramResult> {
+    return this.trial.runCli(args, profile);
+  }
+
+  async copyData(from: string, to: string): Promise<void> {
+    const copy = 'umask 077 && mkdir -p "$2.partial" && cp -RT "$1" "$2.partial"';
+    const script = `${copy} && sync --file-system "$2.partial" && mv "$2.partial" "$2"`;
+    const command = [...(await asServiceUser()), 'sh', '-c', script, 'sh', from, to];
+    const { status, error } = await runProgram(command);
+    if (status !== 0) throw new Error(`cannot copy ${from}: ${error}`);
+  }
+
+  async reload(): Promise<number> {
+    await this.#install();
+    const signalledAt = Date.now();
+    await outputOf('systemctl', 'reload', this.#node.service);
+    return signalledAt;
+  }
+
+  async restart(options: RestartOptions): Promise<RestartResult> {
+    await this.#install();
+    this.#limitRollback(options);
+    this.#installation.updateUndo({ needsRestart: true, hasRestarted: true });
+    const { state, pid } = await restartService(this.#node.service, options.timeoutMs);
+    if (state === 'stopped') return { outcome: 'failed', rollback: await this.rollBack(options) };
+    this.#installation.updateUndo({ needsRestart: false });
+    return { outcome: state === 'running' ? 'started' : 'loading', pid };
+  }
+
+  async rollBack(options: RestartOptions): Promise<RollbackResult> {
+    const { service } = this.#node;
+    const { wasRunning, hasRestarted, link, files } = this.#installation.undo!;
+    const log = hasRestarted ? await recentLog(service) : '';
+    const isNew = files[`${UNIT_DIRECTORY}/${service}.service`] === null;
+    const mustRestart = hasRestarted || (await this.state()).state === 'stopped';
+    if (mustRestart) await runProgram(['systemctl', 'stop', service]);
+    if (isNew) await runProgram(['systemctl', 'disable', '--quiet', service]);
+    this.#limitRollback(options);
+    this.#installation.restore(await serviceGroup());
+    await outputOf('systemctl', 'daemon-reload');
+    let isRestored = true;
+    if (!mustRestart) await outputOf('systemctl', 'reload', service);
+    else if (wasRunning) {
+      isRestored = (await restartService(service, options.timeoutMs)).state !== 'stopped';
+    }
+    this.commit();
+    return { log, isRestored, keptProgram: !isNew && linkTarget(service) !== link };
+  }
+
+  commit(): void {
+    this.#installation.commit();
+  }
+
+  updateBaseline(): void {
+    this.#installation.updateBaseline();
+  }
+
+  async cleanUp(): Promise<readonly string[]> {
+    // A rollback of the host's other node would need its previous release and the shared drop-in.
+    if (hasUnfinishedService()) return [];
+    pruneReleases(this.#node.release);
+    return removeSharedDropIn();
+  }
+
+  async #install(): Promise<void> {
+    const { state } = await this.state();
+    this.#installation.install(await serviceGroup(), state !== 'stopped');
+    await outputOf('systemctl', 'daemon-reload');
+    await outputOf('systemctl', 'enable', '--quiet', this.#node.service);
+  }
+
+  #limitRollback({ mayRevertProgram }: RestartOptions): void {
+    if (!mayRevertProgram) this.#installation.updateUndo({ mayRevertProgram });
+  }
+}
+
+async function serviceGroup(): Promise<number> {
+  return (await findAccount())?.gid ?? 0;
+}

@@ -1,0 +1,138 @@
+// The backup steps of a deployment. They run on the hosts, as the service user.
+
+import { numberIn } from '../../diagnostics/cluster-view.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { CliError } from '../admin/errors.js';
+import { LOCAL_BACKUPS } from '../init/templates.js';
+import type { LiveNode } from './cluster-probe.js';
+import { dataDirectoryOf } from './preflight.js';
+import { type FileSet, SERVICE_USER } from './protocol.js';
+import { type DeployRun, forEachNode, type TargetNode } from './run.js';
+
+interface ListedBackup {
+  readonly backup: string;
+  readonly cluster: string;
+  readonly timeline: string;
+  readonly index: number;
+}
+
+const SKIP_ADVICE = 'To deploy without backups, add --skip-backup';
+
+export class DeployBackups {
+  readonly #run: DeployRun;
+  readonly #stores: readonly TargetNode[];
+  readonly #scheduled: readonly TargetNode[];
+  readonly #listed = new Map<TargetNode, readonly ListedBackup[]>();
+
+  constructor(run: DeployRun, stores: readonly TargetNode[]) {
+    this.#run = run;
+    this.#stores = run.options.skipsBackups ? [] : stores;
+    this.#scheduled = this.#stores.filter(({ backupTo }) => backupTo !== '');
+  }
+
+  /** Checks that every node can write backups, and read those of the others. */
+  checkLocations(): Promise<void> {
+    const { isDryRun } = this.#run.options;
+    return forEachNode(this.#scheduled, async (node) => {
+      const { id, link, backupDirectory: directory, backupTo } = node;
+      if (directory !== '' && (await link.call('prepareBackupDirectory', directory, isDryRun))) {
+        this.#run.say(
+          `${id}: ${isDryRun ? 'would give' : 'gave'} ${directory} to the user ${SERVICE_USER}`,
+        );
+        if (isDryRun) return;
+      }
+      const { status, out, error } = await link.call(
+        'runCli',
+        ['--json', 'backup', 'check', `--to=${backupTo}`],
+        {},
+      );
+      const advice =
+        directory === ''
+          ? `Check the credentials in ${id}/etc/backup.env`
+          : `The user ${SERVICE_USER} must own the backups, and needs the same ID on all hosts that share them`;
+      if (status !== 0)
+        throw new CliError(`backup_to is unusable: ${error}\n${advice}. ${SKIP_ADVICE}`);
+      this.#listed.set(node, JSON.parse(out));
+    });
+  }
+
+  /** The backup gets its own folder, which retention and the new version's log never touch. */
+  async beforeUpgrade(): Promise<void> {
+    const { release, cluster, options, say } = this.#run;
+    const folder = `before-${release.version.split('+')[0]}`;
+    for (const node of this.#stores) {
+      const { id, link, settings, backupTo, backupDirectory } = node;
+      const data = `${dataDirectoryOf(settings)}/appendonlydir`;
+      if (!(await link.call('changes')).program || !(await link.call('exists', data))) continue;
+      const isOffline =
+        !(await cluster.isServing()) && (await link.call('state')).state === 'stopped';
+      const configured = isOffline ? backupDirectory : backupTo;
+      const target = `${(configured || LOCAL_BACKUPS).replace(/\/+$/, '')}/${folder}`;
+      say(`${id}: ${options.isDryRun ? 'would back' : 'backing'} up to ${target}`);
+      if (options.isDryRun) return;
+      if (configured === '') await link.call('prepareBackupDirectory', LOCAL_BACKUPS, false);
+      if (isOffline) {
+        await link.call(
+          'copyData',
+          data,
+          `${target}/${id}-${isoTime(Date.now()).replaceAll(':', '')}`,
+        );
+        continue;
+      }
+      return this.#load(node, await this.#create(node, target));
+    }
+  }
+
+  /** Verifies the newest backup of the cluster, and takes the first one if there is none. */
+  async verify({ info }: LiveNode): Promise<void> {
+    const [first] = this.#scheduled;
+    if (first === undefined) return;
+    const [newest] = [...this.#listed]
+      .flatMap(([node, backups]) => backups.map((backup) => ({ ...backup, node })))
+      .filter(
+        ({ cluster, timeline }) =>
+          cluster === info.get('raft_cluster_id') && timeline === info.get('raft_timeline'),
+      )
+      .sort((a, b) => b.index - a.index);
+    if (newest !== undefined && info.get('backup_overdue') !== '1') {
+      return this.#load(newest.node, newest.backup);
+    }
+    this.#run.say(`${first.id}: backing up to ${first.backupTo}`);
+    await this.#load(first, await this.#create(first, first.backupTo));
+    // On shared storage, the other hosts must be able to read it.
+    await this.checkLocations();
+  }
+
+  async #create(node: TargetNode, target: string): Promise<string> {
+    const args = ['--json', 'backup', 'create', `--to=${target}`];
+    return JSON.parse(await runBackupCommand(node, args, this.#run.cluster.profileFiles)).backup;
+  }
+
+  /** Loading a backup takes as much memory as the running node uses. */
+  async #load(node: TargetNode, backup: string): Promise<void> {
+    const { cluster, say, warn } = this.#run;
+    const status = await cluster.status(node);
+    const needed = typeof status === 'string' ? 0 : 2 * numberIn(status.info, 'used_memory_rss');
+    if ((await node.link.call('freeMemory')) < needed) {
+      warn(
+        `${node.id} has too little free memory to load ${backup}. Run "helios-cli backup verify" elsewhere`,
+      );
+      return;
+    }
+    say(
+      `${node.id}: ${await runBackupCommand(node, ['backup', 'verify', `--from=${backup}`], {})}`,
+    );
+  }
+}
+
+async function runBackupCommand(
+  { id, link }: TargetNode,
+  args: readonly string[],
+  profile: FileSet,
+): Promise<string> {
+  const { status, out, error } = await link.call('runCli', args, profile);
+  if (status === 0) return out;
+  throw new CliError(
+    `${id}: helios-cli ${args.join(' ')} failed: ${[error, out].join(' ').trim()}\n${SKIP_ADVICE}`,
+  );
+}

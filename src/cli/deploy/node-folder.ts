@@ -1,0 +1,94 @@
+// Turns a node's folder in the deployment directory into the files that its host should have.
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { reasonOf } from '../../base/errors.js';
+import { isBucket } from '../../store/backup/open-target.js';
+import { atlasSettings } from '../../store/settings/atlas-settings.js';
+import { CliError } from '../admin/errors.js';
+import { Deployment, type NodeLogin } from '../init/deployment.js';
+import type { DeploymentDirectory } from '../init/directory.js';
+import { NodeSettings } from './node-settings.js';
+import {
+  BACKUP_DROP_IN,
+  CONFIG_DIRECTORY,
+  configFileOf,
+  type DesiredNode,
+  SERVICE_HOME,
+  textIn,
+  UNIT_DIRECTORY,
+} from './protocol.js';
+import {
+  backupDirectoryDropIn,
+  directiveValues,
+  parseEnvironment,
+  SHARED_DROP_INS,
+} from './units.js';
+
+const BUCKET_ENVIRONMENT_FILE = `${CONFIG_DIRECTORY}/backup.env`;
+
+export interface NodeFolder extends NodeLogin, Omit<DesiredNode, 'release'> {
+  readonly isStore: boolean;
+  readonly settings: NodeSettings;
+  /** A directory on the host, or a bucket. Empty without scheduled backups. */
+  readonly backupTo: string;
+}
+
+/** Store nodes come first. Throws CliError. */
+export function readNodeFolders(directory: DeploymentDirectory): NodeFolder[] {
+  return Deployment.open(directory).logins.map((node) => {
+    try {
+      return readNodeFolder(join(directory.path, node.id), node);
+    } catch (error) {
+      throw new CliError(`${node.id}: ${reasonOf(error)}`);
+    }
+  });
+}
+
+export function bucketVariables({ files }: NodeFolder): Record<string, string> {
+  return parseEnvironment(textIn(files, BUCKET_ENVIRONMENT_FILE));
+}
+
+function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
+  const isStore = node.id.startsWith('node-');
+  const service = isStore ? 'helios-atlasd' : 'helios-smtp';
+  const unit = `${UNIT_DIRECTORY}/${service}.service`;
+  const files = Object.fromEntries([
+    ...readTree(join(path, 'etc'), CONFIG_DIRECTORY),
+    ...readTree(join(path, 'systemd'), UNIT_DIRECTORY),
+  ]);
+  const put = (name: string, text: string): void => {
+    files[name] = Buffer.from(text).toString('base64');
+  };
+  for (const name of [configFileOf(service), unit]) {
+    if (!(name in files)) throw new Error(`its folder has no file for ${name}`);
+  }
+  for (const name of Object.keys(files).filter((each) => each.includes(`/${SHARED_DROP_INS}/`))) {
+    if (name.endsWith('.conf')) put(unit, `${textIn(files, unit)}\n${textIn(files, name)}`);
+    delete files[name];
+  }
+  if (directiveValues(textIn(files, unit), 'User').length === 0) {
+    throw new Error(`${service}.service would run as root. Copy it from examples/systemd`);
+  }
+  const settings = new NodeSettings(service, files);
+  const target = isStore ? settings.value(atlasSettings.backupTo) : '';
+  const backupDirectory = target === '' || isBucket(target) ? '' : resolve(SERVICE_HOME, target);
+  if (/^\/(?:home|root|tmp|var\/tmp)(?:\/|$)/.test(backupDirectory)) {
+    throw new Error('backup_to: the service cannot use home or temporary directories');
+  }
+  if (backupDirectory !== '') put(BACKUP_DROP_IN, backupDirectoryDropIn(backupDirectory));
+  else if (target !== '')
+    put(BACKUP_DROP_IN, `[Service]\nEnvironmentFile=-${BUCKET_ENVIRONMENT_FILE}\n`);
+  const identity = readFileSync(join(path, 'identity'), 'utf8').trim();
+  const backupTo = backupDirectory || target;
+  return { ...node, isStore, service, identity, files, settings, backupTo, backupDirectory };
+}
+
+/** Follows links, and omits hidden files and the backup files of editors. */
+function readTree(source: string, target: string): [path: string, contents: string][] {
+  if (!statSync(source).isDirectory()) return [[target, readFileSync(source, 'base64')]];
+  return readdirSync(source)
+    .filter((name) => !/^\.|~$/.test(name))
+    .sort()
+    .flatMap((name) => readTree(join(source, name), `${target}/${name}`));
+}

@@ -1,0 +1,191 @@
+// Checks and prepares all hosts before any service is changed.
+
+import { resolve } from 'node:path';
+import { formatDuration } from '../../base/quantities.js';
+import { atlasSettings } from '../../store/settings/atlas-settings.js';
+import { CliError } from '../admin/errors.js';
+import { HostLink } from './host-link.js';
+import type { NodeFolder } from './node-folder.js';
+import { NodeSettings } from './node-settings.js';
+import { configFileOf, type HostFacts, SERVICE_HOME, SERVICE_USER } from './protocol.js';
+import { compareVersions } from './release.js';
+import { type DeployRun, forEachNode, settleMsOf, type TargetNode, waitOut } from './run.js';
+
+const CLOCK_OFFSET_MS_MAX = 30_000;
+/** Distributions allocate system users from 100 upwards and from 999 downwards. */
+const PREFERRED_USER_ID = 637;
+
+/** Reports the problems of all hosts together. Adds each connection to `links`. */
+export async function connectHosts(
+  run: DeployRun,
+  folders: readonly NodeFolder[],
+  links: HostLink[],
+): Promise<TargetNode[]> {
+  const nodes: TargetNode[] = [];
+  // One host at a time: ssh may prompt, and concurrent runs take their locks in the same order.
+  let turn: Promise<unknown> = Promise.resolve();
+  await forEachNode(folders, (folder) => {
+    const connected = turn.then(async () => {
+      run.say(`${folder.id}: checking ${folder.login}`);
+      const link = await HostLink.open(folder.login);
+      links.push(link);
+      link.onSlowCall = (ms) => run.say(`${folder.id}: still working after ${formatDuration(ms)}`);
+      nodes.push(await inspectHost(run, folder, link));
+    });
+    turn = connected.catch(() => {});
+    return connected;
+  });
+  await forEachNode(nodes, async (node) => {
+    refuseConflictingFiles(node, run.folders);
+    await refuseDowngrade(run, node);
+  });
+  return nodes;
+}
+
+async function inspectHost(
+  run: DeployRun,
+  folder: NodeFolder,
+  link: HostLink,
+): Promise<TargetNode> {
+  const { id, service, identity, files } = folder;
+  const backupDirectory = run.options.skipsBackups ? '' : folder.backupDirectory;
+  const desired = { service, identity, files, backupDirectory, release: run.release.id };
+  const obstacle = await waitOut(run, id, settleMsOf(run), async () =>
+    (await link.call('claim', desired)) ? '' : 'another deployment is still at work on this host',
+  );
+  if (obstacle !== '') throw new CliError(`${obstacle}. Try again when it has finished`);
+  const facts = await link.call('inspect');
+  const previous =
+    configFileOf(service) in facts.baseline ? new NodeSettings(service, facts.baseline) : null;
+  if (previous !== null) run.cluster.addAddress(folder, previous);
+  const node = { ...folder, link, facts, previous };
+  const problems = [
+    ...facts.problems,
+    ...(await clockProblems(link)),
+    ...(await movedDataProblems(node)),
+  ];
+  if (problems.length > 0) throw new CliError(problems.join('\n'));
+  return node;
+}
+
+async function clockProblems(link: HostLink): Promise<string[]> {
+  const sentAt = Date.now();
+  const hostTime = await link.call('now');
+  const offset = Math.max(sentAt - hostTime, hostTime - Date.now());
+  if (offset <= CLOCK_OFFSET_MS_MAX) return [];
+  const direction = hostTime < sentAt ? 'behind' : 'ahead of';
+  return [
+    `its clock is ${formatDuration(offset)} ${direction} this machine's. Synchronize both: timedatectl set-ntp true`,
+  ];
+}
+
+export function dataDirectoryOf(settings: NodeSettings): string {
+  return resolve(SERVICE_HOME, settings.value(atlasSettings.dataDir));
+}
+
+/** A single node that starts on a new directory would serve an empty data set. */
+async function movedDataProblems({
+  isStore,
+  previous,
+  settings,
+  link,
+}: TargetNode): Promise<string[]> {
+  if (!isStore || previous === null) return [];
+  const from = dataDirectoryOf(previous);
+  const to = dataDirectoryOf(settings);
+  const hasData = (path: string): Promise<boolean> => link.call('exists', `${path}/appendonlydir`);
+  if (from === to || !(await hasData(from))) return [];
+  // A copy that was made while the node ran lacks its later writes.
+  if ((await hasData(to)) && (await link.call('state')).state === 'stopped') return [];
+  return [
+    `data_dir is now ${to}, but the data is in ${from}. Stop this node, move the data, and deploy it by name`,
+  ];
+}
+
+function refuseConflictingFiles(node: NodeFolder, folders: readonly NodeFolder[]): void {
+  for (const other of folders.filter(({ host }) => host === node.host)) {
+    const path = Object.keys(other.files).find(
+      (each) => each in node.files && node.files[each] !== other.files[each],
+    );
+    if (path === undefined) continue;
+    throw new CliError(
+      `${other.id} installs a different ${path} on the same host. Make the files equal`,
+    );
+  }
+}
+
+async function refuseDowngrade(run: DeployRun, node: TargetNode): Promise<void> {
+  const { version } = run.release;
+  if (!node.isStore || compareVersions(node.facts.version, version) <= 0) return;
+  if (await hasMemberUpTo(run, node, version)) return;
+  throw new CliError(
+    `it has Helios ${node.facts.version}, whose data ${version} may not open. Upgrade helios-cli on this machine`,
+  );
+}
+
+/** True if another member runs `version` or an older one, and so holds the feature level down. */
+export async function hasMemberUpTo(
+  { cluster, folders }: DeployRun,
+  node: NodeFolder,
+  version: string,
+): Promise<boolean> {
+  const name = memberIdOf(node);
+  for (const other of folders.filter(({ id, isStore }) => isStore && id !== node.id)) {
+    const view = await cluster.view(other);
+    if (typeof view === 'string' || !view.members.some(({ id }) => id === name)) continue;
+    return view.members.some(({ id, info, isConnected }) => {
+      const running = info?.get('helios_version');
+      return (
+        id !== name &&
+        isConnected &&
+        running !== undefined &&
+        compareVersions(running, version) <= 0
+      );
+    });
+  }
+  return false;
+}
+
+export function memberIdOf({ settings }: NodeFolder): string {
+  return settings.value(atlasSettings.raftNodeId);
+}
+
+/** Shared backup storage needs the same ID on every host. */
+export function chooseUserId(
+  hosts: readonly Pick<HostFacts, 'userId' | 'takenUserIds' | 'backupOwner'>[],
+): number {
+  const taken = new Set(
+    hosts.flatMap(({ userId, takenUserIds }) => (userId === null ? takenUserIds : [])),
+  );
+  const established = [
+    ...hosts.map(({ backupOwner }) => backupOwner),
+    ...hosts.map(({ userId }) => userId),
+  ];
+  let id = established.find((each) => each !== null && !taken.has(each)) ?? PREFERRED_USER_ID;
+  while (taken.has(id)) id++;
+  return id;
+}
+
+/** Creates the service user, copies the package, and validates each configuration. */
+export async function prepareHosts(run: DeployRun, nodes: readonly TargetNode[]): Promise<void> {
+  const { release, options } = run;
+  const userId = chooseUserId(nodes.map(({ facts }) => facts));
+  for (const { id, link } of nodes.filter(({ facts }) => facts.userId === null)) {
+    run.say(
+      `${id}: ${options.isDryRun ? 'would create' : 'creating'} the user ${SERVICE_USER} with ID ${userId}`,
+    );
+    if (!options.isDryRun) await link.call('createUser', userId);
+  }
+  await forEachNode(nodes, async ({ id, link, facts }) => {
+    if (!facts.hasRelease) {
+      run.say(
+        `${id}: copying Helios ${release.version}${options.isDryRun ? ' for the checks' : ''}`,
+      );
+      await link.call('addRelease', release.archive, options.isDryRun);
+    }
+    const { status, error } = await link.call('checkConfig');
+    if (status !== 0)
+      throw new CliError(`the user ${SERVICE_USER} cannot use this configuration:\n${error}`);
+    for (const line of error.split('\n').filter(Boolean)) run.warn(`${id}: ${line}`);
+  });
+}

@@ -1,0 +1,153 @@
+// The calls from the workstation to the agent that runs as root on a host. Requests and replies are
+// lines of JSON on one ssh connection.
+
+import type { StoredFile } from '../../store/backup/target.js';
+
+export const SERVICES = ['helios-atlasd', 'helios-smtp'] as const;
+export type ServiceName = (typeof SERVICES)[number];
+
+export const SERVICE_USER = 'helios';
+export const SERVICE_HOME = '/var/lib/helios';
+export const CONFIG_DIRECTORY = '/etc/helios';
+export const UNIT_DIRECTORY = '/etc/systemd/system';
+export const BACKUP_DROP_IN = `${UNIT_DIRECTORY}/helios-atlasd.service.d/backup-to.conf`;
+export const USERS_FILE = `${CONFIG_DIRECTORY}/users.acl`;
+/** Where systemd looks for programs. */
+export const SERVICE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+/** Precedes each reply, because a login script may print to the same stream. */
+export const REPLY_MARK = 'helios-agent:';
+/** The workstation sends an empty line this often. An agent that hears nothing exits. */
+export const KEEPALIVE_MS = 5_000;
+
+export function configFileOf(service: ServiceName): string {
+  return `${CONFIG_DIRECTORY}/${service.replace('helios-', '')}.yaml`;
+}
+
+/** File contents in base64, by path. */
+export type FileSet = Readonly<Record<string, string>>;
+
+export function textIn(files: FileSet, path: string): string {
+  return Buffer.from(files[path] ?? '', 'base64').toString();
+}
+
+/** What a host should run. */
+export interface DesiredNode {
+  readonly service: ServiceName;
+  /** Unique among all deployments. */
+  readonly identity: string;
+  /** The package's version and a hash of its files. */
+  readonly release: string;
+  readonly files: FileSet;
+  /** Empty unless the node writes backups to a directory. */
+  readonly backupDirectory: string;
+}
+
+export interface ServiceState {
+  readonly state: 'running' | 'starting' | 'stopped';
+  readonly pid: number;
+}
+
+export interface HostFacts {
+  /** Reasons not to deploy, each with its remedy. */
+  readonly problems: readonly string[];
+  /** The ID of the service user; null if the user does not exist. */
+  readonly userId: number | null;
+  readonly takenUserIds: readonly number[];
+  /** Null if the backup directory is missing, or belongs to root. */
+  readonly backupOwner: number | null;
+  readonly hasRelease: boolean;
+  /** The version that the service would start now; empty if there is none. */
+  readonly version: string;
+  /** The version that a rollback would return to. */
+  readonly previousVersion: string;
+  /** The configuration and the users of the last finished deployment; empty before the first. */
+  readonly baseline: FileSet;
+}
+
+export interface PendingChanges {
+  readonly files: readonly string[];
+  readonly program: boolean;
+  /** The program, a unit or an environment file differs from what the process started with. */
+  readonly needsRestart: boolean;
+  /** How far an interrupted deployment got; null if there is none. */
+  readonly unfinished: 'installed' | 'restarted' | null;
+}
+
+export interface ProgramResult {
+  readonly status: number;
+  readonly out: string;
+  readonly error: string;
+}
+
+export interface RestartOptions {
+  readonly timeoutMs: number;
+  /** False if the feature level may rise, so that the previous program could not start again. */
+  readonly mayRevertProgram: boolean;
+}
+
+export interface RollbackResult {
+  /** The end of the service's log. */
+  readonly log: string;
+  readonly keptProgram: boolean;
+  /** False if the service ran before the deployment, and does not start with its previous files. */
+  readonly isRestored: boolean;
+}
+
+export type RestartResult =
+  | { readonly outcome: 'started' | 'loading'; readonly pid: number }
+  | { readonly outcome: 'failed'; readonly rollback: RollbackResult };
+
+/** The calls that need a claimed node. Each runs to its end even if the connection is lost. */
+export interface NodeCalls {
+  inspect(): HostFacts;
+  changes(): PendingChanges;
+  state(): ServiceState;
+  createUser(id: number): void;
+  /** `archive` is a gzipped FileSet, in base64. A temporary release is removed with the agent. */
+  addRelease(archive: string, isTemporary: boolean): void;
+  /** Runs the new program with -check-config on a copy of the new files, as the service user. */
+  checkConfig(): ProgramResult;
+  /** Returns true if the directory had to be created, or given to the service user. */
+  prepareBackupDirectory(path: string, isDryRun: boolean): boolean;
+  /** Runs the new helios-cli with the service's user and environment. */
+  runCli(args: readonly string[], profile: FileSet): ProgramResult;
+  copyData(from: string, to: string): void;
+  /** Installs the files, and signals the service. Returns the host's time just before the signal. */
+  reload(): number;
+  /** Installs the files, and restarts the service. Rolls back if it does not start. */
+  restart(options: RestartOptions): RestartResult;
+  rollBack(options: RestartOptions): RollbackResult;
+  /** Makes the installed files the ones that a later rollback returns to. */
+  commit(): void;
+  updateBaseline(): void;
+  /** Removes what nothing uses any more. Returns warnings. */
+  cleanUp(): readonly string[];
+}
+
+export interface HostCalls {
+  now(): number;
+  freeMemory(): number;
+  exists(path: string): boolean;
+  /** Locks the service until the agent exits. False if another agent holds the lock. */
+  claim(node: DesiredNode): boolean;
+  /** Gives up root, which may have no access to network storage. */
+  becomeServiceUser(): void;
+  backupFolders(directory: string): readonly string[];
+  backupFiles(directory: string): readonly StoredFile[];
+  /** Returns base64. */
+  read(path: string, position: number, length: number): string;
+}
+
+export interface AgentCalls extends HostCalls, NodeCalls {}
+
+export type CallHandlers<Calls> = {
+  [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => infer Result
+    ? (...args: Args) => Result | Promise<Result>
+    : never;
+};
+
+export interface AgentReply {
+  readonly result?: unknown;
+  readonly error?: string;
+}

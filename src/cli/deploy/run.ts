@@ -1,0 +1,85 @@
+// What the steps of one deployment share.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CliError } from '../admin/errors.js';
+import type { ClusterProbe } from './cluster-probe.js';
+import type { HostLink } from './host-link.js';
+import type { NodeFolder } from './node-folder.js';
+import type { NodeSettings } from './node-settings.js';
+import type { HostFacts } from './protocol.js';
+import type { PackedRelease } from './release.js';
+
+/** How long a node may take for a step that does not depend on the size of the data. */
+const SETTLE_MS = 30_000;
+const POLL_MS = 250;
+const PROGRESS_MS = 10_000;
+
+export interface DeployOptions {
+  /** Empty for all nodes. */
+  readonly ids: readonly string[];
+  readonly isDryRun: boolean;
+  readonly skipsBackups: boolean;
+  readonly allowsLowMaxmemory: boolean;
+  /** How long a node may take to load its data, and to catch up. */
+  readonly timeoutMs: number;
+}
+
+/** A node of this run, whose host is connected and locked. */
+export interface TargetNode extends NodeFolder {
+  readonly link: HostLink;
+  readonly facts: HostFacts;
+  /** The settings of the last finished deployment; null before the first. */
+  readonly previous: NodeSettings | null;
+}
+
+export interface DeployRun {
+  readonly options: DeployOptions;
+  readonly release: PackedRelease;
+  /** All nodes of the directory, including those that this run leaves out. */
+  readonly folders: readonly NodeFolder[];
+  readonly cluster: ClusterProbe;
+  say(line: string): void;
+  warn(line: string): void;
+}
+
+/** A node rejected its change, and has its previous files again. */
+export class RolledBackError extends CliError {}
+
+/** Polls until `obstacle` returns ''. After the timeout, returns the last obstacle instead. */
+export async function waitOut(
+  { say }: DeployRun,
+  subject: string,
+  timeoutMs: number,
+  obstacle: () => Promise<string>,
+): Promise<string> {
+  const startedAt = performance.now();
+  let reportedAt = startedAt;
+  for (;;) {
+    const found = await obstacle();
+    const now = performance.now();
+    if (found === '' || now - startedAt >= timeoutMs) return found;
+    if (now - reportedAt >= PROGRESS_MS) {
+      reportedAt = now;
+      say(`${subject}: waiting: ${found}`);
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+export function settleMsOf({ options }: DeployRun): number {
+  return Math.min(SETTLE_MS, options.timeoutMs);
+}
+
+/** Runs `step` for all nodes at once. Rejects with all failures, each under its node's ID. */
+export async function forEachNode<Node extends NodeFolder>(
+  nodes: readonly Node[],
+  step: (node: Node) => Promise<void>,
+): Promise<void> {
+  const results = await Promise.allSettled(nodes.map(step));
+  const problems = results.flatMap((result, at) => {
+    if (result.status === 'fulfilled') return [];
+    if (!(result.reason instanceof CliError)) throw result.reason;
+    return result.reason.message.split('\n').map((line) => `${nodes[at]!.id}: ${line}`);
+  });
+  if (problems.length > 0) throw new CliError(problems.join('\n'));
+}

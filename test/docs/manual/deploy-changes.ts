@@ -1,0 +1,101 @@
+// Deploys good and bad changes to the cluster of production.test.ts.
+
+import { expect, it } from 'vitest';
+import { MAIL_HOST, NO_FAILURES, type ProductionSite, STORE_HOSTS } from './production-site.js';
+
+export function testDeployChanges(siteOf: () => ProductionSite): void {
+  it('changes nothing in a second run', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    expect(await site.deploy(0)).toMatch(/is intact.*Nothing to change/s);
+    expect(await site.fingerprint()).toBe(before);
+  });
+
+  it('applies each kind of setting, and restarts the leader last', async () => {
+    const site = siteOf();
+    await site.run('helios-cli call CONFIG SET maxmemory 400mb lfu-log-factor 7');
+    await site.setOnStores({ maxmemory: '500mb', maxclients: 900, metrics_port: '127.0.0.1:9191' });
+    const mailPid = await site.pid(MAIL_HOST);
+    await site.underLoad(async () => {
+      const leader = await site.leader();
+      const output = await site.deploy(0);
+      const restarted = output.match(/^\S+(?=: restarting \(observability.metrics_port)/gm)!;
+      expect(restarted.toSorted()).toEqual(['node-1', 'node-2', 'node-3']);
+      expect(restarted.at(-1)).toBe(leader);
+      expect(output).toContain('the cluster has lfu-log-factor "7", but the files have "10"');
+    });
+    for (const host of STORE_HOSTS) await site.on(host, 'curl -fs 127.0.0.1:9191/readyz');
+    const values = await site.run('helios-cli call CONFIG GET maxmemory maxclients lfu-log-factor');
+    expect(values.match(/\b(?:524288000|900|7)$/gm)).toHaveLength(3);
+    expect(await site.pid(MAIL_HOST)).toBe(mailPid);
+    await site.run('helios-cli call CONFIG SET lfu-log-factor 10');
+  });
+
+  it('reports the problems of all hosts, and changes nothing', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    await site.on('10.0.0.1', "sed -i 's/^ann/bob/' /etc/sudoers");
+    await site.on(
+      '10.0.0.3',
+      "printf '#!/bin/sh\\necho v18.19.0' | install /dev/stdin /usr/local/bin/node",
+    );
+    await site.withEdits(async () => {
+      await site.run(
+        'cd helios-deploy; echo bob@10.0.0.2 >node-2/host; echo >>mail-1/etc/store.url; cd ..',
+      );
+      await site.run('echo other >helios-deploy/mail-1/identity');
+      const output = await site.deploy(1).finally(async () => {
+        await site.on('10.0.0.1', "sed -i 's/^bob/ann/' /etc/sudoers");
+        await site.on('10.0.0.3', 'rm /usr/local/bin/node');
+      });
+      expect(output).toMatch(/node-1: .*sudo without a password/);
+      expect(output).toMatch(/node-2: .*Make "ssh bob@10.0.0.2" work/);
+      expect(output).toMatch(/node-3: .*Node is too old \(v18/);
+      expect(output).toMatch(/mail-1: .*store.url was edited on this host, or belongs to another/);
+    });
+    expect(await site.fingerprint()).toBe(before);
+  });
+
+  it('validates the configuration as the service user', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    await site.on(MAIL_HOST, 'install -m 600 /etc/helios/smtp.key /etc/root.key');
+    await site.withEdits(async () => {
+      await site.run(
+        "sed -i 's|/etc/helios/smtp.key|/etc/root.key|' helios-deploy/mail-1/etc/smtp.yaml",
+      );
+      await site.run("echo 'misspelt: 1' >>helios-deploy/node-3/etc/atlasd.yaml");
+      expect(await site.deploy(1, 'node-3 mail-1')).toMatch(
+        /node-3: .*unknown key.*mail-1: .*EACCES/s,
+      );
+    });
+    expect(await site.fingerprint()).toBe(before);
+  });
+
+  it('rolls back a node that fails to start, and stops there', async () => {
+    const site = siteOf();
+    await site.withEdits(async () => {
+      await site.setOnStores({ metrics_port: '127.0.0.1:22' });
+      const output = await site.deploy(4);
+      expect(output).toMatch(/failed to start.*E_LISTEN.*previous files/s);
+      expect(output.match(/: restarting/g)).toHaveLength(1);
+    });
+    await site.run('! grep :22 hosts/*/etc/helios/atlasd.yaml');
+    await site.healthy();
+  });
+
+  it('rolls back a failed reload', async () => {
+    const site = siteOf();
+    const failures = await site.underLoad(() =>
+      site.withEdits(async () => {
+        // This key passes -check-config with a warning.
+        await site.run(
+          'openssl genpkey -algorithm ed25519 -out helios-deploy/node-2/etc/atlasd.key',
+        );
+        expect(await site.deploy(4, 'node-2')).toMatch(/the reload failed: .*does not match/);
+      }),
+    );
+    expect(failures).toEqual(NO_FAILURES);
+    await site.healthy();
+  });
+}

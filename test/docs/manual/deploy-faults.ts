@@ -1,0 +1,169 @@
+// The long part of the deployment drill (npm run tool -- deploy): interruptions, missing members,
+// and backups on shared storage.
+
+import { writeFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { MAIL_HOST, type ProductionSite, STORE_HOSTS } from './production-site.js';
+
+let metricsPort = 9200;
+
+/** Edits a setting that needs a restart. Returns a check that all nodes have applied it. */
+async function moveMetrics(site: ProductionSite): Promise<() => Promise<void>> {
+  const address = `127.0.0.1:${++metricsPort}`;
+  await site.setOnStores({ metrics_port: address });
+  return async () => {
+    for (const host of STORE_HOSTS) await site.on(host, `curl -fs ${address}/livez`);
+  };
+}
+
+export function testDeployFaults(siteOf: () => ProductionSite): void {
+  it('fault: a dry run changes nothing', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    await site.withEdits(async () => {
+      await moveMetrics(site);
+      await site.setOnStores({ maxmemory: '1mb' });
+      await site.run('helios-cli call SETRANGE large 2000000 x');
+      expect(await site.deploy(1)).toContain('is below the data');
+      expect(await site.deploy(0, '--dry-run --allow-low-maxmemory')).toMatch(
+        /node-3: would restart \(observability.metrics_port.*mail-1: up to date.*would set maxmemory/s,
+      );
+    });
+    expect(await site.fingerprint()).toBe(before);
+  });
+
+  it('fault: a wrong clock, a moved data directory and an unusable bucket are refused', async () => {
+    const site = siteOf();
+    const lateNode = `#!/bin/sh\nexec /usr/bin/node -r ${site.directory}/late.cjs "$@"\n`;
+    writeFileSync(`${site.directory}/late.cjs`, `Date.now = () => ${Date.now() - 3_600_000};`);
+    writeFileSync(`${site.directory}/hosts/10.0.0.1/usr/local/bin/node`, lateNode, { mode: 0o755 });
+    const output = await site.deploy(1, 'node-1');
+    await site.on('10.0.0.1', 'rm /usr/local/bin/node');
+    expect(output).toMatch(/its clock is .* behind/);
+    await site.withEdits(async () => {
+      const variables =
+        'AWS_ENDPOINT_URL=http://127.0.0.1:9 AWS_{ACCESS_KEY_ID,SECRET_ACCESS_KEY}=x';
+      await site.run(`printf '%s\\r\\n' ${variables} >helios-deploy/node-1/etc/backup.env`);
+      await site.setOnStores({ backup_to: 's3://bucket/helios' });
+      expect(await site.deploy(1, 'node-1')).toMatch(/backup_to is unusable: .*127.0.0.1:9/);
+      await site.setOnStores({ data_dir: '/var/lib/helios/other' });
+      expect(await site.deploy(1, 'node-1')).toContain('move the data');
+    });
+  });
+
+  it('fault: the workstation is killed at each step', async () => {
+    const site = siteOf();
+    const expectApplied = await moveMetrics(site);
+    await site.setOnStores({ maxmemory: '600mb' });
+    await site.run("echo 'log: { format: json }' >>helios-deploy/mail-1/etc/smtp.yaml");
+    await site.underLoad(async () => {
+      const steps = [
+        'node-3: checking',
+        'reloading',
+        'restarting',
+        'restarting',
+        'restarting',
+        'setting',
+        'mail-1: reloading',
+        'mail-1: restarting',
+        'verifying',
+      ];
+      for (const step of steps) await site.interruptDeploy(step);
+      await site.deploy(0);
+    });
+    await expectApplied();
+    expect(await site.run('helios-cli call CONFIG GET maxmemory')).toContain('629145600');
+    expect(await site.on(MAIL_HOST, 'tail -n 1 /var/log/helios-smtp.log')).toMatch(/^\{/);
+    await site.healthy();
+  });
+
+  it('fault: the agent is killed between installing a unit and restarting', async () => {
+    const site = siteOf();
+    const dropIns = 'helios-deploy/node-1/systemd/helios-atlasd.service.d';
+    const environment = async () => site.run(`cat /proc/${await site.pid('10.0.0.1')}/environ`);
+    await site.withEdits(async () => {
+      await site.run(
+        `mkdir -p ${dropIns} && printf '[Service]\\nEnvironment=DRILL=1\\n' >${dropIns}/own.conf`,
+      );
+      for (const step of ['daemon-reload', 'restart']) {
+        await site.on('10.0.0.1', `echo ${step} >/etc/kill-agent-at`);
+        expect(await site.deploy(3, 'node-1')).toContain('the connection was lost');
+      }
+      await site.deploy(0, 'node-1');
+      expect(await environment()).toContain('DRILL=1');
+    });
+    await site.deploy(0, 'node-1');
+    expect(await environment()).not.toContain('DRILL=1');
+  });
+
+  it('fault: a node that is still loading is not rolled back', async () => {
+    const site = siteOf();
+    const expectApplied = await moveMetrics(site);
+    await site.on('10.0.0.2', 'touch /etc/keep-loading');
+    expect(await site.deploy(3, 'node-2 --timeout 8s')).toContain('still starting');
+    const pid = await site.pid('10.0.0.2');
+    await site.on('10.0.0.2', 'rm /etc/keep-loading');
+    await site.deploy(0);
+    expect(await site.pid('10.0.0.2')).toBe(pid);
+    await expectApplied();
+  });
+
+  it('fault: a node that clients can no longer reach is rolled back', async () => {
+    const site = siteOf();
+    await site.withEdits(async () => {
+      await moveMetrics(site);
+      await site.run(
+        'sed -i \'s/listen: ":0"/listen: "127.0.0.1:0"/\' helios-deploy/node-2/etc/atlasd.yaml',
+      );
+      expect(await site.deploy(4, 'node-2')).toContain('it does not answer');
+    });
+    await site.healthy();
+  });
+
+  it('fault: a host is unreachable, so no other member may restart', async () => {
+    const site = siteOf();
+    const expectApplied = await moveMetrics(site);
+    const pid = await site.pid('10.0.0.1');
+    await site.underLoad(async () => {
+      await site.run('ip link set host3 down');
+      try {
+        expect(await site.deploy(1)).toMatch(/node-3: .*ssh failed/);
+        expect(await site.deploy(4, 'node-1 --timeout 8s')).toContain('would lose the quorum');
+        expect(await site.pid('10.0.0.1')).toBe(pid);
+      } finally {
+        await site.run('ip link set host3 up');
+      }
+      await site.deploy(0);
+    });
+    await expectApplied();
+  });
+
+  it('fault: a named, stopped node starts without a quorum or the other hosts', async () => {
+    const site = siteOf();
+    for (const host of STORE_HOSTS) await site.on(host, 'systemctl stop helios-atlasd');
+    await site.withEdits(async () => {
+      await site.run("sed -i 's/^/bob@/' helios-deploy/node-[23]/host");
+      expect(await site.deploy(0, 'node-1')).toContain('node-1 runs, but the store has no quorum');
+    });
+    await site.deploy(0);
+    await site.healthy();
+  });
+
+  it('fault: backups move to a shared mount that belongs to root', async () => {
+    const site = siteOf();
+    const path = '/var/backups/shared';
+    await site.run('mkdir shared');
+    await site.setOnStores({ backup_to: path });
+    await site.on('10.0.0.1', `echo 'server:/export ${path} nfs defaults' >/etc/fstab`);
+    expect(await site.deploy(1, 'node-1')).toContain('but not mounted');
+    for (const host of STORE_HOSTS) {
+      await site.on(host, `mkdir ${path} && mount -n --bind ${site.directory}/shared ${path}`);
+    }
+    expect(await site.deploy(0)).toMatch(/gave \/var\/backups\/shared .*shared\/\S+ is intact/s);
+    await site.run('helios-cli backup --to shared && chmod 700 shared/*');
+    expect(await site.deploy(1)).toMatch(/is unreadable.*same ID on all hosts/s);
+    const restore = 'helios-cli restore --from helios-deploy --data-dir older';
+    expect(await site.run(`! ${restore}`)).toContain('--accept-older');
+    expect(await site.run(`${restore} --accept-older`)).toMatch(/Skipping.*Restored/s);
+  });
+}

@@ -1,0 +1,97 @@
+// A restore takes the latest data that the backups have, or fails.
+
+import { randomBytes } from 'node:crypto';
+import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { systemDisk } from '../../../src/platform/disk.js';
+import { Directory } from '../../../src/store/backup/directory.js';
+import { openTarget } from '../../../src/store/backup/open-target.js';
+import type { BackupTarget } from '../../../src/store/backup/target.js';
+import {
+  archiveLog,
+  type GrowingBackup,
+  writeBackup,
+} from '../../../src/store/backup/write-backup.js';
+import { ObjectStore } from '../../harness/object-store.js';
+import { hasPrograms } from '../../harness/programs.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { NodeGroup } from '../store/replica/in-process-nodes.js';
+import { cli } from './run-cli.js';
+
+let directory: string;
+let from: string;
+let group: NodeGroup;
+
+beforeEach(async () => {
+  directory = temporaryDirectory();
+  from = join(directory, 'backups');
+  group = await NodeGroup.start(1);
+});
+afterEach(async () => {
+  await group.stop();
+  rmSync(directory, { recursive: true });
+});
+
+async function backUpWith(
+  key: string,
+  place: BackupTarget = new Directory(systemDisk, from),
+): Promise<GrowingBackup> {
+  const { client, parts } = group.nodes[0]!;
+  await client.set(key, '1');
+  const copy = await parts.copies.begin();
+  return writeBackup(place, copy, { now: Date.now, random: randomBytes }).finally(() =>
+    copy.close(),
+  );
+}
+
+async function extendWith(key: string, backup: GrowingBackup): Promise<GrowingBackup> {
+  const { client, parts } = group.nodes[0]!;
+  await client.set(key, '1');
+  const log = parts.copies.follow(backup.last.index);
+  return archiveLog(backup, log).finally(() => log.close());
+}
+
+const restore = (...flags: string[]) =>
+  cli(['restore', `--from=${from}`, `--data-dir=${directory}/restored`, ...flags]);
+
+it('fails if the newest backup is unusable, unless the older one is accepted', async () => {
+  await backUpWith('a');
+  truncateSync(`${(await backUpWith('b')).title}/snapshot.rdb`, 1);
+  expect(await restore()).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('--accept-older'),
+  });
+  expect((await restore('--accept-older')).out).toContain('Restored 1 keys');
+});
+
+it('fails on a gap in the archived log, unless the restore point is before it', async () => {
+  const backup = await backUpWith('a');
+  await extendWith('c', await extendWith('b', backup));
+  const { title, last } = backup;
+  rmSync(
+    join(title, readdirSync(title).find((name) => name.startsWith(`log-${last.index + 1}-`))!),
+  );
+  expect((await restore()).error).toContain(`the log after entry ${last.index} is missing`);
+  expect((await restore(`--at=${last.index}`)).code).toBe(0);
+});
+
+it('uses an older backup whose log reaches further', async () => {
+  const older = await backUpWith('a');
+  await backUpWith('b');
+  await extendWith('c', older);
+  expect((await restore()).out).toContain('Restored 3 keys');
+  expect((await cli(['log', 'c', `--from=${from}`])).out).toMatch(/set c 1/i);
+});
+
+it.skipIf(!hasPrograms('openssl'))('finds the bucket of a deployment directory', async () => {
+  const store = await ObjectStore.start();
+  onTestFinished(() => store.stop());
+  const bucket = 's3://bucket/helios';
+  await backUpWith('a', await openTarget(bucket, systemDisk, (name) => store.env[name]));
+  await cli(['init', 'a.test', `--backup-to=${bucket}`, `--dir=${from}`]);
+  const lines = Object.entries(store.env).map(([name, value]) => `${name}=${value}\n`);
+  writeFileSync(`${from}/node-1/etc/backup.env`, lines.join(''));
+  expect((await cli(['backup', 'check', `--to=${bucket}`], store.env)).code).toBe(0);
+  expect((await restore()).out).toContain('Restored 1 keys');
+});

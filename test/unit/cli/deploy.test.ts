@@ -1,0 +1,89 @@
+// The decisions of helios-cli deploy. test/docs/manual/production.test.ts runs it on hosts.
+
+import { describe, expect, it } from 'vitest';
+import { NodeSettings } from '../../../src/cli/deploy/node-settings.js';
+import { chooseUserId } from '../../../src/cli/deploy/preflight.js';
+import { compareVersions } from '../../../src/cli/deploy/release.js';
+import { replicatedChanges } from '../../../src/cli/deploy/replicated-settings.js';
+import { restartVerdict } from '../../../src/cli/deploy/restart-gate.js';
+import { directiveValues, parseEnvironment } from '../../../src/cli/deploy/units.js';
+import type { MemberView } from '../../../src/diagnostics/cluster-view.js';
+import { listedMember } from '../../../src/diagnostics/member-views.js';
+
+const MEMBER_STATES: Readonly<Record<string, Partial<MemberView>>> = {
+  up: {},
+  down: { isConnected: false },
+  loading: { info: new Map([['loading', '1']]) },
+  lagging: { lag: 100_000 },
+  joining: { role: 'learner' },
+  replica: { role: 'learner', wantedRole: 'replica' },
+};
+
+it.each([
+  ['up up up', 'safe'],
+  ['down up up', 'safe'],
+  ['up up down', 'blocked'],
+  ['up up loading', 'blocked'],
+  ['up up lagging', 'blocked'],
+  ['up up joining', 'blocked'],
+  ['up up up down', 'blocked'],
+  ['up up up up down', 'safe'],
+  ['replica up up down', 'safe'],
+  ['up', 'outage'],
+  ['up up replica', 'outage'],
+])('restarting the first of the members "%s" is: %s', (states, kind) => {
+  const members = states.split(' ').map((state, at) => ({
+    ...listedMember({ id: `n${at}`, role: 'voter', connected: 'yes', lag: '0' }),
+    ...MEMBER_STATES[state],
+  }));
+  expect(restartVerdict({ members, leader: 'n1', term: 1, at: 0 }, 'n0').kind).toBe(kind);
+});
+
+describe('a replicated setting', () => {
+  const settingsOf = (value: string): NodeSettings => {
+    const yaml = `\uFEFFatlas:\r\n  timeout: 0\r\n${value && `  maxmemory: ${value}\r\n`}`;
+    return new NodeSettings('helios-atlasd', {
+      '/etc/helios/atlasd.yaml': Buffer.from(yaml).toString('base64'),
+    });
+  };
+  /** Each edit is one node's `before>after`. */
+  const changesOf = (...edits: string[]) => {
+    const nodes = edits.map((edit, at) => {
+      const [previous, settings] = edit.split('>').map(settingsOf);
+      return { id: `node-${at}`, isStore: true, previous: previous!, settings: settings! };
+    });
+    return Object.fromEntries(replicatedChanges(nodes, nodes));
+  };
+
+  it('is applied when it is edited or removed', () => {
+    expect(changesOf('1mb>2mb', '1mb>2048kb')).toEqual({ maxmemory: '2097152' });
+    expect(changesOf('1mb>', '1mb>')).toEqual({ maxmemory: '0' });
+  });
+
+  it('is left alone when no file has changed its value', () => {
+    expect(changesOf('1mb>1024kb', '2mb>2mb')).toEqual({});
+  });
+
+  it('is refused when only some files have the edit', () => {
+    expect(() => changesOf('1mb>2mb', '1mb>1mb')).toThrow(/files disagree.*node-1: "1048576"/);
+  });
+});
+
+it('a new host gets the user ID of the backups or of the other hosts, if it is free', () => {
+  const empty = { userId: null, backupOwner: null, takenUserIds: [637, 999] };
+  expect(chooseUserId([empty])).toBe(638);
+  expect(chooseUserId([{ ...empty, backupOwner: 997 }])).toBe(997);
+  expect(chooseUserId([empty, { ...empty, userId: 998, takenUserIds: [998] }])).toBe(998);
+  expect(chooseUserId([empty, { ...empty, userId: 999 }])).toBe(638);
+});
+
+it('versions compare by number, whatever their commit', () => {
+  expect(compareVersions('0.10.0', '0.9.0+ffffff')).toBeGreaterThan(0);
+  expect(compareVersions('0.6.0+abc', '0.6.0')).toBe(0);
+});
+
+it('units and environment files may have comments, quotes, CRLF and overrides', () => {
+  const unit = 'ExecStart=old\r\nExecStart=\r\n# ExecStart=no\r\nExecStart = new\\\r\n  -a=1\r\n';
+  expect(directiveValues(unit, 'ExecStart')).toEqual(['new -a=1']);
+  expect(parseEnvironment('# A=0\nB="x=y z"\r\n')).toEqual({ B: 'x=y z' });
+});
