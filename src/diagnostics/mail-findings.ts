@@ -24,6 +24,9 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
     .filter(({ state }) => state === 'failed')
     .map((node) => failedNodeFinding(node, isServed));
   const reported = nodes.filter(({ isRunning }) => isRunning).flatMap(heartbeatFindings);
+  if (nodes.some(({ facts }) => facts.holds_refused === true)) {
+    reported.push(...(await heldMailFindings(store, namespace)));
+  }
   if (isServed) return [...failed, ...reported];
   const legacy = new LegacyQueue(store, namespace);
   const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
@@ -38,6 +41,16 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
   if (count === 0) return [...failed, ...reported];
   const what = `${pluralize(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: NO_NODE_ADVICE }, ...failed, ...reported];
+}
+
+/** With queue.hold_refused, no bounce tells the senders that their mail is stuck. */
+async function heldMailFindings(store: JobStore, prefix: string): Promise<Finding[]> {
+  const { held } = await new JobQueue(store, 'q', { prefix }).admin.stats();
+  if (held === 0) return [];
+  const what = `${pluralize(held, 'message')} on hold in the mail queue`;
+  const advice =
+    'helios-cli queue shows the reasons. Fix the cause, then use helios-cli queue release.';
+  return [{ level: 'warning', member: '', what, advice }];
 }
 
 export function pauseFindings(destinations: readonly DestinationStatus[], now: number): Finding[] {

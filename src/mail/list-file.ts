@@ -29,6 +29,17 @@ export function* listLines(contents: string, comment = /(?<!\S)#/): Generator<Li
   }
 }
 
+/** The entries of a Postfix table, in which an indented line continues an entry. */
+export function tableEntries(contents: string): Pick<ListLine, 'number' | 'text'>[] {
+  const entries: { readonly number: number; text: string }[] = [];
+  for (const { number, text, isIndented } of listLines(contents)) {
+    const last = entries.at(-1);
+    if (isIndented && last !== undefined) last.text += ` ${text}`;
+    else entries.push({ number, text });
+  }
+  return entries;
+}
+
 /** The first warnings as `path:line: what`, and the number of the others. */
 export function formatWarnings(path: string, warnings: readonly LineWarning[]): string[] {
   const shown = warnings

@@ -40,6 +40,7 @@ import {
 import { JobFeed } from './job-feed.js';
 import { QueueKeys } from './keys.js';
 import type { LanePolicy } from './lanes.js';
+import { HELD_UNTIL } from './lua.js';
 import { OpenLeases } from './open-leases.js';
 import { JobParts } from './parts.js';
 import { Presence } from './presence.js';
@@ -100,6 +101,8 @@ export interface Failure<Payload = unknown> {
   readonly delayMs?: number;
   /** Moves the job to the dead-letter queue without further attempts. Default: false */
   readonly dead?: boolean;
+  /** Holds the job until it is released, if it has attempts left. Default: false */
+  readonly held?: boolean;
   /** Replaces the job's payload and headers. */
   readonly data?: JobData<Payload>;
   /** A follow-up job, enqueued atomically with the failure. */
@@ -390,7 +393,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    */
   async nack(lease: Lease, failure: Failure<Payload>): Promise<'retry' | 'dead' | 'lost'> {
     const { backoffMs, backoffMaxMs, random } = this.#options;
-    const { delayMs, dead = false } = failure;
+    const { delayMs, dead = false, held = false } = failure;
+    if (held && !dead) return this.#endLease(lease, 'retry', [HELD_UNTIL, HELD_UNTIL, 1], failure);
     const delay =
       delayMs === undefined
         ? [backoffMs, backoffMaxMs, 0.9 + 0.2 * random()]

@@ -10,6 +10,8 @@ export interface RelaySettings {
   readonly mynetworks: readonly Network[];
   /** Lower-case ASCII. An entry includes subdomains; with a leading dot, only subdomains. */
   readonly relayDomains: readonly string[];
+  /** Like `relayDomains`, for the senders of clients that may relay. Empty: any. */
+  readonly senderDomains: readonly string[];
   /** Addresses of load balancers that use the PROXY protocol. */
   readonly proxyFrom: readonly string[];
 }
@@ -48,12 +50,18 @@ export class RelayPolicy {
     return new SmtpReply(554, text);
   }
 
+  /** Null unless a client that may relay uses a sender outside smtp.sender_domains. */
+  senderRefusal(client: string, user: string, sender: string): SmtpReply | null {
+    const { senderDomains } = this.#settings;
+    if (senderDomains.length === 0 || sender === '' || !this.isOwn(client, user)) return null;
+    if (isInDomains(senderDomains, sender)) return null;
+    const why = `${domainOf(sender)} is not in smtp.sender_domains`;
+    return new SmtpReply(553, `5.7.1 Sender address rejected: ${why}`);
+  }
+
   /** True if the recipient is in one of the relay domains. */
   isOurs(recipient: string): boolean {
-    const domain = domainOf(recipient);
-    return this.#settings.relayDomains.some((one) => {
-      return one === domain || domain.endsWith(one.startsWith('.') ? one : `.${one}`);
-    });
+    return isInDomains(this.#settings.relayDomains, recipient);
   }
 
   /**
@@ -65,4 +73,11 @@ export class RelayPolicy {
     if (this.#proxyAddresses.has(canonicalIp(client))) return false;
     return isInNetworks(this.#settings.mynetworks, client);
   }
+}
+
+function isInDomains(domains: readonly string[], address: string): boolean {
+  const domain = domainOf(address);
+  return domains.some(
+    (one) => one === domain || domain.endsWith(one.startsWith('.') ? one : `.${one}`),
+  );
 }

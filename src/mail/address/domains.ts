@@ -1,6 +1,6 @@
 // Extracts the domain of an address, and looks domains up in tables.
 
-import { domainToASCII } from 'node:url';
+import { domainToASCII, domainToUnicode } from 'node:url';
 
 /** A name that IDNA leaves as it is: ASCII, without Punycode, and not an IPv4 address. */
 const PLAIN_NAME = /^(?!.*xn--)[a-z0-9.-]+\.[a-z]+$/;
@@ -21,6 +21,15 @@ export function asciiDomain(address: string): string {
   const domain = address.slice(at + 1);
   if (at === -1 || isAscii(domain) || !isAscii(address.slice(0, at))) return address;
   return `${address.slice(0, at)}@${domainToASCII(domain) || domain}`;
+}
+
+/** An address or a domain as given, and with its domain in Punycode and in Unicode. */
+export function spellingsOf(text: string): string[] {
+  const start = text.lastIndexOf('@') + 1;
+  const domain = text.slice(start);
+  if (isAscii(domain) && !/xn--/i.test(domain)) return [text];
+  const domains = [domain, domainToASCII(domain), domainToUnicode(domain)].filter(Boolean);
+  return [...new Set(domains)].map((each) => text.slice(0, start) + each);
 }
 
 export function isAscii(text: string): boolean {

@@ -1,5 +1,6 @@
 // Parses the address of a MAIL or RCPT command. Like Postfix, it accepts sloppy forms: no angle
-// brackets, no domain, misplaced dots in the local part, or a trailing dot.
+// brackets, no domain, misplaced dots in the local part, or a trailing dot. A display name is
+// skipped. Text that could name more than one mailbox is refused.
 
 import { isIP } from 'node:net';
 import { domainToUnicode } from 'node:url';
@@ -16,6 +17,11 @@ const ADDRESS_LENGTH_MAX = 254;
 
 /** An address in angle brackets, or a single word. Quoted strings may contain any character. */
 const PATH = /^\s*(?:<((?:"(?:[^"\\]|\\.)*"|[^">])*)>+|((?:"(?:[^"\\]|\\.)*"|[^\s"<>])+))(?=\s|$)/;
+/** The name in `Bob Smith <bob@example.org>`. */
+const DISPLAY_NAME = /^(?:"(?:[^"\\]|\\.)*"|[^"<>@,;=\p{Cc}])+(?=<[^<>@]+@)/u;
+const KNOWN_PARAMETER = /^(?:(?:SIZE|BODY|AUTH|RET|ENVID|NOTIFY|ORCPT)=|(?:SMTPUTF8|REQUIRETLS)$)/i;
+/** A word that cannot be a second address. */
+const ANY_PARAMETER = /^(?:[a-z\d-]+=|[^<>@]*$)/i;
 /** Source routes are accepted and ignored (RFC 5321 appendix C). */
 const SOURCE_ROUTE = /^@[^\s,:@]+(?:,@[^\s,:@]+)*:/;
 const LOCAL_PART = /^(?:"(?:[^"\\]|\\.)*"|[^\s<>@]+)$/;
@@ -24,11 +30,15 @@ const DOMAIN = /^[\w\u0080-\uffff-]+(?:\.[\w\u0080-\uffff-]+)*$/;
 const UNSAFE_CHARACTERS = /[\p{Cc}\u200b\u2060\ufeff]/u;
 
 /** Parses the text after `FROM:` or `TO:`. Null if the address is invalid. */
-export function readPath(text: string): Path | null {
+export function readPath(argument: string): Path | null {
+  const text = argument.replace(DISPLAY_NAME, '');
   const [found, inBrackets, word = ''] = PATH.exec(text) ?? [];
   if (found === undefined || UNSAFE_CHARACTERS.test(found)) return null;
   const given = (inBrackets ?? word).replace(/^<+/, '').trim().replace(SOURCE_ROUTE, '');
   const rest = text.slice(found.length).trim();
+  // In `Bob Smith`, the first word is not a mailbox and the second is not a parameter.
+  const parameter = given === '' || given.includes('@') ? ANY_PARAMETER : KNOWN_PARAMETER;
+  if (rest !== '' && !rest.split(/\s+/).every((each) => parameter.test(each))) return null;
   if (given === '') return { address: '', rest };
   const at = given.lastIndexOf('@');
   const local = at < 0 ? given : given.slice(0, at);

@@ -3,21 +3,36 @@
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
-import { listLines } from '../list-file.js';
+import { tableEntries } from '../list-file.js';
 import { domainOf, parseDomainEntry } from './domains.js';
-import { tagPrefixes } from './tags.js';
+import {
+  type LocalDomains,
+  localPartOf,
+  lookUpAddress,
+  mailboxKey,
+  qualified,
+} from './table-lookup.js';
 
-/** Each side is `user@domain`, `user` or `@domain`. The pattern is in lower case. */
+/** Each side is `user@domain`, `user` or `@domain`. The pattern is in lower case, or `*`. */
 export type RewriteRule = readonly [pattern: string, replacement: string];
 
+export interface RewrittenAddress {
+  readonly address: string;
+  /** Only the rule `*` matched, so the new mailbox is shared with other senders. */
+  readonly isCatchAll: boolean;
+}
+
+const CATCH_ALL = '*';
 /** Excludes the characters of regexp tables, and those that would need quoting in a header. */
 const RULE_ADDRESS = /^([\w.+=$%&'#~-]*)(?:@([^.].*))?$/;
 
 export const rewriteRuleKind: Kind<RewriteRule> = kind(
   'sender:replacement',
-  'a sender and its replacement, each as user@domain, user or @domain',
+  'a sender and its replacement, each as user@domain, user or @domain; the sender * matches all others',
   (text) => {
-    const [pattern, replacement, ...rest] = text.split(/[\s:]+/).map(parseRuleAddress);
+    const [first = '', second = '', ...rest] = text.split(/[\s:]+/);
+    const pattern = first === CATCH_ALL ? first : parseRuleAddress(first);
+    const replacement = parseRuleAddress(second);
     if (pattern && replacement && rest.length === 0) return [pattern.toLowerCase(), replacement];
     return new InvalidValue(`${quoted(text)} is not a rewrite rule`);
   },
@@ -31,16 +46,10 @@ function parseRuleAddress(text: string): string | null {
   return domain === null ? null : `${local}@${domain}`;
 }
 
-/** Parses the text of a Postfix table, in which an indented line continues an entry. */
+/** Parses the text of a Postfix table. */
 export function parseRewriteTable(contents: string): RewriteRule[] | InvalidValue {
-  const entries: { readonly number: number; text: string }[] = [];
-  for (const { number, text, isIndented } of listLines(contents)) {
-    const last = entries.at(-1);
-    if (isIndented && last !== undefined) last.text += ` ${text}`;
-    else entries.push({ number, text });
-  }
   const rules: RewriteRule[] = [];
-  for (const { number, text } of entries) {
+  for (const { number, text } of tableEntries(contents)) {
     const rule = rewriteRuleKind.parse(text);
     if (rule instanceof InvalidValue) return new InvalidValue(`line ${number}: ${rule.what}`);
     rules.push(rule);
@@ -50,38 +59,46 @@ export function parseRewriteTable(contents: string): RewriteRule[] | InvalidValu
 
 export class SenderRewriter {
   readonly #rules: ReadonlyMap<string, string>;
-  readonly #hostname: string;
-  readonly #rewritesHeader: boolean;
+  readonly #catchAll: string | undefined;
+  readonly #domains: LocalDomains;
 
   /** The first rule for a pattern takes precedence. */
-  constructor(rules: readonly RewriteRule[], hostname: string, rewritesHeader: boolean) {
-    this.#rules = new Map(rules.toReversed());
-    this.#hostname = hostname.toLowerCase();
-    this.#rewritesHeader = rewritesHeader;
+  constructor(rules: readonly RewriteRule[], domains: LocalDomains) {
+    this.#rules = new Map(rules.filter(([pattern]) => pattern !== CATCH_ALL).reverse());
+    this.#catchAll = rules.find(([pattern]) => pattern === CATCH_ALL)?.[1];
+    this.#domains = domains;
   }
 
-  /** The replacement for an envelope sender; null if no rule matches, and for `<>`. */
-  sender(address: string): string | null {
-    if (address === '' || this.#rules.size === 0) return null;
-    const local = address.replace(/@[^@]*$/, '');
-    const domain = local === address ? this.#hostname : domainOf(address);
-    const names = tagPrefixes(local.toLowerCase());
-    const isLocal = domain === this.#hostname || domain === 'localhost';
-    const patterns = [
-      ...names.map((name) => `${name}@${domain}`),
-      ...(isLocal ? names : []),
-      `@${domain}`,
-    ];
-    const replacement = patterns.map((pattern) => this.#rules.get(pattern)).find(Boolean);
+  /** `address` is the envelope sender as the client gave it. Null without a rule, and for `<>`. */
+  sender(address: string): RewrittenAddress | null {
+    return address === '' ? null : this.#rewrite(address, [address]);
+  }
+
+  /**
+   * Rewrites an address in the header. If it has no domain, as with cron, the envelope sender's
+   * domain is assumed, then this machine's, and then the default domain.
+   */
+  author(address: string, envelopeSender: string): RewrittenAddress | null {
+    if (address.includes('@')) return this.sender(address);
+    const domain = domainOf(envelopeSender);
+    return this.#rewrite(address, [
+      domain === '' ? address : `${address}@${domain}`,
+      `${address}@${this.#domains.hostname}`,
+      address,
+    ]);
+  }
+
+  #rewrite(original: string, candidates: readonly string[]): RewrittenAddress | null {
+    const { hostname, defaultDomain } = this.#domains;
+    const listed = candidates
+      .map((candidate) => lookUpAddress(this.#rules, candidate, this.#domains))
+      .find(Boolean);
+    const replacement = listed ?? this.#catchAll;
     if (replacement === undefined) return null;
-    if (replacement.startsWith('@')) return local + replacement;
-    return replacement.includes('@') ? replacement : `${replacement}@${this.#hostname}`;
-  }
-
-  /** Rewrites an address in From. If it has no domain, as with cron, the envelope's is assumed. */
-  author(address: string, envelopeSender: string): string | null {
-    if (!this.#rewritesHeader || envelopeSender === '') return null;
-    const qualified = address.includes('@') ? address : `${address}@${domainOf(envelopeSender)}`;
-    return this.sender(qualified) ?? this.sender(address);
+    const address = replacement.startsWith('@')
+      ? localPartOf(original) + replacement
+      : qualified(replacement, hostname);
+    const isSame = mailboxKey(address) === mailboxKey(qualified(original, defaultDomain));
+    return { address, isCatchAll: listed === undefined && !isSame };
   }
 }

@@ -34,12 +34,15 @@ export function attemptEvents(
     };
   };
   const { delivered, deferred, failed, replies, reply } = outcome;
-  const isRepeat = deferred.length > 0 && deferralDigest(deferred) === facts.lastDeferral;
+  const isRepeat =
+    !outcome.isHeld && deferred.length > 0 && deferralDigest(deferred) === facts.lastDeferral;
   return [
     ...delivered.map((to) =>
       eventOf('delivered', { to, code: 250, reason: replies?.get(to) ?? reply }),
     ),
-    ...(isRepeat ? [] : deferred.map((result) => eventOf('deferred', result))),
+    ...(isRepeat
+      ? []
+      : deferred.map((result) => eventOf(outcome.isHeld ? 'held' : 'deferred', result))),
     ...failed.map((result) => eventOf(result.code >= 500 ? 'bounced' : 'expired', result)),
   ];
 }

@@ -7,6 +7,7 @@ import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
+import { refusalCause } from './refusal-cause.js';
 import { isSocketPath } from './routing/next-hop-name.js';
 import type { RecipientRefusal } from './smtp/sending.js';
 
@@ -24,6 +25,10 @@ export interface BounceInput {
   /** The original message, or its first part; empty if it is missing. */
   readonly firstPart: Buffer;
   readonly isWhole: boolean;
+  /** Whether the catch-all sender may get the bodies of other senders' mail. */
+  readonly returnsToCatchAll?: boolean;
+  /** The recipients of the notification, if its address is an alias. */
+  readonly targets?: readonly string[] | null;
   /** The deadline for retrying delayed recipients. */
   readonly retryUntil: number;
   /** The recipients to report on; at least one. */
@@ -48,12 +53,14 @@ recipients below. The next server does not confirm deliveries.`,
   },
 } as const;
 
+/** Postfix's default bounce_size_limit. */
+const RETURNED_BYTES_MAX = 50_000;
 const PLAIN_LINES = /^(?:[\t -~]{0,998}\r\n)*$/;
 const ACTIONS = ['failed', 'delayed', 'relayed'] as const;
 
 export async function composeBounce(input: BounceInput): Promise<NewMessage> {
   const { id, now, hostname, nodeId, original, notices } = input;
-  const to = original.facts.envelope.from;
+  const to = original.facts.rewrittenFrom ?? original.facts.envelope.from;
   const main = ACTIONS.find((action) => notices.some((one) => one.action === action)) ?? 'failed';
   const report = new MimeNode('multipart/report; report-type=delivery-status', { newline: 'win' });
   report.setHeader({
@@ -64,10 +71,10 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
     'Message-ID': `<${id}@${hostname}>`,
     'Auto-Submitted': 'auto-replied',
   });
-  report.createChild('text/plain').setContent(explanation(input));
+  const returnsAll = main === 'failed' && returnsBody(input);
+  report.createChild('text/plain').setContent(explanation(input, returnsAll));
   report.createChild('message/delivery-status').setContent(statusReport(input));
-  const returnsAll = input.isWhole && original.facts.envelope.dsn?.full === true;
-  if (returnsAll && main === 'failed') {
+  if (returnsAll) {
     const encoding = 'Content-Transfer-Encoding: 8bit\r\n';
     const head = Buffer.from(`Content-Type: message/rfc822\r\n${encoding}\r\n`);
     report.createChild().setRaw(Buffer.concat([head, input.firstPart]));
@@ -88,14 +95,25 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
   const trace = Buffer.from(`${QUEUE_ID_HEADER}: ${id}\r\n`);
   const body = Buffer.concat([trace, await report.build()]);
   const eightBit = body.some((byte) => byte > 127);
-  const envelope = { from: '', to: [to], eightBit, smtpUtf8: !isAscii(to) };
+  const envelope = { from: '', to: input.targets ?? [to], eightBit, smtpUtf8: !isAscii(to) };
   const origin = { node: nodeId, clientIp: '', helo: '', user: '' };
   const messageId = `${id}@${hostname}`;
   const facts = { envelope, sizeBytes: body.length, receivedAt: now, messageId, ...origin };
   return { id, facts, body };
 }
 
-function explanation({ hostname, notices }: BounceInput): string {
+/** An application often keeps no copy of its mail. Other senders may be forged, and must ask. */
+function returnsBody({ original, isWhole, notices, returnsToCatchAll }: BounceInput): boolean {
+  const { isOwn, hasCatchAllSender, sizeBytes, envelope } = original.facts;
+  if (!isWhole) return false;
+  if (!isOwn) return envelope.dsn?.full === true;
+  if (hasCatchAllSender && !returnsToCatchAll) return false;
+  // The same content would get the bounce refused too.
+  if (notices.some((notice) => refusalCause(notice) === 'content')) return false;
+  return envelope.dsn?.full ?? sizeBytes <= RETURNED_BYTES_MAX;
+}
+
+function explanation({ hostname, notices }: BounceInput, returnsAll: boolean): string {
   const sections = ACTIONS.flatMap((action) => {
     const about = notices.filter((one) => one.action === action);
     if (about.length === 0) return [];
@@ -104,7 +122,8 @@ function explanation({ hostname, notices }: BounceInput): string {
       .join('');
     return [`Your message ${NOTICE_TEXTS[action].text(hostname)}\n\n${recipients}`];
   });
-  return `${sections.join('')}A report for mail programs and the header of your message are attached.\n`;
+  const returned = returnsAll ? 'your message' : 'the header of your message';
+  return `${sections.join('')}A report for mail programs and ${returned} are attached.\n`;
 }
 
 function statusReport({ hostname, original, notices, retryUntil }: BounceInput): string {

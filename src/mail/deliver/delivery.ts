@@ -7,8 +7,10 @@
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import type { RecipientAliases } from '../address/aliases.js';
 import { domainOf } from '../address/domains.js';
 import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
@@ -25,7 +27,7 @@ import {
   newQueueId,
   type QueuedMessage,
 } from '../queue/queue.js';
-import { crashesBefore, parkedMs, type RetrySettings } from '../queue/retry.js';
+import { crashesBefore, parkedMs } from '../queue/retry.js';
 import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import {
   attemptEvents,
@@ -35,7 +37,7 @@ import {
 } from './attempt-events.js';
 import { composeBounce, type RecipientNotice } from './bounce.js';
 import { Dispatcher } from './dispatcher.js';
-import { type DeliveryOutcome, outcomeOf } from './outcome.js';
+import { type DeliveryOutcome, type OutcomeSettings, outcomeOf } from './outcome.js';
 import { connectionKey, type Destination, type Routing } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Scheduler } from './scheduling/scheduler.js';
 import { STOPPING_REASON } from './send-error.js';
@@ -52,12 +54,14 @@ import {
 /** `waiting`: no attempt was made, because the destination is paused or at its limit. */
 export type DeliveryResult = 'waiting' | 'delivered' | 'retried' | 'failed' | 'lost' | 'broken';
 
-export interface DeliveryOptions extends RetrySettings {
+export interface DeliveryOptions extends OutcomeSettings {
   readonly leaseMs: number;
   readonly queue: MailQueue;
   readonly history: HistoryRecorder;
   readonly nextHops: NextHops;
   readonly routing: Routing;
+  readonly aliases: RecipientAliases;
+  readonly returnsToCatchAll: boolean;
   readonly dkim: DkimKeys;
   readonly clock: Clock;
   readonly log: Logger;
@@ -86,6 +90,12 @@ function asStoreFault(result: SentTo): SentTo {
     one.code === 0 ? { ...one, isStoreFault: true } : one,
   );
   return { ...result, refused };
+}
+
+function notOffered(recipients: readonly string[], { reason, pauseMs }: Deferral): SentTo {
+  const result = allRefused(recipients, 0, reason);
+  const refused = result.refused.map((one) => ({ ...one, isUntried: pauseMs === 0 }));
+  return { ...result, refused, server: '' };
 }
 
 export class Delivery {
@@ -226,7 +236,7 @@ export class Delivery {
     head: HeadReader,
     sessions: RecipientSessions,
   ): Promise<SentTo | Deferral | null> {
-    const { routing, clock, maxAgeMs } = this.#options;
+    const { clock, maxAgeMs } = this.#options;
     const { from, to, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
     if (crashesBefore(attempt, facts.progress) > CRASHES_MAX) {
       const reason = 'too many workers died while delivering it';
@@ -250,7 +260,7 @@ export class Delivery {
     const skipped: SentTo[] = [];
     const pauses: Deferral[] = [];
     const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
-    for (const [destination, recipients] of groupByDestination(routing, from, to)) {
+    for (const [destination, recipients] of await this.#transactionsOf(from, to)) {
       const request = { to: destination, recipients, isLastAttempt };
       const deferred = (reason: string): SentTo => ({
         ...allRefused(recipients, 0, reason),
@@ -261,24 +271,35 @@ export class Delivery {
         if (result !== null && 'is' in result && result.pauseMs > 0) {
           // A paused destination must not hold up the other recipients.
           pauses.push(result);
-          skipped.push(deferred(result.reason));
+          skipped.push(notOffered(recipients, result));
           continue;
         }
         if (result === null || 'is' in result) return result;
         results.push(result);
         continue;
       }
-      // Earlier destinations may have the message, so the attempt has to be recorded.
+      // Earlier transactions may have delivered the message, so the attempt has to be recorded.
       const result = await this.#sendTo(job, head, content, { ...request, job: null }).catch(
         (error: unknown) => asStoreFault(deferred(reasonOf(error))),
       );
-      results.push(
-        result === null || 'is' in result ? deferred(result?.reason ?? STOPPING_REASON) : result,
-      );
+      if (result === null) results.push(deferred(STOPPING_REASON));
+      else results.push('is' in result ? notOffered(recipients, result) : result);
     }
     const [shortestPause] = pauses.toSorted((a, b) => a.pauseMs - b.pauseMs);
     if (results.length === 0 && shortestPause !== undefined) return shortestPause;
     return mergeResults([...results, ...skipped]);
+  }
+
+  /** Splits the recipients by destination, and by the number that it takes at once. */
+  async #transactionsOf(from: string, to: readonly string[]): Promise<[Destination, string[]][]> {
+    const transactions: [Destination, string[]][] = [];
+    for (const [destination, recipients] of groupByDestination(this.#options.routing, from, to)) {
+      const size = await this.#scheduler.transactionSize(destination, recipients.length);
+      for (let at = 0; at < recipients.length; at += size) {
+        transactions.push([destination, recipients.slice(at, at + size)]);
+      }
+    }
+    return transactions;
   }
 
   async #sendTo(
@@ -338,9 +359,15 @@ export class Delivery {
     about: Omit<LoggedAttempt, 'recorded' | 'bounce'>,
     sessions?: RecipientSessions,
   ): Promise<DeliveryResult> {
-    const { queue, log, nodeId } = this.#options;
+    const { queue, log, nodeId, history } = this.#options;
     const bounce = await this.#composeBounce(job, message, head, outcome);
-    const recipients = [...message.failures, ...outcome.failed];
+    const failed = outcome.failed.map(({ to, code, reason, server }) => ({
+      to,
+      code,
+      reason,
+      server,
+    }));
+    const recipients = [...message.failures, ...failed];
     const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
     const events = attemptEvents(message, outcome, nodeId, sessions);
     const failures = { reason, recipients, bounce };
@@ -349,7 +376,11 @@ export class Delivery {
     queue.jobs.wakeWorker();
     const recorded = await recording;
     logAttempt(log, { ...about, recorded, bounce }, outcome);
-    if (!recorded) return 'lost';
+    if (!recorded) {
+      await history.correctDeleted(events.filter(({ type }) => type === 'delivered'));
+      return 'lost';
+    }
+    if (outcome.isHeld) log.warn('Message held after a refusal', { id: job.id, reason });
     if (outcome.deferred.length > 0) return 'retried';
     return recipients.length > 0 ? 'failed' : 'delivered';
   }
@@ -358,7 +389,7 @@ export class Delivery {
   #recordOutcome(
     job: Job,
     { facts }: QueuedMessage,
-    { deferred, delayMs, isLate, progress }: DeliveryOutcome,
+    { deferred, delayMs, isLate, isHeld, progress }: DeliveryOutcome,
     failures: Failures,
     events: readonly MailEventData[],
   ): Promise<boolean> {
@@ -370,7 +401,7 @@ export class Delivery {
       return queue.retry(
         job,
         isLate ? { ...rest, isDelayTold: true } : rest,
-        delayMs,
+        isHeld ? 'hold' : delayMs,
         failures,
         events,
       );
@@ -388,18 +419,45 @@ export class Delivery {
   ): Promise<NewMessage | null> {
     const notices = this.#requestedNotices(original.facts, outcome);
     if (notices.length === 0) return null;
-    const { clock, hostname, nodeId, queue, maxAgeMs, dkim } = this.#options;
+    const { clock, hostname, nodeId, queue, maxAgeMs, dkim, returnsToCatchAll } = this.#options;
     const now = clock.now();
     const id = newQueueId(now);
     const retryUntil = original.facts.receivedAt + maxAgeMs;
     const firstPart = await head();
     const about = { original, firstPart, isWhole: queue.isSmall(job), retryUntil, notices };
-    const bounce = await composeBounce({ id, now, hostname, nodeId, ...about });
+    const targets = this.#noticeTargets(original.facts);
+    const bounce = await composeBounce({
+      id,
+      now,
+      hostname,
+      nodeId,
+      targets,
+      returnsToCatchAll,
+      ...about,
+    });
     // Only a key for our host name aligns with the From field, but any signature beats none.
     const { from, to } = original.facts.envelope;
-    const domains = [hostname.toLowerCase(), ...to.map(domainOf), domainOf(from)];
+    const domains = [
+      hostname.toLowerCase(),
+      ...to.map(domainOf),
+      domainOf(original.facts.rewrittenFrom ?? from),
+      domainOf(from),
+    ];
     const signature = await dkim.sign(bounce.body, domains);
     return signature === null ? bounce : { ...bounce, facts: { ...bounce.facts, signature } };
+  }
+
+  /** Null if the sender's address is not an alias. */
+  #noticeTargets({
+    isOwn,
+    rewrittenFrom,
+    unqualifiedFrom,
+    envelope,
+  }: MessageFacts): readonly string[] | null {
+    const { aliases } = this.#options;
+    if (!isOwn) return aliases.redirect;
+    const targets = aliases.targetsOf(rewrittenFrom ?? unqualifiedFrom ?? envelope.from);
+    return targets instanceof InvalidValue ? null : targets;
   }
 
   #requestedNotices(facts: MessageFacts, outcome: DeliveryOutcome): RecipientNotice[] {

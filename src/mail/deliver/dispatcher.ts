@@ -69,6 +69,10 @@ export class Dispatcher {
       if (handover !== null) return handover;
       result = { ...refusedBy(recipients, error), server: error.server || to.name };
     }
+    if (to.host !== null && !to.host.isLmtp) {
+      const refused = result.refused.map((refusal) => ({ ...refusal, isFromSmarthost: true }));
+      result = { ...result, refused };
+    }
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
     const wait = permit === null ? null : await this.#scheduler.finish(permit);
     const isUntouched =

@@ -16,9 +16,14 @@ export type Signal =
   /** Nothing was learned about the destination. */
   | 'none';
 
+/** The step of a transaction. `data` is the DATA command, and `message` its content. */
+export type TransactionStage = 'mail' | 'rcpt' | 'data' | 'message';
+
 export interface Feedback {
   readonly signal: Signal;
   readonly reason: string;
+  /** Where the transaction failed. */
+  readonly stage?: TransactionStage | undefined;
 }
 
 export const NO_FEEDBACK: Feedback = { signal: 'none', reason: '' };

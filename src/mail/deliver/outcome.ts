@@ -2,6 +2,7 @@
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
 import { planRetry, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
+import { refusalCause } from './refusal-cause.js';
 import type { RecipientRefusal, SendResult } from './smtp/sending.js';
 
 export interface DeliveryOutcome {
@@ -12,6 +13,8 @@ export interface DeliveryOutcome {
   /** True if the accepting server supports DSN and takes over notifying the sender. */
   readonly notifies: boolean;
   readonly deferred: readonly RecipientRefusal[];
+  /** True if the deferred recipients wait for an operator instead of a retry. */
+  readonly isHeld?: boolean;
   /** True if a delay warning is due and has not been sent yet. */
   readonly isLate: boolean;
   readonly failed: readonly RecipientRefusal[];
@@ -31,7 +34,40 @@ export interface AttemptTimes {
 /** A last attempt that failed because of the store is repeated after this long. */
 const STORE_FAULT_RETRY_MS = 300_000;
 
+export interface OutcomeSettings extends RetrySettings {
+  /** Hold own mail that a smarthost refuses for its sender or quota. */
+  readonly holdsRefused?: boolean;
+}
+
 export function outcomeOf(
+  settings: OutcomeSettings,
+  message: QueuedMessage,
+  attempt: AttemptTimes,
+  result: SendResult,
+  random: () => number,
+): DeliveryOutcome {
+  const mayHold = settings.holdsRefused && message.facts.isOwn && attempt.number < ATTEMPTS_MAX;
+  const held = result.refused.filter(
+    (one) => mayHold && one.isFromSmarthost && refusalCause(one) === 'sender',
+  );
+  const refused = result.refused.filter((one) => !held.includes(one));
+  const outcome = scheduledOutcome(settings, message, attempt, { ...result, refused }, random);
+  if (held.length === 0) return outcome;
+  // A job is held as a whole, so the hold begins once its other recipients are settled.
+  if (outcome.deferred.length > 0) return { ...outcome, deferred: [...outcome.deferred, ...held] };
+  return {
+    ...outcome,
+    deferred: held,
+    isHeld: true,
+    isLate: false,
+    delayMs: 0,
+    // The retry schedule restarts after the release.
+    progress: { dueAt: attempt.now, early: attempt.number, attempt: attempt.number },
+    reason: held.at(-1)!.reason,
+  };
+}
+
+function scheduledOutcome(
   settings: RetrySettings,
   { facts }: QueuedMessage,
   attempt: AttemptTimes,
@@ -41,12 +77,16 @@ export function outcomeOf(
   const { delayWarningMs } = settings;
   const ageMs = attempt.now - facts.receivedAt;
   const { dueAt = 0, early = 0 } = facts.progress ?? {};
-  const temporary = refused.filter((one) => one.code < 500);
+  const untried = refused.filter((one) => one.isUntried);
+  // Untried recipients go first next time, so that a deferred transaction cannot starve them.
+  const temporary = [...untried, ...refused.filter((one) => one.code < 500 && !one.isUntried)];
   const hasProgress = temporary.length < accepted.length + refused.length;
   const isEarly = attempt.startedAt < dueAt && !hasProgress;
   const round = hasProgress ? 1 : roundOf(settings.retryScheduleMs, attempt.number - early);
   const next = ((): number | string => {
     if (attempt.number >= ATTEMPTS_MAX) return 'no attempts left';
+    // The rest of a long recipient list only waits for its turn in the queue.
+    if (hasProgress && untried.length > 0) return 1;
     if (isEarly) return Math.max(1, dueAt - attempt.now);
     const planned = planRetry(settings, { attempt: round, ageMs }, random);
     const isStoreFault = temporary.some((one) => one.isStoreFault);

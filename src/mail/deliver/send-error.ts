@@ -1,6 +1,6 @@
 // Why a message could not be sent.
 
-import type { Signal } from './feedback.js';
+import type { Signal, TransactionStage } from './feedback.js';
 
 /** The message failed for all its recipients of one destination. */
 export class SendError extends Error {
@@ -10,12 +10,20 @@ export class SendError extends Error {
   /** The server that failed; empty if none was reached. */
   readonly server: string;
   readonly signal: Signal;
+  readonly stage: TransactionStage | undefined;
 
-  constructor(code: number, reason: string, server = '', signal: Signal = 'none') {
+  constructor(
+    code: number,
+    reason: string,
+    server = '',
+    signal: Signal = 'none',
+    stage?: TransactionStage,
+  ) {
     super(reason);
     this.code = code;
     this.server = server;
     this.signal = signal;
+    this.stage = stage;
   }
 }
 

@@ -2,6 +2,7 @@
 // so the index and the events are matched by the same rules.
 
 import { parseDuration } from '../../config/duration.js';
+import { spellingsOf } from '../address/domains.js';
 import { FINAL_TYPES, safeText, withoutBrackets } from './events.js';
 import type { MailEvent, MailEventData, MailEventType, RecipientOutcome } from './history-types.js';
 
@@ -26,13 +27,12 @@ export interface HistoryQuery {
 /** A match has at least one term of each inner list. */
 export type TermConditions = readonly (readonly string[])[];
 
-const DAY_MS = 86_400_000;
 export const EXPECTED_TIME =
   'expected an age such as 30m or 2d, or a time such as 2026-05-01T12:00Z';
 
 /** Parses an age or an ISO 8601 time into Unix ms. A time without a zone is in UTC. */
 export function parseQueryTime(text: string, now: number): number | null {
-  const ageMs = /^\d{1,5}d$/.test(text) ? Number.parseInt(text, 10) * DAY_MS : parseDuration(text);
+  const ageMs = parseDuration(text);
   if (ageMs !== null) return now - ageMs;
   if (!/^\d{4}-\d\d-\d\d(?:T|$)/.test(text)) return null;
   const time = Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text);
@@ -55,14 +55,16 @@ export function termsOf({ type, queueId, from, to, messageId }: MailEventData): 
 
 export function conditionsOf(query: HistoryQuery): TermConditions {
   const { to, from, domain, messageId, id, outcomes } = query;
-  const address = (text: string): string => safeText(text.trim().replace(/^<|>$|^@/g, ''));
+  const addressTerms = (field: string, text: string): string[] =>
+    spellingsOf(text.trim().replace(/^<|>$|^@/g, '')).map((each) => `${field}:${safeText(each)}`);
   const conditions: string[][] = [];
   if (id !== undefined) conditions.push([`id:${id.replace(/\.\d+$/, '')}`]);
   if (messageId !== undefined)
     conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`]);
-  if (to !== undefined) conditions.push([`to:${address(to)}`]);
-  if (from !== undefined) conditions.push([`from:${address(from)}`]);
-  if (domain !== undefined) conditions.push([`to:${address(domain)}`, `from:${address(domain)}`]);
+  if (to !== undefined) conditions.push(addressTerms('to', to));
+  if (from !== undefined) conditions.push(addressTerms('from', from));
+  if (domain !== undefined)
+    conditions.push([...addressTerms('to', domain), ...addressTerms('from', domain)]);
   if (outcomes !== undefined)
     conditions.push(outcomes.flatMap(typesFor).map((type) => `type:${type}`));
   return conditions.map((terms) => terms.map((term) => term.toLowerCase()));

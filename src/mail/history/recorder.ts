@@ -11,11 +11,12 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import { encodeEvent } from './events.js';
+import { encodeEvent, safeText } from './events.js';
 import type { MailEventData } from './history-types.js';
 import * as lua from './lua/texts.js';
 import { type HistoryCommands, historyKeys } from './streams.js';
 import { HistoryUpkeep, INDEX_STEP_EVENTS } from './upkeep.js';
+import { HistoryView } from './view.js';
 
 export interface HistorySettings {
   readonly historyEnabled: boolean;
@@ -99,6 +100,23 @@ export class HistoryRecorder {
     const { namespace, clock } = this.#options;
     const written = this.#appendTo(historyKeys(namespace).events, 0, this.encode(events));
     await settledWithin(clock, written, WRITE_WAIT_MS);
+  }
+
+  /**
+   * Records the deliveries of one message whose lease was lost, if an operator deleted it during
+   * the attempt. After any other loss, the next attempt records the result. Never rejects.
+   */
+  async correctDeleted(deliveries: readonly MailEventData[]): Promise<void> {
+    const { store, namespace } = this.#options;
+    if (!this.isEnabled || deliveries.length === 0) return;
+    try {
+      const view = await HistoryView.open(store, historyKeys(namespace));
+      const events = await view.eventsOf(deliveries[0]!.queueId);
+      const deleted = new Set(events.filter(({ type }) => type === 'deleted').map(({ to }) => to));
+      await this.write(deliveries.filter(({ to }) => deleted.has(safeText(to))));
+    } catch {
+      this.#lostEvents += deliveries.length;
+    }
   }
 
   /** Never rejects. */

@@ -47,6 +47,8 @@ export function timelineOf(
     if (own === undefined) byRecipient.set(event.to, [event]);
     // An operator's action or the notice of a pause can race with the delivery.
     else if (!isFinal(own.at(-1)!.type)) own.push(event);
+    // Deleting a message does not stop a delivery that is under way.
+    else if (own.at(-1)!.type === 'deleted' && event.type === 'delivered') own.push(event);
   }
   return {
     id,

@@ -1,11 +1,12 @@
 // A streaming editor for the header of an incoming message. Like Postfix, it copes with messages
 // that have no header, or that start with an mbox separator line.
 
-import { withAuthorDomain, withRewrittenAuthors } from './author-domain.js';
+import { withAuthorDomain } from './author-domain.js';
 
 const LF = 10;
-/** A longer From field is passed on unchanged. */
+/** A longer field with an author's address is passed on unchanged. */
 const AUTHOR_BYTES_MAX = 1_000;
+const AUTHOR_FIELDS = ['from', 'sender', 'reply-to'];
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
 const FROM_BYTES_MAX = 64 * 1_024;
@@ -29,10 +30,12 @@ export interface HeaderRules {
   readonly removed: ReadonlySet<string>;
   /** Completes the address in the first From field if it has no domain. */
   readonly authorDomain?: string | undefined;
-  /** Rewrites From addresses if `authorDomain` is set. HeaderFacts keeps the originals. */
-  readonly rewriteAuthor?: (address: string) => string | null;
+  /** Edits From, Sender and Reply-To if `authorDomain` is set. HeaderFacts keeps the originals. */
+  readonly editAuthor?: (name: string, field: string) => string;
+  /** Replaces each Received field. Ends with CR LF. */
+  readonly received?: string | undefined;
   /** The fields to add at the end, each with CR LF. It may throw, which refuses the message. */
-  readonly added: (facts: HeaderFacts) => string;
+  readonly added: (facts: HeaderFacts) => string | Buffer;
 }
 
 /** A chunk split into header bytes, including the empty line, and body text. */
@@ -54,8 +57,8 @@ export class HeaderEditor {
   #mboxLine = EMPTY;
   #currentField = '';
   #isMidLine = false;
-  /** The From field is held back until its last line, since it may need a domain. */
-  #isHoldingFrom = false;
+  /** An author field is held back until its last line, so that it can be edited as a whole. */
+  #heldField: string | null = null;
   #isHeaderDone = false;
 
   constructor(rules: HeaderRules) {
@@ -87,17 +90,13 @@ export class HeaderEditor {
         this.#partialLine = line;
         break;
       }
-      if (this.#isHoldingFrom && !this.#isMidLine && !/[ \t]/.test(line.toString('latin1', 0, 1))) {
-        kept.push(this.#flushFrom());
-      }
+      const startsField = !this.#isMidLine && !/[ \t]/.test(line.toString('latin1', 0, 1));
+      if (startsField && this.#heldField !== null) kept.push(this.#flushHeld());
       if (!this.#isMidLine && !this.#acceptHeaderLine(line))
         return this.#endHeader(kept, bytes.subarray(from));
       if (this.#currentField === 'from') this.#appendToFrom(line);
       if (this.#isCapturing) this.#capture(line);
-      if (this.#isHoldingFrom) {
-        if (this.#fromFields[0]!.length > AUTHOR_BYTES_MAX) kept.push(this.#flushFrom());
-      } else if (this.#currentField !== '' && !this.#rules.removed.has(this.#currentField))
-        kept.push(line);
+      kept.push(this.#outputFor(line, startsField));
       this.#isMidLine = lf < 0;
       from += line.length;
     }
@@ -109,7 +108,19 @@ export class HeaderEditor {
     const last =
       this.#partialLine.length > 0 ? this.add(EMPTY_LINE) : { header: EMPTY, text: EMPTY };
     if (this.#isHeaderDone) return last;
-    return this.#endHeader([last.header, this.#isHoldingFrom ? this.#flushFrom() : EMPTY], EMPTY);
+    return this.#endHeader([last.header, this.#flushHeld()], EMPTY);
+  }
+
+  #outputFor(line: Buffer, startsField: boolean): Buffer {
+    const { removed, received } = this.#rules;
+    if (this.#heldField !== null) {
+      this.#heldField += line.toString('latin1');
+      return this.#heldField.length > AUTHOR_BYTES_MAX ? this.#flushHeld() : EMPTY;
+    }
+    if (this.#currentField === 'received' && received !== undefined) {
+      return startsField ? Buffer.from(received) : EMPTY;
+    }
+    return this.#currentField === '' || removed.has(this.#currentField) ? EMPTY : line;
   }
 
   /** Records the field that this line starts. Returns false if the header has ended. */
@@ -125,26 +136,29 @@ export class HeaderEditor {
     }
     this.#currentField = name;
     this.#isCapturing =
-      !this.#fieldNames.has(name) && CAPTURED_FIELDS.some((each) => each === name);
+      !this.#fieldNames.has(name) &&
+      !this.#rules.removed.has(name) &&
+      CAPTURED_FIELDS.some((each) => each === name);
     this.#fieldNames.add(name);
     if (name === 'received') this.#receivedCount += 1;
-    if (name === 'from') {
-      this.#isHoldingFrom = this.#fromFields.length === 0 && this.#rules.authorDomain !== undefined;
-      this.#fromFields.push('');
-    }
+    if (name === 'from') this.#fromFields.push('');
+    if (this.#rules.authorDomain !== undefined && AUTHOR_FIELDS.includes(name))
+      this.#heldField = '';
     return true;
   }
 
-  #flushFrom(): Buffer {
-    const [field = ''] = this.#fromFields;
-    const { authorDomain = '', rewriteAuthor = () => null } = this.#rules;
-    this.#isHoldingFrom = false;
-    if (field.length > AUTHOR_BYTES_MAX) return Buffer.from(field, 'latin1');
-    const completed = withAuthorDomain(field, authorDomain);
-    this.#fromFields[0] = completed;
-    const rewritten = withRewrittenAuthors(field, rewriteAuthor);
-    if (rewritten !== field || completed === field) return Buffer.from(rewritten, 'latin1');
-    return Buffer.from(withRewrittenAuthors(completed, rewriteAuthor), 'latin1');
+  #flushHeld(): Buffer {
+    const { authorDomain = '', editAuthor, removed } = this.#rules;
+    const field = this.#heldField;
+    const name = this.#currentField;
+    this.#heldField = null;
+    if (field === null) return EMPTY;
+    const isWhole = field.length <= AUTHOR_BYTES_MAX;
+    const needsDomain = isWhole && name === 'from' && this.#fromFields.length === 1;
+    if (needsDomain) this.#fromFields[0] = withAuthorDomain(field, authorDomain);
+    if (removed.has(name)) return EMPTY;
+    const edited = isWhole && editAuthor !== undefined ? editAuthor(name, field) : field;
+    return Buffer.from(needsDomain ? withAuthorDomain(edited, authorDomain) : edited, 'latin1');
   }
 
   #capture(line: Buffer): void {

@@ -25,7 +25,7 @@ export function headerOf(first: Buffer): Buffer {
 export function buildHead(
   id: string,
   facts: ReceivedMessage,
-  options: { hostname: string; protocol: string; clientName: string },
+  options: { hostname: string; protocol: string; clientName: string; hidesClient?: boolean },
 ): Buffer {
   const helo = facts.helo.replace(/[^\x21-\x7e]/g, '?') || 'unknown';
   const literal = facts.clientIp.includes(':') ? `IPv6:${facts.clientIp}` : facts.clientIp;
@@ -33,9 +33,9 @@ export function buildHead(
   const protocol = facts.envelope.smtpUtf8
     ? options.protocol.replace(/^E?/, 'UTF8')
     : options.protocol;
+  const client = `from ${helo} (${options.clientName || 'unknown'} [${literal}])\r\n\t`;
   const lines = [
-    `Received: from ${helo} (${options.clientName || 'unknown'} [${literal}])`,
-    `\tby ${options.hostname} (Helios, node ${facts.node}) with ${protocol} id ${id};`,
+    `Received: ${options.hidesClient ? '' : client}by ${options.hostname} (Helios, node ${facts.node}) with ${protocol} id ${id};`,
     `\t${formatDate(facts.receivedAt)}`,
     `${QUEUE_ID_HEADER}: ${id}`,
   ];

@@ -11,7 +11,9 @@ import { systemProcess } from '../../platform/process.js';
 import { UserList } from '../access/auth.js';
 import { RelayPolicy } from '../access/relay-policy.js';
 import { SenderRules } from '../access/sender-rules.js';
+import type { RecipientAliases } from '../address/aliases.js';
 import type { SenderRewriter } from '../address/sender-rewriting.js';
+import { localDomainsOf } from '../address/table-lookup.js';
 import { Dane } from '../deliver/dns/dane.js';
 import { MtaSts } from '../deliver/dns/mta-sts.js';
 import { MxLookup } from '../deliver/dns/mx-lookup.js';
@@ -65,6 +67,7 @@ export interface MailFiles {
   readonly nextHopCa: string | undefined;
   readonly clientCertificate: { readonly cert: string; readonly key: string } | null;
   readonly rewriter: SenderRewriter;
+  readonly aliases: RecipientAliases;
   readonly dkimKeys: readonly DkimKey[];
   readonly recipientFile: FileContents | null;
   readonly greylistExemptions: GreylistExemptions;
@@ -229,6 +232,7 @@ export class MailService {
       store: this.store,
       dkim: new DkimKeys(this.#deps.dkimKeys),
       routing: this.#routing,
+      aliases: this.#deps.aliases,
       clock,
       log: log.child('delivery'),
       random,
@@ -447,6 +451,7 @@ export class MailService {
       names: this.#clientNames,
       senders: new SenderRules(config.authSenders, config.authUsers),
       hiddenProxies: this.#hiddenProxies,
+      aliases: this.#deps.aliases,
       testProbe: new TestProbe({
         config,
         store,
@@ -460,10 +465,11 @@ export class MailService {
         log,
         hostname,
         maxMessageBytes,
+        header: config,
         recordsSubjects: config.historyEnabled && config.historySubjects,
         rewriter: this.#deps.rewriter,
         dkim: new DkimKeys(dkimKeys),
-        defaultDomain: config.relayDomains.find((one) => !one.startsWith('.')) ?? hostname,
+        defaultDomain: localDomainsOf(config).defaultDomain,
         isCrowded: () => sessions.size > config.maxClients / 2,
         filter: new Rspamd(config, this.#deps.log.child('filter')),
       },

@@ -266,6 +266,7 @@ export class SmtpNode {
           accepted: this.service.callbacks.accepted,
           deliveries: this.#maintenance.deliveries,
           delivers: this.#config.concurrency > 0,
+          holds_refused: this.#config.holdsRefused,
           queue_bytes: capacity.use.bytes,
           queue_max_bytes: capacity.use.maxBytes,
           queue_refusal: capacity.use.refusal,

@@ -8,6 +8,7 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
 import { MailHistory } from '../history/reader.js';
 import { headerOf } from '../message/message-head.js';
@@ -387,8 +388,9 @@ function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boole
 
 function matchesAddress(address: string, wanted: string): boolean {
   const one = address.toLowerCase();
-  const other = wanted.toLowerCase();
-  return one === other || domainOf(one) === other.replace(/^@/, '');
+  return spellingsOf(wanted.toLowerCase()).some(
+    (other) => one === other || domainOf(one) === other.replace(/^@/, ''),
+  );
 }
 
 /** Empty for the sender of a bounce. */

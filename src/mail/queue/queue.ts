@@ -41,8 +41,12 @@ export interface MessageFacts extends ReceivedMessage {
   readonly isAscii?: boolean;
   /** Submitted from a relay network or with a login. Older versions do not record it. */
   readonly isOwn?: boolean;
+  /** The sender of own mail, if the client gave no domain. An alias may redirect its bounces. */
+  readonly unqualifiedFrom?: string;
   /** The sender in outgoing MAIL commands, if a rewrite rule matched. */
   readonly rewrittenFrom?: string;
+  /** `rewrittenFrom` is the catch-all sender, whose mailbox other people read. */
+  readonly hasCatchAllSender?: boolean;
   /** True once a delay warning has been sent. */
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */
@@ -326,11 +330,11 @@ export class MailQueue {
     return isOurs;
   }
 
-  /** Schedules another attempt after `delayMs`, for the recipients listed in `facts`. */
+  /** Schedules another attempt after `delayMs`, or after a release, for the recipients in `facts`. */
   async retry(
     job: Job,
     facts: MessageFacts,
-    delayMs: number,
+    delayMs: number | 'hold',
     failed: Failures,
     events: readonly MailEventData[] = [],
   ): Promise<boolean> {
@@ -342,7 +346,8 @@ export class MailQueue {
     };
     const change = { data: { ...job, payload }, ...this.#bounceFollowUp(failed) };
     const lease = this.#withEvents(job, [...events, ...noticeEvents(failed.bounce)]);
-    return (await this.jobs.nack(lease, { reason, delayMs, ...change })) !== 'lost';
+    const timing = delayMs === 'hold' ? { held: true } : { delayMs };
+    return (await this.jobs.nack(lease, { reason, ...timing, ...change })) !== 'lost';
   }
 
   /**

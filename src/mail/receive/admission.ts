@@ -163,6 +163,8 @@ export class ClientAdmission {
     if (this.#denylist.hasDomain(senderDomain) && !this.#isAllowed(visitor.client, senderDomain)) {
       return new SmtpReply(550, `5.7.1 Mail from ${senderDomain} is not accepted`);
     }
+    const foreign = this.#options.relay.senderRefusal(visitor.client, visitor.user, sender);
+    if (foreign !== null) return foreign;
     const receipt = await this.#charge(['messages'], { ...visitor, senderDomain });
     this.#messages.set(session, receipt);
     return this.#applyReceipt(receipt);
@@ -174,12 +176,13 @@ export class ClientAdmission {
     to: string,
     session: object,
     refuseIfFull: () => Promise<SmtpReply | null>,
+    isAlias = false,
   ): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied = relay.refusal(client, user, to);
     if (denied !== null) return denied;
-    const unlisted = recipients.unlisted(to);
+    const unlisted = isAlias ? null : recipients.unlisted(to);
     if (unlisted !== null) return unlisted;
     const senderDomain = domainOf(from);
     const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);

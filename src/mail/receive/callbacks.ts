@@ -10,10 +10,13 @@ import type {
 } from 'smtp-server';
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
+import { InvalidValue } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { SenderRules } from '../access/sender-rules.js';
+import type { RecipientAliases } from '../address/aliases.js';
 import { canonicalIp } from '../address/ip-address.js';
+import { localDomainsOf, qualified } from '../address/table-lookup.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { QueueCapacity } from '../queue/capacity.js';
@@ -34,6 +37,7 @@ import {
 } from '../telemetry/mail-log.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 import type { ClientAdmission, ClientIdentity } from './admission.js';
+import { AliasedEnvelopes } from './aliased-envelope.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
@@ -52,6 +56,7 @@ export interface CallbacksOptions {
   readonly capacity: QueueCapacity;
   readonly history: HistoryRecorder;
   readonly senders: SenderRules;
+  readonly aliases: RecipientAliases;
   readonly hiddenProxies: HiddenProxies;
   readonly testProbe: TestProbe;
   readonly intake: IntakeOptions;
@@ -88,6 +93,9 @@ export class SmtpCallbacks {
   readonly proxied = new ProxiedSessions();
   readonly #refusalLogged = new WeakSet<SMTPServerSession>();
   readonly #closedSessions = new WeakSet<SMTPServerSession>();
+  /** Each session's sender before it was qualified, because rewrite rules tell the two apart. */
+  readonly #givenSenders = new WeakMap<SMTPServerSession, string>();
+  readonly #aliased = new AliasedEnvelopes();
   /** Messages accepted since start-up. */
   accepted = 0;
   /** Refuses new connections and transactions. */
@@ -262,6 +270,7 @@ export class SmtpCallbacks {
       const text = '4.3.0 The mail queue is not available now, please try again later';
       return new SmtpReply(451, text);
     }
+    this.#givenSenders.set(session, address.address);
     if (address.address !== '') address.address = this.#qualifyAddress(address.address);
     if (isRepeated) return null;
     return (
@@ -289,7 +298,7 @@ export class SmtpCallbacks {
     session: SMTPServerSession,
     count: number,
   ): Promise<SmtpReply | null> {
-    const { config, admission } = this.#options;
+    const { config, admission, aliases, capacity, log } = this.#options;
     if (count >= config.maxRecipients) {
       const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
       return new SmtpReply(452, text);
@@ -298,6 +307,15 @@ export class SmtpCallbacks {
     // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
     const isPostmaster = address.address.toLowerCase() === 'postmaster';
     const full = this.#qualifyAddress(address.address);
+    const targets = admission.isOwn(identityOf(session))
+      ? aliases.targetsOf(address.address)
+      : null;
+    if (targets instanceof InvalidValue) {
+      log.error('Alias expansion failed', { to: full, reason: targets.what });
+      return new SmtpReply(451, '4.3.5 The alias cannot be expanded');
+    }
+    const tooMany = this.#aliased.refusal(session.envelope, targets?.length ?? 1);
+    if (tooMany !== null) return tooMany;
     const isRepeated = this.proxied.isRepeated(session.id);
     const refusal = isRepeated
       ? null
@@ -306,17 +324,18 @@ export class SmtpCallbacks {
           senderOf(session),
           isPostmaster ? address.address : full,
           session,
-          () => this.#options.capacity.refuseRecipient(senderOf(session), full),
+          () => capacity.refuseRecipient(senderOf(session), targets?.[0] ?? full),
+          targets !== null,
         );
-    if (refusal === null) address.address = full;
-    return refusal;
+    if (refusal !== null) return refusal;
+    address.address = full;
+    if (targets !== null) this.#aliased.add(session.envelope, address, targets);
+    return null;
   }
 
   /** Appends the default domain, which scripts and devices often omit. */
   #qualifyAddress(address: string): string {
-    const { relayDomains, hostname } = this.#options.config;
-    const domain = relayDomains.find((one) => !one.startsWith('.')) ?? hostname;
-    return address.includes('@') ? address : `${address}@${domain}`;
+    return qualified(address, localDomainsOf(this.#options.config).defaultDomain);
   }
 
   async #onData(
@@ -365,10 +384,11 @@ export class SmtpCallbacks {
   }
 
   #messageOrigin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
-    const { envelope } = session;
+    const envelope = this.#aliased.expand(session.envelope);
     const { config, admission, senders } = this.#options;
     const once = this.proxied.messageOf(session);
     const user = userOf(session);
+    const given = this.#givenSenders.get(session) ?? '';
     return {
       envelope: {
         from: senderOf(session),
@@ -382,6 +402,8 @@ export class SmtpCallbacks {
       clientName: clientOf(session).name,
       helo: session.hostNameAppearsAs,
       user,
+      // A program's own onMailFrom may have replaced the sender since.
+      givenSender: this.#qualifyAddress(given) === senderOf(session) ? given : senderOf(session),
       protocol: session.transmissionType,
       isOwn: admission.isOwn(identityOf(session)),
       refuseAuthors: (from) => senders.refuseAuthors(user, from),

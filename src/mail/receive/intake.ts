@@ -20,12 +20,8 @@ import type { DkimKeys, Signature } from '../message/dkim.js';
 import { HeaderEditor, type HeaderFacts, type SplitChunk } from '../message/header-editor.js';
 import { LineEndNormalizer } from '../message/line-ends.js';
 import { LineFolder } from '../message/line-folder.js';
-import {
-  buildHead,
-  headerOf,
-  missingFields,
-  STRIPPED_ON_SUBMISSION,
-} from '../message/message-head.js';
+import { buildHead, headerOf } from '../message/message-head.js';
+import { type HeaderSettings, SubmissionHeader } from '../message/submission-header.js';
 import { NO_STORAGE, storageShortageOf } from '../queue/capacity.js';
 import { type MailQueue, type MessageFacts, newQueueId, PART_BYTES } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -40,6 +36,7 @@ export interface IntakeOptions {
   readonly maxMessageBytes: number;
   readonly recordsSubjects?: boolean;
   readonly rewriter: SenderRewriter;
+  readonly header: HeaderSettings;
   readonly dkim: DkimKeys;
   readonly filter: Rspamd;
   /** True when connections are scarce, which makes slow clients time out sooner. */
@@ -54,6 +51,8 @@ export type MessageOrigin = Omit<MessageFacts, 'sizeBytes' | 'receivedAt'> & {
   readonly once?: string;
   /** The client's forward-confirmed name; empty if it has none. */
   readonly clientName: string;
+  /** The envelope sender before it was qualified. */
+  readonly givenSender: string;
   /** True for a submission from a client that may relay. */
   readonly isOwn: boolean;
   /** Checks the From fields against the sender rules. */
@@ -111,18 +110,36 @@ class MessageWriter {
     this.#origin = origin;
     this.#receivedAt = clock.now();
     this.id = newQueueId(this.#receivedAt);
-    const { protocol, clientName } = origin;
-    const head = buildHead(this.id, this.#metadata(), { hostname, protocol, clientName });
+    const { protocol, clientName, envelope, givenSender } = origin;
+    const hidesClient = origin.isOwn && options.header.hideClient;
+    const head = buildHead(this.id, this.#metadata(), {
+      hostname,
+      protocol,
+      clientName,
+      hidesClient,
+    });
     this.#bufferedChunks = [head];
     this.#bufferedBytes = head.length;
     this.#lineEnds = new LineEndNormalizer(!origin.isOwn);
     const senderDomain = domainOf(origin.envelope.from);
     const authorDomain = options.dkim.signsFor(senderDomain) ? senderDomain : options.defaultDomain;
+    const submission = {
+      id: this.id,
+      receivedAt: this.#receivedAt,
+      envelope,
+      givenSender,
+      hostname,
+      authorDomain,
+    };
+    const header = origin.isOwn
+      ? new SubmissionHeader(options.header, options.rewriter, submission)
+      : null;
     this.#editor = new HeaderEditor({
-      authorDomain: origin.isOwn ? authorDomain : undefined,
-      rewriteAuthor: (address) => options.rewriter.author(address, origin.envelope.from),
-      removed: origin.isOwn ? STRIPPED_ON_SUBMISSION : new Set(),
-      added: (facts) => this.#addedFields(facts),
+      ...(header?.rules ?? { removed: new Set() }),
+      added: (facts) => {
+        this.#checkHeader(facts);
+        return header?.added(facts) ?? '';
+      },
     });
   }
 
@@ -213,14 +230,12 @@ class MessageWriter {
     await this.#options.queue.rollBack(this.id, this.#partCount).catch(() => {});
   }
 
-  #addedFields(facts: HeaderFacts): string {
+  #checkHeader(facts: HeaderFacts): void {
     if (facts.received > HOPS_MAX) {
       throw new SmtpReply(554, `5.4.6 Mail loop: more than ${HOPS_MAX} Received lines`);
     }
     const refusal = this.#origin.refuseAuthors(facts.from);
     if (refusal !== null) throw refusal;
-    if (!this.#origin.isOwn) return '';
-    return missingFields(this.id, this.#metadata(), facts, this.#options.hostname);
   }
 
   /** Folds lines before signing, since folding by a later server would break the signature. */
@@ -269,15 +284,17 @@ class MessageWriter {
   }
 
   #metadata(): MessageFacts {
-    const { node, clientIp, helo, user } = this.#origin;
+    const { node, clientIp, helo, user, isOwn, givenSender } = this.#origin;
     // Many clients omit BODY=8BITMIME, and without it the next hop may strip the high bit.
     const eightBit = this.#origin.envelope.eightBit || !this.#isAscii;
     const envelope = { ...this.#origin.envelope, eightBit };
-    const rewrittenFrom = this.#origin.isOwn ? this.#options.rewriter.sender(envelope.from) : null;
+    const sender = isOwn ? this.#options.rewriter.sender(givenSender) : null;
     return {
       envelope,
-      ...(this.#origin.isOwn && { isOwn: true }),
-      ...(rewrittenFrom !== null && { rewrittenFrom }),
+      ...(isOwn && { isOwn }),
+      ...(isOwn && givenSender !== envelope.from && { unqualifiedFrom: givenSender }),
+      ...(sender !== null && { rewrittenFrom: sender.address }),
+      ...(sender?.isCatchAll && { hasCatchAllSender: true }),
       sizeBytes: this.#sizeBytes,
       isAscii: this.#isAscii,
       receivedAt: this.#receivedAt,

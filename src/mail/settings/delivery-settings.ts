@@ -5,7 +5,7 @@ import { setting } from '../../config/setting.js';
 import { destinationKind } from '../deliver/routing/destination-limits.js';
 import { oauthLogins } from '../deliver/routing/logins.js';
 import { nextHopName } from '../deliver/routing/next-hop-name.js';
-import { senderRouteKind, sourceAddress } from '../deliver/routing/route-kinds.js';
+import { senderRouteKind, sourceAddresses } from '../deliver/routing/route-kinds.js';
 
 export const deliverySettings = {
   nextHopOauth: setting(
@@ -29,15 +29,15 @@ export const deliverySettings = {
   ),
   nextHopSourceAddress: setting(
     'next_hop.source_address',
-    optional(sourceAddress),
+    sourceAddresses,
     '',
-    'local address of outgoing SMTP connections; empty: chosen by the operating system',
+    'local address of outgoing SMTP connections, or one for each IP version; empty: chosen by the operating system',
   ),
   nextHopHelo: setting('next_hop.helo', optional(host()), '', 'name in EHLO; empty: smtp.hostname'),
   destinations: setting(
     'next_hop.limits',
     list(destinationKind),
     '',
-    'concurrency, rate (per minute) and messages_per_connection for a domain or an mx pattern, across all nodes',
+    'concurrency, rate (per minute), messages_per_connection and recipients_per_message for a domain or an mx pattern, across all nodes',
   ),
 };

@@ -7,7 +7,10 @@ import { reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
 import type { StoreTls } from '../../client/connection/store.js';
 import { ConfigError, InvalidValue } from '../../config/problem.js';
+import { aliasKind, parseAliasTable } from '../address/alias-syntax.js';
+import { RecipientAliases } from '../address/aliases.js';
 import { parseRewriteTable, rewriteRuleKind, SenderRewriter } from '../address/sender-rewriting.js';
+import { localDomainsOf } from '../address/table-lookup.js';
 import { GreylistExemptions } from '../limits/greylist-exemptions.js';
 import { type DkimKey, isSigningKey } from '../message/dkim.js';
 import { type FileContents, readRecipientFile } from '../recipients/recipient-file.js';
@@ -24,6 +27,7 @@ export function readFiles(config: MailConfig) {
     clientCertificate: readClientCertificate(config),
     dkimKeys: readDkimKeys(config),
     rewriter: readRewriter(config),
+    aliases: readAliases(config),
     recipientFile: readRecipients(config),
     greylistExemptions: new GreylistExemptions(config),
   };
@@ -38,11 +42,21 @@ function readRewriter(config: MailConfig): SenderRewriter {
       `${path}: ${file}: ${rules.what}; expected ${rewriteRuleKind.expected}`,
     ]);
   });
-  return new SenderRewriter(
-    [...config.rewriteSenders, ...fromFiles],
-    config.hostname,
-    config.rewriteFromHeader,
-  );
+  return new SenderRewriter([...config.rewriteSenders, ...fromFiles], localDomainsOf(config));
+}
+
+function readAliases(config: MailConfig): RecipientAliases {
+  const { path } = mailSettings.aliasFiles;
+  const fromFiles = config.aliasFiles.flatMap((file) => {
+    const rules = parseAliasTable(readText(file, path), file);
+    if (!(rules instanceof InvalidValue)) return rules;
+    throw new ConfigError([`${path}: ${file}: ${rules.what}; expected ${aliasKind.expected}`]);
+  });
+  const rules = [...config.aliases, ...fromFiles];
+  const aliases = new RecipientAliases(rules, config.redirectTo, localDomainsOf(config));
+  const problem = aliases.findProblem();
+  if (problem !== null) throw new ConfigError([problem]);
+  return aliases;
 }
 
 function readRecipients({ recipientFile: path }: MailConfig): FileContents | null {

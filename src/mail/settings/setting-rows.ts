@@ -22,6 +22,7 @@ export interface DeliveryRows {
     /** Messages per minute. */
     readonly rate?: Scalar;
     readonly messages_per_connection?: Scalar;
+    readonly recipients_per_message?: Scalar;
   }>;
   readonly webhooks: ListOf<{
     readonly url: string;

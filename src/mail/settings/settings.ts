@@ -27,7 +27,6 @@ import { userList } from '../access/user-setting.js';
 import { accessEntryKind } from '../address/access-list.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { type Network, parseNetwork } from '../address/networks.js';
-import { rewriteRuleKind } from '../address/sender-rewriting.js';
 import { logins } from '../deliver/routing/logins.js';
 import { nextHopName } from '../deliver/routing/next-hop-name.js';
 import { routeKind, TLS_RULES, tlsRuleKind } from '../deliver/routing/route-kinds.js';
@@ -41,6 +40,8 @@ import { deliverySettings } from './delivery-settings.js';
 import { historySettings } from './history-settings.js';
 import { legacySettings } from './legacy-settings.js';
 import { portKind } from './ports.js';
+import { rewriteSettings } from './rewrite-settings.js';
+import { tableFile } from './table-file.js';
 
 const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
   const parsed = parseStoreUrl(value);
@@ -49,15 +50,6 @@ const storeUrl: Kind<StoreAddress> = kind('url', '', (value) => {
 
 const port = integer(0, 65_535);
 const file = optional(text('path', 'the path of a PEM file'));
-/** Postfix table types that are built from a text file. */
-const TEXT_TABLE_PREFIX = /^(?:hash|btree|lmdb|cdb|dbm|texthash):/;
-const tableFile = kind('path', 'the path of a text file', (value) => {
-  const path = value.replace(TEXT_TABLE_PREFIX, '');
-  const [type] = /^[a-z]+:/.exec(path) ?? [];
-  return type === undefined
-    ? path
-    : new InvalidValue(`${quoted(value)} is a table of the type ${type}`);
-});
 const singleLine = text('text', 'one line');
 const prefix = text('prefix', 'text without spaces and braces, as helios:mail:', /^[^\s{}]+$/);
 const address = kind('address', 'an IP address', (value) =>
@@ -234,6 +226,12 @@ export const mailSettings = {
     '',
     'domains that any client may send to, including subdomains; .example.org: subdomains only',
   ),
+  senderDomains: setting(
+    'smtp.sender_domains',
+    words(domain),
+    '',
+    'envelope sender domains that mynetworks and authenticated users may use, including subdomains; empty: any',
+  ),
   proxyFrom: setting(
     'smtp.proxy_from',
     words(address),
@@ -360,6 +358,12 @@ export const mailSettings = {
     '4h',
     'time in the queue after which the sender gets one delay warning',
   ),
+  holdsRefused: setting(
+    'queue.hold_refused',
+    boolean(),
+    'false',
+    'hold mail from mynetworks and authenticated users that a smarthost refuses for its sender or quota, instead of bouncing it',
+  ),
   leaseMs: setting(
     'queue.lease',
     duration('200ms', '1h'),
@@ -408,24 +412,7 @@ export const mailSettings = {
     '',
     "DKIM keys by author's domain, for mail from mynetworks and authenticated users: example.org:mail:/etc/helios/dkim.pem",
   ),
-  rewriteSenders: setting(
-    'rewrite.senders',
-    list(rewriteRuleKind),
-    '',
-    'replacements for envelope senders of mynetworks and authenticated users: root@host.local:ops@example.org',
-  ),
-  rewriteFiles: setting(
-    'rewrite.sender_files',
-    list(text('path', 'the path of a text file')),
-    '',
-    "more replacements, in the format of Postfix's generic and sender_canonical tables",
-  ),
-  rewriteFromHeader: setting(
-    'rewrite.from_header',
-    boolean(),
-    'false',
-    'also rewrite the From header, before DKIM signing',
-  ),
+  ...rewriteSettings,
   recipients: setting(
     'recipients.list',
     list(listedRecipient),

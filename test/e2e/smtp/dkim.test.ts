@@ -178,7 +178,7 @@ it('rejects an ECDSA key, which DKIM does not support', () => {
   );
 });
 
-it('signs the rewritten From, and bounces to the original sender', async () => {
+it('signs the rewritten From, and bounces to the rewritten sender', async () => {
   const body = 'From: root (Cron Daemon)\r\nSubject: job\r\n\r\ndone\r\n';
   await sendOne(node.smtpPort, {
     from: 'root@host.local',
@@ -186,11 +186,11 @@ it('signs the rewritten From, and bounces to the original sender', async () => {
     body,
   });
   const sentTo = (address: string) => sink.received.find(({ to }) => to.includes(address));
-  await sink.until(() => sentTo('root@host.local') !== undefined);
+  await sink.until(() => sentTo('ops@a.test') !== undefined);
   const { from, text } = sentTo('cron@c.test')!;
   expect([from, verifySignature(text)]).toEqual(['ops@a.test', 'valid']);
   expect(text).toContain('\r\nFrom: ops@a.test (Cron Daemon)\r\n');
-  expect(sentTo('root@host.local')?.from).toBe('');
+  expect(sentTo('ops@a.test')?.from).toBe('');
 });
 
 it('does not rewrite mail from a client that may not relay', async () => {

@@ -6,6 +6,7 @@ import {
   type RewriteRule,
   SenderRewriter,
 } from '../../../src/mail/address/sender-rewriting.js';
+import { withRewrittenAuthors } from '../../../src/mail/message/author-domain.js';
 import { HeaderEditor } from '../../../src/mail/message/header-editor.js';
 
 const rules = parseRewriteTable(`# generic
@@ -15,7 +16,7 @@ Root@Host.local
 root@host.local   ignored@a.test
 www               web@a.test
 @mx.test          nobody`) as RewriteRule[];
-const rewriter = new SenderRewriter(rules, 'mx.test', true);
+const rewriter = new SenderRewriter(rules, { hostname: 'mx.test', defaultDomain: 'mx.test' });
 
 it.each([
   ['ROOT+cron@HOST.local', 'Ops@a.test'],
@@ -26,7 +27,7 @@ it.each([
   ['www@other.test', null],
   ['', null],
 ])('maps the sender <%s> to %s', (sender, expected) => {
-  expect(rewriter.sender(sender)).toBe(expected);
+  expect(rewriter.sender(sender)?.address ?? null).toBe(expected);
 });
 
 it.each(['/.+/ a@a.test', '<> a@a.test', 'a', 'a b@a.test, c@a.test'])(
@@ -50,7 +51,11 @@ it.each([
     const editor = new HeaderEditor({
       removed: new Set(),
       authorDomain: 'default.test',
-      rewriteAuthor: (address) => rewriter.author(address, 'root@host.local'),
+      editAuthor: (_, field) =>
+        withRewrittenAuthors(
+          field,
+          (address) => rewriter.author(address, 'root@host.local')?.address ?? null,
+        ),
       added(facts) {
         expect(facts.from.join()).not.toContain('@a.test');
         return '';
@@ -61,8 +66,3 @@ it.each([
     );
   },
 );
-
-it('the From header is not rewritten for a null sender or when rewrite.from_header is off', () => {
-  expect(rewriter.author('root@host.local', '')).toBeNull();
-  expect(new SenderRewriter(rules, 'mx.test', false).author('www', 'www')).toBeNull();
-});

@@ -5,7 +5,7 @@ local function giveBack(id, job, delay, hasFailed)
     call('ZADD', DEAD, now, id)
     call('HINCRBY', COUNTS, 'dead', 1)
   elseif delay > 0 then
-    call('ZADD', DELAYED, now + delay, id)
+    call('ZADD', DELAYED, math.min(now + delay, HELD_UNTIL), id)
     call('ZADD', WAKE, 0, 1)
   else
     toReady(id, job.group, job.position)

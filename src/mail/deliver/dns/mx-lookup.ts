@@ -72,8 +72,8 @@ export class MxLookup {
   }
 
   /** Returns at least one server, in the order to try them. Rejects with SendError. */
-  async find({ host, domain, sourceAddress = '' }: Destination): Promise<readonly MxHost[]> {
-    const family = isIP(sourceAddress);
+  async find({ host, domain, sourceAddresses = [] }: Destination): Promise<readonly MxHost[]> {
+    const family = sourceAddresses.length === 1 ? isIP(sourceAddresses[0]!) : 0;
     if (host !== null) return this.#resolveHost(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
     if (literal !== undefined) return this.#serversForLiteral(literal);
@@ -110,7 +110,11 @@ export class MxLookup {
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
       const found = await lookup(name, { all: true, family });
-      return found.slice(0, ADDRESSES_MAX).map(({ address }) => ({ name, address, port }));
+      return firstOfBothVersions(found, ADDRESSES_MAX).map(({ address }) => ({
+        name,
+        address,
+        port,
+      }));
     } catch (error) {
       throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`, '', 'unreachable');
     }
@@ -147,11 +151,11 @@ export class MxLookup {
       if (usable.length === 0 && addresses.length > 0) {
         errors.push({ error: ipFamilyError(name, family), priority });
       }
-      const some = usable.slice(0, ADDRESSES_PER_HOST_MAX);
-      servers.push(...some.map((address) => ({ name, address, port, priority })));
+      const all = usable.map((address) => ({ name, address, port, priority }));
+      servers.push(...firstOfBothVersions(all, ADDRESSES_PER_HOST_MAX));
       if (servers.length >= ADDRESSES_MAX) break;
     }
-    if (servers.length > 0) return servers.slice(0, ADDRESSES_MAX);
+    if (servers.length > 0) return firstOfBothVersions(servers, ADDRESSES_MAX);
     throw findTemporary(errors) ?? errors[0]!.error;
   }
 
@@ -197,6 +201,15 @@ export class MxLookup {
     const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
     return own.some((one) => addresses.map(canonicalIp).includes(canonicalIp(one.address)));
   }
+}
+
+/** The first `max` servers, with at least one of each IP version, since a node may lack either. */
+function firstOfBothVersions<T extends { readonly address: string }>(
+  servers: readonly T[],
+  max: number,
+): T[] {
+  const other = servers.findIndex(({ address }) => isIP(address) !== isIP(servers[0]!.address));
+  return other < max ? servers.slice(0, max) : [...servers.slice(0, max - 1), servers[other]!];
 }
 
 function findTemporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {

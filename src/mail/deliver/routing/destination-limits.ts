@@ -7,6 +7,7 @@ import { integer, type Kind, kind } from '../../../config/kinds.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { findDomain, parseDomainEntry } from '../../address/domains.js';
 import { GROUP_PREFIX } from '../../queue/destination-status.js';
+import { RECIPIENTS_MAX } from '../../queue/queue.js';
 import { parseFields } from './item-fields.js';
 import type { NextHop } from './next-hop-name.js';
 
@@ -36,6 +37,7 @@ export interface DestinationRule {
   readonly concurrency: number | undefined;
   readonly rate: number | undefined;
   readonly messagesPerConnection: number | undefined;
+  readonly recipientsPerMessage: number | undefined;
 }
 
 export interface LimitSettings {
@@ -66,6 +68,8 @@ const PROVIDER_LIMITS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['smtp.office365.com', MICROSOFT_MAILBOX],
 ]);
 
+/** Postfix's default. Amazon SES refuses a message with more recipients. */
+const RECIPIENTS_PER_MESSAGE = 50;
 /** A job group has at most 200 characters. */
 const NAME_LENGTH_MAX = 180;
 
@@ -74,11 +78,15 @@ export class LimitTable {
   readonly #domainRules = new Map<string, DestinationRule>();
   readonly #hostRules = new Map<string, DestinationRule>();
   readonly #hostUserOf: (host: NextHop) => string | undefined;
+  /** Every destination takes this many recipients in one transaction. */
+  readonly fewestRecipients: number;
 
   /** `hostUserOf` returns the login for senders that have none of their own. */
   constructor(settings: LimitSettings, hostUserOf: (host: NextHop) => string | undefined) {
     this.#hostUserOf = hostUserOf;
     this.#settings = settings;
+    const configured = settings.destinations.flatMap((rule) => rule.recipientsPerMessage ?? []);
+    this.fewestRecipients = Math.min(RECIPIENTS_PER_MESSAGE, ...configured);
     for (const rule of settings.destinations) {
       (rule.by === 'domain' ? this.#domainRules : this.#hostRules).set(rule.pattern, rule);
     }
@@ -112,6 +120,15 @@ export class LimitTable {
     const isHostUser = user === this.#hostUserOf(to.host)?.toLowerCase();
     const name = isHostUser ? limits.name : sanitizeName(`${limits.name}/login:${user}`);
     return { ...limits, name, shared: { name: `${limits.name}/all`, concurrency, rate } };
+  }
+
+  /** The most recipients in one transaction. `host` is as for limitsOf(). */
+  recipientsPerMessage(to: RouteTarget, host: string): number {
+    return (
+      findDomain(this.#domainRules, to.domain)?.recipientsPerMessage ??
+      this.#ruleOfHost(host)?.recipientsPerMessage ??
+      RECIPIENTS_PER_MESSAGE
+    );
   }
 
   #ruleOfHost(host: string): DestinationRule | undefined {
@@ -148,11 +165,12 @@ const RULE_FIELDS = {
   concurrency: integer(1, 100_000),
   rate: integer(0, 1_000_000),
   messages_per_connection: integer(0, 1_000_000),
+  recipients_per_message: integer(1, RECIPIENTS_MAX),
 };
 
 export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
   'destination',
-  'domain or mx, with any of concurrency, rate and messages_per_connection',
+  'domain or mx, with any of concurrency, rate, messages_per_connection and recipients_per_message',
   (text) => {
     const fields = parseFields(text, RULE_FIELDS);
     if (fields instanceof InvalidValue) return fields;
@@ -166,6 +184,7 @@ export const destinationKind: Kind<DestinationRule> = kind<DestinationRule>(
       concurrency,
       rate,
       messagesPerConnection: fields.messages_per_connection,
+      recipientsPerMessage: fields.recipients_per_message,
     };
   },
   { optionalKeys: Object.keys(RULE_FIELDS) },

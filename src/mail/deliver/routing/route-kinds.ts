@@ -1,7 +1,7 @@
 // Parses routes and TLS rules in the configuration.
 
 import { isIP } from 'node:net';
-import { host, type Kind, kind } from '../../../config/kinds.js';
+import { host, type Kind, kind, words } from '../../../config/kinds.js';
 import { InvalidValue, quoted } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../address/domains.js';
 import { parseFields } from './item-fields.js';
@@ -24,16 +24,29 @@ export type TableRule<T> = readonly [key: string, value: T];
 export interface MailRoute {
   /** Null: the MX hosts of the recipient's domain. */
   readonly host: NextHop | null;
-  readonly sourceAddress?: string | undefined;
+  readonly sourceAddresses?: readonly string[] | undefined;
   readonly helo?: string | undefined;
   readonly fallback?: NextHopName | undefined;
 }
 
-export const sourceAddress = kind('address', 'an IP address', (text) =>
-  isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
+const addresses = words(
+  kind('address', 'an IP address', (text) =>
+    isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
+  ),
 );
 
-const ROUTE_OPTIONS = { source_address: sourceAddress, helo: host(), fallback: nextHopName };
+export const sourceAddresses: Kind<readonly string[]> = {
+  ...addresses,
+  expected: 'an IP address, or one for each IP version',
+  parse(text) {
+    const found = addresses.parse(text);
+    if (found instanceof InvalidValue || new Set(found.map(isIP)).size === found.length)
+      return found;
+    return new InvalidValue('has two addresses of one IP version');
+  },
+};
+
+const ROUTE_OPTIONS = { source_address: sourceAddresses, helo: host(), fallback: nextHopName };
 const DOMAIN_HELP = 'a leading dot matches subdomains';
 const HOST_HELP = 'host is mx, host, host:port or lmtp:host:port';
 
@@ -84,7 +97,7 @@ function parseRoute(text: string): MailRoute | InvalidValue {
   if (options instanceof InvalidValue) return options;
   return {
     host: found === null ? null : endpointOf(found, SMTP_PORT),
-    sourceAddress: options.source_address,
+    sourceAddresses: options.source_address,
     helo: options.helo,
     fallback: options.fallback,
   };

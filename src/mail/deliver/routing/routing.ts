@@ -31,7 +31,7 @@ export interface RoutingSettings extends LimitSettings {
   readonly nextHopSenderRoutes: readonly TableRule<MailRoute>[];
   readonly nextHopTlsRules: readonly TableRule<TlsRule>[];
   readonly nextHopFallback: NextHopName | null;
-  readonly nextHopSourceAddress: string | null;
+  readonly nextHopSourceAddress: readonly string[];
   readonly nextHopHelo: string | null;
   readonly relayDomains: readonly string[];
 }
@@ -46,15 +46,16 @@ export interface Destination {
   /** Whether DANE and MTA-STS apply. A TLS rule for the domain turns them off. */
   readonly usesDomainPolicy: boolean;
   readonly login: SmarthostLogin | null;
-  readonly sourceAddress?: string | undefined;
+  /** At most one for each IP version. A single address also selects its version. */
+  readonly sourceAddresses?: readonly string[];
   readonly helo?: string | undefined;
   /** The smarthost to try if this destination defers the mail. */
   readonly fallback?: Destination;
 }
 
 /** Equal for destinations that may share a connection. Contains secrets: never log or store it. */
-export function connectionKey({ name, tls, login, sourceAddress, helo }: Destination): string {
-  return JSON.stringify([name, tls, login, sourceAddress, helo]);
+export function connectionKey({ name, tls, login, sourceAddresses, helo }: Destination): string {
+  return JSON.stringify([name, tls, login, sourceAddresses, helo]);
 }
 
 export class Routing {
@@ -137,11 +138,11 @@ export class Routing {
   #resolveRoute(route: MailRoute, domain: string, senderLogin: SmarthostLogin | null): Destination {
     const { nextHopTls, nextHopSourceAddress, nextHopHelo } = this.#settings;
     const { host } = route;
-    const source = route.sourceAddress ?? (host?.isLmtp ? null : nextHopSourceAddress);
+    const source = route.sourceAddresses ?? (host?.isLmtp ? [] : nextHopSourceAddress);
     const common = {
       host,
       domain,
-      sourceAddress: source === null || isSocketPath(host?.host ?? '') ? undefined : source,
+      sourceAddresses: isSocketPath(host?.host ?? '') ? [] : source,
       helo: route.helo ?? nextHopHelo ?? undefined,
     };
     if (host === null) {

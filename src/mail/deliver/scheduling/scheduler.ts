@@ -128,6 +128,18 @@ export class Scheduler {
     this.#longestRetryMs = Math.max(1, ...options.retryScheduleMs.filter(Number.isFinite));
   }
 
+  /** How many of `count` recipients fit into one transaction, also at the fallback smarthost. */
+  async transactionSize(to: Destination, count: number): Promise<number> {
+    const { table, servers } = this.#options;
+    if (count <= table.fewestRecipients) return count;
+    // admit() repeats a failed lookup, and reports its error.
+    const [host] = await servers.namesOf(to).catch(() => []);
+    const size = host === undefined ? table.fewestRecipients : table.recipientsPerMessage(to, host);
+    return to.fallback === undefined
+      ? size
+      : Math.min(size, await this.transactionSize(to.fallback, count));
+  }
+
   /** Every permit must be passed to finish(). Rejects with SendError if the MX lookup fails. */
   async admit(request: DeliveryRequest, sender: string): Promise<Permit | Deferral> {
     const { clock } = this.#options;

@@ -5,11 +5,15 @@
 // - A sender that the reply names is paused for all nodes.
 // - Anything else is paused for one node and source address. A pause spreads only to nodes that
 //   fail too, because two blocked nodes say nothing about a third.
+//
+// A failure after the server has seen the recipients first concerns only their mailbox. Each
+// mailbox counts once against the wider scopes, so it can neither begin nor prolong their pauses.
 
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Clock } from '../../../platform/clock.js';
 import { domainOf } from '../../address/domains.js';
+import { mailboxKey } from '../../address/table-lookup.js';
 import { stableSender } from '../../address/tags.js';
 import type { Feedback } from '../feedback.js';
 import { sanitizeName } from '../routing/destination-limits.js';
@@ -30,9 +34,12 @@ export interface ScopedRoute {
   readonly address: string;
   /** Undefined if the recipients have several domains. */
   readonly domain: string | undefined;
+  /** The recipient. The recipients of one transaction count as one mailbox. */
+  readonly mailbox: string;
 }
 
 type ScopeKind =
+  | 'mailbox'
   | 'senderToDomain'
   | 'namedAddress'
   | 'namedSender'
@@ -47,7 +54,7 @@ type ScopeKind =
 interface SuspectScope {
   readonly kind: ScopeKind;
   /** The scope is paused only after failures that differ in each of these fields. */
-  readonly across: readonly ('sender' | 'domain')[];
+  readonly across: readonly ('sender' | 'domain' | 'mailbox')[];
 }
 
 export interface FailureScopes {
@@ -65,6 +72,9 @@ const WIDER_SCOPES: readonly SuspectScope[] = [
   suspect('allMail', 'sender', 'domain'),
 ];
 const BLAMES_SENDER_DOMAIN = /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/i;
+/** Replies about the whole server, or about this client. */
+const NAMES_WIDER_CAUSE =
+  /^\d{3}[ -]4\.(?:3\.2|4\.5|7\.28)\b|server busy|too many (?:con|sessions)|\byour (?:ip|host|account)\b|sending (?:rate|quota)/i;
 /** After a successful delivery, its sender and domain are not blamed as a whole for this long. */
 const SUCCESS_TTL_MS = 30_000;
 const SUCCESSES_MAX = 10_000;
@@ -89,7 +99,7 @@ export class PauseScopes {
   ): Promise<ScopedRoute> {
     return {
       node: this.#nodeId,
-      path: `${this.#nodeId} ${to.sourceAddress ?? ''}`,
+      path: `${this.#nodeId} ${to.sourceAddresses?.join() ?? ''}`,
       servers: sanitizeName(to.host === null ? hosts.join(',') : to.name),
       tls: to.host === null ? undefined : to.tls,
       login: to.login?.user,
@@ -97,6 +107,7 @@ export class PauseScopes {
       sender: sanitizeName(domainOf(from) || '<>'),
       address: sanitizeName(stableSender(from.toLowerCase()) || '<>'),
       domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
+      mailbox: sanitizeName([...new Set(recipients.map(mailboxOf))].sort().join()),
     };
   }
 
@@ -107,12 +118,13 @@ export class PauseScopes {
   }
 
   /** `hadSession`: the greeting, TLS and login succeeded. */
-  blame(route: ScopedRoute, { signal, reason }: Feedback, hadSession: boolean): FailureScopes {
+  blame(route: ScopedRoute, feedback: Feedback, hadSession: boolean): FailureScopes {
+    const { signal, reason } = feedback;
     switch (signal) {
       case 'throttled':
-        return this.#blameThrottling(route, reason);
+        return this.#blameThrottling(route, feedback);
       case 'failed':
-        if (hadSession) return { healthy: SESSION_SCOPES, failed: this.#suspectScopes(route) };
+        if (hadSession) return this.#blameTransaction(route, feedback);
         return { healthy: ['servers'], failed: [suspect(route.tls ? 'tls' : 'domain')] };
       case 'login':
         // Other nodes may be able to reach the token endpoint.
@@ -127,10 +139,18 @@ export class PauseScopes {
     }
   }
 
-  #blameThrottling(route: ScopedRoute, reason: string): FailureScopes {
-    const kind = scopeNamedIn(route, reason);
-    if (kind === null) return { healthy: SESSION_SCOPES, failed: this.#suspectScopes(route) };
-    return { healthy: SESSION_SCOPES, failed: [suspect(kind)], namesSender: kind !== 'domain' };
+  #blameThrottling(route: ScopedRoute, feedback: Feedback): FailureScopes {
+    const kind = senderNamedIn(route, feedback.reason);
+    if (kind === null) return this.#blameTransaction(route, feedback);
+    return { healthy: SESSION_SCOPES, failed: [suspect(kind)], namesSender: true };
+  }
+
+  #blameTransaction(route: ScopedRoute, { stage = 'mail', reason }: Feedback): FailureScopes {
+    const wider = this.#suspectScopes(route);
+    const isWider = NAMES_WIDER_CAUSE.test(reason) && !namesMailbox(route, reason);
+    if (stage === 'mail' || isWider) return { healthy: SESSION_SCOPES, failed: wider };
+    const ifSpread = wider.map(({ kind, across }) => suspect(kind, ...across, 'mailbox'));
+    return { healthy: SESSION_SCOPES, failed: [suspect('mailbox'), ...ifSpread] };
   }
 
   #suspectScopes(route: ScopedRoute): SuspectScope[] {
@@ -166,13 +186,26 @@ function scopeKey(route: ScopedRoute, { kind }: SuspectScope): string {
   return `${route.servers} ${route.login} ${kind} ${value}`;
 }
 
-/** The sender or recipient domain that the reply text blames; null if it names neither. */
-function scopeNamedIn({ address, sender, domain }: ScopedRoute, reply: string): ScopeKind | null {
-  const words = reply.toLowerCase().match(/[\w.+=@-]*\w/g) ?? [];
-  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
+function mailboxOf(address: string): string {
+  return mailboxKey(address).replace(/(?<=.)\+[^@]*/, '');
+}
+
+function wordsOf(reply: string): string[] {
+  return reply.toLowerCase().match(/[\w.+=@-]*\w/g) ?? [];
+}
+
+function namesMailbox({ mailbox }: ScopedRoute, reply: string): boolean {
+  return wordsOf(reply).some((word) => mailboxOf(word) === mailbox);
+}
+
+/** The sender's address or domain, if the reply text blames it. */
+function senderNamedIn(route: ScopedRoute, reply: string): ScopeKind | null {
+  const { address, sender, domain } = route;
   if (BLAMES_SENDER_DOMAIN.test(reply)) return 'namedSender';
+  // A limit for one pair of sender and recipient names both.
+  if (namesMailbox(route, reply)) return null;
+  const words = wordsOf(reply);
   if (words.some((word) => stableSender(word) === address)) return 'namedAddress';
-  if (sender !== domain && domains.includes(sender)) return 'namedSender';
-  // A bare domain is often only the server's name.
-  return words.some((word) => word.endsWith(`@${domain}`)) ? 'domain' : null;
+  const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
+  return sender !== domain && domains.includes(sender) ? 'namedSender' : null;
 }

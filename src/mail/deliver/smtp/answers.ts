@@ -67,9 +67,16 @@ export class RecipientResults {
   }
 }
 
-export function refusedBy(to: readonly string[], { code, message, server }: SendError): SentTo {
+export function refusedBy(
+  to: readonly string[],
+  { code, message, server, stage }: SendError,
+): SentTo {
   const result = allRefused(to, code, message);
-  return { ...result, refused: result.refused.map((refusal) => ({ ...refusal, server })), server };
+  return {
+    ...result,
+    refused: result.refused.map((refusal) => ({ ...refusal, server, stage })),
+    server,
+  };
 }
 
 export function mergeResults(results: readonly SentTo[]): SentTo {

@@ -147,7 +147,7 @@ export class DeliveryConnector {
       if (error instanceof SendError || error instanceof TlsFailedError) throw error;
       const reason = `${server}: ${errorTextOf(error)}`;
       if ((error as NodeJS.ErrnoException).syscall === 'bind') {
-        const hint = `this machine cannot use the source address ${to.sourceAddress}`;
+        const hint = `this machine cannot use the source address ${sourceOf(to, at)}`;
         throw new SendError(0, `${reason} (${hint})`, '', 'unreachable');
       }
       throw new SendError(0, reason + demand.hint, server, failureSignal(error));
@@ -247,7 +247,13 @@ export class DeliveryConnector {
   }
 }
 
-function targetOf({ sourceAddress }: Destination, { address, port }: MxHost): NetConnectOpts {
+function sourceOf({ sourceAddresses = [] }: Destination, { address }: MxHost): string | undefined {
+  return sourceAddresses.find((source) => isIP(source) === isIP(address)) ?? sourceAddresses[0];
+}
+
+function targetOf(to: Destination, at: MxHost): NetConnectOpts {
+  const { address, port } = at;
+  const sourceAddress = sourceOf(to, at);
   if (isSocketPath(address)) return { path: address };
   return {
     host: address,

@@ -170,8 +170,8 @@ export class NextHops {
       const signal =
         code === 0 ? 'failed' : isThrottling({ code, reason }) ? 'throttled' : 'answered';
       const isOurFault = this.#closed || error instanceof UnreadableBodyError;
-      channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason };
-      answers.fail(new SendError(code, reason, server), channel.isInDoubt);
+      channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason, stage: sending.stage };
+      answers.fail(new SendError(code, reason, server, 'none', sending.stage), channel.isInDoubt);
       return true;
     } finally {
       open.needsReset = !sending.dataStarted;
@@ -214,7 +214,7 @@ export class NextHops {
 function feedbackOf({ accepted, refused }: SendResult): Feedback {
   const throttling = accepted.length === 0 ? refused.find(isThrottling) : undefined;
   if (throttling === undefined) return { signal: 'answered', reason: '' };
-  return { signal: 'throttled', reason: throttling.reason };
+  return { signal: 'throttled', reason: throttling.reason, stage: throttling.stage };
 }
 
 /** Removes and returns the next server to try, preferring a host that has not been tried. */

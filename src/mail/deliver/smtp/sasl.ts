@@ -3,10 +3,12 @@
 
 import { createHmac } from 'node:crypto';
 import { xoauth2 } from '../routing/oauth.js';
-import { requirePositive, UnexpectedReplyError } from './replies.js';
+import { requirePositive, type ServerReply, UnexpectedReplyError } from './replies.js';
 import type { SmtpClient } from './smtp-client.js';
 
 const CHALLENGE_CODE = 334;
+/** RFC 5321 section 4.5.3.1.4, without the line ending. */
+const COMMAND_LENGTH_MAX = 510;
 /** In order of preference. PLAIN is also tried if the server advertises none of them. */
 const MECHANISMS = ['PLAIN', 'LOGIN', 'CRAM-MD5'] as const;
 
@@ -26,16 +28,28 @@ export async function loginWithPassword(
     requirePositive(await smtp.ask(base64(`${user} ${digest}`)));
   } else {
     const response = base64(`\0${user}\0${password}`);
-    const reply = await smtp.ask(`AUTH PLAIN ${response}`);
+    const reply = await sendFirstResponse(smtp, 'PLAIN', response);
     // Some servers ignore the initial response and ask for it again.
     requirePositive(reply.code === CHALLENGE_CODE ? await smtp.ask(response) : reply);
   }
 }
 
 export async function loginWithToken(smtp: SmtpClient, user: string, token: string): Promise<void> {
-  const reply = await smtp.ask(`AUTH XOAUTH2 ${xoauth2(user, token)}`);
+  const reply = await sendFirstResponse(smtp, 'XOAUTH2', xoauth2(user, token));
   // A challenge carries error details. The refusal itself follows an empty response.
   requirePositive(reply.code === CHALLENGE_CODE ? await smtp.ask('') : reply);
+}
+
+/** A response that would make the command too long follows the 334 reply (RFC 4954 section 4). */
+async function sendFirstResponse(
+  smtp: SmtpClient,
+  mechanism: string,
+  response: string,
+): Promise<ServerReply> {
+  const command = `AUTH ${mechanism} ${response}`;
+  if (command.length <= COMMAND_LENGTH_MAX) return smtp.ask(command);
+  await requestChallenge(smtp, `AUTH ${mechanism}`);
+  return smtp.ask(response);
 }
 
 async function requestChallenge(smtp: SmtpClient, line: string): Promise<Buffer> {

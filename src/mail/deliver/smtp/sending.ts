@@ -11,6 +11,7 @@ import {
 } from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
+import type { TransactionStage } from '../feedback.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import {
   isPositive,
@@ -52,6 +53,12 @@ export interface RecipientRefusal extends RecipientFailure {
   readonly server?: string;
   /** The store failed, so this attempt says nothing about the recipient. */
   readonly isStoreFault?: boolean;
+  /** Where the transaction failed; undefined if none began. */
+  readonly stage?: TransactionStage | undefined;
+  /** A configured SMTP host refused, not an MX host or a mailbox server. */
+  readonly isFromSmarthost?: boolean;
+  /** The recipient was not offered, because its destination was at its limit. */
+  readonly isUntried?: boolean;
 }
 
 export interface SendResult {
@@ -86,17 +93,21 @@ export class MailTransaction {
   readonly #smtp: SmtpClient;
   readonly #message: OutgoingMessage;
   readonly #deliveryReplies = new Map<string, string>();
-  readonly #refusals = new Map<string, RecipientFailure>();
+  readonly #refusals = new Map<string, RecipientRefusal>();
   readonly #acceptedAtRcpt: string[] = [];
   /** The number of pipelined commands whose replies have not been read. */
   #unreadReplies = 0;
-  dataStarted = false;
+  stage: TransactionStage = 'mail';
   /** Recipients that the server refused, or left unanswered, before it received any data. */
   refusedBeforeData: readonly string[] = [];
 
   constructor(smtp: SmtpClient, message: OutgoingMessage) {
     this.#smtp = smtp;
     this.#message = message;
+  }
+
+  get dataStarted(): boolean {
+    return this.stage === 'message';
   }
 
   /**
@@ -159,12 +170,14 @@ export class MailTransaction {
       this.#unreadReplies = commands.length;
     }
     requirePositive(await this.#replyTo(mail, 'mailMs'));
+    this.stage = 'rcpt';
     for (const [to, command] of rcpts) {
       const reply = await this.#replyTo(command, 'rcptMs');
       if (isPositive(reply)) this.#acceptedAtRcpt.push(to);
       else this.#recordRefusal(to, reply);
     }
     if (this.#acceptedAtRcpt.length === 0) return false;
+    this.stage = 'data';
     const reply = await this.#replyTo('DATA', 'dataMs');
     if (reply.code === START_DATA) return true;
     if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
@@ -174,7 +187,7 @@ export class MailTransaction {
 
   async #sendData(): Promise<void> {
     const smtp = this.#smtp;
-    this.dataStarted = true;
+    this.stage = 'message';
     if (!(await smtp.writeData(this.#encodedBody()))) {
       const reply = await smtp.read('blockMs');
       if (isRefusal(reply)) throw new UnexpectedReplyError(reply);
@@ -208,7 +221,12 @@ export class MailTransaction {
   /** Throws if the reply concerns the whole session. */
   #recordRefusal(to: string, reply: ServerReply): void {
     if (!isRefusal(reply) || reply.code === CLOSING) throw new UnexpectedReplyError(reply);
-    this.#refusals.set(to, { to, code: reply.code, reason: oneLine(reply.text) });
+    this.#refusals.set(to, {
+      to,
+      code: reply.code,
+      reason: oneLine(reply.text),
+      stage: this.stage,
+    });
   }
 
   /** Applies `error` to the recipients without a reply of their own, or rethrows it for all. */
@@ -224,7 +242,7 @@ export class MailTransaction {
     if (isForAll && !isTooNested) throw error;
     const code = isTooNested ? 554 : codeOf(error);
     const reason = isTooNested ? `5.6.5 ${error.message}` : errorTextOf(error);
-    for (const to of unanswered) this.#refusals.set(to, { to, code, reason });
+    for (const to of unanswered) this.#refusals.set(to, { to, code, reason, stage: this.stage });
   }
 
   /**

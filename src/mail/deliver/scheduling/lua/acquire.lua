@@ -17,12 +17,15 @@ local function holdOf(pause)
   if probeLease and tonumber(probeLease) > now then return now - probe.startedAt, 'probing' end
 end
 
--- The parking name of this path, followed by those of the scope's other paused paths.
-local function parkingNames(scope)
+-- The parking name of this path, followed by those of the other lists that the message may have
+-- come from: the scope's other paused paths, and the narrower scopes whose probe is due.
+local function parkingNames(scope, probed)
   local names = { parkingOf(scope) }
-  for path, pause in pairs(records[scope.field].paths) do
-    if path ~= scope.path and pause.round > 0 then
-      names[#names + 1] = parkingOf({ field = scope.field, path = path })
+  for _, each in ipairs({ scope, unpack(probed) }) do
+    for path, pause in pairs(records[each.field].paths) do
+      if (each ~= scope or path ~= scope.path) and pause.round > 0 then
+        names[#names + 1] = parkingOf({ field = each.field, path = path })
+      end
     end
   end
   return names
@@ -42,7 +45,8 @@ for _, scope in ipairs(scopes) do
       end
       -- Mail that is not sent must not use up the rate of its job group.
       if destination.rate > 0 then call('ZADD', RATES, destination.nextStart, group) end
-      return reply({ is = is, ms = ms, reason = pause.reason, parking = parkingNames(scope),
+      return reply({ is = is, ms = ms, reason = pause.reason,
+        parking = parkingNames(scope, probed),
         pausedNodes = scope.path ~= '*' and byNode(holdOf) or nil })
     end
     probed[#probed + 1] = scope

@@ -15,6 +15,7 @@ local function loadPauses()
   end
   local at = ' at ' .. route.servers .. (route.login and ' as ' .. route.login or '')
   local forSender = at .. ' for sender '
+  add('mailbox', 'mailbox' .. forSender .. route.sender .. ' to ' .. route.mailbox)
   if route.domain then add('senderToDomain', route.domain .. forSender .. route.sender) end
   add('namedAddress', 'mail' .. forSender .. route.address, '*')
   add('namedSender', 'mail' .. forSender .. route.sender, '*')

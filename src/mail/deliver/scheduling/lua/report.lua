@@ -9,6 +9,8 @@ local function hasPaused(scope) return pauseOf(scope) and pauseOf(scope).round >
 -- If this path is paused, the other connections belong to other nodes or go to other servers.
 local isOverLimit = request.mayBeLimit and others > 0 and not hasPaused(scopeOf.servers)
 local answer = { isOverLimit = isOverLimit, hasHealthyPeer = false, pauseMs = 0 }
+local blamesMailbox = request.failed[1] and request.failed[1].kind == 'mailbox'
+local isKnownMailbox = blamesMailbox and pauseOf(scopeOf.mailbox) ~= nil
 
 local function shrink(window)
   destination.window = math.max(1, window)
@@ -40,7 +42,7 @@ local function hasSpread(pause, fields)
   return isSpread
 end
 
-local function countFailure(scope, across)
+local function countFailure(scope, across, threshold)
   local pause = pauseOf(scope)
     or { failures = 0, round = 0, startedAt = 0, endsAt = 0, nodes = {}, seen = {} }
   records[scope.field] = records[scope.field] or { paths = {} }
@@ -48,7 +50,7 @@ local function countFailure(scope, across)
   pause.failures, pause.reason, pause.failedAt = pause.failures + 1, request.reason, now
   pause.nodes[route.node] = true
   -- Deliveries that were under way when the pause began do not prolong it.
-  if hasSpread(pause, across) and pause.failures >= request.threshold and not isWaiting(pause) then
+  if hasSpread(pause, across) and pause.failures >= threshold and not isWaiting(pause) then
     answer.paused = scope.name
     answer.pauseMs = math.min(request.firstPauseMs * 2 ^ pause.round, request.longestPauseMs)
     pause.round, pause.startedAt, pause.endsAt = pause.round + 1, now, now + answer.pauseMs
@@ -58,12 +60,22 @@ local function countFailure(scope, across)
   call('ZADD', PAUSE_EXPIRY, now + PAUSE_TTL_MS, scope.field)
 end
 
+-- A mailbox that fails the probe of a wider scope is paused at once, so that its other messages
+-- step aside and the next probe goes to another recipient.
+local function mailboxThreshold()
+  for _, suspect in ipairs(request.failed) do
+    if hasPaused(scopeOf[suspect.kind]) then return 1 end
+  end
+  return request.threshold
+end
+
 local function countFailures()
   for _, suspect in ipairs(request.failed) do
     local scope = scopeOf[suspect.kind]
     -- A failed probe of a narrow scope says nothing about the wider scopes.
-    local isExplained = hasPaused(scope)
-    if scope then countFailure(scope, suspect.across) end
+    local isExplained = hasPaused(scope) or isKnownMailbox
+    local threshold = suspect.kind == 'mailbox' and mailboxThreshold() or request.threshold
+    if scope then countFailure(scope, suspect.across, threshold) end
     if isExplained then break end
   end
   local failures = byNode(function(pause) return pause.failures end)
@@ -90,14 +102,19 @@ for _, scope in ipairs(scopes) do
   end
 end
 
-if signal == 'throttled' then destination.throttledAt = now end
+local isOneMailbox = isKnownMailbox
+if blamesMailbox and not isKnownMailbox then
+  isOneMailbox = (destination.failedMailbox or route.mailbox) == route.mailbox
+  destination.failedMailbox = route.mailbox
+end
+if signal == 'throttled' or blamesMailbox then destination.throttledAt = now end
 if #request.failed > 0 and (not isOverLimit or request.mayBeBlock) then countFailures() end
 if signal == 'answered' then
   grow()
 elseif isOverLimit then
   shrink(math.min(destination.window - 1, others))
-elseif not answer.hasHealthyPeer and not request.namesSender then
-  -- All nodes and senders share the window, so the fault of only one must not shrink it.
+elseif not answer.hasHealthyPeer and not request.namesSender and not isOneMailbox then
+  -- All nodes, senders and mailboxes share the window, so the fault of one must not shrink it.
   if hasPaused(scopeOf.servers) then
     -- The pause protects the servers now. When they are back, delivery starts as for new servers.
     local initial = math.min(INITIAL_WINDOW, destination.concurrency)

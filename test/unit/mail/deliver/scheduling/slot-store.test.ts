@@ -30,6 +30,7 @@ function routeOf(node: string): ScopedRoute {
     sender: 'example.org',
     address: 'ann@example.org',
     domain: undefined,
+    mailbox: 'bob@example.net',
   };
 }
 
