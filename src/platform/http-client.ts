@@ -34,6 +34,9 @@ export interface HttpCall {
   readonly ca?: string | undefined;
   /** Reuses connections. Only for callers that retry, because an idle connection may be dead. */
   readonly keepAlive?: boolean;
+  /** Resolves with an empty body as soon as the status and the headers have arrived. */
+  readonly ignoresBody?: boolean;
+  readonly signal?: AbortSignal;
 }
 
 export interface HttpReply {
@@ -54,6 +57,7 @@ export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promi
     method,
     headers,
     ca,
+    signal: call.signal,
     agent: keepAlive ? undefined : false,
   });
   const timers: NodeJS.Timeout[] = [];
@@ -68,7 +72,10 @@ export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promi
       request.on('error', (error) =>
         reject(error instanceof AggregateError ? error.errors[0] : error),
       );
-      request.on('response', (response) => readReply(response, bytesMax).then(resolve, reject));
+      request.on('response', (response) => {
+        if (call.ignoresBody) resolve(discardBody(response));
+        else readReply(response, bytesMax).then(resolve, reject);
+      });
       if (typeof body === 'object' && Symbol.asyncIterator in body) {
         const source = Readable.from(body, { objectMode: false }).on('error', reject);
         source.pipe(request).on('close', () => source.destroy());
@@ -90,6 +97,15 @@ function connectionOptions(url: URL | ResolvedUrl): https.RequestOptions {
   if (url instanceof URL) return urlToHttpOptions(url);
   const { host, port, path, name } = url;
   return { host, port, path, servername: isIP(name) === 0 ? name : '' };
+}
+
+/** The connection is reused only if the body has arrived with the headers. */
+async function discardBody(response: http.IncomingMessage): Promise<HttpReply> {
+  const { statusCode: status = 0, headers } = response;
+  response.resume();
+  await new Promise((resolve) => setImmediate(resolve));
+  if (!response.complete) response.destroy();
+  return { status, headers, body: Buffer.alloc(0) };
 }
 
 async function readReply(response: http.IncomingMessage, bytesMax: number): Promise<HttpReply> {

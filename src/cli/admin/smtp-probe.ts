@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { Endpoint } from '../../config/endpoint.js';
+import { Balancers } from '../../mail/address/balancers.js';
 import { canonicalIp } from '../../mail/address/ip-address.js';
 
 export interface SmtpTestTarget extends Endpoint {
@@ -34,7 +35,8 @@ export async function sendProbe(
     await once(socket, 'connect');
     const localAddress = canonicalIp(socket.localAddress ?? '');
     const { localPort = 0 } = socket;
-    if (target.proxyFrom.map(canonicalIp).includes(localAddress)) socket.write(proxyHeader(socket));
+    if (new Balancers(target.proxyFrom).sendsHeader(localAddress))
+      socket.write(proxyHeader(socket));
     // The conversation carries no credentials, and its result comes through the store.
     if (target.hasImplicitTls) socket = connectTls({ socket, rejectUnauthorized: false });
     const chunks = socket[Symbol.asyncIterator]();

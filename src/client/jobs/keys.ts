@@ -5,6 +5,7 @@
 //   <q>ready     zset, all scores 0: `<group> <position> <id>`, so each group is a range in order
 //   <q>turns     zset group -> position; the groups with ready jobs, the next one first
 //   <q>cursors:<group>  hash, whose turn it is among the lanes of a group (lua/lanes.lua)
+//   <q>lanes     zset, the groups in which each lane has ready jobs (lua/lane-turns.lua)
 //   <q>held      zset group -> time at which its limits are rechecked; '' is the whole queue
 //   <q>delayed   zset id -> time at which it is ready; HELD_UNTIL in lua.ts for a held job
 //   <q>tokens    zset id -> token of its lease; negative if the lease was extended
@@ -51,7 +52,7 @@ const KEY_TYPES = {
 } as const;
 
 /** Rarely used keys. Scripts derive their names, because every key in KEYS costs CPU time. */
-const RARE_KEY_TYPES = { links: 'hash', events: 'stream' } as const;
+const RARE_KEY_TYPES = { links: 'hash', events: 'stream', lanes: 'zset' } as const;
 
 export type KeyName = keyof typeof KEY_TYPES | keyof typeof RARE_KEY_TYPES;
 

@@ -1,5 +1,6 @@
-// Fair leasing within a job group, which the mail queue uses. See lua/lanes.lua. All jobs of a
-// queue with lanes must have the same priority, and ids that sort by age.
+// Fair leasing within and across job groups, which the mail queue uses. See lua/lanes.lua and
+// lua/lane-turns.lua. All jobs of a queue with lanes must have the same priority, and ids that sort
+// by age.
 
 import { createHash } from 'node:crypto';
 

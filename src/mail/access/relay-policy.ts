@@ -1,6 +1,7 @@
 // Decides who may send mail to where. Everybody may send to the relay domains and to the postmaster
 // of this node. Only clients in mynetworks and users who have logged in may send to other domains.
 
+import { Balancers } from '../address/balancers.js';
 import { domainOf } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { isInNetworks, type Network } from '../address/networks.js';
@@ -27,11 +28,11 @@ const ROUTING_CHARACTERS = /[%!]/;
 
 export class RelayPolicy {
   readonly #settings: RelaySettings;
-  readonly #proxyAddresses: ReadonlySet<string>;
+  readonly #balancers: Balancers;
 
   constructor(settings: RelaySettings) {
     this.#settings = settings;
-    this.#proxyAddresses = new Set(settings.proxyFrom.map(canonicalIp));
+    this.#balancers = new Balancers(settings.proxyFrom);
   }
 
   /** Null if the client may send to this recipient. `user` is empty without login. */
@@ -70,7 +71,7 @@ export class RelayPolicy {
    */
   isOwn(client: string, user: string): boolean {
     if (user !== '') return true;
-    if (this.#proxyAddresses.has(canonicalIp(client))) return false;
+    if (this.#balancers.isListedHost(client)) return false;
     return isInNetworks(this.#settings.mynetworks, client);
   }
 }

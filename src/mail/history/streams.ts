@@ -63,6 +63,15 @@ export async function readRange(
   return entriesOf(await store.command('xrange', key, from, to, 'COUNT', count));
 }
 
+export async function readBackwards(
+  store: HistoryCommands,
+  key: string,
+  [from, to]: readonly [string, string],
+  count: number,
+): Promise<HistoryEntry[]> {
+  return entriesOf(await store.command('xrevrange', key, to, from, 'COUNT', count));
+}
+
 export function readAfter(
   store: HistoryCommands,
   key: string,
@@ -92,7 +101,7 @@ export async function readFirst(store: HistoryCommands, key: string): Promise<Hi
 }
 
 export async function readLast(store: HistoryCommands, key: string): Promise<HistoryEntry | null> {
-  return entriesOf(await store.command('xrevrange', key, '+', '-', 'COUNT', 1))[0] ?? null;
+  return (await readBackwards(store, key, ['-', '+'], 1))[0] ?? null;
 }
 
 export async function readLastId(store: HistoryCommands, key: string): Promise<string> {

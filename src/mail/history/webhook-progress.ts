@@ -13,6 +13,7 @@ import {
   type HistoryKeys,
   historyKeys,
   readAfter,
+  readBackwards,
   readFirst,
   readRange,
   SCRIPT_TIMEOUT_MS,
@@ -31,7 +32,14 @@ export interface WebhookProgress {
   /** The number of events up to the cursor since the history began, which reveals a gap. */
   position: number;
   dropped: number;
+  /** Least recently tried first. */
   retries: WebhookRetry[];
+  /** When an event was last dropped, in Unix ms. 0.5.0 preserves this field and those below. */
+  droppedAt?: number;
+  /** Events after the cursor that were sent out of turn. */
+  sentAhead?: string[];
+  /** The pause that the endpoint has asked for, in Unix ms. */
+  pause?: { readonly from: number; readonly until: number; readonly isGone: boolean } | undefined;
 }
 
 export interface WebhookBacklog {
@@ -39,6 +47,8 @@ export interface WebhookBacklog {
   readonly version: string;
   /** Includes the losses to trimming since it was stored. */
   readonly progress: WebhookProgress;
+  /** True if there are such losses. */
+  readonly hasLosses: boolean;
   /** The first entries after the cursor. */
   readonly entries: readonly HistoryEntry[];
 }
@@ -92,15 +102,22 @@ export class WebhookProgressStore {
       );
       const missed = Math.max(0, Number(trimmed) - progress.position);
       progress.position += missed;
-      progress.dropped += missed + progress.retries.length - retries.length;
+      const lost = missed + progress.retries.length - retries.length;
+      progress.dropped += lost;
       progress.retries = retries;
-      return { version: sha1(text), progress, entries };
+      return { version: sha1(text), progress, entries, hasLosses: lost > 0 };
     }
   }
 
   /** Empty if the entry has been deleted. */
   readEntry(id: string): Promise<HistoryEntry[]> {
     return readRange(this.#store, this.#keys.events, [id, id], 1);
+  }
+
+  /** The entries between two IDs, exclusive, newest first. Without `before`, up to the end. */
+  readBack(after: string, before: string | null, count: number): Promise<HistoryEntry[]> {
+    const range = [`(${after}`, before === null ? '+' : `(${before}`] as const;
+    return readBackwards(this.#store, this.#keys.events, range, count);
   }
 
   async isLeasedElsewhere(): Promise<boolean> {

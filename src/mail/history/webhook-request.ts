@@ -3,6 +3,7 @@
 import { createHmac } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
+import { httpRequest } from '../../platform/http-client.js';
 import type { MailEvent, MailEventType } from './history-types.js';
 
 export interface WebhookTarget {
@@ -12,15 +13,25 @@ export interface WebhookTarget {
   readonly events: readonly MailEventType[];
 }
 
-const TIMEOUT_MS = 15_000;
+export interface WebhookResult {
+  /** `rejected` may concern only this event. `unavailable` and `gone` concern the endpoint. */
+  readonly is: 'sent' | 'rejected' | 'unavailable' | 'gone';
+  readonly reason: string;
+  /** 0 without a Retry-After header. */
+  readonly retryAfterMs: number;
+}
 
-/** Resolves with null after a 2xx response, and otherwise with the reason. Never rejects. */
+export const REQUEST_TIMEOUT_MS = 15_000;
+const UNAVAILABLE_STATUSES = [408, 429, 502, 503, 504];
+const GONE = 410;
+
+/** Never rejects. */
 export async function postEvent(
   { url, key }: WebhookTarget,
   event: MailEvent,
   clock: Clock,
   stopping: AbortSignal,
-): Promise<string | null> {
+): Promise<WebhookResult> {
   const id = `${event.queueId}_${event.id}`;
   const seconds = String(Math.floor(clock.now() / 1_000));
   const timestamp = new Date(event.at).toISOString();
@@ -28,31 +39,37 @@ export async function postEvent(
   const hmac = createHmac('sha256', Buffer.from(key, 'base64')).update(`${id}.${seconds}.${body}`);
   const headers = {
     'content-type': 'application/json',
+    'user-agent': 'Helios',
     'webhook-id': id,
     'webhook-timestamp': seconds,
     'webhook-signature': `v1,${hmac.digest('base64')}`,
   };
-  // AbortSignal.any() would leak memory on the long-lived signal in Node.js 20.
-  const controller = new AbortController();
-  const abort = (): void => controller.abort(new Error('no response in time'));
-  const timer = clock.after(TIMEOUT_MS, abort);
-  stopping.addEventListener('abort', abort);
   try {
-    stopping.throwIfAborted();
-    const { signal } = controller;
-    const response = await fetch(url, {
+    const reply = await httpRequest(new URL(url), {
       method: 'POST',
       headers,
       body,
-      redirect: 'manual',
-      signal,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      keepAlive: true,
+      ignoresBody: true,
+      signal: stopping,
     });
-    await response.body?.cancel().catch(() => {});
-    return response.ok ? null : `HTTP status ${response.status}`;
+    return resultOf(reply.status, parseRetryAfter(reply.headers['retry-after'] ?? '', clock.now()));
   } catch (error) {
-    return reasonOf((error as Error).cause ?? error);
-  } finally {
-    timer.cancel();
-    stopping.removeEventListener('abort', abort);
+    return { is: 'unavailable', reason: reasonOf(error), retryAfterMs: 0 };
   }
+}
+
+function resultOf(status: number, retryAfterMs: number): WebhookResult {
+  if (status >= 200 && status < 300) return { is: 'sent', reason: '', retryAfterMs: 0 };
+  const reason = `HTTP status ${status}`;
+  if (status === GONE) return { is: 'gone', reason, retryAfterMs };
+  const isUnavailable = retryAfterMs > 0 || UNAVAILABLE_STATUSES.includes(status);
+  return { is: isUnavailable ? 'unavailable' : 'rejected', reason, retryAfterMs };
+}
+
+/** The header holds seconds or a date. */
+function parseRetryAfter(text: string, now: number): number {
+  const ms = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - now;
+  return ms > 0 ? ms : 0;
 }

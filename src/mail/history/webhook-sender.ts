@@ -1,33 +1,37 @@
 // Sends history events to one webhook, at least once. A node leases the webhook for a round, sends
 // the next events and the due retries, and saves the progress. A failed event is retried on its own
-// schedule, so it does not hold up the others. A node whose requests all fail backs off, which
-// leaves the webhook to nodes that can reach it.
+// schedule, so it does not hold up the others. A node that finds the endpoint unavailable backs
+// off, which leaves the webhook to nodes that can reach it.
 
-import { setMaxListeners } from 'node:events';
 import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
+import { formatDuration } from '../../base/quantities.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
-import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import { decodeEvents } from './events.js';
-import { type HistoryCommands, type HistoryEntry, timeOf } from './streams.js';
+import { type HistoryCommands, timeOf } from './streams.js';
+import { WebhookEndpoint, type WebhookEndpointOptions } from './webhook-endpoint.js';
 import {
   type WebhookBacklog,
   type WebhookProgress,
   WebhookProgressStore,
   type WebhookRetry,
 } from './webhook-progress.js';
-import { postEvent, type WebhookTarget } from './webhook-request.js';
+import type { WebhookTarget } from './webhook-request.js';
+import {
+  ENDPOINT_PAUSE_MS_MAX,
+  RETRIES_MAX,
+  RETRY_MS_MAX,
+  RETRY_MS_MIN,
+  ROUND_EVENTS,
+  WebhookRound,
+} from './webhook-round.js';
 
-export interface WebhookOptions {
+export interface WebhookOptions extends WebhookEndpointOptions {
   readonly store: HistoryCommands;
   readonly namespace: string;
   readonly leaseMs: number;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly random: () => number;
-  readonly onRequest: (webhook: string, result: 'sent' | 'failed') => void;
 }
 
 export interface WebhookStatus {
@@ -36,13 +40,13 @@ export interface WebhookStatus {
   readonly lagMs: number;
 }
 
+/** Prefix of the problems that a sender reports. `doctor` matches this text. */
+export const WEBHOOK_PROBLEM = 'webhook ';
+
 const POLL_MS = 1_000;
-const ROUND_EVENTS = 512;
-const CONCURRENCY = 32;
-/** New events wait in the stream while this many await a retry. */
-const RETRIES_MAX = 512;
-const RETRY_MS_MIN = 1_000;
-const RETRY_MS_MAX = 600_000;
+const REPORTED_LAG_MS = 60_000;
+/** How long dropped events are reported as a problem. */
+const DROPS_REPORTED_MS = 3_600_000;
 const NODE_BACKOFF_MS_MAX = 60_000;
 /** A new webhook gets the events since this node configured it, but looks back at most this far. */
 const LOOK_BACK_MS_MAX = 10_000;
@@ -53,25 +57,29 @@ const NO_PAUSE = { ms: 0, endsAt: 0 };
 export class WebhookSender {
   /** For logs and metrics, which must not show the URL's path. */
   readonly name: string;
-  readonly #target: WebhookTarget;
+  /** What an operator should know, as of this node's last round; empty if all is well. */
+  problem = '';
+  readonly #endpoint: WebhookEndpoint;
   readonly #options: WebhookOptions;
   readonly #progress: WebhookProgressStore;
-  readonly #stopping = new AbortController();
   readonly #createdAt: number;
+  /** The same moment in Unix ms. */
+  readonly #configuredAt: number;
   #timer: Timer | null = null;
   #running = Promise.resolve();
   #backoffMs = 0;
   /** Each round rewrites the whole retry list, so failing retries pause. New events do not. */
   #retryPause = NO_PAUSE;
-  #lastFailure = '';
+  /** See WebhookRound.makeRoom(). */
+  #searchedTo: string | null = null;
 
   constructor(target: WebhookTarget, options: WebhookOptions) {
-    this.#target = target;
     this.#options = options;
     this.#progress = new WebhookProgressStore(options.store, options.namespace, target.url);
     this.#createdAt = options.clock.monotonic();
     this.name = `${new URL(target.url).host}#${this.#progress.id}`;
-    setMaxListeners(CONCURRENCY, this.#stopping.signal);
+    this.#configuredAt = options.clock.now();
+    this.#endpoint = new WebhookEndpoint(this.name, target, options);
   }
 
   start(): void {
@@ -81,7 +89,7 @@ export class WebhookSender {
   /** Aborts open requests. Their events are sent again. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    this.#stopping.abort();
+    this.#endpoint.close();
     await settledWithin(this.#options.clock, this.#running, STOP_GRACE_MS);
   }
 
@@ -90,25 +98,28 @@ export class WebhookSender {
     const { clock } = this.#options;
     // A webhook that the store refuses to register must not look up to date.
     if (backlog === null) return { dropped: 0, lagMs: clock.monotonic() - this.#createdAt };
-    const now = clock.now();
-    const times = [...backlog.entries, ...backlog.progress.retries].map(({ id }) => timeOf(id));
-    return { dropped: backlog.progress.dropped, lagMs: now - Math.min(now, ...times) };
+    return { dropped: backlog.progress.dropped, lagMs: lagOf(backlog, clock.now()) };
   }
 
   async #run(): Promise<void> {
     const delayMs = await this.#round().catch((error: unknown) => {
       if (error instanceof StoreUnavailableError) return POLL_MS;
-      this.#logFailure(reasonOf(error));
+      this.#endpoint.logFailure(reasonOf(error));
+      this.#report(`cannot use the store: ${reasonOf(error)}`);
       return this.#backOff();
     });
-    if (this.#stopping.signal.aborted) return;
+    if (this.#endpoint.isClosed) return;
     this.#timer = this.#options.clock.after(delayMs, () => this.start());
   }
 
   /** Returns the delay until the next round. A round without work only reads. */
   async #round(): Promise<number> {
     const { clock, leaseMs } = this.#options;
-    if (await this.#progress.isLeasedElsewhere()) return POLL_MS;
+    if (await this.#progress.isLeasedElsewhere()) {
+      // The node that holds the lease reports any problem.
+      this.#report(null);
+      return POLL_MS;
+    }
     const backlog = await this.#progress.read(ROUND_EVENTS);
     if (backlog === null) {
       await this.#progress.create(() =>
@@ -117,23 +128,76 @@ export class WebhookSender {
       return 0;
     }
     const { version, progress, entries } = backlog;
+    if (backlog.hasLosses) progress.droppedAt = clock.now();
+    progress.pause = this.#activePause(progress);
+    this.#report(this.#problemOf(backlog));
+    if (progress.pause !== undefined) return POLL_MS;
     const isPaused = clock.monotonic() < this.#retryPause.endsAt;
     const due = isPaused ? [] : progress.retries.filter((retry) => isDue(retry, clock.now()));
-    const hasNew = entries.length > 0 && progress.retries.length < RETRIES_MAX;
-    if (!hasNew && due.length === 0) return entries.length > 0 ? this.#backOff() : POLL_MS;
+    if (entries.length + due.length === 0 && !backlog.hasLosses) return POLL_MS;
     if (!(await this.#progress.lease(version, leaseMs))) return POLL_MS;
     const renew = (): void => void this.#progress.lease(version, leaseMs).catch(() => {});
     const renewal = clock.every(leaseMs / 3, renew);
-    let isReachable: boolean;
     try {
-      await this.#sendRetries(progress, due);
-      isReachable = await this.#sendNew(backlog);
+      return await this.#send(backlog, due);
     } finally {
       renewal.cancel();
       await this.#progress.save(version, progress);
     }
-    if (isReachable) return entries.length === ROUND_EVENTS ? 0 : POLL_MS;
-    return this.#backOff();
+  }
+
+  /** Returns the delay until the next round. */
+  async #send(
+    { progress, entries }: WebhookBacklog,
+    due: readonly WebhookRetry[],
+  ): Promise<number> {
+    const { clock } = this.#options;
+    const parts = {
+      endpoint: this.#endpoint,
+      store: this.#progress,
+      clock,
+      withJitter: this.#withJitter,
+    };
+    const round = new WebhookRound(parts, progress);
+    await round.sendNew(entries);
+    const hasUnsent = entries.length > 0 && progress.cursor !== entries.at(-1)!.id;
+    if (hasUnsent && round.isRetryListFull)
+      this.#searchedTo = await round.makeRoom(this.#searchedTo);
+    await round.sendRetries(due.filter((retry) => progress.retries.includes(retry)));
+    if (round.sent > 0) {
+      this.#backoffMs = 0;
+      this.#retryPause = NO_PAUSE;
+    }
+    if (progress.pause !== undefined) return POLL_MS;
+    if (round.sent === 0 && due.length > 0) this.#pauseRetries();
+    if (round.isUnavailable || (hasUnsent && round.isRetryListFull)) return this.#backOff();
+    return hasUnsent || entries.length === ROUND_EVENTS ? 0 : POLL_MS;
+  }
+
+  #activePause({ pause }: WebhookProgress): WebhookProgress['pause'] {
+    // A restart or a reload tries a gone endpoint again.
+    if (pause === undefined || (pause.isGone && pause.from < this.#configuredAt)) return undefined;
+    const leftMs = pause.until - this.#options.clock.now();
+    // A longer pause comes from a node with a wrong clock.
+    return leftMs > 0 && leftMs <= 2 * ENDPOINT_PAUSE_MS_MAX ? pause : undefined;
+  }
+
+  #problemOf(backlog: WebhookBacklog): string | null {
+    const { pause, retries, dropped, droppedAt = 0 } = backlog.progress;
+    const { lastFailure } = this.#endpoint;
+    const now = this.#options.clock.now();
+    const lagMs = lagOf(backlog, now);
+    const cause = lastFailure === '' ? '' : ` (${lastFailure})`;
+    if (pause?.isGone) return 'is paused, because it replied 410 Gone';
+    if (now - droppedAt < DROPS_REPORTED_MS)
+      return `has dropped events, ${dropped} in total${cause}`;
+    if (retries.length >= RETRIES_MAX) return `has failed for ${retries.length} events${cause}`;
+    if (lagMs < REPORTED_LAG_MS) return null;
+    return `has an event that has waited for ${formatDuration(lagMs)}${cause}`;
+  }
+
+  #report(what: string | null): void {
+    this.problem = what === null ? '' : `${WEBHOOK_PROBLEM}${this.name} ${what}`;
   }
 
   #backOff(): number {
@@ -141,84 +205,18 @@ export class WebhookSender {
     return this.#withJitter(this.#backoffMs);
   }
 
-  /** Stops after a batch in which every request failed. */
-  async #sendRetries(progress: WebhookProgress, due: WebhookRetry[]): Promise<void> {
-    while (due.length > 0) {
-      const batch = due.splice(0, CONCURRENCY);
-      const entries = (
-        await Promise.all(batch.map(({ id }) => this.#progress.readEntry(id)))
-      ).flat();
-      const { failedIds, hasOnlyFailures } = await this.#send(entries);
-      progress.dropped += batch.length - entries.length;
-      progress.retries = [
-        ...progress.retries.filter((retry) => !batch.includes(retry)),
-        ...batch
-          .filter(({ id }) => failedIds.includes(id))
-          .map(({ id, delayMs }) => this.#retryOf(id, delayMs)),
-      ];
-      if (hasOnlyFailures) return this.#pauseRetries();
-    }
-  }
-
   #pauseRetries(): void {
     const ms = nextBackoffMs(this.#retryPause.ms, RETRY_MS_MIN, NODE_BACKOFF_MS_MAX);
     this.#retryPause = { ms, endsAt: this.#options.clock.monotonic() + ms };
   }
 
-  /** Stops and returns false if every request of a batch failed, or if too many events have. */
-  async #sendNew({ progress, entries }: WebhookBacklog): Promise<boolean> {
-    for (let at = 0; at < entries.length; at += CONCURRENCY) {
-      if (progress.retries.length >= RETRIES_MAX) return false;
-      const batch = entries.slice(at, at + CONCURRENCY);
-      const { failedIds, hasOnlyFailures } = await this.#send(batch);
-      progress.cursor = batch.at(-1)!.id;
-      progress.position += batch.length;
-      progress.retries.push(...failedIds.map((id) => this.#retryOf(id, 0)));
-      if (hasOnlyFailures) return false;
-    }
-    return true;
-  }
+  readonly #withJitter = (ms: number): number =>
+    Math.round(ms * (0.9 + 0.2 * this.#options.random()));
+}
 
-  async #send(
-    entries: readonly HistoryEntry[],
-  ): Promise<{ failedIds: string[]; hasOnlyFailures: boolean }> {
-    const { clock, log, onRequest } = this.#options;
-    const events = decodeEvents(entries).filter(({ type }) => this.#target.events.includes(type));
-    const reasons = await Promise.all(
-      events.map((event) => postEvent(this.#target, event, clock, this.#stopping.signal)),
-    );
-    for (const reason of reasons) onRequest(this.name, reason === null ? 'sent' : 'failed');
-    const failure = reasons.find((reason) => reason !== null);
-    const hasSuccess = reasons.includes(null);
-    if (hasSuccess) {
-      this.#backoffMs = 0;
-      this.#retryPause = NO_PAUSE;
-    }
-    if (failure !== undefined) this.#logFailure(failure);
-    else if (hasSuccess && this.#lastFailure !== '') {
-      this.#lastFailure = '';
-      log.info('Webhook recovered', { webhook: this.name });
-    }
-    return {
-      failedIds: events.filter((_, at) => reasons[at] !== null).map(({ id }) => id),
-      hasOnlyFailures: failure !== undefined && !hasSuccess,
-    };
-  }
-
-  #retryOf(id: string, previousDelayMs: number): WebhookRetry {
-    const delayMs = nextBackoffMs(previousDelayMs, RETRY_MS_MIN, RETRY_MS_MAX);
-    return { id, delayMs, dueAt: this.#options.clock.now() + this.#withJitter(delayMs) };
-  }
-
-  #withJitter(ms: number): number {
-    return Math.round(ms * (0.9 + 0.2 * this.#options.random()));
-  }
-
-  #logFailure(reason: string): void {
-    if (reason === this.#lastFailure || this.#stopping.signal.aborted) return;
-    this.#lastFailure = reason;
-    this.#options.log.warn('Webhook failed; retrying', { webhook: this.name, reason });
-  }
+function lagOf({ entries, progress }: WebhookBacklog, now: number): number {
+  const times = [...entries.slice(0, 1), ...progress.retries].map(({ id }) => timeOf(id));
+  return now - Math.min(now, ...times);
 }
 
 /** A due time far in the future comes from a node with a wrong clock. */

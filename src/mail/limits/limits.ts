@@ -84,12 +84,23 @@ const EMPTY_RECEIPT: Receipt = {
 };
 /** How long a message's outcome is stored. An SMTP transaction is far shorter. */
 const OUTCOME_TTL_MS = 86_400_000;
+/** Longer than a client takes from its first recipient to the end of its data. */
+const COUNTED_TTL_MS = 1_800_000;
 /** Minimum interval between log lines about the same client, user or domain. */
 const LOG_EVERY_MS = 60_000;
 /** How long a refund is retried. After that, the units are left to expire. */
 const REFUND_RETRY_MS = 60_000;
 /** Tolerated clock skew between store nodes. */
 const CLOCK_SKEW_MS = 500;
+
+/** Splits charges of `amount` into charges of 1, named as in a sliding window. */
+export function singleUnits<T extends LimitCharge>(charges: readonly T[], amount: number): T[] {
+  return charges.flatMap((charge) =>
+    Array.from({ length: amount }, (_, at) =>
+      at === 0 ? charge : { ...charge, member: `${charge.member}#${at + 1}` },
+    ),
+  );
+}
 
 export class RateLimits {
   #options: LimitsOptions;
@@ -158,7 +169,7 @@ export class RateLimits {
       return this.take(of, caller, amount, options);
     }
     const taken = this.#decideLocally(units, amount, answer);
-    if (taken.refusal !== null && isStrict) void this.#refundRejected(units, deadline);
+    if (taken.refusal !== null && isStrict) void this.#refundRejected(units, amount, deadline);
     return this.#attachLeases(taken, units);
   }
 
@@ -196,6 +207,34 @@ export class RateLimits {
         },
       );
     return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
+  }
+
+  /** True if any limit counts these events of the caller. */
+  appliesTo(of: Counted, caller: Caller): boolean {
+    const { limits, prefix, overrides } = this.#options;
+    return applicableLimits(limits, prefix(), [of], caller, overrides).length > 0;
+  }
+
+  /** Tells other processes that the recipients of a message are counted. Never rejects. */
+  async markCounted(id: string, withinMs: number): Promise<void> {
+    await this.#askAboutMark(withinMs, 'set', id, 1, 'PX', COUNTED_TTL_MS);
+  }
+
+  /** True after markCounted() in any process. False if the store is too slow. */
+  async isCounted(id: string, withinMs: number): Promise<boolean> {
+    return (await this.#askAboutMark(withinMs, 'exists', id)) === 1;
+  }
+
+  async #askAboutMark(
+    withinMs: number,
+    command: string,
+    id: string,
+    ...args: (string | number)[]
+  ): Promise<unknown> {
+    const { store, prefix, clock } = this.#options;
+    if (!store.up) return null;
+    const reply = store.command(command, `${prefix()}_counted:${id}`, ...args).catch(() => null);
+    return (await settledWithin(clock, reply, Math.max(0, withinMs))) ? reply : null;
   }
 
   /**
@@ -339,7 +378,11 @@ export class RateLimits {
    * Refunds a locally rejected event, which the store may have counted without replying in time.
    * Waits for the request's deadline first, since the request may still be in flight.
    */
-  async #refundRejected(units: readonly LimitCharge[], deadline: number): Promise<void> {
+  async #refundRejected(
+    units: readonly LimitCharge[],
+    amount: number,
+    deadline: number,
+  ): Promise<void> {
     const { clock } = this.#options;
     for (const { member } of units) this.#pendingRefunds.add(member);
     await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCK_SKEW_MS);
@@ -349,8 +392,9 @@ export class RateLimits {
     );
     for (const { member } of units) this.#pendingRefunds.delete(member);
     if (windows.length === 0) return;
-    const keys = windows.map(({ key }) => key);
-    const members = windows.map(({ member }) => member);
+    const entries = singleUnits(windows, amount);
+    const keys = entries.map(({ key }) => key);
+    const members = entries.map(({ member }) => member);
     try {
       await this.#options.store.script(returnUnits, keys, members, REFUND_RETRY_MS);
     } catch (error) {

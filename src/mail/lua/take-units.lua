@@ -41,10 +41,13 @@ check['sliding-window'] = function(key, max, per, _, unit)
     used = redis.call('ZCARD', key)
   end
   if used + amount > max then
-    return redis.call('ZRANGE', key, 0, 0, 'WITHSCORES')[2] + per - now
+    local last = math.min(amount, used + amount - max) - 1
+    return (redis.call('ZRANGE', key, last, last, 'WITHSCORES')[2] or now) + per - now
   end
   return 0, function()
     redis.call('ZADD', key, now, unit)
+    -- singleUnits() in limits.ts derives the same names.
+    for n = 2, amount do redis.call('ZADD', key, now, unit .. '#' .. n) end
     redis.call('PEXPIRE', key, per)
   end
 end

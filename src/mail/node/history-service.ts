@@ -25,6 +25,11 @@ export class HistoryService {
     addHistoryMetrics(metrics.registry, this.recorder, () => this.#senders);
   }
 
+  /** May contain empty texts. */
+  get problems(): string[] {
+    return [this.recorder, ...this.#senders].map(({ problem }) => problem);
+  }
+
   start(): void {
     this.#isRunning = true;
     this.recorder.start();

@@ -210,7 +210,7 @@ export class MailService {
       certificate,
       this.store.loginProblem,
       this.#recipients.problem,
-      this.history.recorder.problem,
+      ...this.history.problems,
       ...proxies,
       ...this.#resolverHealth.problems,
     ].filter((each) => each !== '');

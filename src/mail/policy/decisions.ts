@@ -8,7 +8,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import { AccessList } from '../address/access-list.js';
 import { isInNetworks } from '../address/networks.js';
 import type { Greylist } from '../limits/greylist.js';
-import type { RateLimits } from '../limits/limits.js';
+import { type Charge, type RateLimits, singleUnits } from '../limits/limits.js';
 import { RecentNames } from '../limits/recent-names.js';
 import type { SmtpReply } from '../smtp-reply.js';
 import { type Mail, readMail } from './mail.js';
@@ -43,11 +43,17 @@ const DECISION_BUDGET_MS = 1_900;
 const GREYLIST_BUDGET_MS = 900;
 /** How long a request waits for a refund, which then completes in the background. */
 const REFUND_WAIT_MS = 400;
+/** How long a request waits to learn whether another instance has counted its recipients. */
+const MARK_WAIT_MS = 400;
+/** How long the store deduplicates the refund of a refused request. */
+const REFUND_TTL_MS = 120_000;
 
 export class Decisions {
   #options: DecisionsOptions;
   #allowlist: AccessList;
   readonly #chargedKeys = new RecentNames();
+  /** Messages whose recipients were counted at an earlier stage. */
+  readonly #countedMessages = new RecentNames();
   #fallbackIdCounter = 0;
 
   constructor(options: DecisionsOptions) {
@@ -98,11 +104,13 @@ export class Decisions {
     if (early !== null) {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
-    for (const count of mail.counts) {
-      const refusal = await this.#chargeLimits(mail, count, reservations, deadline);
-      if (refusal === null) continue;
+    const [refusal] = await Promise.all([
+      this.#chargeLimits(mail, reservations, deadline),
+      mail.stage === 'RCPT' && this.#markCounted(mail, deadline),
+    ]);
+    if (refusal !== null)
       return { result: 'limited', action: `${refusal.responseCode} ${refusal.message}` };
-    }
+    if (mail.stage === 'DATA' && mail.recipientCount > 0) await this.#markCounted(mail, deadline);
     return PASSED;
   }
 
@@ -123,21 +131,52 @@ export class Decisions {
     }
   }
 
-  /** Charges the limits, skipping units that an earlier request for this message has charged. */
+  /** Charges all counts or none, skipping those that an earlier request has charged. */
   async #chargeLimits(
     mail: Mail,
-    [of, amount]: Mail['counts'][number],
     reservations: Reservations,
     deadline: number,
   ): Promise<SmtpReply | null> {
     const { caller, nameOf } = mail;
     const { clock, limits } = this.#options;
-    const left = of.filter((each) => !this.#chargedKeys.has(nameOf(each)));
-    if (left.length === 0) return null;
-    const withinMs = deadline - clock.monotonic();
-    const { refusal, charges } = await limits.take(left, caller, amount, { nameOf, withinMs });
-    reservations.add(mail, charges);
-    if (refusal === null) for (const each of left) this.#chargedKeys.add(nameOf(each));
-    return refusal;
+    const leftMs = (): number => deadline - clock.monotonic();
+    const charged: Charge[] = [];
+    const keys: string[] = [];
+    for (const [of, amount] of mail.counts) {
+      const left = of.filter((each) => !this.#chargedKeys.has(nameOf(each)));
+      if (left.length === 0) continue;
+      const isTotal = mail.stage !== 'RCPT' && of.includes('recipients');
+      if (isTotal && !(await this.#needsCounting(mail, deadline))) continue;
+      const { refusal, charges } = await limits.take(left, caller, amount, {
+        nameOf,
+        withinMs: leftMs(),
+      });
+      if (refusal !== null) {
+        const id = `${mail.id}:${charged[0]?.takenAt}`;
+        if (charged.length > 0)
+          await limits.settle(id, 'abandoned', charged, leftMs(), REFUND_TTL_MS);
+        return refusal;
+      }
+      // Bytes need no refund: they are charged last.
+      if (!of.includes('bytes')) charged.push(...singleUnits(charges, amount));
+      keys.push(...left.map(nameOf));
+    }
+    reservations.add(mail, charged);
+    for (const key of keys) this.#chargedKeys.add(key);
+    return null;
+  }
+
+  async #needsCounting({ id, caller }: Mail, deadline: number): Promise<boolean> {
+    const { limits, clock } = this.#options;
+    if (this.#countedMessages.has(id) || !limits.appliesTo('recipients', caller)) return false;
+    return !(await limits.isCounted(id, Math.min(MARK_WAIT_MS, deadline - clock.monotonic())));
+  }
+
+  /** The request for a later stage may reach another instance, or this one after a restart. */
+  async #markCounted({ id, caller }: Mail, deadline: number): Promise<void> {
+    const { limits, clock } = this.#options;
+    if (this.#countedMessages.has(id) || !limits.appliesTo('recipients', caller)) return;
+    this.#countedMessages.add(id);
+    await limits.markCounted(id, deadline - clock.monotonic());
   }
 }

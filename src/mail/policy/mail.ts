@@ -29,6 +29,9 @@ export interface Mail {
   readonly nameOf: (of: Counted) => string;
 }
 
+/** Bounds the work of one request. Postfix accepts 1,000 recipients by default. */
+const RECIPIENTS_MAX = 10_000;
+
 /** `unique` generates an id if the request has no `instance` attribute. */
 export function readMail(request: PolicyRequest, unique: () => string): Mail {
   const read = (name: string): string => request.get(name) ?? '';
@@ -60,21 +63,26 @@ export function readMail(request: PolicyRequest, unique: () => string): Mail {
     sender,
     recipient,
     stage,
-    counts: chargesAtStage(stage, count('size')),
+    // Without an instance, nothing tells whether the recipients were counted at RCPT.
+    counts: chargesAtStage(
+      stage,
+      read('instance') === '' ? 0 : count('recipient_count'),
+      count('size'),
+    ),
     nameOf: (of) => names[of] ?? message,
   };
 }
 
-function chargesAtStage(stage: string, bytes: number): Mail['counts'] {
+function chargesAtStage(stage: string, recipients: number, bytes: number): Mail['counts'] {
   if (stage === 'RCPT') return [[['messages', 'recipients'], 1]];
-  if (stage === 'DATA') return [[['messages'], 1]];
-  if (stage !== 'END-OF-MESSAGE') return [];
-  return bytes === 0
-    ? [[['messages'], 1]]
-    : [
-        [['messages'], 1],
-        [['bytes'], bytes],
-      ];
+  if (stage !== 'DATA' && stage !== 'END-OF-MESSAGE') return [];
+  const counts: Mail['counts'] = [
+    [['messages'], 1],
+    [['recipients'], Math.min(recipients, RECIPIENTS_MAX)],
+    // At DATA, the size is only what the client has announced.
+    [['bytes'], stage === 'DATA' ? 0 : bytes],
+  ];
+  return counts.filter(([, amount]) => amount > 0);
 }
 
 function shortHash(text: string): string {

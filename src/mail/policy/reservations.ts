@@ -16,6 +16,8 @@ interface OpenMessage {
   readonly recipients: Set<string>;
   /** A limit has refused one of its recipients. */
   wasLimited: boolean;
+  /** All its recipients were reserved at DATA. */
+  isReservedAtData?: boolean;
 }
 
 /** Bounds memory and the size of a refund. Postfix accepts 1,000 recipients by default. */
@@ -45,6 +47,7 @@ export class Reservations {
       if (isAbandoned) await this.#refundAll(previous, withinMs);
     }
     if (mail.stage !== 'END-OF-MESSAGE') return true;
+    if (this.#currentMessage?.isReservedAtData) return true;
     const seen = this.#currentMessage?.recipients.size ?? 0;
     if (seen > 0 && seen >= mail.recipientCount) return true;
     // Some recipients were reserved on another connection, or before another message.
@@ -54,8 +57,9 @@ export class Reservations {
   add(mail: Mail, charges: readonly Charge[]): void {
     const open = this.#currentMessage;
     if (open?.mail.id !== mail.id || open.charges.length >= ENTRIES_MAX) return;
-    // Bytes need no refund: they are charged last, once the message has passed.
-    open.charges.push(...charges.filter(({ limit }) => limit.of !== 'bytes'));
+    open.charges.push(...charges);
+    open.isReservedAtData ||=
+      mail.stage === 'DATA' && charges.some(({ limit }) => limit.of === 'recipients');
   }
 
   /** Call after a request is judged, with the result that Postfix receives. */

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
-import { type Origin, readProxyHeader } from './proxy-header.js';
+import { type Origin, readProxyHeader } from '../receive/proxy-header.js';
 import { formatReply, type NodeReply } from './reply.js';
 
 /** The session ends with 421 and this text. */
@@ -19,8 +19,6 @@ export class SessionClosedError extends OperationalError {
 const LINE_BYTES_MAX = 16 * 1024;
 const CLOSE_TIMEOUT_MS = 5_000;
 const LF = 0x0a;
-/** The origin for PROXY UNKNOWN. This address has no privileges. */
-const UNKNOWN_ORIGIN: Origin = { address: '0.0.0.0', port: 0 };
 const EMPTY = Buffer.alloc(0);
 
 export class ClientConnection {
@@ -80,8 +78,8 @@ export class ClientConnection {
     }
   }
 
-  /** Reads the header of the PROXY protocol. Rejects with SessionClosedError. */
-  async origin(): Promise<Origin> {
+  /** Reads the PROXY header; null if it names no client. Rejects with SessionClosedError. */
+  async origin(): Promise<Origin | null> {
     const deadline = this.#clock.monotonic() + this.#idleTimeoutMs;
     for (;;) {
       const header = readProxyHeader(this.#unreadInput);
@@ -90,7 +88,7 @@ export class ClientConnection {
         this.#unreadInput = Buffer.concat([this.#unreadInput, more]);
       } else if (header) {
         this.#consumeInput(header.length);
-        return header.origin ?? UNKNOWN_ORIGIN;
+        return header.origin;
       } else {
         throw new SessionClosedError('5.5.2 Expected a PROXY protocol header');
       }

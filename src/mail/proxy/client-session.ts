@@ -6,8 +6,10 @@ import type { SecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { UNKNOWN_CLIENT } from '../address/balancers.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError, logFailedHandshake } from '../receive/handshake-log.js';
 import { isTooSlow, TOO_SLOW } from '../receive/intake.js';
+import { isBalancersOwn, type Origin } from '../receive/proxy-header.js';
 import type { Purpose } from '../settings/ports.js';
 import { logInboundTls, tlsDetailsOf } from '../telemetry/mail-log.js';
 import { type ClientConnection, SessionClosedError } from './client-connection.js';
@@ -18,13 +20,13 @@ import {
   NoNodeError,
 } from './conversation.js';
 import { DataEndScanner } from './data-end.js';
-import type { Origin } from './proxy-header.js';
 import { type NodeReply, replyOf } from './reply.js';
 
 export interface SessionOptions {
   readonly client: ClientConnection;
-  /** Null behind a load balancer, whose PROXY header supplies the address. */
-  readonly remote: Origin | null;
+  readonly remote: Origin;
+  /** The peer is a load balancer, whose PROXY header supplies the client's address. */
+  readonly isBalancer: boolean;
   readonly conversation: Conversation;
   readonly purpose: Purpose;
   /** Null if STARTTLS is not offered. */
@@ -83,14 +85,16 @@ export class ClientSession {
 
   /** Resolves with the last reply, or with null if the client has gone. */
   async #serveRequests(): Promise<NodeReply | null> {
-    const { client, conversation, remote, purpose, tls } = this.#options;
-    const origin = remote ?? (await client.origin());
+    const { client, conversation, remote, isBalancer, purpose, tls } = this.#options;
+    const named = isBalancer ? await client.origin() : remote;
+    const origin = named ?? { address: UNKNOWN_CLIENT, port: 0 };
+    const isHealthCheck = isBalancer && isBalancersOwn(named, remote.address);
     this.#clientIp = origin.address;
     if (purpose === 'submissions' && tls !== null) {
       await this.#handshake(tls, true);
       conversation.restart();
     }
-    const greeting = await conversation.open({ ...origin, purpose });
+    const greeting = await conversation.open({ ...origin, purpose }, isHealthCheck);
     if (client.hasInput) throw new SessionClosedError('5.5.1 You talk too soon');
     await client.send(greeting);
     for (;;) {

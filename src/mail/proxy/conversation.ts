@@ -5,12 +5,12 @@
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import type { Origin } from '../receive/proxy-header.js';
 import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
 import { LinkLostError, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
-import type { Origin } from './proxy-header.js';
 import { ReplayState } from './replay-state.js';
 import { isLeaving, type NodeReply } from './reply.js';
 
@@ -63,6 +63,8 @@ export class Conversation {
   #node: ProxyNode | null = null;
   #linkCounter = 0;
   #isGreeted = false;
+  /** A load balancer's health check, which connection limits do not apply to. */
+  #isHealthCheck = false;
   #nodeFailures = 0;
   #linkedAt = 0;
   #lastDataSentAt = 0;
@@ -74,7 +76,8 @@ export class Conversation {
   }
 
   /** Resolves with the greeting. Rejects with NoNodeError or NodeRefusedError. */
-  async open(client: ConversationClient): Promise<NodeReply> {
+  async open(client: ConversationClient, isHealthCheck: boolean): Promise<NodeReply> {
+    this.#isHealthCheck = isHealthCheck;
     this.#client = client;
     return (await this.#connect()).greeting;
   }
@@ -230,7 +233,12 @@ export class Conversation {
     const connection = this.#linkCounter;
     this.#linkCounter += 1;
     const facts = { tls, user, messages, repeated: envelope.length, connection, isCheck: false };
-    return { session: this.#sessionId, ...this.#client, ...facts, isCounted: this.#isGreeted };
+    return {
+      session: this.#sessionId,
+      ...this.#client,
+      ...facts,
+      isCounted: this.#isGreeted || this.#isHealthCheck,
+    };
   }
 
   #handleRefusal(link: NodeLink, greeting: NodeReply): string {

@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
-import { canonicalIp } from '../address/ip-address.js';
+import { Balancers } from '../address/balancers.js';
 import type { MailPort, Purpose } from '../settings/ports.js';
 import { ClientConnection } from './client-connection.js';
 import { ClientSession } from './client-session.js';
@@ -30,14 +30,14 @@ export class ProxyListener {
   readonly #options: ProxyListenerOptions;
   readonly #ports: readonly (MailPort & { readonly server: Server })[];
   readonly #sessions = new Set<ClientSession>();
-  readonly #balancerAddresses: ReadonlySet<string>;
+  readonly #balancers: Balancers;
   /** The TLS context for new sessions. */
   tls: SecureContext | null;
 
   constructor(options: ProxyListenerOptions) {
     this.#options = options;
     this.tls = options.tls;
-    this.#balancerAddresses = new Set(options.config.proxyFrom.map(canonicalIp));
+    this.#balancers = new Balancers(options.config.proxyFrom);
     // A client may close its side after its last command, and still wants the replies.
     const settings = { allowHalfOpen: true, noDelay: true, keepAlive: true };
     const { smtpPort, smtpPorts } = options.config;
@@ -107,14 +107,15 @@ export class ProxyListener {
     }
     const { idleTimeoutMs, maxMessageBytes } = config;
     const address = socket.remoteAddress ?? '';
-    const isBalancer = this.#balancerAddresses.has(canonicalIp(address));
-    const remote = isBalancer ? null : { address, port: socket.remotePort ?? 0 };
+    const isBalancer = this.#balancers.sendsHeader(address);
+    const remote = { address, port: socket.remotePort ?? 0 };
     const conversation = new Conversation(systemEntropy.uuid(), this.#options);
     const client = new ClientConnection(socket, clock, idleTimeoutMs, () => conversation.close());
     const isCrowded = (): boolean => this.#sessions.size > config.maxClients / 2;
     const parts = {
       client,
       remote,
+      isBalancer,
       conversation,
       purpose,
       tls: this.tls,

@@ -1,4 +1,4 @@
-// Fair queuing at a destination: round-robin by login or sender domain, then by sender address.
+// Fair queuing: round-robin by login or sender domain, then by sender address.
 
 import { laneOf } from '../../client/jobs/lanes.js';
 import { domainOf } from '../address/domains.js';

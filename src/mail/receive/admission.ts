@@ -8,6 +8,7 @@ import { pause } from '../../platform/deadline.js';
 import type { UserList } from '../access/auth.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { AccessList, type AccessListEntry } from '../address/access-list.js';
+import { Balancers } from '../address/balancers.js';
 import { domainOf } from '../address/domains.js';
 import { canonicalIp } from '../address/ip-address.js';
 import type { Dnsbls } from '../filter/dnsbl.js';
@@ -49,7 +50,7 @@ export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allowlist: AccessList;
   readonly #denylist: AccessList;
-  readonly #proxyIps: ReadonlySet<string>;
+  readonly #balancers: Balancers;
   readonly #sessionCharges: Map<string, Promise<Taken | Receipt>>;
   /** The charge for MAIL by session, until the queue has room for one of its recipients. */
   readonly #messages: WeakMap<object, Receipt | 'refunded'>;
@@ -62,12 +63,12 @@ export class ClientAdmission {
     this.#options = options;
     this.#allowlist = new AccessList(options.allow);
     this.#denylist = new AccessList(options.deny);
-    this.#proxyIps = new Set(options.proxyFrom.map(canonicalIp));
+    this.#balancers = new Balancers(options.proxyFrom);
   }
 
   /**
    * Every call must be followed by disconnect(). `isCounted` marks a session that has failed over
-   * from a node that already admitted it.
+   * from a node that already admitted it, or a load balancer's health check.
    */
   async connect(id: string, client: string, isCounted: boolean): Promise<SmtpReply | null> {
     if (isCounted) {
@@ -253,7 +254,7 @@ export class ClientAdmission {
 
   #isExempt({ client, senderDomain = '' }: Caller): boolean {
     // A connection from the address of a proxy is a health check of the proxy.
-    return this.#proxyIps.has(canonicalIp(client)) || this.#isAllowed(client, senderDomain);
+    return this.#balancers.isListedHost(client) || this.#isAllowed(client, senderDomain);
   }
 
   #isAllowed(client: string, senderDomain: string): boolean {

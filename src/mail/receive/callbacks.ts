@@ -38,6 +38,7 @@ import {
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 import type { ClientAdmission, ClientIdentity } from './admission.js';
 import { AliasedEnvelopes } from './aliased-envelope.js';
+import { isBalancerSession } from './balanced-sockets.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
@@ -169,7 +170,7 @@ export class SmtpCallbacks {
       this.#refuse(done, step, STOPPING_REPLY);
       return;
     }
-    const isCounted = this.proxied.isCounted(session.id);
+    const isCounted = this.proxied.isCounted(session.id) || isBalancerSession(session.id);
     const refusal = await admission.connect(session.id, session.remoteAddress, isCounted);
     // onClose has already run, so nothing would ever remove this session from the registry.
     if (this.#closedSessions.has(session)) {

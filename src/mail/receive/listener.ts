@@ -8,6 +8,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { isSubmission, type MailPort, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
+import { acceptProxyHeaders } from './balanced-sockets.js';
 import type { SmtpCallbacks } from './callbacks.js';
 import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handshake-log.js';
 import { MailServer } from './mail-server.js';
@@ -72,6 +73,7 @@ export class SmtpListener {
         ? { host: address.address, port: address.port }
         : { host: smtpHost, port: 0 };
     this.#listenForErrors(server);
+    acceptProxyHeaders(server);
     this.#connections = server.connections;
     this.#ports = [{ port, purpose: 'relay', server, opened }];
     this.#proxyServers = { relay: server, submission: server };
@@ -145,6 +147,7 @@ export class SmtpListener {
       setImmediate(done);
     };
     this.#listenForErrors(server);
+    acceptProxyHeaders(server);
     return server;
   }
 

@@ -15,7 +15,7 @@ export interface ProxiedClient {
   readonly session: string;
   /** Counts the session's connections to nodes, from 0. */
   readonly connection: number;
-  /** Whether another node has greeted the client, and so counted its connection. */
+  /** True if another node has counted the connection, or if a load balancer's check opened it. */
   readonly isCounted: boolean;
   readonly address: string;
   readonly port: number;

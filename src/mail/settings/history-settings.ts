@@ -17,6 +17,8 @@ import { parseFields } from '../deliver/routing/item-fields.js';
 import { DELIVERY_EVENT_TYPES } from '../history/events.js';
 import type { WebhookTarget } from '../history/webhook-request.js';
 
+const eventType = choice([...DELIVERY_EVENT_TYPES, 'held', 'released', 'deleted', 'discarded']);
+
 const WEBHOOK_FIELDS = {
   url: kind('url', 'an http or https URL without a login', (value) => {
     const url = URL.canParse(value) ? new URL(value) : null;
@@ -25,7 +27,8 @@ const WEBHOOK_FIELDS = {
     return isValid ? url.href : new InvalidValue('is not valid');
   }),
   secret: text('secret', '24 to 64 bytes in base64', /^(?:whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$/),
-  events: words(choice([...DELIVERY_EVENT_TYPES, 'held', 'released', 'deleted', 'discarded'])),
+  // A request's body has the type with this prefix.
+  events: words({ ...eventType, parse: (name) => eventType.parse(name.replace(/^mail\./i, '')) }),
 };
 
 const webhook: Kind<WebhookTarget> = kind(

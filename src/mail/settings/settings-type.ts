@@ -83,7 +83,14 @@ export interface SharedMailSettings {
     readonly mynetworks?: Texts | undefined;
     /** Domains that any client may send to, including subdomains; .example.org: subdomains only. */
     readonly relay_domains?: Texts | undefined;
-    /** Load balancers that send the client's address in a PROXY protocol v1 header. */
+    /**
+     * Envelope sender domains that mynetworks and authenticated users may use, including
+     * subdomains; empty: any.
+     */
+    readonly sender_domains?: Texts | undefined;
+    /**
+     * Addresses or networks of load balancers that send a PROXY protocol header (version 1 or 2).
+     */
     readonly proxy_from?: Texts | undefined;
     /** Clients and sender domains exempt from rate limits, greylisting and smtp.deny. */
     readonly allow?: Texts | undefined;
@@ -165,6 +172,11 @@ export interface SharedMailSettings {
     readonly max_size?: SuggestedString<'size' | 'auto'> | undefined;
     /** Time in the queue after which the sender gets one delay warning. Default: 4h */
     readonly delay_warning?: Duration | undefined;
+    /**
+     * Hold mail from mynetworks and authenticated users that a smarthost refuses for its sender or
+     * quota, instead of bouncing it. Default: false
+     */
+    readonly hold_refused?: boolean | undefined;
     /** A worker that does not renew its lease within this time is considered dead. Default: 60s */
     readonly lease?: Duration | undefined;
     /** Concurrent deliveries; 0: this node only accepts mail. Default: 100 */
@@ -192,13 +204,33 @@ export interface SharedMailSettings {
   readonly rewrite?: {
     /**
      * Replacements for envelope senders of mynetworks and authenticated users:
-     * root@host.local:ops@example.org.
+     * root@host.local:ops@example.org; the sender * is a catch-all.
      */
     readonly senders?: Items<'sender' | 'replacement'> | undefined;
     /** More replacements, in the format of Postfix's generic and sender_canonical tables. */
     readonly sender_files?: Texts | undefined;
-    /** Also rewrite the From header, before DKIM signing. Default: false */
+    /** Also rewrite From, Sender and Reply-To, before DKIM signing. Default: false */
     readonly from_header?: boolean | undefined;
+    /** Bounces to the catch-all sender contain the message, not only its header. Default: false */
+    readonly return_body_to_catch_all?: boolean | undefined;
+    /**
+     * Recipient aliases for mail from mynetworks and authenticated users: root:ann@example.org
+     * bob@example.org.
+     */
+    readonly aliases?: Items<'recipient' | 'targets'> | undefined;
+    /** More aliases, in the format of Postfix's aliases and virtual tables. */
+    readonly alias_files?: Texts | undefined;
+    /**
+     * Mailboxes that get all of that mail and all bounces instead of the recipients, as for
+     * staging.
+     */
+    readonly redirect_to?: Texts | undefined;
+    /** Header fields to remove from that mail. */
+    readonly remove_headers?: Texts | undefined;
+    /** Header fields to add to that mail; they replace fields of the same name. */
+    readonly set_headers?: Items<'name' | 'value'> | undefined;
+    /** Omit the client's name and address from the Received fields of that mail. Default: false */
+    readonly hide_client?: boolean | undefined;
   };
   readonly recipients?: {
     /**
@@ -279,13 +311,16 @@ export interface SharedMailSettings {
     readonly sender_routes?: DeliveryRows['sender_routes'] | undefined;
     /** Smarthost for mail whose next hop is unreachable or defers it. */
     readonly fallback?: string | undefined;
-    /** Local address of outgoing SMTP connections; empty: chosen by the operating system. */
-    readonly source_address?: string | undefined;
+    /**
+     * Local address of outgoing SMTP connections, or one for each IP version; empty: chosen by the
+     * operating system.
+     */
+    readonly source_address?: Texts | undefined;
     /** Name in EHLO; empty: smtp.hostname. */
     readonly helo?: string | undefined;
     /**
-     * Concurrency, rate (per minute) and messages_per_connection for a domain or an mx pattern,
-     * across all nodes.
+     * Concurrency, rate (per minute), messages_per_connection and recipients_per_message for a
+     * domain or an mx pattern, across all nodes.
      */
     readonly limits?: DeliveryRows['limits'] | undefined;
     /** Timeout for a server to respond; the reply to the end of DATA always gets 10m. Default: 0 */

@@ -25,6 +25,7 @@ import { defineProgram, setting, type Values } from '../../config/setting.js';
 import { senderKind } from '../access/sender-rules.js';
 import { userList } from '../access/user-setting.js';
 import { accessEntryKind } from '../address/access-list.js';
+import { balancerKind } from '../address/balancers.js';
 import { parseDomainEntry } from '../address/domains.js';
 import { type Network, parseNetwork } from '../address/networks.js';
 import { logins } from '../deliver/routing/logins.js';
@@ -52,9 +53,6 @@ const port = integer(0, 65_535);
 const file = optional(text('path', 'the path of a PEM file'));
 const singleLine = text('text', 'one line');
 const prefix = text('prefix', 'text without spaces and braces, as helios:mail:', /^[^\s{}]+$/);
-const address = kind('address', 'an IP address', (value) =>
-  isIP(value) === 0 ? new InvalidValue(`${quoted(value)} is not an IP address`) : value,
-);
 const network: Kind<Network> = kind(
   'network',
   'networks such as 10.0.0.0/8 or 2001:db8::/32, or addresses',
@@ -234,9 +232,9 @@ export const mailSettings = {
   ),
   proxyFrom: setting(
     'smtp.proxy_from',
-    words(address),
+    words(balancerKind),
     '',
-    "load balancers that send the client's address in a PROXY protocol v1 header",
+    'addresses or networks of load balancers that send a PROXY protocol header (version 1 or 2)',
   ),
   allow: setting(
     'smtp.allow',

@@ -41,7 +41,7 @@ export function addHistoryMetrics(
   });
   new Counter({
     name: 'webhook_events_dropped_total',
-    help: 'Events that left the history before any node could send them',
+    help: 'Events that left the history unsent, or that the endpoint kept rejecting',
     labelNames: ['webhook'],
     registers,
     async collect() {

@@ -8,8 +8,9 @@
 --- The hash `cursors:<group>` maps '' to where the next owner is sought, and an owner to where its
 --- next lane is sought. Losing it only restarts the round.
 ---
---- popInTurn() removes and returns the group's next member of `key`, or nil if there is none.
-local function popInTurn(key, group)
+--- nextInTurn() returns the group's next member of `key`, or nil if there is none. popInTurn() also
+--- removes it.
+local function nextInTurn(key, group)
   local cursors, prefix = keyOf('cursors:' .. group), group .. ' '
   local AFTER_DIGITS, CURSORS_TTL_MS = ':', 3600000
   local function firstIn(from, to)
@@ -35,6 +36,10 @@ local function popInTurn(key, group)
   end
   call('HSET', cursors, '', ownerEnd)
   call('PEXPIRE', cursors, CURSORS_TTL_MS)
-  call('ZREM', key, member)
+  return member
+end
+local function popInTurn(key, group)
+  local member = nextInTurn(key, group)
+  if member then call('ZREM', key, member) end
   return member
 end

@@ -33,12 +33,15 @@ local turn = call('INCR', SEQ)
 local token = format('%.0f', turn)
 local reply, tokens, given = { token }, {}, 0
 local isFull = false
+local lanes
+if avoided then
+  --- include lane-turns
+end
 -- If the group has several lanes, pops `count` jobs in turn into `found`, and returns true.
 local function popLanes(group, found, count)
   local tail = call('ZREVRANGEBYLEX', READY, '(' .. group .. '!', '[' .. found[1], 'LIMIT', 0, 1)[1]
   if sub(tail, 1, #group + 16) == sub(found[1], 1, #group + 16) then return false end
-  --- include lanes
-  for i = 1, count do found[i] = popInTurn(READY, group) end
+  for i = 1, count do found[i] = lanes.pop(READY, group) end
   return true
 end
 -- Leases count of the jobs found at the head of a group. They must have the same priority.
@@ -73,6 +76,7 @@ local function take(group, found, count, isAlone)
   elseif not isPopped then
     call('ZREMRANGEBYLEX', READY, '[' .. found[1], '[' .. found[last])
   end
+  if lanes then lanes.forgetEmptied(group, found, last) end
   local following = digitOf(last + 1)
   if not following then
     call('ZREM', TURNS, group)
@@ -96,6 +100,7 @@ while given < want and visits > 0 and not isFull do
   visits = visits - 1
   local group, other = unpack(call('ZRANGE', TURNS, skipped, skipped + 1))
   if not group then break end
+  if lanes and other and share == 1 then group = lanes.groupInTurn() or group end
   local count, later = math.min(share, want - given), nil
   if group ~= '' then
     -- A damaged job did not tell its group.
@@ -106,7 +111,7 @@ while given < want and visits > 0 and not isFull do
   if count < 1 then
     call('ZREM', TURNS, group)
     hold(group, later)
-  elseif avoided and group ~= '' and (' ' .. avoided .. ' '):find(' ' .. group .. ' ', 1, true) then
+  elseif lanes and lanes.isAvoided(group) then
     skipped, visits = skipped + 1, visits + 1
   else
     local from, to = '[' .. group .. ' ', '(' .. group .. '!'
@@ -129,6 +134,7 @@ local isWatched = keepsWatching and given < want and visits > 0 and not isShortL
   and skipped == 0
 if isWatched then call('DEL', WAKE) end
 if skipped > 0 then call('ZADD', WAKE, 0, 1) end
+if given == 0 and lanes then lanes.clearIfIdle() end
 if given == 0 then return done(nextDue()) end
 
 call('ZADD', TOKENS, unpack(tokens))

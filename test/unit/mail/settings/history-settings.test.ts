@@ -7,7 +7,7 @@ const KEY = Buffer.alloc(32, 'key').toString('base64');
 const HOOK = `url: "https://app.test/hook?a=b", secret: "whsec_${KEY}"`;
 
 it('reads a webhook', () => {
-  const yaml = `history: { webhooks: [{ ${HOOK}, events: "bounced, deleted" }] }`;
+  const yaml = `history: { webhooks: [{ ${HOOK}, events: "mail.bounced, deleted" }] }`;
   expect(mailConfigOf(yaml).webhooks).toEqual([
     { url: 'https://app.test/hook?a=b', key: KEY, events: ['bounced', 'deleted'] },
   ]);

@@ -1,6 +1,9 @@
 // The PROXY protocol, version 1 (a line) and 2 (binary): what a balancer sends before the client's
 // first byte, so that the client's address is known.
 
+import { isIP } from 'node:net';
+import { canonicalIp } from '../address/ip-address.js';
+
 export interface Origin {
   readonly address: string;
   readonly port: number;
@@ -26,15 +29,20 @@ export function readProxyHeader(bytes: Buffer): ProxyHeader | null | undefined {
   return isBinary ? readV2(bytes) : readV1(bytes);
 }
 
+/** True if the balancer at `peer` connects for itself, as it does for a health check. */
+export function isBalancersOwn(origin: Origin | null, peer: string): boolean {
+  return origin === null || canonicalIp(origin.address) === canonicalIp(peer);
+}
+
 function readV1(bytes: Buffer): ProxyHeader | null | undefined {
-  const end = bytes.subarray(0, V1_BYTES_MAX).indexOf('\r\n');
+  const end = bytes.subarray(0, V1_BYTES_MAX).indexOf('\n');
   if (end < 0) return bytes.length < V1_BYTES_MAX ? undefined : null;
-  const words = bytes.toString('latin1', 0, end).split(' ');
+  const words = bytes.toString('latin1', 0, end).trimEnd().split(' ');
   const [word, family, address = '', , port] = words;
-  const length = end + 2;
+  const length = end + 1;
   if (word !== 'PROXY') return null;
   if (family === 'UNKNOWN') return { origin: null, length };
-  if (!/^TCP[46]$/.test(family ?? '') || words.length !== 6) return null;
+  if (!/^TCP[46]$/.test(family ?? '') || words.length !== 6 || isIP(address) === 0) return null;
   return { origin: { address, port: Number(port) }, length };
 }
 
