@@ -1,4 +1,4 @@
-// Parses recipient aliases: the entries of Postfix's `aliases` and `virtual` files, and of settings.
+// Parses recipient aliases from settings, and from Postfix's `aliases` and `virtual` files.
 
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';

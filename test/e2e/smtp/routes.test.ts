@@ -315,10 +315,11 @@ describe('OAuth', () => {
     );
   });
 
-  it('replaces a token that the server refuses, and does not log its echo', async () => {
+  it('sends a long token after the 334, replaces it if refused, and does not log its echo', async () => {
     const hop = await rig.provider((verb, { commands }, line) => {
-      if (verb === '') return `535 5.7.8 bad ${commands[1]?.slice(0, 200)}`;
-      return decodeAuth(line).includes('Bearer 1') ? '334 e30=' : undefined;
+      if (verb === 'AUTH') return line.length > 510 ? '500 5.5.6 line too long' : '334 ';
+      if (verb === '') return `535 5.7.8 bad ${commands[2]?.slice(0, 200)}`;
+      return Buffer.from(line, 'base64').includes('Bearer 1') ? '334 e30=' : undefined;
     });
     await startWithTokenEndpoint(
       hop,
@@ -328,7 +329,7 @@ describe('OAuth', () => {
     );
     await rig.send(1);
     await rig.logged('sent');
-    expect(rig.events('deferred')[0]?.reply).toMatch(/bad AUTH XOAUTH2 \(redacted\)$/);
+    expect(rig.events('deferred')[0]?.reply).toMatch(/bad \(redacted\)$/);
   });
 
   it.each<[string, ReturnType<TokenResponder>, RegExp]>([

@@ -279,9 +279,12 @@ describe('a destination that keeps failing', () => {
     );
     const [a = '', b = ''] = addDomainsWithMx('mx.big.test', '127.0.0.1', 'a.test', 'b.test');
     await rig.start(`port: ${hop.port}`);
-    await rig.send(5, { to: [a] });
+    for (const prefix of ['', ...'bcde']) await rig.send(1, { to: [prefix + a] });
     expect(await rig.logged('Delivery paused')).toMatchObject([
-      { destination: 'a.test at mx.big.test', reason: expect.not.stringContaining('ann') },
+      {
+        destination: 'a.test at mx.big.test for sender example.org',
+        reason: expect.not.stringContaining('ann'),
+      },
     ]);
     await rig.send(1, { to: [b] });
     await rig.logged('sent');

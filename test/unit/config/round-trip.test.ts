@@ -144,12 +144,13 @@ describe('round trip', () => {
     ['1.5s', 1500],
     ['250µs', 0.25],
     ['0', 0],
+    ['1d12h', 129_600_000],
     ['8760h', 31_536_000_000],
   ])('parses the duration %s', (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1d', '1.s', '5mins', 'NaN'])(
+  it.each(['', '5', '5 s', 's', '1h 30m', '-1s', '1w', '1.s', '5mins', 'NaN'])(
     'rejects the duration %j',
     (text) => {
       expect(parseDuration(text)).toBeNull();

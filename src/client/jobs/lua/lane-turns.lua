@@ -3,7 +3,7 @@
 ---
 --- The sorted set `lanes` has a member `* <position> <group>` for each lane with ready jobs in a
 --- group. It is only a hint: older scripts do not maintain it, and `turns` still reaches every job.
---- The hash `cursors:*` is as in lanes.lua, and also maps a position to the member of its last turn.
+--- The hash `cursors:*` is as in lanes.lua, and also maps a position to its last served member.
 --- include lanes
 local LANES, LANE_CURSORS = keyOf('lanes'), keyOf('cursors:*')
 local TRIES_PER_TURN = 8

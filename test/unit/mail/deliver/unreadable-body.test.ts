@@ -37,10 +37,11 @@ async function lastAttemptWith(readError: Error) {
     retryScheduleMs: [1000],
     random: () => 0,
     nextHops: { send },
-    routing: { destinationOf: () => ({ name: 'mx' }), limits: { groupOf: () => 'mx' } },
+    routing: { destinationOf: () => ({ name: 'mx', host: null }), limits: { groupOf: () => 'mx' } },
   } as unknown as DeliveryOptions;
   const scheduler = {
     admit: async () => ({ slot: { channel: { isInDoubt: false } } }),
+    transactionSize: async () => 50,
     finish: async () => null,
   } as unknown as Scheduler;
   expect(await new Delivery(options, scheduler).run({ id: '1' } as Job)).toBe('retried');
