@@ -154,7 +154,7 @@ export class NodeLifecycle {
       },
       onGap: () => this.#server?.noteGap(),
       onReturn: (absentMs) => {
-        for (const session of this.#server?.clients.values() ?? []) session.noteReturn(absentMs);
+        this.#server?.noteReturn(absentMs);
         this.#blockedClients?.cancelOverdue();
       },
     });

@@ -135,4 +135,25 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     to: 'group.services.whenCurrent(() => this.#server.clock.after(500, () => this.#becomeCurrent()));',
     profile: 'users',
   },
+  {
+    name: 'trial-without-a-read-index',
+    file: 'store/server/connection/trial-reads.ts',
+    from: 'if (group.canReadNow) {',
+    to: 'if (true) {',
+    profile: 'trials',
+  },
+  {
+    name: 'commands-overtake-a-trial',
+    file: 'store/server/connection/trial-reads.ts',
+    from: 'session.backpressure.hold(HOLD.ORDER);',
+    to: '',
+    profile: 'trials',
+  },
+  {
+    name: 'pcall-hides-a-write',
+    file: 'store/commands/scripting/script-run.ts',
+    from: 'trial.needsLog || reply instanceof ErrorReply',
+    to: 'reply instanceof ErrorReply',
+    profile: 'trials',
+  },
 ];

@@ -115,6 +115,8 @@ interface OptionalMetadata {
   readonly audited: boolean;
   /** A write that may use the stream of a change feed. */
   readonly allowedOnFeed: boolean;
+  /** The write changes nothing if the keys of its first specification are missing (polls.ts). */
+  readonly pops: boolean;
   /** The wait condition of a blocking command; otherwise null. */
   readonly waits: KeyWaitFactory | null;
   /** Whether SLOWLOG and MONITOR redact argument `at`. `isSecret` tests a CONFIG parameter. */
@@ -196,6 +198,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   changesCommon: false,
   audited: false,
   allowedOnFeed: false,
+  pops: false,
   waits: null,
   hides: () => false,
   times: null,
@@ -394,6 +397,8 @@ export interface ScriptHost {
   readonly commands: CommandLookup;
   readonly functions: FunctionHost;
   readonly cache: ScriptCache;
+  /** A trial runs on one node, so it must leave the cache unchanged (script-trial.ts). */
+  readonly running: { readonly isTrial: boolean };
   prepare(body: string): CachedScript;
   flush(): void;
   run(

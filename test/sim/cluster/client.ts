@@ -188,6 +188,8 @@ export class SimClient implements Actor {
       if (plan.kind === 'watch') break;
     }
     this.#watchTimeout(connection);
+    // A node tries a script as a read only if the rest of the pipeline arrives after it.
+    if (bytes[0]!.includes('EVAL')) connection.write(bytes.shift()!);
     connection.write(Buffer.concat(bytes));
   }
 

@@ -22,6 +22,10 @@ const NO_FOLLOW_UP = (): readonly Command[] => [];
 /** Larger than any other number in the workload. */
 const FIRST_TOKEN = 1_000_000;
 
+/** Writes only if it has an argument. Nodes predict that it reads, and are sometimes wrong. */
+export const MOSTLY_READING =
+  "if ARGV[1] then redis.pcall('INCRBY', KEYS[1], ARGV[1]) end return redis.call('GET', KEYS[1])";
+
 const EVICTION_POLICIES = ['noeviction', 'allkeys-lru', 'allkeys-lfu', 'volatile-ttl'];
 
 export const USERS: readonly string[] = ['ann', 'bob'];
@@ -48,6 +52,7 @@ export class Operations {
   next(): OperationPlan {
     const { feature } = this.#options;
     if (feature !== null && this.#rng.below(3) === 0) return write([this.#forFeature(feature)]);
+    if (this.#options.scripts && this.#rng.below(3) === 0) return this.#mostlyReadingScript();
     const draw = this.#rng.below(100);
     if (draw < 30) return this.#read();
     if (draw < 38) return this.#watch();
@@ -175,6 +180,11 @@ export class Operations {
     // Include zeros, which look like the remains of a torn write.
     const padding = ''.padEnd(this.#rng.below(largeValue + 1), 'xx\0');
     return ['SET', this.#key('b'), this.#unique() + padding];
+  }
+
+  #mostlyReadingScript(): OperationPlan {
+    const call = ['EVAL', MOSTLY_READING, '1', this.#key('c')];
+    return this.#rng.below(6) === 0 ? write([[...call, this.#unique()]]) : read(call);
   }
 
   /** An EVAL, a FUNCTION LOAD, or an FCALL of a function that may not be loaded yet. */

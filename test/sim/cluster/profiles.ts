@@ -393,6 +393,17 @@ const PROFILES = {
     faultEveryMs: pick(rng, 2000, 5000),
     workload: { ...options.workload, scripts: true },
   }),
+  /** Scripts that usually only read, on few keys. Nodes try them without the log. */
+  trials: (options, rng) => ({
+    nodes: 3,
+    readingCost: 1,
+    net: { ...options.net, delayMin: 200, delayMax: 2000, pieceMax: 0, lateOneIn: 0 },
+    disk: { ...options.disk, syncMax: 3000 },
+    faults: ['isolateLeader', 'pauseLeader', 'transfer', 'clog'],
+    faultEveryMs: 2 * options.electionMs,
+    pauseMaxMs: 3 * options.electionMs,
+    workload: { ...hotKeyWorkload(options, rng), thinkMs: 100, burstMax: 2, scripts: true },
+  }),
   /** Zones, priorities, read replicas, and spares that replace voters during long faults. */
   zones: ({ net, workload }, rng) => {
     const layout = pick(rng, ...ZONE_LAYOUTS);

@@ -11,6 +11,7 @@
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
 import type { Operation } from './client.js';
+import { MOSTLY_READING } from './operations.js';
 import { Replay, type ReplayedWrite } from './replay.js';
 
 const NULL_ARRAY = '*-1\r\n';
@@ -130,6 +131,8 @@ export class Witness {
         if (unit.reply !== NULL_ARRAY) this.pops.push(unit.reply);
         return;
       }
+      // A script that only reads may go through the log. It is checked as a read.
+      if (unit.identity.startsWith(`EVAL ${MOSTLY_READING} `)) return;
       // Nodes send these: evictions, the first password, and the settings of a node without others.
       if (/^(?:EVICT|CONFIG SET|ACL SETUSER) /.test(unit.identity)) return;
       this.#reportViolation('wrong', null, `the log has ${unit.identity}, which no client sent`);
@@ -234,7 +237,7 @@ export class Witness {
 
   /** Replays the log again and tries at each position the reads that may be there. */
   #checkReads(): void {
-    this.#reads = this.#history.filter(({ plan, reply }) => plan.kind === 'read' && reply !== null);
+    this.#reads = this.#history.filter((each) => each.plan.kind === 'read' && isAnswered(each));
     this.#dropRefusedReads();
     this.#computeEarliestPositions();
     const replay = new Replay(this.#luaBinary);

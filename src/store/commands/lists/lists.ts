@@ -189,10 +189,12 @@ export const listCommands: readonly Command[] = [
   }),
   row('lpop', -2, ['write', 'fast'], pop('left'), {
     keys: [key(1, 'RW access delete')],
+    pops: true,
     docs: ['1.0.0', 'O(N) for N elements', 'Removes elements from the head and returns them.'],
   }),
   row('rpop', -2, ['write', 'fast'], pop('right'), {
     keys: [key(1, 'RW access delete')],
+    pops: true,
     docs: ['1.0.0', 'O(N) for N elements', 'Removes elements from the tail and returns them.'],
   }),
   row('llen', 2, ['readonly', 'fast'], llen, {

@@ -88,14 +88,17 @@ const row = rowsOf('list');
 export const listMoveCommands: readonly Command[] = [
   row('lmove', 5, ['write', 'denyoom'], lmove, {
     keys: [key(1, 'RW access delete'), key(2, 'RW insert')],
+    pops: true,
     docs: ['6.2.0', 'O(1)', 'Moves an element from an end of a list to an end of another.'],
   }),
   row('rpoplpush', 3, ['write', 'denyoom'], rpoplpush, {
     keys: [key(1, 'RW access delete'), key(2, 'RW insert')],
+    pops: true,
     docs: ['1.2.0', 'O(1)', 'Moves an element from a tail to the head of another list.'],
   }),
   row('lmpop', -4, ['write'], lmpop, {
     keys: [countedKeys(1, 'RW access delete')],
+    pops: true,
     effects: asPopFrom(1, LIST_POPS),
     docs: ['7.0.0', 'O(N) for N elements', 'Pops elements from the first list that exists.'],
   }),

@@ -46,6 +46,8 @@ export class ScriptCache {
   isBounded = false;
   /** Evictions by this process, for INFO. */
   evictions = 0;
+  /** Grows by at least 1 from a script's last use to its eviction. Local to this process. */
+  turnover = 0;
   readonly #bySha = new Map<string, CachedScript>();
   /** Saves EVAL from hashing the same body again. */
   readonly #byBody = new Map<string, CachedScript>();
@@ -110,6 +112,7 @@ export class ScriptCache {
   use(script: CachedScript): void {
     if (script === this.#lastUsed) return;
     this.#lastUsed = script;
+    this.turnover += Math.max(1 / EVICTABLE_MAX, script.body.length / EVICTABLE_BYTES_MAX);
     if (this.#evictable.delete(script)) {
       this.#evictable.add(script);
     } else if (!this.has(script.sha)) {

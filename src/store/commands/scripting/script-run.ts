@@ -5,7 +5,7 @@ import { assert } from '../../../base/assert.js';
 import { ACL_LOOKUP_LEVEL, SAFE_FINALIZERS_LEVEL } from '../../../base/feature-levels.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js';
-import { type LuaVm, OutOfMemory } from '../../lua/lua-vm.js';
+import { type LuaVm, OutOfFuel, OutOfMemory } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { arityMatches, type Catalogue } from '../catalogue.js';
 import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY } from '../errors.js';
@@ -14,6 +14,7 @@ import type { Command, CommandContext, DeniedCall } from '../spec.js';
 import { cText, errorText, type RespVersion, replyOf } from './conversion.js';
 import type { ScriptCalls } from './redis-api.js';
 import { ScriptBudget, type ScriptLimits } from './script-budget.js';
+import { ScriptTrial } from './script-trial.js';
 import type { ScriptRights } from './shebang.js';
 
 /** Runs a command; errors are replies. */
@@ -69,6 +70,7 @@ export class ScriptRun implements ScriptCalls {
   readonly #execute: Execute;
   #vm: LuaVm | null = null;
   #context: CommandContext | null = null;
+  #trial: ScriptTrial | null = null;
   #readOnly = false;
   /** Commands that need memory are refused until the script has written something. */
   #outOfMemory = false;
@@ -83,6 +85,24 @@ export class ScriptRun implements ScriptCalls {
     this.#commands = commands;
     this.#execute = execute;
     this.budget = new ScriptBudget(limits);
+  }
+
+  get isTrial(): boolean {
+    return this.#trial !== null;
+  }
+
+  /** Makes the script that `read` runs a trial. Returns undefined if it fails or needs the log. */
+  asTrial(read: () => Reply): Reply | undefined {
+    const trial = new ScriptTrial();
+    this.#trial = trial;
+    try {
+      const reply = read();
+      if (trial.needsLog || reply instanceof ErrorReply) return undefined;
+      for (const { command, error } of trial.calls) this.onReply(command, error, [], 0);
+      return reply;
+    } finally {
+      this.#trial = null;
+    }
   }
 
   /** `start` runs the code on `engine` with the given fuel. */
@@ -136,6 +156,13 @@ export class ScriptRun implements ScriptCalls {
     if (!arityMatches(command, args.length)) return WRONG_ARITY;
     if (command.isNoScript) return NOT_FROM_SCRIPTS;
     const denial = denialInScript(context, command, args);
+    const trial = this.#trial;
+    if (trial !== null) {
+      // The script has caught the refusal and continues, so stop it in a way that it cannot catch.
+      if (trial.needsLog) throw new OutOfFuel();
+      trial.needsLog = denial !== null;
+      if (!trial.admits(command, args, context.db)) return READ_ONLY;
+    }
     if (denial !== null) {
       this.onDenied(context.permissions!, command, args, denial);
       return noPermissionInScript(context.permissions!, command, denial);
@@ -153,7 +180,8 @@ export class ScriptRun implements ScriptCalls {
     this.onCall?.(command, args, context.db.index);
     const before = work.units;
     const reply = this.#execute(command, context, args);
-    this.onReply(command, reply, args, context.db.index);
+    if (trial === null) this.onReply(command, reply, args, context.db.index);
+    else trial.noteReply(command, reply);
     const vm = this.#vm!;
     vm.charge(work.units - before);
     if (vm.fuel < this.#longRunningFuelThreshold) this.#refuel(vm);

@@ -196,6 +196,7 @@ export const setCommands: readonly Command[] = [
   }),
   row('spop', -2, ['write', 'fast'], spop, {
     keys: [key(1, 'RW access delete')],
+    pops: true,
     tips: ['nondeterministic_output'],
     effects: spopEffects,
     docs: ['1.0.0', 'O(N) for N members', 'Removes random members and returns them.'],

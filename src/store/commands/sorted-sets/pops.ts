@@ -72,14 +72,17 @@ const row = rowsOf('sorted-set');
 export const sortedSetPopCommands: readonly Command[] = [
   row('zpopmin', -2, ['write', 'fast'], pop('min'), {
     keys: [key(1, 'RW access delete')],
+    pops: true,
     docs: ['5.0.0', 'O(M*log(N)) for M members', 'Pops the members with the lowest scores.'],
   }),
   row('zpopmax', -2, ['write', 'fast'], pop('max'), {
     keys: [key(1, 'RW access delete')],
+    pops: true,
     docs: ['5.0.0', 'O(M*log(N)) for M members', 'Pops the members with the highest scores.'],
   }),
   row('zmpop', -4, ['write'], zmpop, {
     keys: [countedKeys(1, 'RW access delete')],
+    pops: true,
     effects: asPopFrom(1, SCORE_POPS),
     docs: [
       '7.0.0',

@@ -39,6 +39,8 @@ export class CommandEntry {
   readonly skipSlowlog: boolean;
   /** True for EVAL, FCALL and their variants. */
   readonly runsScript: boolean;
+  /** True for pops and scripts, which can be served as reads (trial-reads.ts). */
+  readonly mayOnlyRead: boolean;
   /** True if the command is audited, or can run other commands that are. */
   readonly mayBeAudited: boolean;
   /** True if the command changes the function libraries, which all shards share. */
@@ -82,6 +84,7 @@ export class CommandEntry {
     this.isQuick = server === null && (this.fast || command.complexity === 'O(1)');
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
+    this.mayOnlyRead = this.runsScript || command.pops;
     this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
     this.changesFunctions = server === null && command.changesCommon;
     this.isShown = !has('admin');

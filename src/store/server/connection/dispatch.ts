@@ -29,6 +29,7 @@ import type { Session, SessionServer } from './session.js';
 import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
+import { tryAsRead } from './trial-reads.js';
 import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
@@ -425,7 +426,8 @@ function dispatchWrite(
   }
   const { db } = session;
   const { chunk, start, end } = withClusterTimes(server, entry, request) ?? request;
-  server.group.write(new Proposal(session, entry, chunk, start, end, db, db, 0, null));
+  const proposal = new Proposal(session, entry, chunk, start, end, db, db, 0, null);
+  if (!entry.mayOnlyRead || !tryAsRead(proposal, request)) server.group.write(proposal);
 }
 
 function dispatchForward(

@@ -86,6 +86,34 @@ export class Executor {
     return reply;
   }
 
+  /**
+   * Runs a pop of empty keys, or a script that may write, as a read (trial-reads.ts). Returns
+   * undefined and counts nothing if the script needs the log.
+   */
+  tryRead(
+    client: Client,
+    entry: CommandEntry,
+    args: readonly string[],
+    db: number,
+  ): Reply | undefined {
+    if (!entry.runsScript) return this.read(client, entry, args, db);
+    const { keyspace, scripting } = this.#group.machine;
+    const { hits, misses } = keyspace.stats;
+    const started = this.#clock.monotonic();
+    const reply = scripting!.running.asTrial(() => this.#readAsClient(client, entry.row, args, db));
+    this.#lastReadEnd = this.#clock.monotonic();
+    const micros = (this.#lastReadEnd - started) * 1000;
+    if (reply === undefined) {
+      this.#slices.charge(client, micros);
+      keyspace.stats.hits = hits;
+      keyspace.stats.misses = misses;
+    } else {
+      this.record(client, entry, micros, false, args, db);
+      if (this.profiler.isActive) this.profiler.record(client, entry.row, args, db, micros);
+    }
+    return reply;
+  }
+
   readQueued(client: Client, read: QueuedRead, follows: boolean): Reply {
     // The node may have been quarantined since the read was queued.
     const { quarantine } = this.#group;

@@ -33,6 +33,7 @@ import { Executor } from './executor.js';
 import { HOLD } from './hold.js';
 import { releaseTimedOut } from './loading.js';
 import type { MovedConnection } from './moved-connection.js';
+import { ScriptForecasts } from './script-forecast.js';
 import { Session, type SessionServer } from './session.js';
 import { TimeSlices } from './time-slices.js';
 import { UndecidedSlots } from './undecided-slots.js';
@@ -82,6 +83,8 @@ export class RespServer implements SessionServer {
   );
   readonly watches: WatchTable;
   readonly undecided: UndecidedSlots;
+  readonly forecasts = new ScriptForecasts();
+  returns = 0;
   subscriptions: SubscriptionCounts = { channels: 0, patterns: 0, shardChannels: 0 };
   tracking: TrackingCounts = { clients: 0, keys: 0, items: 0, prefixes: 0 };
   backups: BackupStatus | null = null;
@@ -257,6 +260,12 @@ export class RespServer implements SessionServer {
     for (const listener of this.#gapListeners) listener();
     // Clients look for the master again when their connections end.
     if (this.group.removed) for (const session of this.clients.values()) session.leave();
+  }
+
+  /** This node is back in a cluster that has continued without it (departure.ts). */
+  noteReturn(absentMs: number): void {
+    this.returns++;
+    for (const session of this.clients.values()) session.noteReturn(absentMs);
   }
 
   sessionClosed(session: Session): void {

@@ -26,6 +26,7 @@ import { Intake, type IntakeOwner } from './intake.js';
 import { MultiState } from './multi-state.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
+import type { ScriptForecasts } from './script-forecast.js';
 import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
 import type { WatchTable } from './watches.js';
@@ -40,6 +41,9 @@ export interface SessionServer extends Server {
   readonly slices: TimeSlices;
   readonly watches: WatchTable;
   readonly undecided: UndecidedSlots;
+  readonly forecasts: ScriptForecasts;
+  /** How often this node has returned to a cluster that had continued without it. */
+  readonly returns: number;
   /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
   /** The current size limits for requests. */

@@ -1,0 +1,101 @@
+// Serves writes that change nothing as linearizable reads: pops of empty keys, and scripts that
+// only read. Local state predicts such a command. The node takes a read index, tries the command,
+// and proposes it as usual if the prediction was wrong. Later commands of the connection wait.
+
+import { isEmptyPoll } from '../../commands/polls.js';
+import type { PendingRead } from '../../replica/group.js';
+import type { RequestDecoder } from '../../resp/decoder.js';
+import type { ErrorReply, Reply } from '../../resp/reply.js';
+import type { CommandEntry } from './command-table.js';
+import { CLIENT_LEFT } from './departure.js';
+import { HOLD } from './hold.js';
+import type { Proposal } from './proposal.js';
+import type { ScriptForecast } from './script-forecast.js';
+import type { Session } from './session.js';
+import { SLOW_CLIENT_MICROS } from './time-slices.js';
+
+/** Returns false if the caller has to propose the write. */
+export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean {
+  const { session, entry } = proposal;
+  // The only pending reply must be the proposal's own: a pipeline gains more from sharing an entry.
+  if (session.replies.length > 1 || request.buffered > 0 || !mayTry(session, entry)) return false;
+  const { group, forecasts } = session.server;
+  const { scripting, keyspace } = group.machine;
+  let forecast: ScriptForecast | null = null;
+  if (entry.runsScript) {
+    forecast = scripting && forecasts.find(scripting, entry.name, request.argument(1));
+    if (!forecast?.beginRun(scripting!.cache.turnover)) return false;
+  }
+  const args = request.arguments();
+  if (forecast === null && !isEmptyPoll(entry.row, args, keyspace.database(session.db)))
+    return false;
+  const trial = new TrialRead(proposal, args, forecast);
+  if (group.canReadNow) {
+    trial.onReadable();
+  } else {
+    session.backpressure.hold(HOLD.ORDER);
+    group.read(trial);
+  }
+  return true;
+}
+
+/** False if a read could give another result than the log, or a discarded run would be noticed. */
+function mayTry({ server, observer, meanMicros }: Session, { runsScript }: CommandEntry): boolean {
+  if (meanMicros > SLOW_CLIENT_MICROS) return false;
+  if (!runsScript) return true;
+  const { machine, entries } = server.group;
+  if (observer !== null || server.onCommand !== null || machine.keyspace.onMiss !== null)
+    return false;
+  if (entries.outOfMemory || machine.clocksAhead !== 0) return false;
+  // A read sees an expired key until the next entry advances the time of the log.
+  return machine.keyspace.nextDeadline() > server.executor.now;
+}
+
+class TrialRead implements PendingRead {
+  readonly #proposal: Proposal;
+  readonly #args: readonly string[];
+  /** Null for a pop. */
+  readonly #forecast: ScriptForecast | null;
+  readonly #returnsAtArrival: number;
+
+  constructor(proposal: Proposal, args: readonly string[], forecast: ScriptForecast | null) {
+    this.#proposal = proposal;
+    this.#args = args;
+    this.#forecast = forecast;
+    this.#returnsAtArrival = proposal.session.server.returns;
+  }
+
+  onReadable(): void {
+    const proposal = this.#proposal;
+    const { session } = proposal;
+    const { group, returns } = session.server;
+    const reply = session.closed || group.quarantine !== null ? undefined : this.#run();
+    if (reply !== undefined) {
+      session.replies.fill(proposal.slot, reply, proposal.held);
+      return;
+    }
+    const isAbandoned = session.hasEnded && returns !== this.#returnsAtArrival;
+    const refusal = isAbandoned ? CLIENT_LEFT : group.refusal();
+    if (refusal === null) group.write(proposal);
+    else proposal.onFailed(refusal);
+    session.backpressure.release(HOLD.ORDER);
+  }
+
+  onFailed(error: ErrorReply): void {
+    this.#proposal.onFailed(error);
+  }
+
+  /** Returns undefined if the command needs the log. */
+  #run(): Reply | undefined {
+    const { session, entry, db } = this.#proposal;
+    const { executor, group, slices } = session.server;
+    if (this.#forecast === null) {
+      const isEmpty = isEmptyPoll(entry.row, this.#args, group.machine.keyspace.database(db));
+      return isEmpty ? executor.tryRead(session, entry, this.#args, db) : undefined;
+    }
+    if (!mayTry(session, entry) || !slices.admits(session, true)) return undefined;
+    const reply = executor.tryRead(session, entry, this.#args, db);
+    this.#forecast.endTrial(reply !== undefined);
+    return reply;
+  }
+}
