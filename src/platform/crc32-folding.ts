@@ -6,8 +6,16 @@
 // the CRC. A WebAssembly loop shortens the input in that way, and zlib handles the last 300 words.
 
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import { KIND, moduleOf, name, SECTION, section, u32, vector } from '../base/wasm/encoding.js';
-import { FUNCTION_TYPE, I32, NO_RESULT, OP, V128, VECTOR_OP } from '../base/wasm/instructions.js';
+import { VECTOR_OP } from '../base/wasm/instructions.js';
+import {
+  compileLoops,
+  loadVector,
+  op,
+  SAVED,
+  save,
+  storeVector,
+  type WasmCode,
+} from '../base/wasm/vector-loops.js';
 
 const WORD_BYTES = 16;
 const DEGREE = 300;
@@ -23,49 +31,9 @@ export const FOLDED_BYTES_MIN = 16 * 1024;
 
 type Crc32 = (bytes: Uint8Array, seed: number) => number;
 
-interface FoldingExports {
-  readonly memory: WebAssembly.Memory;
-  /** Folds the words before `end`, of which there must be at least one. */
-  fold(end: number): void;
-}
-
-function foldingModule(): WebAssembly.Module {
-  // The indexes of the parameter and the local variables.
-  const end = 0;
-  const at = 1;
-  const word = 2;
-  const access = (offset: number): number[] => [Math.log2(WORD_BYTES), ...u32(offset)];
-  const load = (offset: number): number[] => [
-    OP.localGet,
-    at,
-    ...VECTOR_OP.load,
-    ...access(offset),
-  ];
-  const xorInto = (offset: number): number[] => {
-    const value = [...load(offset), OP.localGet, word, ...VECTOR_OP.xor];
-    return [OP.localGet, at, ...value, ...VECTOR_OP.store, ...access(offset)];
-  };
-  const body = [
-    vector([I32, V128].map((type) => [1, type])),
-    [OP.loop, NO_RESULT],
-    [...load(0), OP.localSet, word],
-    LOWER_TERMS.flatMap((term) => xorInto((DEGREE - term) * WORD_BYTES)),
-    [OP.localGet, at, OP.const, WORD_BYTES, OP.add, OP.localTee, at],
-    [OP.localGet, end, OP.lessThan, OP.branchIf, 0],
-    [OP.end, OP.end],
-  ].flat();
-  const onePage = [0, 1];
-  const exports = [
-    [...name('fold'), KIND.function, 0],
-    [...name('memory'), KIND.memory, 0],
-  ];
-  return moduleOf([
-    section(SECTION.types, vector([[FUNCTION_TYPE, 1, I32, 0]])),
-    section(SECTION.functions, vector([[0]])),
-    section(SECTION.memories, vector([onePage])),
-    section(SECTION.exports, vector(exports)),
-    section(SECTION.code, vector([[...u32(body.length), ...body]])),
-  ]);
+function xorIntoTerm(term: number): WasmCode {
+  const offset = (DEGREE - term) * WORD_BYTES;
+  return storeVector(offset, op(VECTOR_OP.xor, loadVector(offset), SAVED));
 }
 
 /**
@@ -73,8 +41,9 @@ function foldingModule(): WebAssembly.Module {
  * vector instructions, or the process cannot reserve a WebAssembly memory.
  */
 export function foldingCrc32(): Crc32 {
-  const { exports } = new WebAssembly.Instance(foldingModule(), {});
-  const { memory, fold } = exports as unknown as FoldingExports;
+  const { memory, fold } = compileLoops({
+    fold: [save(loadVector(0)), ...LOWER_TERMS.map(xorIntoTerm)],
+  });
   const window = new Uint8Array(memory.buffer);
   const view = new DataView(memory.buffer);
   return (bytes, seed) => {

@@ -25,17 +25,36 @@ export const OP = {
   localTee: 0x22,
   globalGet: 0x23,
   globalSet: 0x24,
+  load64: 0x29,
   loadByte: 0x2d,
   const: 0x41,
   isZero: 0x45,
   lessThan: 0x48,
   greaterThan: 0x4a,
+  countOnes: 0x69,
   add: 0x6a,
   subtract: 0x6b,
+  multiply: 0x6c,
   and: 0x71,
+  shiftRight: 0x76,
+  countOnes64: 0x7b,
+  wrap64: 0xa7,
 } as const;
 
-export const VECTOR_OP = { load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] } as const;
+export const VECTOR_OP = {
+  load: [0xfd, 0x00],
+  store: [0xfd, 0x0b],
+  const: [0xfd, 0x0c],
+  swizzle: [0xfd, 0x0e],
+  splatByte: [0xfd, 0x0f],
+  equalBytes: [0xfd, 0x23],
+  and: [0xfd, 0x4e],
+  or: [0xfd, 0x50],
+  xor: [0xfd, 0x51],
+  bitmask: [0xfd, 0x64],
+  maxBytes: [0xfd, 0x79],
+  shiftLeft32: [0xfd, 0xab, 0x01],
+} as const;
 
 /** By opcode, a function that skips the immediate arguments (core specification, section 5.4). */
 const IMMEDIATE_SKIPPERS = new Map<number, (reader: WasmReader) => void>();

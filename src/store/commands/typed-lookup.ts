@@ -118,8 +118,8 @@ export function editRaw(value: StringValue | undefined): RawString {
   return new RawString(value === undefined ? '' : textOf(value));
 }
 
-/** Returns a read-only view of the bytes, valid until the next edit. */
-export function bytesOf(value: StringValue): Buffer {
+/** Returns the bytes without converting them, valid until the next edit. It counts as a copy. */
+export function bytesOf(value: StringValue): Buffer | string {
   countCopy(lengthOf(value));
-  return value instanceof RawString ? value.view() : Buffer.from(textOf(value), 'latin1');
+  return value instanceof RawString ? value.view() : textOf(value);
 }

@@ -5,6 +5,7 @@ import { toNumberIfSafe } from '../../../base/numbers.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
+import { type ByteSource, byteOf } from '../byte-kernels.js';
 import { SYNTAX } from '../errors.js';
 import { type KeyUse, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -31,6 +32,9 @@ interface FieldOperation {
 
 /** Argument count of each action, including its name. */
 const ACTION_ARITY = { get: 3, set: 4, incrby: 4 } as const;
+
+/** The largest unsigned value of each width. */
+const UNSIGNED_MAX = Array.from({ length: 64 }, (_, bits) => 2n ** BigInt(bits) - 1n);
 
 function parseOperations(args: Args): FieldOperation[] {
   const steps: FieldOperation[] = [];
@@ -70,26 +74,33 @@ function parseType(text: string): { signed: boolean; bits: number } {
 }
 
 /** Reads a field; bytes beyond the end are zero. */
-function readField(bytes: Uint8Array, step: FieldOperation): bigint {
+function readField(bytes: ByteSource, step: FieldOperation): bigint {
   const from = Math.floor(step.offset / 8);
   const to = Math.floor((step.offset + step.bits - 1) / 8);
-  let value = 0n;
-  for (let i = from; i <= to; i++) value = (value << 8n) | BigInt(bytes[i] ?? 0);
-  value >>= BigInt(8 * (to + 1) - step.offset - step.bits);
+  const shift = 8 * (to + 1) - step.offset - step.bits;
+  let value = BigInt(byteOf(bytes, from));
+  for (let i = from + 1; i <= to; i++) value = (value << 8n) | BigInt(byteOf(bytes, i));
+  if (shift > 0) value >>= BigInt(shift);
   return step.signed ? BigInt.asIntN(step.bits, value) : BigInt.asUintN(step.bits, value);
 }
 
 /** Writes a field, which must fit within `bytes`. */
-function writeField(bytes: Uint8Array, step: FieldOperation, value: bigint): void {
-  const from = Math.floor(step.offset / 8);
-  const to = Math.floor((step.offset + step.bits - 1) / 8);
-  const shift = BigInt(8 * (to + 1) - step.offset - step.bits);
-  const mask = ((1n << BigInt(step.bits)) - 1n) << shift;
-  const placed = (BigInt.asUintN(step.bits, value) << shift) & mask;
-  for (let i = to; i >= from; i--) {
-    const down = BigInt(8 * (to - i));
-    const keep = bytes[i]! & ~Number((mask >> down) & 0xffn);
-    bytes[i] = keep | Number((placed >> down) & 0xffn);
+function writeField(bytes: Uint8Array, { offset, bits }: FieldOperation, value: bigint): void {
+  const lowBits = Math.min(bits, 32);
+  writeBits(bytes, offset + bits, lowBits, Number(BigInt.asUintN(32, value)));
+  if (bits > 32) writeBits(bytes, offset + bits - 32, bits - 32, Number(value >> 32n));
+}
+
+/** Writes the lowest `count` of a word's 32 bits, so that they end before the position `end`. */
+function writeBits(bytes: Uint8Array, end: number, count: number, word: number): void {
+  for (let done = 0; done < count; ) {
+    const position = end - 1 - done;
+    const shift = 7 - (position % 8);
+    const width = Math.min(8 - shift, count - done);
+    const mask = ((1 << width) - 1) << shift;
+    const at = Math.floor(position / 8);
+    bytes[at] = (bytes[at]! & ~mask) | (((word >>> done) << shift) & mask);
+    done += width;
   }
 }
 
@@ -98,9 +109,8 @@ function writeField(bytes: Uint8Array, step: FieldOperation, value: bigint): voi
  * unsigned field reads a negative value as a uint64.
  */
 function applyOverflow(step: FieldOperation, value: bigint): bigint | null {
-  const bits = BigInt(step.bits);
-  const max = step.signed ? 2n ** (bits - 1n) - 1n : 2n ** bits - 1n;
-  const min = step.signed ? -(2n ** (bits - 1n)) : 0n;
+  const max = UNSIGNED_MAX[step.signed ? step.bits - 1 : step.bits]!;
+  const min = step.signed ? ~max : 0n;
   const exact = !step.signed && step.action === 'set' ? BigInt.asUintN(64, value) : value;
   if (exact >= min && exact <= max) return exact;
   if (step.overflow === 'fail') return null;

@@ -7,6 +7,7 @@ import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
+import { type BitOperation, type ByteSource, combineInto, copySource } from '../byte-kernels.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
@@ -111,43 +112,32 @@ function bitpos(context: CommandContext, args: Args): Reply {
   return found;
 }
 
-type BitOperation = (a: number, b: number) => number;
-
-const OPERATIONS: Readonly<Record<string, BitOperation>> = {
-  and: (a, b) => a & b,
-  or: (a, b) => a | b,
-  xor: (a, b) => a ^ b,
-  not: (a) => ~a,
-};
-
 function bitop(context: CommandContext, args: Args): Reply {
   const name = args[1]!.toLowerCase();
-  const operation = Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name]! : undefined;
-  if (operation === undefined) throw SYNTAX;
+  if (name !== 'and' && name !== 'or' && name !== 'xor' && name !== 'not') throw SYNTAX;
   if (name === 'not' && args.length !== 4) throw BITOP_NOT_NEEDS_ONE_KEY;
-  const sources: Uint8Array[] = [];
+  const sources: ByteSource[] = [];
   for (let i = 3; i < args.length; i++) {
     sources.push(bytesOf(readStringValue(context, args[i]!) ?? ''));
   }
-  const result = combineBytes(sources, operation);
+  const result = combineBytes(sources, name);
   return store(context, args[2]!, RawString.ofBytes(result), 'set');
 }
 
 /** Applies the operation byte by byte, padding shorter sources with zeros. */
-function combineBytes(sources: readonly Uint8Array[], operation: BitOperation): Buffer {
+function combineBytes(sources: readonly ByteSource[], operation: BitOperation | 'not'): Buffer {
   const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
   const result = Buffer.alloc(length);
   countBytes(length * sources.length);
-  result.set(sources[0]!);
-  if (sources.length === 1) {
-    if (operation !== OPERATIONS.not) return result;
-    for (let i = 0; i < length; i++) result[i] = ~result[i]!;
+  const first = sources[0]!;
+  if (operation === 'not') {
+    combineInto(result.fill(0xff), first, 'xor');
+    return result;
   }
-  for (let s = 1; s < sources.length; s++) {
-    const source = sources[s]!;
-    const shared = source.length;
-    for (let i = 0; i < shared; i++) result[i] = operation(result[i]!, source[i]!);
-    for (let i = shared; i < length; i++) result[i] = operation(result[i]!, 0);
+  copySource(first, 0, first.length, result, 0);
+  for (const source of sources.slice(1)) {
+    combineInto(result, source, operation);
+    if (operation === 'and') result.fill(0, source.length);
   }
   return result;
 }

@@ -19,12 +19,13 @@ let low = 0;
 function multiply(h: number, l: number): void {
   const l0 = l & 0xffff;
   const l1 = l >>> 16;
-  const first = l0 * MULTIPLIER_BITS_0_15;
-  const middle =
-    l0 * MULTIPLIER_BITS_16_31 + l1 * MULTIPLIER_BITS_0_15 + Math.floor(first / 65_536);
-  low = ((middle % 65_536) << 16) | (first & 0xffff) | 0;
-  const carried = l1 * MULTIPLIER_BITS_16_31 + Math.floor(middle / 65_536);
-  high = ((carried % 2 ** 32) + Math.imul(l, MULTIPLIER_HIGH) + Math.imul(h, MULTIPLIER_LOW)) | 0;
+  // Each partial sum fits 32 bits, so V8 needs no floating-point arithmetic.
+  const first = Math.imul(l0, MULTIPLIER_BITS_0_15);
+  const second = (Math.imul(l1, MULTIPLIER_BITS_0_15) + (first >>> 16)) | 0;
+  const third = (Math.imul(l0, MULTIPLIER_BITS_16_31) + (second & 0xffff)) | 0;
+  const carried = Math.imul(l1, MULTIPLIER_BITS_16_31) + (second >>> 16) + (third >>> 16);
+  low = Math.imul(l, MULTIPLIER_LOW);
+  high = (carried + Math.imul(l, MULTIPLIER_HIGH) + Math.imul(h, MULTIPLIER_LOW)) | 0;
 }
 
 /** Reads four bytes as a little-endian word, padding with zeros past the end. */

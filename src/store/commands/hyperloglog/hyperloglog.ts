@@ -16,19 +16,21 @@ const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
 const NO_KEY = new ErrorReply('ERR The specified key does not exist');
 const TEST_FAILED = new ErrorReply('ERR TESTFAILED dense/sparse disagree');
 
+const mergedRegisters = new Uint8Array(REGISTER_COUNT);
+
 function readSketch(context: CommandContext, key: string): Registers | null {
   const value = readStringValue(context, key);
   return value === undefined ? null : new Registers(bytesOf(value));
 }
 
-/** Returns a mutable copy of the sketch. `saveSketch` stores it. */
+/** Changes to the returned sketch take effect with `saveSketch`. */
 function editSketch(context: CommandContext, key: string): Registers | null {
   const value = editString(context, key);
   if (value === undefined) return null;
   if (!(value instanceof RawString)) return new Registers(bytesOf(value));
   // A member that loaded a snapshot has a plain string here, and must count the same work.
   if (context.level >= SKETCH_WORK_LEVEL) countCopy(value.length);
-  return new Registers(Buffer.from(value.view()));
+  return new Registers(value.view());
 }
 
 function saveSketch(context: CommandContext, key: string, registers: Registers): void {
@@ -49,20 +51,19 @@ function pfadd(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
-/** The highest value of each register in several keys. */
+/** The highest value of each register in several keys. The next call overwrites the result. */
 function mergeSketches(
   context: CommandContext,
   keys: Args,
 ): { merged: Uint8Array; isDense: boolean } {
-  const merged = new Uint8Array(REGISTER_COUNT);
+  const merged = mergedRegisters.fill(0);
   let isDense = false;
   for (const key of keys) {
     const registers = readSketch(context, key);
     if (registers === null) continue;
     countBytes(4 * REGISTER_COUNT);
     if (!registers.isSparse) isDense = true;
-    const values = registers.values();
-    for (let i = 0; i < REGISTER_COUNT; i++) if (values[i]! > merged[i]!) merged[i] = values[i]!;
+    registers.mergeInto(merged);
   }
   return { merged, isDense };
 }
@@ -81,10 +82,7 @@ function pfmerge(context: CommandContext, args: Args): Reply {
   const { merged, isDense } = mergeSketches(context, args.slice(1));
   const registers = editSketch(context, args[1]!) ?? new Registers();
   if (isDense) registers.makeDense();
-  const { sparseSketchBytes } = context.keyspace.limits;
-  for (let i = 0; i < REGISTER_COUNT; i++) {
-    if (merged[i] !== 0) registers.raise(i, merged[i]!, sparseSketchBytes);
-  }
+  registers.raiseAll(merged, context.keyspace.limits.sparseSketchBytes);
   registers.dropCachedCount();
   saveSketch(context, args[1]!, registers);
   return OK;

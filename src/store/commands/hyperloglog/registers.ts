@@ -8,12 +8,21 @@
 // 1 to 4 times).
 
 import { ErrorReply } from '../../resp/reply.js';
+import {
+  type ByteSource,
+  byteOf,
+  copySource,
+  histogramOf,
+  mergeSixBitArray,
+  sixBitValueAt,
+} from '../byte-kernels.js';
 import { elementHash, hashHigh, hashLow } from './hash.js';
 
 export const REGISTER_COUNT = 16_384;
 const INDEX_BITS = 14;
 /** The longest possible run of zero bits in a hash, after the register index is removed. */
 const ZERO_BITS_MAX = 64 - INDEX_BITS;
+const MAGIC = 'HYLL';
 const HEADER_BYTES = 16;
 const ENCODING_OFFSET = 4;
 /** The last byte of the cached count. */
@@ -36,21 +45,35 @@ interface SparseRun {
 }
 
 export class Registers {
-  #bytes: Buffer;
+  /** The current bytes: the stored value, or the copy once there is one. */
+  #source: ByteSource;
+  #copy: Buffer | null = null;
   /** Byte offset at which the search resumes if sparse registers are set in ascending order. */
   #resumeOffset = HEADER_BYTES;
   #resumeRegister = 0;
   #lastRaisedRegister = -1;
 
-  /** Uses the bytes without copying them. Throws unless they have the header of a HyperLogLog. */
-  constructor(bytes: Buffer = emptySketch()) {
-    this.#bytes = bytes;
-    const form = bytes[ENCODING_OFFSET]!;
-    const isSketch =
-      bytes.length >= HEADER_BYTES &&
-      bytes.latin1Slice(0, ENCODING_OFFSET) === 'HYLL' &&
-      form <= SPARSE;
-    if (!isSketch || (form === DENSE && bytes.length !== DENSE_BYTES)) throw NOT_HYPERLOGLOG;
+  /** Never changes `stored`. Throws unless it has the header of a HyperLogLog. */
+  constructor(stored: ByteSource = emptySketch()) {
+    this.#source = stored;
+    const form = byteOf(stored, ENCODING_OFFSET);
+    const isSketch = stored.length >= HEADER_BYTES && hasMagic(stored) && form <= SPARSE;
+    if (!isSketch || (form === DENSE && stored.length !== DENSE_BYTES)) throw NOT_HYPERLOGLOG;
+  }
+
+  /** An editable copy. It is made on demand, since most additions change no dense register. */
+  get #bytes(): Buffer {
+    if (this.#copy === null) {
+      const copy = Buffer.allocUnsafe(this.#source.length);
+      copySource(this.#source, 0, copy.length, copy, 0);
+      this.#bytes = copy;
+    }
+    return this.#copy!;
+  }
+
+  set #bytes(bytes: Buffer) {
+    this.#copy = bytes;
+    this.#source = bytes;
   }
 
   get bytes(): Buffer {
@@ -58,7 +81,7 @@ export class Registers {
   }
 
   get isSparse(): boolean {
-    return this.#bytes[ENCODING_OFFSET] === SPARSE;
+    return byteOf(this.#source, ENCODING_OFFSET) === SPARSE;
   }
 
   /** Adds an element, and returns true if a register changed. `sparseMax` is in bytes. */
@@ -74,7 +97,7 @@ export class Registers {
   /** Raises a register to at least `value`. Returns true if it changed. */
   raise(index: number, value: number, sparseMax: number): boolean {
     if (this.isSparse) return this.#raiseSparse(index, value, sparseMax);
-    if (registerAt(this.#bytes, index) >= value) return false;
+    if (sixBitValueAt(this.#source, HEADER_BYTES, index) >= value) return false;
     const at = HEADER_BYTES + ((index * 6) >> 3);
     const shift = (index * 6) & 7;
     const bytes = this.#bytes;
@@ -93,25 +116,46 @@ export class Registers {
     dense[ENCODING_OFFSET] = DENSE;
     const registers = this.values();
     this.#bytes = dense;
-    for (let i = 0; i < REGISTER_COUNT; i++)
-      if (registers[i] !== 0) this.raise(i, registers[i]!, 0);
+    this.raiseAll(registers, 0);
   }
 
   /** The value of each register. */
   values(): Uint8Array {
     const values = new Uint8Array(REGISTER_COUNT);
+    this.mergeInto(values);
+    return values;
+  }
+
+  /** Raises each of `values` to the value of its register. */
+  mergeInto(values: Uint8Array): void {
     if (!this.isSparse) {
-      for (let i = 0; i < REGISTER_COUNT; i++) values[i] = registerAt(this.#bytes, i);
-      return values;
+      mergeSixBitArray(values, this.#source, HEADER_BYTES);
+      return;
     }
     let index = 0;
-    for (const { value, length } of this.runs()) {
-      if (index + length > REGISTER_COUNT) throw CORRUPT;
-      values.fill(value, index, index + length);
-      index += length;
+    for (let at = HEADER_BYTES; at < this.#source.length; ) {
+      const { value, length, bytes } = this.#runAt(at);
+      const end = index + length;
+      if (end > REGISTER_COUNT) throw CORRUPT;
+      if (value > 0) for (let i = index; i < end; i++) values[i] = Math.max(values[i]!, value);
+      index = end;
+      at += bytes;
     }
     if (index !== REGISTER_COUNT) throw CORRUPT;
-    return values;
+  }
+
+  /** Sets all registers. No value may be lower than its register. */
+  raiseAll(values: Uint8Array, sparseMax: number): void {
+    for (let i = 0; i < REGISTER_COUNT && this.isSparse; i++) {
+      if (values[i] !== 0) this.raise(i, values[i]!, sparseMax);
+    }
+    if (this.isSparse) return;
+    const bytes = this.#bytes;
+    for (let i = 0, at = HEADER_BYTES; i < REGISTER_COUNT; i += 4, at += 3) {
+      bytes[at] = values[i]! | (values[i + 1]! << 6);
+      bytes[at + 1] = (values[i + 1]! >> 2) | (values[i + 2]! << 4);
+      bytes[at + 2] = (values[i + 2]! >> 4) | (values[i + 3]! << 2);
+    }
   }
 
   /** Iterates over the runs of a sparse sketch. */
@@ -125,7 +169,7 @@ export class Registers {
 
   /** The count that Redis has stored; null if it is out of date. */
   get cachedCount(): bigint | null {
-    if ((this.#bytes[CACHE_FLAG_OFFSET]! & CACHE_STALE_BIT) !== 0) return null;
+    if ((byteOf(this.#source, CACHE_FLAG_OFFSET) & CACHE_STALE_BIT) !== 0) return null;
     return this.#bytes.readBigUInt64LE(8);
   }
 
@@ -223,7 +267,7 @@ export class Registers {
 function emptySketch(): Buffer {
   const zeros = encodeRun(0, REGISTER_COUNT);
   const header = Buffer.alloc(HEADER_BYTES);
-  header.latin1Write('HYLL');
+  header.latin1Write(MAGIC);
   header[ENCODING_OFFSET] = SPARSE;
   return Buffer.concat([header, Buffer.from(zeros)]);
 }
@@ -235,10 +279,10 @@ function encodeRun(value: number, length: number): number[] {
   return [0x40 | ((length - 1) >> 8), (length - 1) & 255];
 }
 
-function registerAt(bytes: Buffer, index: number): number {
-  const at = HEADER_BYTES + ((index * 6) >> 3);
-  const shift = (index * 6) & 7;
-  return ((bytes[at]! | ((bytes[at + 1] ?? 0) << 8)) >> shift) & 63;
+function hasMagic(stored: ByteSource): boolean {
+  for (let i = 0; i < MAGIC.length; i++)
+    if (byteOf(stored, i) !== MAGIC.charCodeAt(i)) return false;
+  return true;
 }
 
 function trailingZeros(word: number): number {
@@ -250,8 +294,7 @@ function trailingZeros(word: number): number {
  * cardinality estimation algorithms for HyperLogLog sketches", which Redis uses.
  */
 export function estimateCardinality(registers: Uint8Array): number {
-  const counts = new Float64Array(64);
-  for (const value of registers) counts[value]!++;
+  const counts = histogramOf(registers);
   let sum = REGISTER_COUNT * tau((REGISTER_COUNT - counts[ZERO_BITS_MAX + 1]!) / REGISTER_COUNT);
   for (let value = ZERO_BITS_MAX; value >= 1; value--) sum = 0.5 * (sum + counts[value]!);
   sum += REGISTER_COUNT * sigma(counts[0]! / REGISTER_COUNT);

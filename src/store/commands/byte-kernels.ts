@@ -1,0 +1,179 @@
+// The inner loops of bitmaps and HyperLogLogs. Long inputs pass through SIMD loops in WebAssembly.
+// Plain loops give the same results for short inputs, and on a CPU without vector instructions.
+
+import { OP, VECTOR_OP } from '../../base/wasm/instructions.js';
+import {
+  AT,
+  addToTotal,
+  compileLoops,
+  constantVector,
+  load64,
+  loadVector,
+  OPERAND,
+  op,
+  SAVED,
+  save,
+  small,
+  storeVector,
+  VECTOR_BYTES,
+  type WasmCode,
+} from '../../base/wasm/vector-loops.js';
+
+/** Bytes, or a latin1 string. Converting a long string would cost more than the loop over it. */
+export type ByteSource = Buffer | string;
+export type BitOperation = 'and' | 'or' | 'xor';
+
+/** The loops' memory has two windows of this size, which fit the CPU's L1 cache. */
+const WINDOW_BYTES = 16 * 1024;
+const FIRST = 0;
+const SECOND = WINDOW_BYTES;
+/** Below this length, copying into a window costs more than it saves. */
+const VECTORIZED_BYTES_MIN = 128;
+const SIX_BITS = 63;
+
+function combineWindows(opcode: WasmCode): readonly WasmCode[] {
+  return [storeVector(FIRST, op(opcode, loadVector(FIRST), loadVector(SECOND)))];
+}
+
+/** Spreads 12 bytes of the second window over 16, and keeps the larger bytes in the first. */
+function mergeSixBitValues(): readonly WasmCode[] {
+  const packedAt = op(OP.multiply, op(OP.shiftRight, AT, small(2)), small(3));
+  const threeBytesPerLane = constantVector((index) => index - (index >> 2));
+  const values = [0, 1, 2, 3].map((byte) => {
+    const mask = constantVector((index) => (index % 4 === byte ? SIX_BITS : 0));
+    return op(VECTOR_OP.and, op(VECTOR_OP.shiftLeft32, SAVED, small(2 * byte)), mask);
+  });
+  const unpacked = values.reduce((all, value) => op(VECTOR_OP.or, all, value));
+  return [
+    save(op(VECTOR_OP.swizzle, loadVector(SECOND, packedAt), threeBytesPerLane)),
+    storeVector(FIRST, op(VECTOR_OP.maxBytes, loadVector(FIRST), unpacked)),
+  ];
+}
+
+function compileKernels() {
+  const equalsOperand = op(
+    VECTOR_OP.equalBytes,
+    loadVector(FIRST),
+    op(VECTOR_OP.splatByte, OPERAND),
+  );
+  return compileLoops({
+    countOnes: [0, 8].map((offset) =>
+      addToTotal(op(OP.wrap64, op(OP.countOnes64, load64(offset)))),
+    ),
+    countEqual: [addToTotal(op(OP.countOnes, op(VECTOR_OP.bitmask, equalsOperand)))],
+    and: combineWindows(VECTOR_OP.and),
+    or: combineWindows(VECTOR_OP.or),
+    xor: combineWindows(VECTOR_OP.xor),
+    mergeSixBitValues: mergeSixBitValues(),
+  });
+}
+
+/** Undefined until the first long input; null if the loops cannot be compiled. */
+let compiled: ReturnType<typeof compileKernels> | null | undefined;
+
+/** The loops for an input of this length; null if plain code has to handle it. */
+export function kernelsFor(bytes: number): ReturnType<typeof compileKernels> | null {
+  if (bytes < VECTORIZED_BYTES_MIN) return null;
+  if (compiled !== undefined) return compiled;
+  try {
+    compiled = compileKernels();
+  } catch {
+    compiled = null;
+  }
+  return compiled;
+}
+
+/** Zero beyond the end. */
+export function byteOf(source: ByteSource, at: number): number {
+  if (at >= source.length) return 0;
+  return typeof source === 'string' ? source.charCodeAt(at) : source[at]!;
+}
+
+export function copySource(
+  source: ByteSource,
+  start: number,
+  end: number,
+  to: Buffer,
+  at: number,
+): void {
+  if (typeof source === 'string') to.latin1Write(source.slice(start, end), at);
+  else source.copy(to, at, start, end);
+}
+
+export function onesIn(byte: number): number {
+  const pairs = byte - ((byte >> 1) & 0x55);
+  const nibbles = (pairs & 0x33) + ((pairs >> 2) & 0x33);
+  return (nibbles + (nibbles >> 4)) & 0x0f;
+}
+
+/** Counts the bits that are set in the bytes [start, end). */
+export function countOnes(source: ByteSource, start: number, end: number): number {
+  const kernels = kernelsFor(end - start);
+  let count = 0;
+  let at = start;
+  while (kernels !== null && end - at >= VECTOR_BYTES) {
+    const bytes = Math.min(WINDOW_BYTES, end - at) & -VECTOR_BYTES;
+    copySource(source, at, at + bytes, kernels.memory, FIRST);
+    count += kernels.countOnes(bytes);
+    at += bytes;
+  }
+  for (; at < end; at++) count += onesIn(byteOf(source, at));
+  return count;
+}
+
+/** Combines each byte of `source` into `target`, which must be at least as long. */
+export function combineInto(target: Buffer, source: ByteSource, operation: BitOperation): void {
+  const kernels = kernelsFor(source.length);
+  if (kernels === null) {
+    for (let at = 0; at < source.length; at++) {
+      if (operation === 'and') target[at]! &= byteOf(source, at);
+      else if (operation === 'or') target[at]! |= byteOf(source, at);
+      else target[at]! ^= byteOf(source, at);
+    }
+    return;
+  }
+  for (let at = 0; at < source.length; at += WINDOW_BYTES) {
+    const end = Math.min(at + WINDOW_BYTES, source.length);
+    target.copy(kernels.memory, FIRST, at, end);
+    copySource(source, at, end, kernels.memory, SECOND);
+    kernels[operation](end - at);
+    kernels.memory.copy(target, at, FIRST, end - at);
+  }
+}
+
+/** The value at `index` of an array of six-bit values that begins at the byte `start`. */
+export function sixBitValueAt(source: ByteSource, start: number, index: number): number {
+  const at = start + ((index * 6) >> 3);
+  return ((byteOf(source, at) | (byteOf(source, at + 1) << 8)) >> ((index * 6) & 7)) & SIX_BITS;
+}
+
+/** Raises each of at most 16,384 `values` to the six-bit value that has its index. */
+export function mergeSixBitArray(values: Uint8Array, source: ByteSource, start: number): void {
+  const kernels = kernelsFor(values.length);
+  if (kernels === null) {
+    for (let i = 0; i < values.length; i++) {
+      values[i] = Math.max(values[i]!, sixBitValueAt(source, start, i));
+    }
+    return;
+  }
+  kernels.memory.set(values, FIRST);
+  copySource(source, start, source.length, kernels.memory, SECOND);
+  kernels.mergeSixBitValues(values.length);
+  kernels.memory.copy(values, 0, FIRST, values.length);
+}
+
+/** How often each value below 64 occurs. `values` has whole vectors, and at most 16,384 bytes. */
+export function histogramOf(values: Uint8Array): readonly number[] {
+  const counts = new Array<number>(SIX_BITS + 1).fill(0);
+  const kernels = kernelsFor(values.length);
+  if (kernels === null) {
+    for (const value of values) counts[value]!++;
+    return counts;
+  }
+  kernels.memory.set(values, FIRST);
+  for (let value = 0, left = values.length; left > 0 && value <= SIX_BITS; value++) {
+    counts[value] = kernels.countEqual(values.length, value);
+    left -= counts[value]!;
+  }
+  return counts;
+}
