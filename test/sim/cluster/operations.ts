@@ -24,7 +24,7 @@ const FIRST_TOKEN = 1_000_000;
 
 /** Writes only if it has an argument. Nodes predict that it reads, and are sometimes wrong. */
 export const MOSTLY_READING =
-  "if ARGV[1] then redis.pcall('INCRBY', KEYS[1], ARGV[1]) end return redis.call('GET', KEYS[1])";
+  "return ARGV[1] and type(redis.pcall('INCRBY', KEYS[1], ARGV[1])) or redis.call('GET', KEYS[1])";
 
 const EVICTION_POLICIES = ['noeviction', 'allkeys-lru', 'allkeys-lfu', 'volatile-ttl'];
 
@@ -184,7 +184,7 @@ export class Operations {
 
   #mostlyReadingScript(): OperationPlan {
     const call = ['EVAL', MOSTLY_READING, '1', this.#key('c')];
-    return this.#rng.below(6) === 0 ? write([[...call, this.#unique()]]) : read(call);
+    return this.#rng.below(8) === 0 ? write([[...call, this.#unique()]]) : read(call);
   }
 
   /** An EVAL, a FUNCTION LOAD, or an FCALL of a function that may not be loaded yet. */

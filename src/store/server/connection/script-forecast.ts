@@ -24,7 +24,7 @@ export class ScriptForecast {
 
   endTrial(onlyRead: boolean): void {
     if (onlyRead) {
-      this.#backoffRuns = Math.max(0, this.#backoffRuns - 1);
+      this.#backoffRuns = Math.floor(this.#backoffRuns / 2);
       return;
     }
     this.#backoffRuns = Math.min(BACKOFF_RUNS_MAX, 4 * this.#backoffRuns + 3);
