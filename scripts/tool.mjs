@@ -60,7 +60,7 @@ const SECTIONS = {
     ['mail-programs', 'exchanges mail with other MTAs', program('tools/mail-programs/main')],
     ['postfix', 'rate-limits Postfix through a failover', program('tools/postfix/main')],
     ['migration', 'migrates data from and to Redis', program('tools/migration/main')],
-    ['kubernetes', 'runs the manifests as local processes', program('tools/kubernetes/main')],
+    ['kubernetes', 'runs the chart on a real control plane', program('tools/kubernetes/main')],
     ['monitoring', 'runs the example queries in Prometheus', program('tools/monitoring/main')],
     ['compat-random', 'compares random commands with Redis', program('compat/random')],
     ['compat-tcl', "runs Redis's Tcl suite", program('compat/tcl-suite')],

@@ -38,9 +38,9 @@ export class ObjectStore {
     this.#server = createServer((request, response) => void this.#serve(request, response));
   }
 
-  static async start(): Promise<ObjectStore> {
+  static async start(host = '127.0.0.1'): Promise<ObjectStore> {
     const store = new ObjectStore();
-    store.#server.listen(0, '127.0.0.1');
+    store.#server.listen(0, host);
     await once(store.#server, 'listening');
     return store;
   }
@@ -53,11 +53,11 @@ export class ObjectStore {
 
   /** Environment variables that point a client at this server. */
   get env(): Readonly<Record<string, string>> {
-    const { port } = this.#server.address() as AddressInfo;
+    const { address, port } = this.#server.address() as AddressInfo;
     return {
       AWS_ACCESS_KEY_ID: this.key.id,
       AWS_SECRET_ACCESS_KEY: this.key.secret,
-      AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+      AWS_ENDPOINT_URL: `http://${address}:${port}`,
     };
   }
 

@@ -1,147 +1,174 @@
-// Emulates Kubernetes for the manifests in examples/kubernetes: starts their pods, publishes DNS
-// records, and replaces pods as a StatefulSet or Deployment would.
+// Stands in for the scheduler, the kubelet and the cluster's DNS: runs the API server's pods as
+// processes, reports their status, and publishes the records of headless Services.
 
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DnsServer, type Zone } from '../../harness/dns-server.js';
 import { run } from '../../harness/programs.js';
-import { eventually } from '../../harness/waiting.js';
-import type { Network } from '../chaos/cluster/network.js';
-import { isService, isWorkload, type Manifest, type Service, type Workload } from './manifests.js';
-import { NAMESPACE, Pod } from './pod.js';
+import { sleep } from '../../harness/waiting.js';
+import type { RunEnvironment } from '../chaos/isolated-program.js';
+import type { ControlPlane } from './control-plane.js';
+import { type Manifest, ofKind, type PodSpec, type ServiceSpec } from './manifests.js';
+import { Pod } from './pod.js';
+import { PodSandbox } from './sandbox.js';
 
-const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
-const READY_MS_MAX = 120_000;
+/** This process's address on the pod network. */
+export const BRIDGE_ADDRESS = '10.77.0.254';
 
-export interface EmulatorOptions {
-  readonly directory: string;
-  readonly network: Network;
-  /** The address of this process, which runs the DNS server. */
-  readonly address: string;
-  readonly manifests: readonly Manifest[];
-  readonly secret: Readonly<Record<string, string>>;
-  /** DNS names outside the cluster. */
-  readonly names: Readonly<Record<string, Zone>>;
-}
+const POLL_MS = 500;
+/** Pods come first, so that the objects that they refer to are at least as new. */
+const RESOURCES = {
+  Pod: 'pods',
+  Service: 'services',
+  ConfigMap: 'configmaps',
+  Secret: 'secrets?fieldSelector=type%3DOpaque',
+  PersistentVolumeClaim: 'persistentvolumeclaims',
+};
 
 export class Emulator {
-  readonly #options: EmulatorOptions;
-  readonly #dns: DnsServer;
-  /** Running pods, by name. */
+  /** Every pod that has been started, by UID. */
   readonly pods = new Map<string, Pod>();
-  #addresses = 0;
+  /** Pods with these names stay pending. */
+  readonly unschedulable = new Set<string>();
+  readonly #api: ControlPlane;
+  readonly #environment: RunEnvironment;
+  readonly #reportedStates = new Map<Pod, string>();
+  #objects: readonly Manifest[] = [];
 
-  private constructor(options: EmulatorOptions, dns: DnsServer) {
-    this.#options = options;
-    this.#dns = dns;
+  constructor(api: ControlPlane, environment: RunEnvironment) {
+    this.#api = api;
+    this.#environment = environment;
   }
 
-  /** Only inside the namespaces of chaos/isolation.ts: it replaces /etc/resolv.conf there. */
-  static async start(options: EmulatorOptions): Promise<Emulator> {
-    const { directory, address, manifests, secret } = options;
-    const dns = await DnsServer.start({}, { host: address, port: 53 });
-    const file = join(directory, 'resolv.conf');
-    const search = `search ${DOMAIN} svc.cluster.local cluster.local`;
-    writeFileSync(file, `nameserver ${address}\n${search}\noptions ndots:5\n`);
+  /**
+   * Only inside the namespaces of chaos/isolation.ts: it replaces /etc/resolv.conf there, so that
+   * this process resolves names like a pod in another namespace.
+   */
+  async start(): Promise<void> {
+    const dns = await DnsServer.start({}, { host: BRIDGE_ADDRESS, port: 53 });
+    const file = this.#resolverFile('elsewhere');
     const { code, output } = await run('mount', ['--bind', file, '/etc/resolv.conf']);
     if (code !== 0) throw new Error(output);
-    const files = manifests.flatMap((one) => ('data' in one ? Object.entries(one.data) : []));
-    mkdirSync(join(directory, 'etc'));
-    for (const [name, text] of [...files, ...Object.entries(secret)]) {
-      writeFileSync(join(directory, 'etc', name), text);
-    }
-    return new Emulator(options, dns);
+    void this.#poll(dns);
   }
 
-  workload(name: string): Workload {
-    return this.#options.manifests
-      .filter(isWorkload)
-      .find(({ metadata }) => metadata.name === name)!;
-  }
-
-  podsOf(workload: string): Pod[] {
-    return [...this.pods.values()].filter(({ plan }) => plan.workload.metadata.name === workload);
-  }
-
-  readyOf(workload: string): Pod[] {
-    return this.podsOf(workload).filter(({ isReady, isTerminating }) => isReady && !isTerminating);
-  }
-
-  /** Starts all pods at once. */
-  async create(workload: Workload): Promise<void> {
-    const { name } = workload.metadata;
-    for (let at = 0; at < workload.spec.replicas; at++)
-      await this.#start(`${name}-${at}`, workload);
-    await this.allReady(name);
-  }
-
-  async allReady(workload: string): Promise<void> {
-    const { replicas } = this.workload(workload).spec;
-    await eventually(
-      `all of ${workload} are ready`,
-      () => this.readyOf(workload).length === replicas,
-      READY_MS_MAX,
-    );
-  }
-
-  /** Recreates a pod with the same name and volume. False if the old pod had to be killed. */
-  async replace(pod: Pod): Promise<boolean> {
-    const { name, workload } = pod.plan;
-    const isGraceful = await pod.remove();
-    this.pods.delete(name);
-    await this.#start(name, workload);
-    return isGraceful;
-  }
-
-  /** Rolling update in reverse order. Each pod must be ready before the next is replaced. */
-  async update(workload: string): Promise<boolean> {
-    let isGraceful = true;
-    for (const pod of this.podsOf(workload).reverse()) {
-      isGraceful = (await this.replace(pod)) && isGraceful;
-      await this.allReady(workload);
-    }
-    return isGraceful;
-  }
-
-  async #start(name: string, workload: Workload): Promise<void> {
-    const { directory, network, secret } = this.#options;
-    const number = ++this.#addresses;
-    await network.add(number);
-    const data = join(directory, name);
-    mkdirSync(data, { recursive: true });
-    const pod = new Pod({
-      name,
-      workload,
-      secret,
-      logFile: join(directory, `${name}.log`),
-      address: network.addressOf(number),
-      prefix: network.prefix(number),
-      volumes: { '/data': data, '/etc/helios': join(directory, 'etc') },
-      onChange: () => this.#publish(),
+  /** The pods to which a Service routes. */
+  endpoints(namespace: string, name: string): Pod[] {
+    const services = ofKind<ServiceSpec>(this.#objectsIn(namespace), 'Service');
+    const spec = services.find(({ metadata }) => metadata.name === name)?.spec;
+    if (spec?.selector === undefined) return [];
+    const selector = Object.entries(spec.selector);
+    return [...this.pods.values()].filter(({ plan, phase, isReady, isTerminating }) => {
+      const { labels, namespace: own } = plan.manifest.metadata;
+      const matches = own === namespace && selector.every(([key, text]) => labels?.[key] === text);
+      const isListed = spec.publishNotReadyAddresses || (isReady && !isTerminating);
+      return matches && phase === 'Running' && isListed;
     });
-    this.pods.set(name, pod);
-    this.#publish();
   }
 
-  /** Updates the pods' DNS records. */
-  #publish(): void {
-    const zones: Record<string, Zone> = { ...this.#options.names };
-    for (const service of this.#options.manifests.filter(isService)) {
-      Object.assign(zones, this.#zonesOf(service));
+  async #poll(dns: DnsServer): Promise<never> {
+    // A missing volume or a conflict is retried in the next round.
+    const note = (error: unknown): void =>
+      appendFileSync(join(this.#environment.directory, 'emulator.log'), `${error}\n`);
+    for (;;) {
+      await this.#readObjects().catch(note);
+      for (const pod of ofKind<PodSpec>(this.#objects, 'Pod')) await this.#sync(pod).catch(note);
+      const zones = ofKind<ServiceSpec>(this.#objects, 'Service').map((each) =>
+        this.#zonesOf(each),
+      );
+      for (const name of Object.keys(dns.zones)) delete dns.zones[name];
+      Object.assign(dns.zones, ...zones);
+      await sleep(POLL_MS);
     }
-    for (const name of Object.keys(this.#dns.zones)) delete this.#dns.zones[name];
-    Object.assign(this.#dns.zones, zones);
   }
 
-  #zonesOf({ metadata, spec }: Service): Record<string, Zone> {
-    const { app } = spec.selector;
-    const pods = spec.publishNotReadyAddresses === true ? this.podsOf(app) : this.readyOf(app);
-    const domain = `${metadata.name}.${DOMAIN}`;
+  async #readObjects(): Promise<void> {
+    const objects: Manifest[] = [];
+    for (const [kind, resource] of Object.entries(RESOURCES)) {
+      const { items } = JSON.parse(await this.#api.call('GET', `/api/v1/${resource}`));
+      objects.push(...items.map((item: Manifest) => ({ ...item, kind })));
+    }
+    this.#objects = objects;
+  }
+
+  #objectsIn(namespace: string): Manifest[] {
+    return this.#objects.filter(({ metadata }) => metadata.namespace === namespace);
+  }
+
+  async #sync(manifest: Manifest<PodSpec>): Promise<void> {
+    const { name, namespace, uid = '', deletionTimestamp } = manifest.metadata;
+    const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
+    const pod = this.pods.get(uid);
+    if (pod !== undefined) await this.#reportStatus(pod, path);
+    if (deletionTimestamp !== undefined) {
+      if (pod?.phase === 'Running') void pod.terminate();
+      else await this.#api.call('DELETE', path, { gracePeriodSeconds: 0, preconditions: { uid } });
+    } else if (pod !== undefined) {
+      pod.plan.sandbox.updateVolumes();
+    } else if (manifest.spec.nodeName !== undefined) {
+      this.pods.set(uid, await this.#startPod(manifest));
+    } else if (!this.unschedulable.has(name)) {
+      // Only a pod that is bound to a node is deleted gracefully.
+      const binding = { metadata: { name, uid }, target: { name: 'emulated' } };
+      await this.#api.call('POST', `${path}/binding`, binding);
+    }
+  }
+
+  async #reportStatus(pod: Pod, path: string): Promise<void> {
+    const { phase, isReady, plan } = pod;
+    const state = `${phase} ${isReady}`;
+    if (this.#reportedStates.get(pod) === state) return;
+    const conditions = [
+      { type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime: new Date() },
+    ];
+    await this.#api.call('PATCH', `${path}/status`, {
+      metadata: { uid: plan.manifest.metadata.uid },
+      status: { phase, conditions },
+    });
+    this.#reportedStates.set(pod, state);
+  }
+
+  async #startPod(manifest: Manifest<PodSpec>): Promise<Pod> {
+    const { directory, network } = this.#environment;
+    const { name, namespace = '' } = manifest.metadata;
+    const sandbox = new PodSandbox(manifest, directory, () => this.#objectsIn(namespace));
+    const number = this.pods.size + 1;
+    await network.add(number);
+    const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
+    const resolver = [
+      'unshare',
+      '--mount',
+      'sh',
+      '-c',
+      script,
+      this.#resolverFile(namespace, number),
+    ];
+    return new Pod({
+      manifest,
+      sandbox,
+      address: network.addressOf(number),
+      prefix: [...network.prefix(number), ...resolver],
+      logFile: join(directory, `${namespace}.${name}.log`),
+    });
+  }
+
+  #resolverFile(namespace: string, number = 0): string {
+    const file = join(this.#environment.directory, `resolv.conf.${number}`);
+    const search = `search ${namespace}.svc.cluster.local svc.cluster.local cluster.local`;
+    writeFileSync(file, `nameserver ${BRIDGE_ADDRESS}\n${search}\noptions ndots:5\n`);
+    return file;
+  }
+
+  /** A Service with a cluster IP also resolves to its pods, since there is no kube-proxy. */
+  #zonesOf({ metadata, spec }: Manifest<ServiceSpec>): Record<string, Zone> {
+    const pods = this.endpoints(metadata.namespace!, metadata.name);
+    if (pods.length === 0) return {};
+    const domain = `${metadata.name}.${metadata.namespace}.svc.cluster.local`;
     const zones: Record<string, Zone> = {
       [domain]: { addresses: pods.map(({ plan }) => plan.address) },
     };
-    const names = pods.map(({ plan: { name, address, workload } }) => {
-      const isGoverning = workload.spec.serviceName === metadata.name;
+    const names = pods.map(({ name, plan: { address, manifest } }) => {
+      const isGoverning = manifest.spec.subdomain === metadata.name;
       const own = `${isGoverning ? name : address.replaceAll('.', '-')}.${domain}`;
       zones[own] = { addresses: [address] };
       return own;

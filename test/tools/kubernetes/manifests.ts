@@ -1,9 +1,23 @@
-// Reads the relevant fields of the manifests in examples/kubernetes.
+// The fields of Kubernetes objects that the tests read.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { REPOSITORY } from '../../harness/repository.js';
+
+export type Strings = Readonly<Record<string, string>>;
+
+export interface Manifest<Spec = unknown> {
+  readonly kind: string;
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace?: string;
+    readonly uid?: string;
+    readonly deletionTimestamp?: string;
+    readonly labels?: Strings;
+    readonly annotations?: Strings;
+  };
+  readonly spec: Spec;
+  /** The files of a ConfigMap, or those of a Secret in Base64. */
+  readonly data?: Strings;
+}
 
 export interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string };
@@ -12,7 +26,7 @@ export interface Probe {
   readonly failureThreshold: number;
 }
 
-interface Variable {
+export interface Variable {
   readonly name: string;
   readonly value?: string;
   readonly valueFrom?: {
@@ -22,56 +36,62 @@ interface Variable {
 }
 
 export interface Container {
+  readonly name: string;
+  readonly image: string;
   readonly command?: readonly string[];
   readonly args: readonly string[];
   readonly env: readonly Variable[];
-  readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
-  readonly livenessProbe: Probe;
-  readonly readinessProbe: Probe;
-  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: string[] } } };
+  readonly envFrom?: readonly { readonly secretRef: { readonly name: string } }[];
+  readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+  readonly livenessProbe?: Probe;
+  readonly readinessProbe?: Probe;
+  readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: string[] } } };
 }
 
-export interface Workload {
-  readonly kind: string;
-  readonly metadata: { readonly name: string };
-  readonly spec: {
-    readonly replicas: number;
-    readonly serviceName?: string;
-    readonly template: {
-      readonly spec: {
-        readonly terminationGracePeriodSeconds: number;
-        readonly containers: readonly [Container];
-      };
-    };
+export interface Volume {
+  readonly name: string;
+  readonly configMap?: { readonly name: string };
+  readonly secret?: {
+    readonly secretName: string;
+    readonly items?: readonly { readonly key: string; readonly path: string }[];
   };
+  readonly persistentVolumeClaim?: { readonly claimName: string };
 }
 
-export interface Service {
-  readonly kind: 'Service';
-  readonly metadata: { readonly name: string };
-  readonly spec: {
-    readonly publishNotReadyAddresses?: boolean;
-    readonly selector: { readonly app: string };
-    readonly ports: readonly { readonly name: string; readonly port: number }[];
-  };
+export interface PodSpec {
+  readonly nodeName?: string;
+  readonly subdomain?: string;
+  readonly restartPolicy?: string;
+  readonly terminationGracePeriodSeconds: number;
+  readonly initContainers?: readonly Container[];
+  readonly containers: readonly [Container];
+  readonly volumes: readonly Volume[];
 }
 
-interface ConfigMap {
-  readonly kind: 'ConfigMap';
-  readonly data: Readonly<Record<string, string>>;
+export interface WorkloadSpec {
+  readonly replicas?: number;
+  readonly template: { readonly spec: PodSpec };
 }
 
-export type Manifest = Workload | Service | ConfigMap;
-
-export function manifestsOf(name: string): readonly Manifest[] {
-  const text = readFileSync(join(REPOSITORY, 'examples/kubernetes', name), 'utf8');
-  return parseAllDocuments(text).map((document) => document.toJS() as Manifest);
+export interface ServiceSpec {
+  readonly publishNotReadyAddresses?: boolean;
+  readonly selector?: Strings;
+  readonly ports: readonly { readonly name: string; readonly port: number }[];
 }
 
-export function isWorkload(manifest: Manifest): manifest is Workload {
-  return manifest.kind === 'StatefulSet' || manifest.kind === 'Deployment';
+export function parseManifests(text: string): Manifest[] {
+  return parseAllDocuments(text).flatMap((document) => {
+    if (document.errors.length > 0) throw document.errors[0];
+    return (document.toJS() as Manifest | null) ?? [];
+  });
 }
 
-export function isService(manifest: Manifest): manifest is Service {
-  return manifest.kind === 'Service';
+export function ofKind<Spec>(manifests: readonly Manifest[], kind: string): Manifest<Spec>[] {
+  return manifests.filter((manifest) => manifest.kind === kind) as Manifest<Spec>[];
+}
+
+export function secretManifest(name: string, files: Strings) {
+  const data = Object.fromEntries(Object.entries(files).map(([key, text]) => [key, btoa(text)]));
+  return { apiVersion: 'v1', kind: 'Secret', metadata: { name }, spec: undefined, data };
 }

@@ -1,127 +1,117 @@
-// A pod: the process of its container in a network namespace of its own, with the probes, the
+// A pod: the processes of its containers in a network namespace of their own, with the probes, the
 // preStop hook and the signals that its manifest asks for.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
-import { join } from 'node:path';
-import { REPOSITORY } from '../../harness/repository.js';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { type ProcessResult, run } from '../../harness/programs.js';
 import { sleep } from '../../harness/waiting.js';
-import type { Network } from '../chaos/cluster/network.js';
-import type { Container, Probe, Workload } from './manifests.js';
-
-export const NAMESPACE = 'mail';
+import type { Container, Manifest, PodSpec, Probe } from './manifests.js';
+import type { PodSandbox } from './sandbox.js';
 
 export interface PodPlan {
-  readonly name: string;
-  readonly workload: Workload;
+  readonly manifest: Manifest<PodSpec>;
+  readonly sandbox: PodSandbox;
   /** The pod's IP address. A replacement pod gets a new one. */
   readonly address: string;
-  /** Command prefix that runs a program in the pod's network namespace. */
-  readonly prefix: ReturnType<Network['prefix']>;
-  /** Host directories by mount path. */
-  readonly volumes: Readonly<Record<string, string>>;
-  /** The contents of the Kubernetes Secret. */
-  readonly secret: Readonly<Record<string, string>>;
+  /** Command prefix that runs a program with the pod's network and resolver. */
+  readonly prefix: readonly string[];
   readonly logFile: string;
-  /** Called when the pod's readiness changes. */
-  readonly onChange: () => void;
 }
+
+const RESTART_DELAY_MS = 1000;
 
 export class Pod {
   readonly plan: PodPlan;
+  readonly name: string;
+  phase: 'Running' | 'Succeeded' | 'Failed' = 'Running';
   isReady = false;
-  /** True while the pod is terminating. */
   isTerminating = false;
   /** Container restarts after an exit or a failed liveness probe. */
   restarts = 0;
-  #child: ChildProcess;
+  #child: ChildProcess | null = null;
   readonly #container: Container;
 
   constructor(plan: PodPlan) {
     this.plan = plan;
-    [this.#container] = plan.workload.spec.template.spec.containers;
-    this.#child = this.#run();
-    void this.#watch(this.#container.readinessProbe, (passes) => this.#setReady(passes));
-    void this.#watch(this.#container.livenessProbe, (passes) => {
-      if (!passes) this.#child.kill('SIGKILL');
-    });
+    this.name = plan.manifest.metadata.name;
+    [this.#container] = plan.manifest.spec.containers;
+    void this.#supervise();
   }
 
-  portOf(name: string): number {
-    return this.#container.ports.find((port) => port.name === name)!.containerPort;
+  get log(): string {
+    return readFileSync(this.plan.logFile, 'utf8');
   }
 
-  /** Kills the container, which then restarts. */
+  /** Kills the container, which then restarts unless the pod is terminating. */
   crash(): void {
-    this.#child.kill('SIGKILL');
+    this.#child?.kill('SIGKILL');
   }
 
-  /** Deletes the pod. False if it had to be killed. */
-  async remove(): Promise<boolean> {
+  /** Like `kubectl exec`. */
+  exec(...command: string[]): Promise<ProcessResult> {
+    const [program, ...args] = this.#commandLine({ ...this.#container, command, args: [] });
+    return run(program!, args);
+  }
+
+  async terminate(): Promise<void> {
+    if (this.isTerminating) return;
     this.isTerminating = true;
-    this.plan.onChange();
-    const ended = once(this.#child, 'exit');
-    const seconds = this.plan.workload.spec.template.spec.terminationGracePeriodSeconds;
-    const kill = setTimeout(() => this.#child.kill('SIGKILL'), seconds * 1000);
-    const [program = '', ...args] = this.#container.lifecycle.preStop.exec.command;
-    await once(spawn(program, args), 'exit');
-    this.#child.kill('SIGTERM');
-    const [, signal] = (await ended) as [number | null, string | null];
-    clearTimeout(kill);
-    return signal === null;
+    setTimeout(() => this.crash(), this.plan.manifest.spec.terminationGracePeriodSeconds * 1000);
+    const hook = this.#container.lifecycle?.preStop.exec.command;
+    if (hook !== undefined) await run(hook[0]!, hook.slice(1));
+    this.#child?.kill('SIGTERM');
   }
 
-  #run(): ChildProcess {
-    const { prefix, logFile } = this.plan;
-    const variables = this.#variables();
-    const expand = (text: string): string => this.#toHostPaths(expandVariables(text, variables));
-    const { command = ['bin/helios-atlasd'], args } = this.#container;
-    const [program = '', ...more] = [...prefix, join(REPOSITORY, command[0]!), ...args.map(expand)];
-    const env = Object.fromEntries([...variables].map(([name, text]) => [name, expand(text)]));
-    const log = openSync(logFile, 'a');
-    const child = spawn(program, more, {
-      env: { PATH: process.env.PATH, ...env },
-      stdio: ['ignore', log, log],
-    });
-    closeSync(log);
-    child.once('exit', () => {
-      this.#setReady(false);
-      if (this.isTerminating) return;
-      this.restarts += 1;
-      this.#child = this.#run();
-    });
-    return child;
-  }
-
-  #variables(): Map<string, string> {
-    const variables = new Map<string, string>();
-    for (const { name, value, valueFrom } of this.#container.env) {
-      const path = valueFrom?.fieldRef?.fieldPath;
-      const field = path === 'metadata.name' ? this.plan.name : NAMESPACE;
-      const key = valueFrom?.secretKeyRef?.key;
-      const text = value ?? (key === undefined ? field : this.plan.secret[key]!);
-      variables.set(name, expandVariables(text, variables));
+  async #supervise(): Promise<void> {
+    const { initContainers = [], restartPolicy } = this.plan.manifest.spec;
+    for (const container of initContainers) {
+      while (!this.isTerminating && !(await this.#run(container))) await this.#backOff();
     }
-    return variables;
+    void this.#watch(this.#container.readinessProbe, (passes) => {
+      this.isReady = passes;
+    });
+    void this.#watch(this.#container.livenessProbe, (passes) => {
+      if (!passes) this.crash();
+    });
+    let isClean = false;
+    while (!this.isTerminating) {
+      isClean = await this.#run(this.#container);
+      this.isReady = false;
+      if (restartPolicy === 'Never' || this.isTerminating) break;
+      await this.#backOff();
+    }
+    this.phase = isClean ? 'Succeeded' : 'Failed';
   }
 
-  #toHostPaths(text: string): string {
-    return Object.entries(this.plan.volumes).reduce(
-      (result, [path, directory]) => result.replace(path, directory),
-      text,
+  async #backOff(): Promise<void> {
+    this.restarts += 1;
+    await sleep(RESTART_DELAY_MS);
+  }
+
+  /** True if the container exits with status 0. */
+  async #run(container: Container): Promise<boolean> {
+    const [program, ...args] = this.#commandLine(container);
+    const log = openSync(this.plan.logFile, 'a');
+    this.#child = spawn(program!, args, { stdio: ['ignore', log, log] });
+    closeSync(log);
+    const [code] = await once(this.#child, 'exit');
+    return code === 0;
+  }
+
+  #commandLine(container: Container): string[] {
+    const { argv, env, cwd } = this.plan.sandbox.processOf(container);
+    const variables = Object.entries({ PATH: process.env.PATH, ...env }).map((pair) =>
+      pair.join('='),
     );
+    return [...this.plan.prefix, 'env', '-i', '-C', cwd, ...variables, ...argv];
   }
 
-  #setReady(isReady: boolean): void {
-    if (this.isReady === isReady) return;
-    this.isReady = isReady;
-    this.plan.onChange();
-  }
-
-  async #watch(probe: Probe, result: (passes: boolean) => void): Promise<void> {
+  async #watch(probe: Probe | undefined, report: (passes: boolean) => void): Promise<void> {
+    if (probe === undefined) return;
     const { httpGet, periodSeconds, timeoutSeconds = 1, failureThreshold } = probe;
-    const url = `http://${this.plan.address}:${this.portOf(httpGet.port)}${httpGet.path}`;
+    const { containerPort } = this.#container.ports!.find(({ name }) => name === httpGet.port)!;
+    const url = `http://${this.plan.address}:${containerPort}${httpGet.path}`;
     let failures = 0;
     while (!this.isTerminating) {
       const signal = AbortSignal.timeout(timeoutSeconds * 1000);
@@ -130,14 +120,8 @@ export class Pod {
         () => false,
       );
       failures = passes ? 0 : failures + 1;
-      if (passes) result(true);
-      else if (failures === failureThreshold) result(false);
+      if (passes || failures === failureThreshold) report(passes);
       await sleep(periodSeconds * 1000);
     }
   }
-}
-
-/** Expands `$(NAME)` references to previously defined variables. */
-function expandVariables(text: string, variables: ReadonlyMap<string, string>): string {
-  return text.replace(/\$\((\w+)\)/g, (all, name: string) => variables.get(name) ?? all);
 }

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: helios
+description: A highly available Redis-protocol store on Raft, with optional SMTP nodes
+type: application
+version: 0.6.0
+appVersion: 0.6.0
+keywords: [redis, valkey, raft, smtp]

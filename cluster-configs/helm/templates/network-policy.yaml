@@ -1,0 +1,58 @@
+{{- if .Values.networkPolicy.enabled -}}
+{{- $name := include "helios.name" . -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  labels: {{- include "helios.labels" (list . $name) | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $name }}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 7000
+      from:
+        - podSelector:
+            matchLabels: {app: {{ $name }}}
+    - ports:
+        {{- range include "helios.clientPorts" . | fromYaml }}
+        - port: {{ . }}
+        {{- end }}
+        {{- if .Values.dashboard.enabled }}
+        - port: 8443
+        {{- end }}
+      from:
+        - podSelector:
+            matchExpressions:
+              - {key: app, operator: In, values: [{{ $name }}, {{ $name }}-smtp, {{ $name }}-membership]}
+        {{- with .Values.networkPolicy.clients }}{{ toYaml . | nindent 8 }}{{ end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports:
+        - port: 9090
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- if .Values.mail.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-smtp
+  labels: {{- include "helios.labels" (list . (print $name "-smtp")) | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $name }}-smtp}
+  policyTypes: [Ingress]
+  ingress:
+    # Anyone may connect over SMTP.
+    - ports:
+        {{- range .Values.mail.ports }}
+        - port: {{ index (include "helios.mailPorts" $ | fromYaml) . "container" }}
+        {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - ports:
+        - port: 8080
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,47 @@
+{{- /* Refuses values that the schema cannot check, or cannot explain. Renders nothing. */ -}}
+
+{{- if not .Values.image.repository }}
+{{- fail "set image.repository to the image that you built from the Dockerfile" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" (include "helios.name" .)) }}
+{{- fail "set fullnameOverride to at most 40 letters, digits and dashes, starting with a letter" }}
+{{- end }}
+{{- if and .Values.tls.authClients (not .Values.tls.existingSecret) }}
+{{- fail "tls.authClients needs tls.existingSecret" }}
+{{- end }}
+{{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) }}
+{{- fail "metrics.prometheusRule needs metrics.podMonitor, whose job labels the alerts select" }}
+{{- end }}
+{{- if and .Values.serviceAccount.annotations (not .Values.serviceAccount.create) }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create" }}
+{{- end }}
+
+{{- /* These settings would be ignored, or would break the probes, Services and Jobs. */ -}}
+{{- $reserved := dict
+  "config.atlas" "data_dir listen advertise_addr requirepass requirepass_file cluster_secret cluster_secret_file tls_port tls_auth_clients"
+  "config.atlas.raft" "enabled node_id bind_addr advertise_addr data_dir peers bootstrap seed_nodes"
+  "config.gateway" "listen"
+  "config.observability" "metrics_enabled metrics_port"
+  "mail.config" "node_id"
+  "mail.config.store" "url url_file password password_file tls"
+  "mail.config.smtp" "host port ports"
+  "mail.config.metrics" "host port"
+}}
+{{- range $path, $keys := $reserved }}
+{{- $section := $.Values }}
+{{- range splitList "." $path }}{{ $section = index $section . | default dict }}{{ end }}
+{{- range splitList " " $keys }}
+{{- if hasKey $section . }}
+{{- fail (printf "%s.%s is set by the chart: remove it, and see values.yaml for the alternatives" $path .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Kubernetes would refuse this only after the pre-upgrade Job has removed members. */ -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "helios.name" .) }}
+{{- $claim := (first .spec.volumeClaimTemplates).spec }}
+{{- $size := dig "annotations" "helios/volume-size" $.Values.persistence.size .metadata }}
+{{- if or (ne $size $.Values.persistence.size) (ne ($claim.storageClassName | default "") $.Values.persistence.storageClass) }}
+{{- fail "persistence cannot change after the installation: edit the PersistentVolumeClaims instead" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,170 @@
+# docs/deploy/kubernetes.md explains installation, scaling and credentials.
+
+image:
+  # Required: the image that you built from the Dockerfile.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: ""
+imagePullSecrets: []
+
+# Members of the store, from 3 to 9. Change it with helm upgrade, not with kubectl scale.
+replicaCount: 3
+
+# The name of the StatefulSet, and the prefix of all other names. It cannot change later.
+fullnameOverride: ""
+clusterDomain: cluster.local
+commonLabels: {}
+
+auth:
+  # A Secret with the keys password and cluster-secret. If empty, the chart generates one, which
+  # needs access to the cluster. Always set it with helm template or Argo CD.
+  existingSecret: ""
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Port 6379 and the
+  # dashboard then require TLS. The certificate needs the names that your clients use, and:
+  #   *.NAME-members.NAMESPACE.svc.cluster.local
+  #   *.NAME.NAMESPACE.svc.cluster.local
+  existingSecret: ""
+  # Require client certificates on port 6379. The chart's own pods present the certificate above,
+  # which must then allow client authentication.
+  authClients: false
+
+# These values cannot change later. To grow a volume, edit its PersistentVolumeClaim.
+persistence:
+  size: 10Gi
+  storageClass: ""
+
+# NAME-redis, the single address for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+
+backup:
+  # s3://bucket/prefix turns on scheduled backups.
+  to: ""
+  interval: 24h
+  keep: 7
+  region: ""
+  # The URL of an object store other than Amazon S3.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For web identity, annotate the
+  # service account instead.
+  existingSecret: ""
+
+# Starts a new installation from a backup, with the credentials above. Existing volumes are never
+# overwritten. Remove these values afterwards, or the first pod cannot rejoin if it loses its volume.
+restore:
+  # s3://bucket/prefix
+  from: ""
+  # A time such as "2026-01-31T12:00:00Z". The default is the latest state.
+  at: ""
+
+# The dashboard and the HTTP API, at NAME-dashboard:8443.
+dashboard:
+  enabled: false
+
+# These resources need the Prometheus Operator.
+metrics:
+  podMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}
+
+# Restricts incoming traffic. The lists hold NetworkPolicy peers; an empty list admits nobody else.
+networkPolicy:
+  enabled: false
+  # Who may use the store and the dashboard. The default is this namespace.
+  clients:
+    - podSelector: {}
+  # Who may read the metrics. The default is every namespace.
+  monitoring:
+    - namespaceSelector: {}
+
+# Any other setting, as in the store's YAML file: see docs/reference/configuration.md.
+# A change restarts the members one at a time.
+config:
+  atlas:
+    # NAME-redis also routes to followers, and some clients refuse to write to a replica.
+    # Turn this off for Sentinel and Cluster clients.
+    report_primary: true
+
+# The Jobs that change the membership.
+membership:
+  # How long to wait for new members to start and catch up. Keep it below helm's --timeout.
+  timeout: 4m
+  # For example, to keep a service mesh from injecting a sidecar that never exits.
+  podAnnotations: {}
+
+# The service account of the store's pods.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# For all pods. The defaults satisfy the restricted Pod Security Standard.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+# hard: every member needs its own node. soft: members may share a node, for a trial.
+podAntiAffinity: hard
+# A podAntiAffinity here replaces the rule above.
+affinity: {}
+# If empty, members are spread over zones where possible.
+topologySpreadConstraints: []
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 2Gi}
+terminationGracePeriodSeconds: 30
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+mail:
+  enabled: false
+  replicaCount: 2
+  # Any setting, as in a mail node's YAML file: see docs/reference/mail-configuration.md.
+  # smtp.mynetworks is empty here, because a service mesh makes every client look local.
+  config: {}
+  # relay is port 25. submission (587) and submissions (465) need logins and TLS.
+  ports: [relay]
+  tls:
+    # A Secret with tls.crt and tls.key, for SMTP clients.
+    existingSecret: ""
+  service:
+    type: ClusterIP
+    annotations: {}
+  affinity: {}
+  # If empty, mail nodes are spread over nodes and zones where possible.
+  topologySpreadConstraints: []
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 1Gi}
+  # At least 5 seconds more than smtp.drain_timeout plus next_hop.drain_timeout.
+  terminationGracePeriodSeconds: 75
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []

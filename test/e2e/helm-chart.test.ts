@@ -1,0 +1,273 @@
+// Lints and renders the Helm chart, and checks the rendered configurations with the programs.
+// `npm run tool -- kubernetes` runs the chart. With -u, this file updates the generated files.
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
+import { loadMailConfig } from '../../src/mail/settings/config.js';
+import { loadConfig } from '../../src/store/settings/load.js';
+import { certificate } from '../harness/certificates.js';
+import { hasPrograms, run } from '../harness/programs.js';
+import { hasRelease, releaseDirectory } from '../harness/releases.js';
+import { temporaryDirectory } from '../harness/temporary-directory.js';
+import {
+  type Manifest,
+  ofKind,
+  parseManifests,
+  secretManifest,
+  type WorkloadSpec,
+} from '../tools/kubernetes/manifests.js';
+import { PodSandbox } from '../tools/kubernetes/sandbox.js';
+
+const CHART = 'cluster-configs/helm';
+const UPDATE = 'npx vitest run test/e2e/helm-chart -u';
+const PASSWORD = 'a/b@c%d';
+
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+const { cert, key } = certificate(directory, 'helios');
+const SECRETS = [
+  secretManifest('helios', { password: `${PASSWORD}\n`, 'cluster-secret': 'secret of the test' }),
+  secretManifest('tls', { 'tls.crt': read(cert), 'tls.key': read(key), 'ca.crt': read(cert) }),
+  secretManifest('bucket', { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' }),
+];
+
+const EXAMPLE = {
+  image: { repository: 'helios', tag: 'latest' },
+  auth: { existingSecret: 'helios' },
+  mail: {
+    enabled: true,
+    service: { type: 'LoadBalancer' },
+    config: {
+      smtp: { hostname: 'mx.example.org', relay_domains: ['example.org'] },
+      next_hop: { routes: [{ domain: 'example.org', host: 'mailboxes.example.org:25' }] },
+    },
+  },
+};
+
+const EVERYTHING = {
+  replicaCount: 5,
+  commonLabels: { team: 'mail' },
+  auth: { existingSecret: 'helios' },
+  tls: { existingSecret: 'tls', authClients: true },
+  backup: { to: 's3://bucket/helios', region: 'eu-west-1', keep: 3, existingSecret: 'bucket' },
+  restore: { from: 's3://bucket/old', at: '2026-01-31T12:00:00Z' },
+  dashboard: { enabled: true },
+  metrics: { podMonitor: { enabled: true }, prometheusRule: { enabled: true } },
+  networkPolicy: { enabled: true },
+  serviceAccount: { create: true, annotations: { role: 'backup' } },
+  podAntiAffinity: 'soft',
+  tolerations: [{ operator: 'Exists' }],
+  extraEnv: [{ name: 'HELIOS_LOG_LEVEL', value: 'warn' }],
+  config: {
+    atlas: { maxmemory: 1_000_000_000, report_primary: false, sentinel_port: 26_379 },
+    gateway: { grpc_addr: ':50051' },
+  },
+  mail: {
+    enabled: true,
+    ports: ['relay', 'submission', 'submissions'],
+    tls: { existingSecret: 'tls' },
+    config: {
+      smtp: { auth: { users: [{ name: 'ann', hash: `$2b$10$${'a'.repeat(53)}` }] } },
+      metrics: { token: 'token of the test' },
+    },
+  },
+};
+
+/** Throws with Helm's message if it fails. */
+function helm(args: readonly string[], values: object): string {
+  return execFileSync('helm', [...args, CHART, '--namespace=shop', '--values=-'], {
+    input: JSON.stringify({ image: { repository: 'helios' }, ...values }),
+    env: { ...process.env, KUBECONFIG: join(directory, 'no-cluster') },
+    encoding: 'utf8',
+    stdio: 'pipe',
+  });
+}
+
+function render(values: object): Manifest[] {
+  return parseManifests(helm(['template', 'helios'], values));
+}
+
+/** The command line of the first pod of each workload of this kind. */
+function processesOf(manifests: readonly Manifest[], kind: string) {
+  return ofKind<WorkloadSpec>(manifests, kind).map(({ metadata, spec: { template } }) => {
+    const { spec } = template;
+    const pod = { kind: 'Pod', metadata: { name: `${metadata.name}-0`, namespace: 'shop' }, spec };
+    const sandbox = new PodSandbox(pod, directory, () => [...manifests, ...SECRETS]);
+    const { argv, env } = sandbox.processOf(spec.containers[0]);
+    return { program: argv[0]!, argv: argv.slice(1), env };
+  });
+}
+
+function storeConfigOf(manifests: readonly Manifest[]) {
+  const loaded = loadConfig(processesOf(manifests, 'StatefulSet')[0]!);
+  if (loaded.do !== 'run') throw new Error(loaded.do);
+  return loaded.config;
+}
+
+function examplesOf(checkout: string): Manifest[] {
+  return ['store', 'mail'].flatMap((name) =>
+    parseManifests(read(join(checkout, `examples/kubernetes/${name}.yaml`))),
+  );
+}
+
+describe('the files of the chart', () => {
+  it('include the current alerts', async () => {
+    const alerts = read('examples/monitoring/alerts.yml');
+    await expect(alerts, UPDATE).toMatchFileSnapshot(`../../${CHART}/files/alerts.yml`);
+  });
+
+  it('have the version of the package', () => {
+    const { version } = JSON.parse(read('package.json'));
+    expect(parse(read(`${CHART}/Chart.yaml`))).toMatchObject({ version, appVersion: version });
+  });
+});
+
+describe.skipIf(!hasPrograms('helm'))('the chart', () => {
+  it.each([
+    ['only the image', {}, 1],
+    ['the values of the examples', EXAMPLE, 2],
+    ['TLS', { tls: { existingSecret: 'tls' }, mail: { enabled: true } }, 2],
+    ['the dashboard', { dashboard: { enabled: true }, fullnameOverride: 'cache', config: null }, 1],
+    ['every feature', EVERYTHING, 2],
+  ])('passes helm lint and -check-config with %s', async (_name, values, programs) => {
+    expect(helm(['lint', '--strict'], values)).toContain('0 chart(s) failed');
+    const manifests = render(values);
+    const daemons = ['StatefulSet', 'Deployment'].flatMap((kind) => processesOf(manifests, kind));
+    expect(daemons).toHaveLength(programs);
+    for (const { program, argv, env } of daemons) {
+      const { code, output } = await run(program, [...argv, '-check-config'], { env });
+      expect(code, output).toBe(0);
+    }
+  });
+
+  it('passes values on to the store', () => {
+    expect(storeConfigOf(render(EVERYTHING))).toMatchObject({
+      listen: { port: 0 },
+      tlsPort: 6379,
+      tlsAuthClients: 'yes',
+      backupTo: 's3://bucket/helios',
+      backupKeep: 3,
+      gatewayListen: { port: 8443 },
+      maxmemory: 1_000_000_000,
+      reportPrimary: false,
+      logLevel: 'warn',
+    });
+  });
+
+  it('generates a password unless there is an existing Secret', () => {
+    expect(storeConfigOf(render({})).requirepass).toMatch(/^\w{48}$/);
+    expect(ofKind(render(EVERYTHING), 'Secret')).toEqual([]);
+    expect(render(EVERYTHING)).toEqual(render(EVERYTHING));
+  });
+
+  it('restarts pods for a changed setting, but not for scaling', () => {
+    const podOf = (values: object) =>
+      ofKind<WorkloadSpec>(render(values), 'StatefulSet')[0]!.spec.template;
+    expect(podOf({ replicaCount: 5 })).toEqual(podOf({}));
+    expect(podOf({ config: { atlas: { maxclients: 50 } } })).not.toEqual(podOf({}));
+  });
+
+  it('opens no port to everyone when the lists of the network policy are empty', () => {
+    const manifests = render({ networkPolicy: { enabled: true, clients: [], monitoring: [] } });
+    const [policy] = ofKind<{ ingress: { from?: object[] }[] }>(manifests, 'NetworkPolicy');
+    expect(policy!.spec.ingress.map(({ from }) => from?.length)).toEqual([1, 1]);
+  });
+
+  it.skipIf(!hasPrograms('promtool'))(
+    'limits every alert to the jobs of its monitors',
+    async () => {
+      const manifests = render(EVERYTHING);
+      const jobs = JSON.stringify(ofKind(manifests, 'PodMonitor')).match(/shop\/[\w-]+/g);
+      expect(jobs).toEqual(['shop/helios', 'shop/helios-smtp']);
+      const [alerts] = ofKind<{ groups: { rules: { expr: string }[] }[] }>(
+        manifests,
+        'PrometheusRule',
+      );
+      for (const { expr } of alerts!.spec.groups.flatMap(({ rules }) => rules)) {
+        expect(expr).toMatch(/job=~?"shop\/helios/);
+        expect(expr).not.toMatch(/job=~?"helios/);
+      }
+      const file = join(directory, 'rules.json');
+      writeFileSync(file, JSON.stringify(alerts!.spec));
+      const count = read(`${CHART}/files/alerts.yml`).match(/- (?:alert|record):/g)!.length;
+      expect((await run('promtool', ['check', 'rules', file])).output).toContain(
+        `SUCCESS: ${count} `,
+      );
+    },
+  );
+
+  it.each([
+    [{ image: {} }, 'set image.repository'],
+    [{ replicaCount: 2 }, 'replicaCount'],
+    [{ replicas: 5 }, 'replicas'],
+    [{ backup: { to: '/backups' } }, 'backup'],
+    [{ podLabels: { app: 'other' } }, 'podLabels'],
+    [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40'],
+    [{ tls: { authClients: true } }, 'needs tls.existingSecret'],
+    [{ config: { atlas: { raft: { peers: [] } } } }, 'raft.peers is set by the chart'],
+  ])('refuses %j', (values, reason) => {
+    expect(() => render(values)).toThrow(reason);
+  });
+
+  it.each([
+    ['store', ['store', 'store-services'], 'A store of three members.'],
+    ['mail', ['mail'], 'Mail nodes. Set your domains and your mailbox server in the ConfigMap.'],
+  ])('generates examples/kubernetes/%s.yaml', async (name, templates, summary) => {
+    const only = templates.map((template) => `--show-only=templates/${template}.yaml`);
+    const body = helm(['template', 'helios', ...only], EXAMPLE).replace(
+      /^(?:# Source: .*)?\n/gm,
+      '',
+    );
+    const header = `# ${summary} See docs/deploy/kubernetes.md.\n# Generated from ${CHART}: ${UPDATE}\n`;
+    await expect(header + body, UPDATE).toMatchFileSnapshot(
+      `../../examples/kubernetes/${name}.yaml`,
+    );
+  });
+});
+
+describe('examples/kubernetes', () => {
+  it('advertises names that resolve in every namespace', () => {
+    const { advertiseAddr, raftMembers } = storeConfigOf(examplesOf('.'));
+    expect(advertiseAddr.host).toBe('helios-0.helios-members.shop.svc.cluster.local');
+    expect(raftMembers.map(({ id }) => id)).toEqual(['helios-0', 'helios-1', 'helios-2']);
+  });
+
+  it('has mail nodes that do not trust loopback, listen on IPv6, and take any password', () => {
+    const loaded = loadMailConfig(processesOf(examplesOf('.'), 'Deployment')[0]!, 'machine');
+    if (loaded.do !== 'run') throw new Error(loaded.do);
+    const { values } = loaded.config;
+    const policy = new RelayPolicy(values);
+    for (const client of ['127.0.0.6', '::1', '203.0.113.9']) {
+      expect(policy.refusal(client, '', 'bob@example.org')).toBeNull();
+      expect(policy.refusal(client, '', 'bob@example.net')?.responseCode).toBe(554);
+    }
+    expect(values).toMatchObject({
+      smtpHost: '::',
+      metricsHost: '::',
+      metricsToken: PASSWORD,
+      storePassword: PASSWORD,
+    });
+  });
+
+  it.skipIf(!hasRelease('0.5.0'))('keeps the objects and immutable fields of 0.5.0', () => {
+    const immutableFields = ({ kind, metadata, spec }: Manifest) => {
+      const names = [
+        'selector',
+        'serviceName',
+        'podManagementPolicy',
+        'volumeClaimTemplates',
+        'clusterIP',
+      ];
+      const fields = Object.entries(spec ?? {}).filter(([name]) => names.includes(name));
+      return { kind, name: metadata.name, ...Object.fromEntries(fields) };
+    };
+    const released = examplesOf(releaseDirectory('0.5.0')).map(immutableFields);
+    expect(examplesOf('.').map(immutableFields)).toEqual(expect.arrayContaining(released));
+  });
+});
