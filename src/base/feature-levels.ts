@@ -164,3 +164,5 @@ export const PROPOSAL_EXPIRY_LEVEL = 6;
 export const PINNED_WATCHES_LEVEL = 6;
 /** Change feeds drop the pending IDs of trimmed events, and report a disaster recovery. */
 export const FEED_UPKEEP_LEVEL = 6;
+/** In `apply`, the ACL pattern `~*` also excludes the key of the mail logins and DKIM keys. */
+export const SEALED_LISTS_LEVEL = 6;

@@ -5,11 +5,11 @@ import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { OperationalError } from '../base/errors.js';
-import { type Endpoint, formatEndpoint, isWildcard } from '../config/endpoint.js';
+import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../config/endpoint.js';
 import { flagOf, type Setting } from '../config/setting.js';
 import type { ChildSpec } from './child.js';
 import { clusterSettings, type LocalClusterOptions } from './cluster-options.js';
-import { secretFile } from './data-directory.js';
+import { listsSecretFile, secretFile } from './data-directory.js';
 
 export interface AtlasPlan {
   readonly id: string;
@@ -226,6 +226,9 @@ export function smtpSpec(plan: ClusterPlan, node: SmtpPlan, run: Programs): Chil
       METRICS_PORT: String(node.metricsPort),
       NEXT_HOP_HOST: plan.nextHop.host,
       NEXT_HOP_PORT: String(plan.nextHop.port),
+      LISTS_SECRET_FILE: listsSecretFile(plan.dataDir),
+      // These nodes have no certificate, and a password on loopback never leaves the machine.
+      ...(isLoopback(plan.host) && { SMTP_AUTH_ALLOW_WITHOUT_TLS: 'true' }),
     },
   };
 }

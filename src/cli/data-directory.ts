@@ -14,6 +14,7 @@ const LOCK_FILE = 'cluster.lock';
 const NODE_LOCK_FILE = 'helios.lock';
 const LAYOUT_FILE = 'cluster.layout';
 const SECRET_FILE = 'cluster.secret';
+const LISTS_SECRET_FILE = 'lists.secret';
 
 /** Creates the directory, and the marker if it is empty. */
 export function prepareDataDirectory(directory: string): void {
@@ -24,7 +25,16 @@ export function prepareDataDirectory(directory: string): void {
 
 /** Creates the cluster secret file if needed. The secret lets a node rejoin after data loss. */
 export function secretFile(directory: string): string {
-  const path = join(directory, SECRET_FILE);
+  return ensureSecret(directory, SECRET_FILE);
+}
+
+/** Creates the file of the mail nodes' lists.secret if needed. */
+export function listsSecretFile(directory: string): string {
+  return ensureSecret(directory, LISTS_SECRET_FILE);
+}
+
+function ensureSecret(directory: string, name: string): string {
+  const path = join(directory, name);
   makeDirectory(directory);
   if (!existsSync(path)) writeFileSync(path, randomUUID(), { mode: 0o600 });
   return path;

@@ -15,6 +15,7 @@ export const ACTIONS = {
   holdMail: 'POST v1/mail/queue/hold',
   releaseMail: 'POST v1/mail/queue/release',
   deleteMail: 'POST v1/mail/queue/delete',
+  removeSuppression: 'DELETE v1/mail/suppressions/{address}',
   addJob: 'POST v1/queues/{queue}/enqueue',
   leaseJobs: 'POST v1/queues/{queue}/lease',
   endJob: 'POST v1/ack',

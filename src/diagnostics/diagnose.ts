@@ -5,6 +5,7 @@ import { restrictedDestinations } from '../mail/queue/destination-status.js';
 import type { StoreView } from './cluster-view.js';
 import { mailConfigFindings, storeConfigFindings } from './config-findings.js';
 import { type Finding, findingsIn } from './findings.js';
+import { listFindings } from './list-findings.js';
 import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
 import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
@@ -46,6 +47,7 @@ export async function mailServiceFindings(
     return [
       ...(await mailFindings(store, namespace)),
       ...pauseFindings(await restrictedDestinations(store, namespace), at),
+      ...(await listFindings(store, namespace)),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
       ...(await mailConfigFindings(store, namespace)),

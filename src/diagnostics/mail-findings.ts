@@ -9,6 +9,7 @@ import type { JobStore } from '../client/jobs/store.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
 import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
 import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
+import { LIST_PROBLEM } from '../mail/lists/followers.js';
 import { LegacyQueue } from '../mail/queue/legacy/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { systemClock } from '../platform/clock.js';
@@ -98,6 +99,7 @@ function adviceFor(problem: string): string {
   if (problem.startsWith(OPEN_RELAY)) return OPEN_RELAY_ADVICE;
   if (problem.startsWith(WEBHOOK_PROBLEM))
     return 'Repair the endpoint, or remove it from history.webhooks. SIGHUP ends a pause after 410.';
+  if (problem.startsWith(LIST_PROBLEM)) return 'See docs/mail/shared-lists.md.';
   if (problem.startsWith(BROKEN_RESOLVER))
     return "Check next_hop.dns, or this node's system resolver.";
   return 'Fix the configured file, then send SIGHUP to the node.';

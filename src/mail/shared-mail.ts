@@ -65,6 +65,7 @@ export class SharedMail {
    * original. Always call the original `onClose`.
    */
   get serverOptions(): ServerOptions {
+    this.#node.service.callbacks.hasCustomServer = true;
     return {
       ...this.#node.service.callbacks.optionsFor('relay'),
       // Unlike MailServer, a plain SMTPServer would prepend a second enhanced status code.

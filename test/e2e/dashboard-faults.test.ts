@@ -67,7 +67,7 @@ const STEPS: readonly Step[] = [
   {
     name: 'retries, holds, releases and deletes mail',
     run: async (page) => {
-      await navigate(page, 'Mail');
+      await navigate(page, 'Mail', 'Queue');
       const panel = page.locator('#mail-queue');
       for (const [tab, verb] of [
         ...([
@@ -90,7 +90,7 @@ const STEPS: readonly Step[] = [
   {
     name: 'finds mail by address and shows the domains',
     run: async (page) => {
-      await navigate(page, 'Mail');
+      await navigate(page, 'Mail', 'Queue');
       await page
         .locator('#mail-queue')
         .getByRole('button', { name: /^Waiting/ })

@@ -294,7 +294,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     const node = await startNode(plan);
     const to = ['"<b>ann</b>"@example.net'];
     expect(await sendOne(node.smtpPort, { to })).toMatch(/^250 /);
-    const { page, errors } = await openDashboard(1, '#/mail');
+    const { page, errors } = await openDashboard(1, '#/mail/queue');
     const message = page.getByRole('link', { name: '<b>ann</b>' });
     await page.getByRole('row').filter({ has: message }).getByText('ECONNREFUSED').waitFor();
     await page.getByLabel('Address or domain').fill('elsewhere.example');

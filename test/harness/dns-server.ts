@@ -12,7 +12,7 @@ export interface Zone {
   readonly srv?: readonly (readonly [port: number, name: string])[];
   /** Host names for a reverse lookup. */
   readonly ptr?: readonly string[];
-  readonly txt?: string;
+  readonly txt?: string | readonly string[];
   /** Usage, selector, matching type, and data. */
   readonly tlsa?: readonly (readonly [number, number, number, Buffer])[];
   /** Sets the DNSSEC AD flag in answers. */
@@ -103,7 +103,10 @@ function recordsOf(zone: Zone, type: number): Buffer[] {
   const { mx = [], srv = [], ptr = [], addresses = [], txt, tlsa = [] } = zone;
   if (type === TYPE.PTR) return ptr.map(nameBytes);
   if (type === TYPE.TXT) {
-    return txt === undefined ? [] : [Buffer.from(String.fromCharCode(txt.length) + txt, 'latin1')];
+    const withLength = (part: string): string => String.fromCharCode(part.length) + part;
+    return [txt ?? []]
+      .flat()
+      .map((text) => Buffer.from(text.replace(/.{1,255}|^$/gs, withLength), 'latin1'));
   }
   if (type === TYPE.TLSA) {
     return tlsa.map(([usage, selector, matching, data]) =>

@@ -35,9 +35,10 @@ function nextWords(
     words.set(after, (words.get(after) ?? new Set()).add(word));
   };
   for (const { name, options: own = [] } of subcommands) {
-    const [parent = '', word] = name.split(' ');
+    const [parent = '', word, third] = name.split(' ');
     add("''", parent);
     if (word !== undefined) add(parent, word);
+    if (third !== undefined) add(`'${parent} ${word}'`, third);
     for (const { flags } of own) add(`'${name}'*`, /--[a-z-]+/.exec(flags)?.[0] ?? '');
   }
   add("''", 'completion');
@@ -79,14 +80,19 @@ ${bashScript(subcommands, options).replace(/^.*\n/, '')}`;
 function fishScript(subcommands: readonly Subcommand[]): string {
   const parents = new Set<string>();
   const lines = subcommands.map(({ name, help }) => {
-    const [parent = '', word] = name.split(' ');
+    const [parent = '', word, third] = name.split(' ');
     const text = help.replaceAll("'", "\\'");
     if (word === undefined) return `${FISH_TOP_LEVEL_PREFIX} ${parent} -d '${text}'`;
-    parents.add(parent);
-    return `complete -c helios-cli -n '__fish_seen_subcommand_from ${parent}' -f -a ${word} -d '${text}'`;
+    parents.add(`${FISH_TOP_LEVEL_PREFIX} ${parent}`);
+    if (third === undefined) return `${fishPrefixAfter(parent)} ${word} -d '${text}'`;
+    parents.add(`${fishPrefixAfter(parent)} ${word}`);
+    return `${fishPrefixAfter(word)} ${third} -d '${text}'`;
   });
-  const starts = [...parents].map((parent) => `${FISH_TOP_LEVEL_PREFIX} ${parent}`);
-  return ['# helios-cli completion fish | source', ...starts, ...lines].join('\n');
+  return ['# helios-cli completion fish | source', ...parents, ...lines].join('\n');
+}
+
+function fishPrefixAfter(word: string): string {
+  return `complete -c helios-cli -n '__fish_seen_subcommand_from ${word}' -f -a`;
 }
 
 const FISH_TOP_LEVEL_PREFIX = 'complete -c helios-cli -n __fish_use_subcommand -f -a';

@@ -1,4 +1,5 @@
-// Reads a client profile: a YAML file with defaults for --url, --cacert, --cert and --key.
+// Reads a client profile: a YAML file with defaults for --url, --cacert, --cert and --key, and
+// with the secret of the shared mail lists.
 
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -10,11 +11,16 @@ import { CliError } from './errors.js';
 export interface ClientProfile {
   readonly url: string;
   readonly address: StoreAddress;
-  /** Absolute paths of PEM files, by flag. */
-  readonly files: { readonly cacert?: string; readonly cert?: string; readonly key?: string };
+  /** Absolute paths. */
+  readonly files: {
+    readonly cacert?: string;
+    readonly cert?: string;
+    readonly key?: string;
+    readonly lists_secret_file?: string;
+  };
 }
 
-const FILE_KEYS = ['cacert', 'cert', 'key'];
+const FILE_KEYS = ['cacert', 'cert', 'key', 'lists_secret_file'];
 
 /** Rejects with CliError. Errors never quote the file, which contains a password. */
 export async function readProfile(path: string): Promise<ClientProfile> {
@@ -29,7 +35,9 @@ export async function readProfile(path: string): Promise<ClientProfile> {
       ([key, file]) => FILE_KEYS.includes(key) && typeof file === 'string',
     );
     if (typeof url !== 'string' || !isValid) {
-      throw new Error('expected url, and optionally the paths cacert, cert and key');
+      throw new Error(
+        'expected url, and optionally the paths cacert, cert, key and lists_secret_file',
+      );
     }
     const address = parseStoreUrl(url);
     if (typeof address === 'string') throw new Error(address);

@@ -32,6 +32,10 @@ import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
 import { JOB_SUBCOMMANDS } from './jobs.js';
 import { LEGACY_SUBCOMMANDS } from './legacy.js';
 import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
+import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
+import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
+import { RESEAL_SUBCOMMAND } from './mail-lists/reseal.js';
+import { SUPPRESSION_SUBCOMMANDS } from './mail-lists/suppressions.js';
 import { MAIL_NODE_SUBCOMMANDS } from './mail-nodes.js';
 import { MAIL_OVERRIDE_SUBCOMMANDS } from './mail-overrides.js';
 import { FORGET_RECIPIENTS_SUBCOMMAND } from './mail-recipients.js';
@@ -70,6 +74,10 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
       MAIL_LIMITS_SUBCOMMAND,
       ...MAIL_OVERRIDE_SUBCOMMANDS,
       FORGET_RECIPIENTS_SUBCOMMAND,
+      ...LOGIN_SUBCOMMANDS,
+      ...DOMAIN_SUBCOMMANDS,
+      ...SUPPRESSION_SUBCOMMANDS,
+      RESEAL_SUBCOMMAND,
     ],
   ],
   ['Job queues:', [...JOB_SUBCOMMANDS, ...JOB_CHANGE_SUBCOMMANDS, ...JOB_SCHEDULE_SUBCOMMANDS]],
@@ -161,14 +169,15 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
 type Action = (words: readonly string[], given: Readonly<Record<string, unknown>>) => Promise<void>;
 
 function declare(program: Command, subcommand: Subcommand, heading: string, action: Action): void {
-  const [first = '', second] = subcommand.name.split(' ');
-  const parent = second === undefined ? program : parentCommand(program, first, heading);
+  const path = subcommand.name.split(' ');
+  const last = path.pop();
+  const parent = path.reduce((above, name) => parentCommand(above, name, heading), program);
   const kind = {
     hidden: subcommand.isHidden === true,
-    isDefault: subcommand.isDefault ?? second === 'list',
+    isDefault: subcommand.isDefault ?? last === 'list',
   };
-  const command = parent.command(`${second ?? first} ${subcommand.args}`.trim(), kind);
-  if (second === undefined) command.helpGroup(heading);
+  const command = parent.command(`${last} ${subcommand.args}`.trim(), kind);
+  if (parent === program) command.helpGroup(heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
   for (const { flags, help, read, isNeeded = false } of subcommand.options ?? []) {
     const option = new Option(flags, help).makeOptionMandatory(isNeeded);
@@ -184,18 +193,17 @@ const PARENT_HELP: Readonly<Record<string, string>> = {
   feeds: 'create, list and delete change feeds',
   queue: 'inspect and manage queued mail',
   jobs: 'inspect and manage queued jobs',
-  smtp: 'manage SMTP nodes, maintenance mode and rate limits',
+  smtp: 'manage SMTP nodes, logins, domains, suppressions and rate limits',
+  logins: 'manage the logins of all mail nodes',
+  domains: 'manage DKIM keys, and check DNS',
+  suppressions: 'manage the addresses that get no mail',
 };
 
-function parentCommand(program: Command, name: string, heading: string): Command {
-  const known = program.commands.find((command) => command.name() === name);
-  return (
-    known ??
-    program
-      .command(name)
-      .description(PARENT_HELP[name] ?? '')
-      .helpGroup(heading)
-  );
+function parentCommand(above: Command, name: string, heading: string): Command {
+  const known = above.commands.find((command) => command.name() === name);
+  if (known !== undefined) return known;
+  const command = above.command(name).description(PARENT_HELP[name] ?? '');
+  return above.parent === null ? command.helpGroup(heading) : command;
 }
 
 async function execute(
@@ -212,6 +220,7 @@ async function execute(
     const at = await resolveAddress(options, profile?.url ?? terminal.env.VALKEY_URL);
     const flags = { ...profile?.files, ...options };
     session = openSession(flags, terminal, withProfileLogin(at, profile, options));
+    session.listsSecretFile = profile?.files.lists_secret_file;
     const run = subcommand.run.bind(null, session, words, given);
     const action = subcommand.audit?.(words, given);
     const answer = await (action === undefined ? run() : runAudited(session, action, run));

@@ -36,6 +36,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   },
   { flags: '--from <address>', help: 'filter by sender address or domain' },
   { flags: '--to <address>', help: 'filter by recipient address or domain' },
+  { flags: '--login <name>', help: 'filter by SMTP login' },
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
   NAMESPACE,
 ];
@@ -110,7 +111,9 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
     audit: (ids, { older, ...given }) =>
       actionText(`${what} mail`, { ...given, older: older && `${Number(older) / 1000}s` }, ids),
     run: async (session, ids, given) => {
-      const isChosen = ['state', 'from', 'to', 'older', 'all'].some((name) => name in given);
+      const isChosen = ['state', 'from', 'to', 'login', 'older', 'all'].some(
+        (name) => name in given,
+      );
       if (ids.length > 0 && isChosen)
         throw new CliError('expected queue IDs or filter options, not both');
       if (ids.length > 0) return changeByIds(session, what, done, ids, given);
@@ -124,11 +127,12 @@ async function openQueue(session: CliSession, given: Flags): Promise<QueueContro
   return new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
 }
 
-function filterOf({ state, from, to, older }: Flags): MailFilter {
+function filterOf({ state, from, to, login, older }: Flags): MailFilter {
   return {
     ...(state === undefined ? {} : { states: state as MailFilter['states'] & object }),
     ...(from === undefined ? {} : { from: String(from) }),
     ...(to === undefined ? {} : { to: String(to) }),
+    ...(login === undefined ? {} : { login: String(login) }),
     ...(older === undefined ? {} : { olderThanMs: Number(older) }),
   };
 }

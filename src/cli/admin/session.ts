@@ -34,6 +34,8 @@ export class CliSession {
   readonly access: NodeCredentials;
   /** Loads the TLS files given on the command line. Throws CliError. */
   readonly certificates: () => ConnectionOptions;
+  /** From the profile. */
+  listsSecretFile: string | undefined;
   readonly #address: StoreAddress;
   #hosts: readonly NodeAddress[];
   #client: NodeClient | null = null;

@@ -20,7 +20,7 @@ export interface SubcommandOption {
 }
 
 export interface Subcommand {
-  /** Two words for a nested subcommand, such as `queue list`. */
+  /** Several words for a nested subcommand, such as `queue list`. */
   readonly name: string;
   /** Commander syntax, such as `<id> [addr]`. */
   readonly args: string;

@@ -35,6 +35,7 @@ export interface NodeLogin extends DeployedNode {
 
 /** Lists the nodes that have received the new passwords of a rotation. */
 const ROTATION_FILE = 'private/rotation-deployed';
+const LISTS_SECRET_FILE = 'admin/lists.secret';
 export const PROFILE_FILE = 'admin/profile.yaml';
 /** The last label is not numeric, so a mistyped IPv4 address is not a name. */
 const HOST_NAME = /^(?:[a-z\d][a-z\d-]{0,62}\.)*(?!\d+$)[a-z\d][a-z\d-]{0,62}$/i;
@@ -81,6 +82,7 @@ export class Deployment {
     directory.stage('private/ca.pem', ca.cert);
     directory.stage('private/ca.key', ca.key);
     deployment.#stageScript();
+    directory.stage(LISTS_SECRET_FILE, `${newSecret()}\n`);
     const peers = deployment.#add(additions, newSecret(), aclFile(passwords));
     directory.stage(PROFILE_FILE, adminProfile(storeUrl('default', passwords.default, peers)));
     deployment.#certify('admin');
@@ -223,8 +225,11 @@ export class Deployment {
       if (backupTo.startsWith('s3://')) directory.stage(`${id}/etc/backup.env`, BUCKET_ENVIRONMENT);
     }
     const url = storeUrl('smtp', (nextPasswords ?? passwords).smtp, peers);
+    // Deployments from before 0.6.0 have no such secret.
+    const listsSecret = directory.has(LISTS_SECRET_FILE) ? directory.read(LISTS_SECRET_FILE) : null;
     for (const node of this.#createNodes('mail', additions.mailHosts)) {
-      directory.stage(`${node.id}/etc/smtp.yaml`, mailConfig(node));
+      directory.stage(`${node.id}/etc/smtp.yaml`, mailConfig(node, listsSecret !== null));
+      if (listsSecret !== null) directory.stage(`${node.id}/etc/lists.secret`, listsSecret);
       directory.stage(`${node.id}/etc/store.url`, `${url}\n`);
     }
     for (const name of new Set(additions.clients)) {

@@ -28,7 +28,7 @@ export class DeploymentDirectory {
 
   /** True if the file or folder is on disk. */
   has(name: string): boolean {
-    return existsSync(join(this.path, name));
+    return this.#staged.has(name) || existsSync(join(this.path, name));
   }
 
   read(name: string): string {

@@ -70,7 +70,7 @@ observability:
 `;
 }
 
-export function mailConfig({ id, host }: DeployedNode): string {
+export function mailConfig({ id, host }: DeployedNode, hasListsSecret: boolean): string {
   return `# Mail node ${id}. Edit this file in the deployment directory, then run deploy.sh.
 # docs/reference/mail-configuration.md lists all settings.
 node_id: ${id}
@@ -79,6 +79,9 @@ node_id: ${id}
 store:
   url_file: /etc/helios/store.url
   tls: { ca: /etc/helios/ca.pem, cert: /etc/helios/smtp.pem, key: /etc/helios/smtp.key }
+
+# Decrypts the logins and DKIM keys of helios-cli smtp logins and smtp domains.
+${hasListsSecret ? '' : '# '}lists: { secret_file: /etc/helios/lists.secret }
 
 smtp:
   host: "${host.includes(':') ? '::' : '0.0.0.0'}"
@@ -92,7 +95,7 @@ smtp:
   # hostname: mx.example.org
   # Domains for which anyone may send mail.
   # relay_domains: [example.org]
-  # Logins. helios-smtp -hash-password prints a hash.
+  # Logins for this node only. helios-smtp -hash-password prints a hash.
   # auth: { users: [{ name: ann, hash: "HASH" }] }
 
 # Without a smarthost, mail goes to the MX hosts of each recipient's domain.
@@ -124,6 +127,7 @@ url: "${url}"
 cacert: ca.pem
 cert: client.pem
 key: client.key
+lists_secret_file: lists.secret
 `;
 }
 

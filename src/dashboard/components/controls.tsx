@@ -24,7 +24,7 @@ export function Button({ onClick, disabled, about, children }: ButtonProps) {
 }
 
 export interface ViewSection {
-  /** The second segment of the URL. Empty for the first section. */
+  /** The second segment of the URL. It may be empty for the first section. */
   readonly name: string;
   readonly title: string;
   readonly Page: FunctionComponent;

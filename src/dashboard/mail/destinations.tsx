@@ -75,7 +75,7 @@ export function Destinations() {
               columns={domainColumns}
               items={domains.slice(0, DOMAINS_SHOWN)}
               keyOf={({ domain }) => domain}
-              link={({ domain }) => linkTo('mail', { find: domain })}
+              link={({ domain }) => linkTo('mail/queue', { find: domain })}
               empty={<Empty icon="mail" title={emptyText} />}
             />
           )}

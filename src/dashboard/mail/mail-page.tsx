@@ -7,11 +7,15 @@ import { Limits } from './limits.js';
 import { MailHistory } from './mail-history.js';
 import { MailNodes } from './mail-nodes.js';
 import { MailQueue } from './mail-queue.js';
+import { Domains, Logins, Suppressions } from './shared-lists.js';
 
 const SECTIONS: readonly ViewSection[] = [
-  { name: '', title: 'Queue', Page: MailQueue },
   { name: 'history', title: 'History', Page: History },
+  { name: 'queue', title: 'Queue', Page: MailQueue },
   { name: 'destinations', title: 'Destinations', Page: Destinations },
+  { name: 'logins', title: 'Logins', Page: Logins },
+  { name: 'domains', title: 'Domains', Page: Domains },
+  { name: 'suppressions', title: 'Suppressions', Page: Suppressions },
   { name: 'limits', title: 'Limits', Page: Limits },
   { name: 'nodes', title: 'Nodes', Page: MailNodes },
 ];

@@ -112,7 +112,7 @@ export function MailQueue() {
     </Empty>
   ) : (
     <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
-      To send a message, start <code>helios-smtp</code> and run <code>helios-cli smtp test</code>.
+      Mail leaves the queue once it is delivered. The History section shows it.
     </Empty>
   );
   return (

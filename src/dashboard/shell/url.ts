@@ -11,8 +11,12 @@ export interface PageUrl {
 }
 
 export function parseUrl({ hash, pathname }: { hash: string; pathname: string }): PageUrl {
-  // Links from versions before 0.5.0.
-  const fragment = hash.replace(/^#queue=/, '#/jobs?queue=');
+  const fragment = hash
+    // Links from versions before 0.5.0.
+    .replace(/^#queue=/, '#/jobs?queue=')
+    // Before 0.6.0, the Mail view opened on the queue.
+    .replace(/^#\/mail\/?\?/, '#/mail/queue?')
+    .replace(/^#\/mail\/?$/, '#/mail/history');
   const [, view, section = '', query] = /^#\/(\w+)\/?(\w*)\??(.*)$/.exec(fragment) ?? [];
   return {
     view: view ?? (pathname.endsWith('/cluster') ? 'cluster' : 'overview'),

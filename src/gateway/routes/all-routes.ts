@@ -12,6 +12,7 @@ import { keyRoutes } from './keys.js';
 import { kvRoutes } from './kv.js';
 import { mailRoutes } from './mail.js';
 import { mailHistoryRoutes } from './mail-history.js';
+import { mailListRoutes } from './mail-lists.js';
 import { mailQueueRoutes } from './mail-queue.js';
 import { queueRoutes } from './queues.js';
 import { rebalanceRoutes } from './rebalance.js';
@@ -33,6 +34,7 @@ const apiRoutes: readonly Route[] = [
   ...mailRoutes,
   ...mailQueueRoutes,
   ...mailHistoryRoutes,
+  ...mailListRoutes,
 ];
 
 export const allRoutes: readonly Route[] = [

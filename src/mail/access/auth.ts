@@ -42,6 +42,15 @@ export class UserList {
     }
   }
 
+  get isEmpty(): boolean {
+    return this.#hashByUser.size === 0;
+  }
+
+  /** Ignores case. */
+  has(name: string): boolean {
+    return this.#userByFoldedName.has(foldCase(name));
+  }
+
   /** The configured spelling of a name. An exact match wins; an unknown name stays as it is. */
   resolve(name: string): string {
     return this.#hashByUser.has(name) ? name : (this.#userByFoldedName.get(foldCase(name)) ?? name);
@@ -74,6 +83,6 @@ export class UserList {
   }
 }
 
-function foldCase(name: string): string {
+export function foldCase(name: string): string {
   return name.normalize('NFC').toLowerCase();
 }

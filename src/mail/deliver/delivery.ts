@@ -63,6 +63,8 @@ export interface DeliveryOptions extends OutcomeSettings {
   readonly aliases: RecipientAliases;
   readonly returnsToCatchAll: boolean;
   readonly dkim: DkimKeys;
+  /** Receives the recipients that a server has permanently refused at RCPT. */
+  readonly onRcptRefused: (facts: MessageFacts, refused: readonly RecipientRefusal[]) => void;
   readonly clock: Clock;
   readonly log: Logger;
   readonly random: () => number;
@@ -347,6 +349,8 @@ export class Delivery {
     const attempt = { number: message.attempt, startedAt: now - durationMs, now };
     const outcome = outcomeOf(this.#options, message, attempt, result, random);
     const { id, facts } = message;
+    const refused = outcome.failed.filter(({ stage, code }) => stage === 'rcpt' && code >= 500);
+    if (refused.length > 0) this.#options.onRcptRefused(facts, refused);
     const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
     return this.#recordAndLog(job, message, head, outcome, about, sessions);
   }

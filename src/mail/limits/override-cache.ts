@@ -19,10 +19,14 @@ export class OverrideCache {
   #tableByLimit = new WeakMap<Limit, OverrideTable>();
   #pendingRefresh: Promise<void> | null = null;
 
-  constructor(store: OverrideStore, clock: Clock, log: Logger) {
+  /** `onPoll` lets another poll share this one's wake-up and its round trip to the store. */
+  constructor(store: OverrideStore, clock: Clock, log: Logger, onPoll?: () => void) {
     this.#store = store;
     this.#log = log;
-    this.#timer = clock.every(POLL_MS, () => void this.refresh());
+    this.#timer = clock.every(POLL_MS, () => {
+      void this.refresh();
+      onPoll?.();
+    });
   }
 
   stop(): void {

@@ -7,7 +7,8 @@ import { finished } from 'node:stream/promises';
 import parseAddresses from 'nodemailer/lib/addressparser';
 import RelaxedBody from 'nodemailer/lib/dkim/relaxed-body';
 import signer from 'nodemailer/lib/dkim/sign';
-import { domainOf, findDomain } from '../address/domains.js';
+import { domainOf } from '../address/domains.js';
+import { SmtpReply } from '../smtp-reply.js';
 import { headerOf } from './message-head.js';
 
 export interface DkimKey {
@@ -39,33 +40,54 @@ export function isSigningKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObj
   return asymmetricKeyType === 'rsa' && (asymmetricKeyDetails?.modulusLength ?? 0) >= 1_024;
 }
 
-export class DkimKeys {
-  readonly #signingKeys = new Map<string, readonly DkimKey[]>();
+/** The keys that all nodes share through the store. */
+export interface StoredDkimKeys {
+  keysOf(domain: string): readonly DkimKey[] | 'unavailable' | undefined;
+  ensureLoaded(): Promise<void>;
+}
 
-  constructor(keys: readonly DkimKey[]) {
+export class DkimKeys {
+  readonly #fileKeys = new Map<string, readonly DkimKey[]>();
+  readonly #stored: StoredDkimKeys | null;
+
+  constructor(keys: readonly DkimKey[], stored: StoredDkimKeys | null = null) {
+    this.#stored = stored;
     for (const key of keys) {
-      const ofDomain = [...(this.#signingKeys.get(key.domain) ?? []), key];
-      this.#signingKeys.set(key.domain, ofDomain).set(`.${key.domain}`, ofDomain);
+      this.#fileKeys.set(key.domain, [...(this.#fileKeys.get(key.domain) ?? []), key]);
     }
   }
 
   signsFor(domain: string): boolean {
-    return findDomain(this.#signingKeys, domain) !== undefined;
+    return this.#find(domain) !== undefined;
   }
 
-  /** Null if there is no key for the domain of the author. `header` ends with its last line. */
+  /** The keys of the domain or its nearest parent. For the same name, files take precedence. */
+  #find(domain: string): ReturnType<StoredDkimKeys['keysOf']> {
+    for (let name = domain; ; name = name.slice(name.indexOf('.') + 1)) {
+      const keys = this.#fileKeys.get(name) ?? this.#stored?.keysOf(name);
+      if (keys !== undefined || !name.includes('.')) return keys;
+    }
+  }
+
+  /**
+   * Null if there is no key for the domain of the author. Throws SmtpReply if there may be a key
+   * that cannot be read. `header` ends with its last line.
+   */
   begin(header: Buffer): Signature | null {
-    if (this.#signingKeys.size === 0) return null;
+    if (this.#fileKeys.size === 0 && this.#stored === null) return null;
     const lines = splitHeaderFields(header);
     const from = lines.findLast(({ key }) => key === 'from')?.line.slice('from:'.length) ?? '';
-    const [author] = parseAddresses(from, { flatten: true });
-    const keys = findDomain(this.#signingKeys, domainOf(author?.address ?? ''));
+    const [author] = parseAddresses(Buffer.from(from, 'latin1').toString(), { flatten: true });
+    const keys = this.#find(domainOf(author?.address ?? ''));
+    if (keys === 'unavailable')
+      throw new SmtpReply(451, '4.3.5 The DKIM key is not available now, please try again later');
     return keys === undefined ? null : new Signature(lines, keys);
   }
 
   /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
   async sign(message: Buffer, domains: readonly string[]): Promise<string | null> {
-    const keys = domains.map((domain) => findDomain(this.#signingKeys, domain)).find(Boolean);
+    await this.#stored?.ensureLoaded();
+    const keys = domains.map((domain) => this.#find(domain)).find((one) => typeof one === 'object');
     if (keys === undefined) return null;
     const header = headerOf(message);
     const signature = new Signature(splitHeaderFields(header), keys);

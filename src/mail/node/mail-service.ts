@@ -8,9 +8,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { systemProcess } from '../../platform/process.js';
-import { UserList } from '../access/auth.js';
 import { RelayPolicy } from '../access/relay-policy.js';
-import { SenderRules } from '../access/sender-rules.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import type { SenderRewriter } from '../address/sender-rewriting.js';
 import { localDomainsOf } from '../address/table-lookup.js';
@@ -36,7 +34,8 @@ import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
-import { type DkimKey, DkimKeys } from '../message/dkim.js';
+import { SharedLists } from '../lists/shared-lists.js';
+import type { DkimKey } from '../message/dkim.js';
 import { QueueCapacity } from '../queue/capacity.js';
 import { GROUP_PREFIX } from '../queue/destination-status.js';
 import { LegacyMigration } from '../queue/legacy/migration.js';
@@ -110,6 +109,7 @@ export class MailService {
   readonly store: Store;
   readonly sessions: SessionRegistry;
   readonly limits: RateLimits;
+  readonly lists: SharedLists;
   relay: RelayPolicy;
   #recipients: KnownRecipients;
   #clientNames: ClientNames;
@@ -142,6 +142,7 @@ export class MailService {
       log: log.child('sessions'),
       ttlMs: config.sessionTtlMs,
     });
+    this.lists = new SharedLists(parts, this.store, clock, log.child('lists'));
     this.limits = this.#createRateLimits();
     this.relay = new RelayPolicy(config);
     this.history = new HistoryService({
@@ -189,6 +190,7 @@ export class MailService {
     this.#mxLookup = null;
     this.#resolverHealth.reset();
     this.limits.use(config.limits);
+    this.lists.use(files);
     this.#initLimitMetrics();
     this.relay = new RelayPolicy(config);
     this.#tlsPolicies = this.#createTlsPolicies();
@@ -212,6 +214,7 @@ export class MailService {
       this.#recipients.problem,
       ...this.history.problems,
       ...proxies,
+      ...this.lists.problems,
       ...this.#resolverHealth.problems,
     ].filter((each) => each !== '');
   }
@@ -230,7 +233,8 @@ export class MailService {
       history: this.history.recorder,
       nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),
       store: this.store,
-      dkim: new DkimKeys(this.#deps.dkimKeys),
+      dkim: this.lists.dkim,
+      onRcptRefused: (facts, refused) => void this.lists.suppressions?.learn(facts, refused),
       routing: this.#routing,
       aliases: this.#deps.aliases,
       clock,
@@ -274,6 +278,7 @@ export class MailService {
     this.queue.close();
     this.capacity.stop();
     this.limits.stop();
+    this.lists.stop();
     this.#recipients.close();
     await Promise.all([this.sessions.stop(), this.history.stop()]);
   }
@@ -394,6 +399,7 @@ export class MailService {
         new OverrideStore(this.store, config.namespace),
         clock,
         log.child('limits'),
+        () => void this.lists.poll(),
       ),
       ratePrefix: config.ratePrefix,
       prefix: () => limitPrefix(config.ratePrefix, this.store),
@@ -427,13 +433,14 @@ export class MailService {
       dnsLists: new Dnsbls(config, clock, log.child('smtp')),
       greylist: new Greylist(this.store, config, this.#deps.greylistExemptions),
       names: this.#clientNames,
-      users: new UserList(config.authUsers),
+      users: this.lists.logins,
+      suppressions: this.lists.suppressions,
     };
     return new ClientAdmission(options, before);
   }
 
   #callbackOptions(): CallbacksOptions {
-    const { config, tls, dkimKeys, clock } = this.#deps;
+    const { config, tls, clock } = this.#deps;
     const { store, sessions, metrics, queue } = this;
     const log = this.#deps.log.child('smtp');
     const { hostname, maxMessageBytes } = config;
@@ -449,7 +456,7 @@ export class MailService {
       capacity: this.capacity,
       history: this.history.recorder,
       names: this.#clientNames,
-      senders: new SenderRules(config.authSenders, config.authUsers),
+      lists: this.lists,
       hiddenProxies: this.#hiddenProxies,
       aliases: this.#deps.aliases,
       testProbe: new TestProbe({
@@ -468,8 +475,8 @@ export class MailService {
         header: config,
         recordsSubjects: config.historyEnabled && config.historySubjects,
         rewriter: this.#deps.rewriter,
-        dkim: new DkimKeys(dkimKeys),
         defaultDomain: localDomainsOf(config).defaultDomain,
+        dkim: this.lists.dkim,
         isCrowded: () => sessions.size > config.maxClients / 2,
         filter: new Rspamd(config, this.#deps.log.child('filter')),
       },

@@ -147,7 +147,7 @@ export class SmtpNode {
   async deliver(): Promise<void> {
     await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
-    await this.service.limits.loadOverrides();
+    await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
     if (this.#shutdown !== null) return;
     await this.#maintenance.start();
     this.service.start();
@@ -160,7 +160,7 @@ export class SmtpNode {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
       await this.service.capacity.measure();
-      await this.service.limits.loadOverrides();
+      await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
       if (this.#shutdown !== null) return;
       const { smtpHost: host, proxyPort: port } = this.#config;
       await listenOrExplain(withIpv4Fallback(host, port), 'helios-proxy', (at) =>
@@ -273,6 +273,7 @@ export class SmtpNode {
           load: load(),
           refused: this.service.refusals.counts,
           limits: this.#config.limits,
+          lists: this.service.lists.facts,
           problems: this.service.problems,
           version,
           ...configStatusFields(configStatus()),

@@ -229,10 +229,18 @@ export class Conversation {
   }
 
   #nextHandshake(): Parameters<NodeConnector['open']>[1] {
-    const { tls, user, messages, envelope } = this.#replay;
+    const { tls, user, loginAt, messages, envelope } = this.#replay;
     const connection = this.#linkCounter;
     this.#linkCounter += 1;
-    const facts = { tls, user, messages, repeated: envelope.length, connection, isCheck: false };
+    const facts = {
+      tls,
+      user,
+      loginAt,
+      messages,
+      repeated: envelope.length,
+      connection,
+      isCheck: false,
+    };
     return {
       session: this.#sessionId,
       ...this.#client,

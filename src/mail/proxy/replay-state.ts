@@ -9,6 +9,8 @@ export class ReplayState {
   /** The EHLO or HELO command; empty until one succeeds. */
   hello = '';
   user = '';
+  /** Unix ms. Tells the next node whether the password may have been revoked since. */
+  loginAt = 0;
   /** The lines of an AUTH exchange in progress. */
   login: string[] = [];
   /** The MAIL command; empty outside a transaction. */
@@ -58,7 +60,10 @@ export class ReplayState {
   #noteLogin(line: string, code: number): void {
     this.login.push(line);
     if (code === 334) return;
-    if (code === 235) this.user = userOf(this.login);
+    if (code === 235) {
+      this.user = userOf(this.login);
+      this.loginAt = Date.now();
+    }
     this.login = [];
   }
 

@@ -48,6 +48,8 @@ export interface MailFilter {
   /** The address or domain of any recipient. */
   readonly to?: string;
   readonly olderThanMs?: number;
+  /** The SMTP login that submitted the message. */
+  readonly login?: string;
 }
 
 /** Upper bounds of the buckets in DomainSummary.ages. */
@@ -293,7 +295,10 @@ export class QueueControl {
       for (const { id } of messages) legacy.add(id);
       const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
       const entries = wanted.map((each) => entryOf(each, each.content, now));
-      yield entries.filter((entry) => matchesFilter(entry, filter, now));
+      yield entries.filter(
+        (entry, at) =>
+          matchesFilter(entry, filter, now) && matchesLogin(wanted[at]?.content, filter),
+      );
     }
     for (let hasMore = true; hasMore; ) {
       const page = await this.#jobs.admin.scan(scan.cursor);
@@ -302,7 +307,9 @@ export class QueueControl {
       );
       const contents = await this.#readPayloads(wanted);
       const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
-      yield entries.filter((entry) => matchesFilter(entry, filter, now));
+      yield entries.filter(
+        (entry, at) => matchesFilter(entry, filter, now) && matchesLogin(contents[at], filter),
+      );
       hasMore = scan.advance(page.next, page.jobs.length);
     }
   }
@@ -384,6 +391,12 @@ function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boole
   if (now - entry.receivedAt < olderThanMs) return false;
   if (from !== undefined && !matchesAddress(entry.from, from)) return false;
   return to === undefined || entry.to.some((address) => matchesAddress(address, to));
+}
+
+function matchesLogin(content: MailPayload | null | undefined, { login }: MailFilter): boolean {
+  if (login === undefined) return true;
+  const user = content?.facts.user ?? '';
+  return user !== '' && user.normalize().toLowerCase() === login.normalize().toLowerCase();
 }
 
 function matchesAddress(address: string, wanted: string): boolean {

@@ -5,7 +5,6 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import type { UserList } from '../access/auth.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { Balancers } from '../address/balancers.js';
@@ -16,6 +15,8 @@ import type { Greylist } from '../limits/greylist.js';
 import type { Counted } from '../limits/limit.js';
 import type { RateLimits, Receipt, Taken, TakeOptions } from '../limits/limits.js';
 import type { Caller } from '../limits/uses.js';
+import type { MergedLogins } from '../lists/merged-logins.js';
+import type { SuppressionGuard } from '../lists/suppression-guard.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ClientNames } from './client-names.js';
@@ -37,7 +38,8 @@ export interface AdmissionOptions {
   readonly dnsLists: Dnsbls;
   readonly greylist: Greylist;
   readonly names: ClientNames;
-  readonly users: UserList;
+  readonly users: MergedLogins;
+  readonly suppressions: SuppressionGuard | null;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -138,6 +140,8 @@ export class ClientAdmission {
 
   async #verifyLogin(client: string, name: string, password: string): Promise<SmtpReply | null> {
     const { users, log } = this.#options;
+    const unavailable = users.refuseLogin(name);
+    if (unavailable !== null) return unavailable;
     // The attempt counts before the password is checked, so parallel guesses cannot exceed the
     // limit. A device that repeats an outdated password makes one guess.
     const nameOf = (): string => users.fingerprint(name, password);
@@ -185,6 +189,8 @@ export class ClientAdmission {
     if (denied !== null) return denied;
     const unlisted = isAlias ? null : recipients.unlisted(to);
     if (unlisted !== null) return unlisted;
+    const suppressed = relay.isOwn(client, user) && (await this.#options.suppressions?.refusal(to));
+    if (suppressed) return suppressed;
     const senderDomain = domainOf(from);
     const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);
     const early = isKnown

@@ -13,11 +13,13 @@ import type { Store } from '../../client/connection/store.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import type { SenderRules } from '../access/sender-rules.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { localDomainsOf, qualified } from '../address/table-lookup.js';
 import type { HistoryRecorder } from '../history/recorder.js';
+import { passwordDigest } from '../lists/login-record.js';
+import type { LoginProof } from '../lists/merged-logins.js';
+import type { SharedLists } from '../lists/shared-lists.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { QueueCapacity } from '../queue/capacity.js';
 import { acceptedEvents, filterEvents } from '../queue/entry-events.js';
@@ -42,7 +44,7 @@ import { isBalancerSession } from './balanced-sockets.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, receiveMessage } from './intake.js';
-import { hideAuthUntilTls, isText, protocolOptions } from './protocol.js';
+import { hideUnusableAuth, isText, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
 import type { SessionRegistry } from './sessions.js';
 import { probeTokenIn, type TestProbe } from './test-probe.js';
@@ -56,8 +58,8 @@ export interface CallbacksOptions {
   readonly names: ClientNames;
   readonly capacity: QueueCapacity;
   readonly history: HistoryRecorder;
-  readonly senders: SenderRules;
   readonly aliases: RecipientAliases;
+  readonly lists: SharedLists;
   readonly hiddenProxies: HiddenProxies;
   readonly testProbe: TestProbe;
   readonly intake: IntakeOptions;
@@ -97,6 +99,9 @@ export class SmtpCallbacks {
   /** Each session's sender before it was qualified, because rewrite rules tell the two apart. */
   readonly #givenSenders = new WeakMap<SMTPServerSession, string>();
   readonly #aliased = new AliasedEnvelopes();
+  readonly #loginProofs = new WeakMap<SMTPServerSession, LoginProof>();
+  /** True in a program with its own server, which may also have its own logins. */
+  hasCustomServer = false;
   /** Messages accepted since start-up. */
   accepted = 0;
   /** Refuses new connections and transactions. */
@@ -183,7 +188,15 @@ export class SmtpCallbacks {
       return;
     }
     this.proxied.restore(session, (name) => admission.resolveUser(name));
-    hideAuthUntilTls(config, session);
+    if (userOf(session) !== '') {
+      const at = this.proxied.loginTime(session.id) ?? clock.now();
+      this.#loginProofs.set(session, { by: 'proxy', at, mayBeCustom: this.hasCustomServer });
+    }
+    hideUnusableAuth(
+      config,
+      session,
+      () => this.hasCustomServer || !this.#options.lists.logins.isEmpty,
+    );
     sessions.open(session.id, {
       node: config.nodeId,
       clientIp: canonicalIp(session.remoteAddress),
@@ -206,9 +219,15 @@ export class SmtpCallbacks {
     done: (error?: Error | null, response?: { user: string }) => void,
   ): Promise<void> {
     const { sessions, admission, log } = this.#options;
+    await this.#options.lists.ensureLoaded();
     const user = admission.resolveUser(username);
     const refusal = await admission.login(session.remoteAddress, user, password ?? '');
     if (refusal === null) {
+      this.#loginProofs.set(session, {
+        by: 'password',
+        user,
+        digest: passwordDigest(password ?? ''),
+      });
       sessions.update(session.id, { user, tls: session.secure });
       done(null, { user });
       return;
@@ -274,10 +293,19 @@ export class SmtpCallbacks {
     this.#givenSenders.set(session, address.address);
     if (address.address !== '') address.address = this.#qualifyAddress(address.address);
     if (isRepeated) return null;
+    if (admission.isOwn(identityOf(session))) await this.#options.lists.ensureLoaded();
     return (
-      this.#options.senders.refuseSender(userOf(session), address.address) ??
+      this.#refuseRevoked(session) ??
+      this.#options.lists.logins.refuseSender(userOf(session), address.address) ??
       this.#options.capacity.refuse(address.address) ??
       admission.sender(identityOf(session), address.address, session)
+    );
+  }
+
+  #refuseRevoked(session: SMTPServerSession): SmtpReply | null {
+    return this.#options.lists.logins.refuseSession(
+      userOf(session),
+      this.#loginProofs.get(session),
     );
   }
 
@@ -355,10 +383,11 @@ export class SmtpCallbacks {
         stream,
         origin,
         async (sizeBytes) =>
+          this.#refuseRevoked(session) ??
           // After a failover, the previous node may already have charged this message.
-          this.proxied.isMoved(session)
+          (this.proxied.isMoved(session)
             ? null
-            : admission.data(identityOf(session), origin.envelope.from, sizeBytes),
+            : admission.data(identityOf(session), origin.envelope.from, sizeBytes)),
       );
       metrics.accepted.inc();
       this.accepted += 1;
@@ -386,7 +415,7 @@ export class SmtpCallbacks {
 
   #messageOrigin(session: SMTPServerSession): Parameters<typeof receiveMessage>[2] {
     const envelope = this.#aliased.expand(session.envelope);
-    const { config, admission, senders } = this.#options;
+    const { config, admission, lists } = this.#options;
     const once = this.proxied.messageOf(session);
     const user = userOf(session);
     const given = this.#givenSenders.get(session) ?? '';
@@ -407,7 +436,7 @@ export class SmtpCallbacks {
       givenSender: this.#qualifyAddress(given) === senderOf(session) ? given : senderOf(session),
       protocol: session.transmissionType,
       isOwn: admission.isOwn(identityOf(session)),
-      refuseAuthors: (from) => senders.refuseAuthors(user, from),
+      refuseAuthors: (from) => lists.logins.refuseAuthors(user, from),
       ...(once === undefined ? {} : { once }),
     };
   }

@@ -1,5 +1,5 @@
 // What a node offers in SMTP, and to whom. STARTTLS needs a configured certificate, since the
-// library's default key is public, and AUTH needs configured users.
+// library's default key is public, and AUTH needs users or lists.secret.
 
 import type { SMTPServerAddress, SMTPServerOptions, SMTPServerSession } from 'smtp-server';
 import { isSubmission, type Purpose } from '../settings/ports.js';
@@ -14,7 +14,7 @@ export function protocolOptions(
 ): SMTPServerOptions {
   const disabledCommands: string[] = [];
   if (tls === null) disabledCommands.push('STARTTLS');
-  if (config.authUsers.length === 0) disabledCommands.push('AUTH');
+  if (config.authUsers.length + config.listSecrets.length === 0) disabledCommands.push('AUTH');
   return {
     name: config.hostname,
     banner: config.banner,
@@ -39,13 +39,18 @@ export function protocolOptions(
   };
 }
 
-/** Hides AUTH until STARTTLS, because some clients would send their password in plaintext. */
-export function hideAuthUntilTls(
-  { authUsers, authInsecure }: MailConfig,
+/**
+ * Hides AUTH until STARTTLS, because some clients would send their password in plaintext, and while
+ * there are no logins, because some clients log in whenever it is offered.
+ */
+export function hideUnusableAuth(
+  { authUsers, listSecrets, authInsecure }: MailConfig,
   session: SMTPServerSession,
+  hasLogins: () => boolean,
 ): void {
-  if (authUsers.length === 0 || authInsecure) return;
-  const disabled = (): string[] => (session.secure ? [] : ['AUTH']);
+  if (listSecrets.length === 0 && (authUsers.length === 0 || authInsecure)) return;
+  const disabled = (): string[] =>
+    (session.secure || authInsecure) && hasLogins() ? [] : ['AUTH'];
   Object.defineProperty(session, 'disabledCommands', { get: disabled });
 }
 

@@ -50,6 +50,10 @@ export class ProxiedSessions {
     if (user !== '') session.user = resolve(user);
   }
 
+  loginTime(id: string): number | undefined {
+    return this.#sessions.get(id)?.client.loginAt;
+  }
+
   /** Call once per MAIL and RCPT. True for a replayed command, which is already charged. */
   isRepeated(id: string): boolean {
     const session = this.#sessions.get(id);

@@ -24,6 +24,8 @@ export interface ProxiedClient {
   readonly tls: boolean;
   /** The authenticated user; empty without a login. */
   readonly user: string;
+  /** Unix ms of the login. Proxies before 0.6.0 omit it. */
+  readonly loginAt?: number;
   /** The number of messages completed in this session. */
   readonly messages: number;
   /** The number of MAIL and RCPT commands that the proxy is about to replay. */

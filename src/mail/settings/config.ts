@@ -104,9 +104,12 @@ const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
   ...bothOrNone('nextHopCert', 'nextHopKey'),
   ...bothOrNone('nextHopUser', 'nextHopPassword'),
-  { about: ['authRequired', 'authUsers'], check: checkAuthHasUsers },
-  { about: ['smtpPorts', 'authUsers'], check: checkSubmissionHasUsers },
-  { about: ['authUsers', 'tlsCert', 'authInsecure'], check: checkLoginsHaveTls },
+  { about: ['authRequired', 'authUsers', 'listSecrets'], check: checkAuthHasUsers },
+  { about: ['smtpPorts', 'authUsers', 'listSecrets'], check: checkSubmissionHasUsers },
+  {
+    about: ['authUsers', 'listSecrets', 'authRequired', 'smtpPorts', 'tlsCert', 'authInsecure'],
+    check: checkLoginsHaveTls,
+  },
   LIMIT_RULE,
   { about: ['retryScheduleMs'], check: checkRetrySchedule },
   { about: ['webhooks', 'historyEnabled'], check: checkWebhooks },
@@ -139,9 +142,12 @@ function checkWebhooks({ values, origins, problems }: LoadedConfig): void {
 }
 
 function checkAuthHasUsers({ values, origins, problems }: LoadedConfig): void {
-  if (!values.authRequired || values.authUsers.length > 0) return;
+  if (!values.authRequired || values.authUsers.length + values.listSecrets.length > 0) return;
   const { label } = origins.authRequired;
-  problems.add(label, 'requires logins, but there are no users; expected smtp.auth.users as well');
+  problems.add(
+    label,
+    'requires logins, but there are no users; expected smtp.auth.users or lists.secret',
+  );
 }
 
 type PortConfig<K extends SettingKey> = Loaded<Pick<MailSettings, 'smtpPorts' | K>>;
@@ -159,8 +165,11 @@ function checkPortsUnique({ values, origins, problems }: PortConfig<'smtpPort'>)
 function checkSubmissionHasUsers({ values, origins, problems }: LoadedConfig): void {
   const port = values.smtpPorts.find(({ purpose }) => isSubmission(purpose))?.port;
   const { label } = origins.smtpPorts;
-  if (port !== undefined && values.authUsers.length === 0) {
-    problems.add(label, `submission port ${port} has no users; expected smtp.auth.users as well`);
+  if (port !== undefined && values.authUsers.length + values.listSecrets.length === 0) {
+    problems.add(
+      label,
+      `submission port ${port} has no users; expected smtp.auth.users or lists.secret`,
+    );
   }
 }
 
@@ -174,9 +183,14 @@ function checkImplicitTls({ values, origins, problems }: PortConfig<'tlsCert'>):
 }
 
 function checkLoginsHaveTls({ values, origins, problems }: LoadedConfig): void {
-  if (values.authUsers.length === 0 || values.tlsCert !== null || values.authInsecure) return;
+  if (values.tlsCert !== null || values.authInsecure) return;
+  // lists.secret alone may be meant for DKIM keys only.
+  const needsLogins =
+    values.authRequired || values.smtpPorts.some(({ purpose }) => isSubmission(purpose));
+  const source = needsLogins && values.authUsers.length === 0 ? 'listSecrets' : 'authUsers';
+  if (values[source].length === 0) return;
   const expectation = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
-  problems.add(origins.authUsers.label, `logins need TLS; expected ${expectation}`);
+  problems.add(origins[source].label, `logins need TLS; expected ${expectation}`);
 }
 
 function uniqueLimits({ values, origins, problems }: Loaded<Pick<MailSettings, 'limits'>>): void {

@@ -329,12 +329,29 @@ export interface SharedMailSettings {
      * Extra time that shutdown waits for replies to messages that were sent in full. Default: 40s
      */
     readonly drain_timeout?: Duration | undefined;
+    /** This node's addresses outside NAT, for helios-cli smtp domains check. */
+    readonly public_addresses?: Texts | undefined;
     /** A file with next_hop.password. */
     readonly password_file?: string | undefined;
     /** A file with next_hop.logins. */
     readonly logins_file?: string | undefined;
     /** A file with next_hop.oauth. */
     readonly oauth_file?: string | undefined;
+  };
+  readonly lists?: {
+    /** Enables and decrypts the logins and DKIM keys in the store; list several during rotation. */
+    readonly secret?: Texts | undefined;
+    /** A file with lists.secret. */
+    readonly secret_file?: string | undefined;
+  };
+  readonly suppressions?: {
+    /**
+     * Refuse suppressed recipients, and suppress those that a next hop reports as unknown. Default:
+     * false
+     */
+    readonly enabled?: boolean | undefined;
+    /** How long a bounce suppresses its recipient. Default: 720h */
+    readonly max_age?: Duration | undefined;
   };
   readonly history?: {
     /** Record what happens to each message. Default: true */

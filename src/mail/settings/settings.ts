@@ -40,6 +40,7 @@ import { listedRecipient } from '../recipients/recipient-table.js';
 import { deliverySettings } from './delivery-settings.js';
 import { historySettings } from './history-settings.js';
 import { legacySettings } from './legacy-settings.js';
+import { listSettings } from './list-settings.js';
 import { portKind } from './ports.js';
 import { rewriteSettings } from './rewrite-settings.js';
 import { tableFile } from './table-file.js';
@@ -550,6 +551,7 @@ export const mailSettings = {
     '40s',
     'extra time that shutdown waits for replies to messages that were sent in full',
   ),
+  ...listSettings,
   ...historySettings,
   metricsHost: setting('metrics.host', host(), '127.0.0.1', 'address of the HTTP listener'),
   metricsPort: setting(

@@ -95,7 +95,11 @@ export class ProductionSite {
       edit(`${id}/etc/atlasd.yaml`, /^ {2}raft:$/m, '$&\n    election_timeout: 1s');
     }
     const mail = 'mail-1/etc/smtp.yaml';
-    edit(mail, /^# next_hop.*/m, `next_hop: { host: ${WORKSTATION}, port: 2500 }`);
+    edit(
+      mail,
+      /^# next_hop.*/m,
+      `next_hop: { host: ${WORKSTATION}, port: 2500, dns: [${WORKSTATION}] }`,
+    );
     edit(mail, /^store:/m, 'queue: { lease: 10s, commit_timeout: 30s }\n$&\n  command_timeout: 3s');
   }
 

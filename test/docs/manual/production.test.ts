@@ -1,6 +1,7 @@
 // Deploys a cluster with `helios-cli init`, and runs the manual's runbooks on it under load.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { hasPrograms } from '../../harness/programs.js';
 import { testDeployChanges } from './deploy-changes.js';
 import { testDeployFaults } from './deploy-faults.js';
 import {
@@ -13,6 +14,7 @@ import {
   STORE_HOSTS,
 } from './production-site.js';
 import { testRestoreRunbooks } from './restore-runbooks.js';
+import { runListsPage } from './shared-lists-page.js';
 
 const TIMEOUT_MS = 240_000;
 const SEND_MAIL = 'node $SITE/node_modules/helios-atlas/examples/send-mail.mjs';
@@ -62,6 +64,10 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
     await site.until(`on-host ${MAIL_HOST} ${SEND_MAIL} 127.0.0.1:25`, /answered: 250/);
     await site.until('cat mailbox/*', /Hello from Helios/);
     expect(await site.run(`! ${SEND_MAIL} ${MAIL_HOST}:25`)).toContain('Relay access denied');
+  });
+
+  it.skipIf(!hasPrograms('dkimverify'))('signs the mail of a shared login', async () => {
+    await runListsPage(site, [`${MAIL_HOST}:25`], 'mailbox');
   });
 
   it('confines the mail user to the mail keys', async () => {

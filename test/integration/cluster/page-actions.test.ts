@@ -240,6 +240,16 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
     cli: (id) => ['smtp', 'remove', id],
     seen: nodeStates,
   },
+  removeSuppression: {
+    users: BY_USER,
+    given: async () => {
+      await jsonAt(daemon, 'smtp', 'suppressions', 'add', 'a/b+c@example.net');
+      return 'a/b+c@example.net';
+    },
+    input: (address) => ({ address }),
+    cli: (address) => ['smtp', 'suppressions', 'remove', address],
+    seen: async () => (await jsonAt<{ total: number }>(daemon, 'smtp', 'suppressions')).total,
+  },
   retryMail: changeMail('retry', deferredMail),
   holdMail: changeMail('hold', deferredMail),
   releaseMail: changeMail('release', heldMail),

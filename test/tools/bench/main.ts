@@ -23,6 +23,7 @@ import { compileLoad } from './load-client.js';
 import { loading } from './loading.js';
 import { mailCosts } from './mail-costs.js';
 import { mailHistory } from './mail-history.js';
+import { mailLists } from './mail-lists.js';
 import { memory } from './memory.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
@@ -58,6 +59,11 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
+  lists: {
+    about: 'cost of the shared logins, domains and suppressions',
+    run: mailLists,
+    baseline: 'reference',
+  },
   history: {
     about: 'cost and search time of the mail history',
     run: mailHistory,

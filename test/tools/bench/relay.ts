@@ -24,6 +24,8 @@ interface MessageSize {
 export interface Relay {
   readonly store: Target;
   readonly node: Daemon;
+  /** The AUTH command of the clients. */
+  readonly login?: string;
 }
 
 const SIZES: Readonly<Record<string, MessageSize>> = {
@@ -82,11 +84,11 @@ export async function prepareNode(
   const config = {
     // A stall of the machine must not abort the run.
     store: { url: `valkey://127.0.0.1:${store.port}`, command_timeout: '30s' },
-    smtp: { host: '127.0.0.1', port },
     metrics: { host: '127.0.0.1', port: 0 },
     // The default of 100 connections per minute would refuse the later rounds.
     limits: [{ name: 'ip', of: 'connections', by: 'client', max: 10_000, per: '1m' }],
     ...sections,
+    smtp: { host: '127.0.0.1', port, ...(sections as { smtp?: object }).smtp },
   };
   writeFileSync(`${dataDir}.yaml`, JSON.stringify(config));
   return new Daemon(
@@ -100,7 +102,7 @@ export async function prepareNode(
 }
 
 export async function measureRelay(
-  { store, node }: Relay,
+  { store, node, login }: Relay,
   sink: CountingSink,
   { bytes, messages }: Pick<MessageSize, 'bytes' | 'messages'>,
 ): Promise<{ rate: number; storeMs: number; nodeMs: number }> {
@@ -110,7 +112,7 @@ export async function measureRelay(
   const nodeBefore = cpuMs([node]);
   const startedAt = performance.now();
   await Promise.all(
-    Array.from({ length: CLIENTS }, () => submit(node.port, data, messages / CLIENTS)),
+    Array.from({ length: CLIENTS }, () => submit(node.port, data, messages / CLIENTS, login)),
   );
   await eventually('all messages arrive', () => sink.messages >= expected, DRAIN_MS_MAX);
   return {
@@ -120,12 +122,13 @@ export async function measureRelay(
   };
 }
 
-async function submit(port: number, data: string, count: number): Promise<void> {
+async function submit(port: number, data: string, count: number, login?: string): Promise<void> {
   const transaction = ['MAIL FROM:<ann@example.org>', 'RCPT TO:<bob@example.net>', 'DATA', data];
   const client = SmtpClient.open(port);
   try {
     requireSuccess(await client.reply());
     requireSuccess(await client.say('EHLO client.test'));
+    if (login !== undefined) requireSuccess(await client.say(login));
     for (let sent = 0; sent < count; sent += 1) {
       for (const line of transaction) requireSuccess(await client.say(line));
     }

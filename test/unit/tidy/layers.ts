@@ -44,11 +44,12 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   gateway: `client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
-    mail/history/history-api diagnostics
+    mail/history/history-api mail/history/query mail/lists/summaries
+    mail/lists/suppression-store diagnostics
     service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/inspection base/rebalance-status gateway/api-types mail/history/history-types
-    mail/queue/mail-entry`,
+    mail/queue/mail-entry mail/lists/list-types`,
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
@@ -123,6 +124,7 @@ const MAIL_PARTS = [
   /^deliver\/scheduling\//,
   /^deliver\/[\w-]+\.ts/,
   /^recipients\//,
+  /^lists\//,
   /^settings\//,
   /^receive\//,
   /^status\//,

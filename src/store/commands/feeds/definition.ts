@@ -2,7 +2,7 @@
 // level.
 
 import { keySlot } from '../../../base/key-slot.js';
-import { isReservedKey } from '../reserved-keys.js';
+import { isPlaintextReservedKey } from '../reserved-keys.js';
 
 /** Snapshots and slot migrations store these field names. */
 export interface FeedDefinition {
@@ -38,7 +38,7 @@ export function fieldBytesMax({ maxBytes }: FeedDefinition): number {
 export function definitionProblem(definition: FeedDefinition): string | null {
   const { stream, prefix, events, maxBytes, valueBytes } = definition;
   if (stream.length > NAME_BYTES_MAX) return `the key is longer than ${NAME_BYTES_MAX} bytes`;
-  if (isReservedKey(stream)) return 'a reserved key cannot be the stream of a feed';
+  if (isPlaintextReservedKey(stream)) return 'a reserved key cannot be the stream of a feed';
   if (prefix.length > NAME_BYTES_MAX) return `PREFIX is longer than ${NAME_BYTES_MAX} bytes`;
   if (prefix.endsWith('*')) return "PREFIX is not a pattern: omit the '*'";
   if (!/^[Ag$lshztxen]{1,11}$/.test(events)) {

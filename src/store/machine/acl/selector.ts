@@ -6,7 +6,7 @@ import { globMatches } from '../../../base/glob.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
-import { isReservedKey } from '../../commands/reserved-keys.js';
+import type { KeyPredicate } from '../../commands/reserved-keys.js';
 import { type Args, CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
 
 const READ = 1;
@@ -114,15 +114,15 @@ export class Selector {
     return command !== undefined && this.#allows(command, []);
   }
 
-  denial(command: Command, args: Args, guardsOwnKeys: boolean, db: number): Denial | null {
+  denial(command: Command, args: Args, isReserved: KeyPredicate, db: number): Denial | null {
     if (!this.#allows(command, args)) return COMMAND_DENIED;
     if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
       return { reason: 'database', at: 0 };
     }
-    const guards = guardsOwnKeys && args.some(isReservedKey) && !this.#canManageUsers;
+    const guards = args.some(isReserved) && !this.#canManageUsers;
     if ((this.#keyPatterns !== null || guards) && command.keys.length > 0) {
       for (const { at, use } of keysOf(command.keys, args)) {
-        const mustBeNamed = guards && isReservedKey(args[at]!);
+        const mustBeNamed = guards && isReserved(args[at]!);
         if (!this.#allowsKey(args[at]!, rightsFor(use), mustBeNamed)) return { reason: 'key', at };
       }
     }

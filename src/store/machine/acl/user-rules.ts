@@ -2,7 +2,7 @@
 // which makes the command atomic.
 
 import type { Catalogue } from '../../commands/catalogue.js';
-import { isReservedKey } from '../../commands/reserved-keys.js';
+import { isReservedKey, type KeyPredicate } from '../../commands/reserved-keys.js';
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import { Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
 
@@ -62,11 +62,11 @@ export class UserRules {
     return [this.#rootSelector, ...this.#extraSelectors];
   }
 
-  /** Null if unrestricted. With `guardsOwnKeys`, reserved keys need an explicit pattern. */
-  permissionsOf(userName: string, guardsOwnKeys = true): Permissions | null {
+  /** Null if unrestricted. Reserved keys need an explicit pattern. */
+  permissionsOf(userName: string, isReserved: KeyPredicate = isReservedKey): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;
-    return new RestrictedPermissions(userName, selectors, this.#catalogue, guardsOwnKeys);
+    return new RestrictedPermissions(userName, selectors, this.#catalogue, isReserved);
   }
 
   /** Applies a rule at a feature level. Returns an error message, or null. */
@@ -152,25 +152,25 @@ class RestrictedPermissions implements Permissions {
   readonly userName: string;
   readonly #selectors: readonly Selector[];
   readonly #catalogue: Catalogue;
-  readonly #guardsReservedKeys: boolean;
+  readonly #isReserved: KeyPredicate;
 
   constructor(
     userName: string,
     selectors: readonly Selector[],
     catalogue: Catalogue,
-    guardsOwnKeys: boolean,
+    isReserved: KeyPredicate,
   ) {
     this.userName = userName;
     this.#selectors = selectors;
     this.#catalogue = catalogue;
-    this.#guardsReservedKeys = guardsOwnKeys;
+    this.#isReserved = isReserved;
   }
 
   /** Like Redis, reports the most specific denial among the selectors. */
   denial(command: Command, args: readonly string[], db = 0): Denial | null {
     let found: Denial | null = null;
     for (const selector of this.#selectors) {
-      const denial = selector.denial(command, args, this.#guardsReservedKeys, db);
+      const denial = selector.denial(command, args, this.#isReserved, db);
       if (denial === null) return null;
       if (found === null || isMoreSpecific(denial, found)) found = denial;
     }
@@ -190,13 +190,12 @@ class RestrictedPermissions implements Permissions {
     if (command === null) return false;
     return this.#selectors.some(
       (each) =>
-        each.readsPrefix(prefix) &&
-        each.denial(command, args, this.#guardsReservedKeys, db) === null,
+        each.readsPrefix(prefix) && each.denial(command, args, this.#isReserved, db) === null,
     );
   }
 
   hides(key: string): boolean {
-    return this.#guardsReservedKeys && isReservedKey(key);
+    return this.#isReserved(key);
   }
 }
 

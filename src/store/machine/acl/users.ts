@@ -5,9 +5,11 @@ import {
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
   RESERVED_KEYS_LEVEL,
+  SEALED_LISTS_LEVEL,
 } from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
+import { isPlaintextReservedKey } from '../../commands/reserved-keys.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { RevokedLogins, type RevokedLoginsDump } from './revoked-logins.js';
@@ -71,6 +73,8 @@ export class User {
   permissions: Permissions | null = null;
   /** The permissions that `apply` uses below RESERVED_KEYS_LEVEL. */
   #legacyPermissions: Permissions | null = null;
+  /** The permissions that `apply` uses from there until SEALED_LISTS_LEVEL. */
+  #permissionsBeforeLists: Permissions | null = null;
   deleted = false;
   readonly endedLogins = new RevokedLogins();
   /** The length of the name and of the rules as text. */
@@ -87,13 +91,15 @@ export class User {
   setRules(rules: UserRules): void {
     this.rules = rules;
     this.permissions = rules.permissionsOf(this.name);
-    this.#legacyPermissions = rules.permissionsOf(this.name, false);
+    this.#legacyPermissions = rules.permissionsOf(this.name, () => false);
+    this.#permissionsBeforeLists = rules.permissionsOf(this.name, isPlaintextReservedKey);
     this.bytes = this.name.length + String(rules).length;
   }
 
   /** The permissions that `apply` uses at this feature level. */
   permissionsAt(level: number): Permissions | null {
-    return level < RESERVED_KEYS_LEVEL ? this.#legacyPermissions : this.permissions;
+    if (level >= SEALED_LISTS_LEVEL) return this.permissions;
+    return level < RESERVED_KEYS_LEVEL ? this.#legacyPermissions : this.#permissionsBeforeLists;
   }
 
   remove(): void {

@@ -1,7 +1,7 @@
 // Finds the feeds of one database by key. Every write asks, so this is a trie: a lookup neither
 // hashes nor copies the key, and its cost does not depend on the number of feeds.
 
-import { isReservedKey } from '../../commands/reserved-keys.js';
+import { isPlaintextReservedKey } from '../../commands/reserved-keys.js';
 import type { ChangeFeed } from './feed.js';
 
 export const NO_FEEDS: readonly ChangeFeed[] = [];
@@ -64,7 +64,9 @@ export class FeedIndex {
       node = child;
     }
     const { feeds } = node;
-    return feeds === NO_FEEDS || isReservedKey(key) || this.ownerOf(key) ? NO_FEEDS : feeds;
+    return feeds === NO_FEEDS || isPlaintextReservedKey(key) || this.ownerOf(key)
+      ? NO_FEEDS
+      : feeds;
   }
 }
 

@@ -58,8 +58,12 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     const { passwords } = JSON.parse(all['private/state.json']!);
     expect(holders(passwords.default)).toEqual(['admin/profile.yaml', 'private/state.json']);
     expect(holders(passwords.smtp)).toEqual(['mail-1/etc/store.url', 'private/state.json']);
+    expect(holders(all['admin/lists.secret'])).toEqual([
+      'admin/lists.secret',
+      'mail-1/etc/lists.secret',
+    ]);
     for (const name of Object.keys(all)) {
-      if (/\.(?:key|secret)$/.test(name)) expect(holders(all[name])).toEqual([name]);
+      if (/\.key$|cluster\.secret$/.test(name)) expect(holders(all[name])).toEqual([name]);
       expect(statSync(pathOf(name)).mode & 0o077).toBe(0);
     }
     expect(parse(all['node-1/etc/atlasd.yaml']!).atlas.raft).not.toHaveProperty('tls_ca_file');
@@ -185,6 +189,6 @@ it.each(['url: "valkey://:secret@a', 'secret', '', 'url: secret', '{ url: "valke
     writeFileSync(pathOf('profile'), text);
     const { error } = await cli(['--profile', pathOf('profile'), 'status']);
     expect(error).toMatch(/^helios-cli: profile .*(?:invalid YAML|expected)/);
-    expect(error).not.toContain('secret');
+    expect(error).not.toMatch(/\bsecret/);
   },
 );

@@ -40,6 +40,15 @@ describe('the shared key of the mail proxies', () => {
   });
 });
 
+it('reserves the sealed mail lists in apply only from feature level 6', () => {
+  const users = new Users(allCommands);
+  users.set('ann', [...ROLE_ACL_RULES.user], 1);
+  const args = ['DEL', 'acme:{cluster}:lists:sealed'];
+  const denialAt = (level: number) =>
+    users.find('ann')!.permissionsAt(level)!.denial(allCommands.find(args)!, args);
+  expect([2, 5, 6].map(denialAt)).toEqual([null, null, { reason: 'key', at: 1 }]);
+});
+
 describe('a server', () => {
   let gateway: TestGateway;
   beforeAll(async () => {

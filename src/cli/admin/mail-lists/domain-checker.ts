@@ -1,0 +1,146 @@
+// Runs the DNS checks of a sending domain for all mail nodes, since any node may deliver its mail.
+
+import type { Resolver } from 'node:dns/promises';
+import {
+  checkDkim,
+  checkDmarc,
+  dnsCheck,
+  type RecordVerdict,
+} from '../../../mail/lists/dns-records.js';
+import { listFactsOf } from '../../../mail/lists/followers.js';
+import type { DnsCheck, PublicDkimKey, SendingDomain } from '../../../mail/lists/list-types.js';
+import {
+  addressesFor,
+  readSendingProfile,
+  type SendingAddress,
+  type SendingProfile,
+} from '../../../mail/lists/sending-profile.js';
+import { ptrVerdict, spfVerdict } from './address-checks.js';
+import type { ListAccess } from './list-access.js';
+
+export interface SendingNode {
+  readonly id: string;
+  readonly hasSecret: boolean;
+  /** Null if the node has not published it. */
+  readonly profile: SendingProfile | null;
+}
+
+const NO_PROFILE = 'its keys and addresses are unknown; it needs version 0.6.0, or a reload';
+const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
+
+export function sendingNodes({ store, namespace, nodes }: ListAccess): Promise<SendingNode[]> {
+  return Promise.all(
+    nodes.map(async (node) => {
+      const facts = listFactsOf(node);
+      const profile = facts && (await readSendingProfile(store, namespace, facts.profile));
+      return { id: node.id, hasSecret: Boolean(facts?.secrets.length), profile };
+    }),
+  );
+}
+
+/** The known addresses from which the nodes deliver a domain's mail directly. */
+export function publicAddresses(nodes: readonly SendingNode[], domain: string): string[] {
+  const all = nodes.flatMap(({ profile }) => (profile ? addressesFor(profile, domain) : []));
+  return [...new Set(all.map(({ address }) => address))].filter(Boolean);
+}
+
+export class DomainChecker {
+  readonly #resolver: Resolver;
+  readonly #nodes: readonly SendingNode[];
+  readonly #stored: ReadonlyMap<string, SendingDomain>;
+  readonly #ptrVerdicts = new Map<string, Promise<RecordVerdict>>();
+
+  constructor(resolver: Resolver, nodes: readonly SendingNode[], stored: readonly SendingDomain[]) {
+    this.#resolver = resolver;
+    this.#nodes = nodes;
+    this.#stored = new Map(stored.map((domain) => [domain.name, domain]));
+  }
+
+  /** The domains that have a key in the store or in any node's files. */
+  get domains(): string[] {
+    const fileKeys = this.#nodes.flatMap(({ profile }) => profile?.keys ?? []);
+    return [...new Set([...this.#stored.keys(), ...fileKeys.map(({ domain }) => domain)])].sort();
+  }
+
+  check(domain: string): Promise<DnsCheck[]> {
+    return Promise.all([
+      ...this.#checkKeys(domain),
+      checkDmarc(this.#resolver, domain),
+      ...this.#checkAddresses(domain),
+    ]);
+  }
+
+  #checkKeys(domain: string): (DnsCheck | Promise<DnsCheck>)[] {
+    const keys = this.#keysFor(domain, [], true);
+    const unsigned: string[] = [];
+    for (const { id, profile, hasSecret } of this.#nodes) {
+      if (profile === null) continue;
+      const own = this.#keysFor(domain, profile.keys, hasSecret);
+      if (own.length === 0) unsigned.push(id);
+      keys.push(...own);
+    }
+    if (keys.length === 0)
+      return [note('DKIM', domain, 'missing', 'there is no key; "smtp domains add" creates one')];
+    const distinct = new Map(keys.map((key) => [key.domain + key.selector + key.publicKey, key]));
+    return [
+      ...[...distinct.values()].map((key) => checkDkim(this.#resolver, key.domain, key)),
+      ...unsigned.map((id) =>
+        note('DKIM', id, 'missing', 'this node has no key; check its lists.secret and dkim.keys'),
+      ),
+    ];
+  }
+
+  /** As on a node, files take precedence, and a parent's keys sign for a domain that has none. */
+  #keysFor(
+    name: string,
+    fileKeys: SendingProfile['keys'],
+    hasSecret: boolean,
+  ): (PublicDkimKey & { domain: string })[] {
+    const labels = name.split('.');
+    for (const domain of labels.map((_, at) => labels.slice(at).join('.'))) {
+      const inFiles = fileKeys.filter((key) => key.domain === domain);
+      if (inFiles.length > 0) return inFiles;
+      const stored = hasSecret ? this.#stored.get(domain) : undefined;
+      if (stored === undefined) continue;
+      return stored.keys
+        .filter(({ state }) => state !== 'retired')
+        .map((key) => ({ ...key, domain }));
+    }
+    return [];
+  }
+
+  #checkAddresses(domain: string): (DnsCheck | Promise<DnsCheck>)[] {
+    if (this.#nodes.length === 0)
+      return [note('SPF', domain, 'unchecked', 'no mail node is running')];
+    const all = publicAddresses(this.#nodes, domain);
+    const checks: (DnsCheck | Promise<DnsCheck>)[] = [];
+    for (const { id, profile } of this.#nodes) {
+      if (profile === null) checks.push(note('SPF', id, 'unchecked', NO_PROFILE));
+      for (const from of profile === null ? [] : addressesFor(profile, domain)) {
+        if (from.address === '') {
+          checks.push(note('SPF', id, 'unchecked', NO_ADDRESS));
+          continue;
+        }
+        const subject = `${id} ${from.address}`;
+        checks.push(dnsCheck('SPF', subject, spfVerdict(this.#resolver, domain, from, all)));
+        checks.push(dnsCheck('PTR', subject, this.#cachedPtrVerdict(from)));
+      }
+    }
+    return checks;
+  }
+
+  #cachedPtrVerdict(from: SendingAddress): Promise<RecordVerdict> {
+    const key = `${from.address} ${from.helo}`;
+    if (!this.#ptrVerdicts.has(key)) this.#ptrVerdicts.set(key, ptrVerdict(this.#resolver, from));
+    return this.#ptrVerdicts.get(key)!;
+  }
+}
+
+function note(
+  record: DnsCheck['record'],
+  subject: string,
+  status: DnsCheck['status'],
+  detail: string,
+): DnsCheck {
+  return { record, subject, status, detail, publish: '' };
+}

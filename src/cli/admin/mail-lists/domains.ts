@@ -1,0 +1,271 @@
+// `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
+
+import { isIP } from 'node:net';
+import { InvalidArgumentError } from 'commander';
+import { actionText } from '../../../base/audit-text.js';
+import { reasonOf } from '../../../base/errors.js';
+import { Semaphore } from '../../../base/semaphore.js';
+import { InvalidValue } from '../../../config/problem.js';
+import { parseDomainEntry } from '../../../mail/address/domains.js';
+import {
+  createResolver,
+  dkimRecord,
+  dmarcRecord,
+  txtLine,
+} from '../../../mail/lists/dns-records.js';
+import { generateDkimKey, keyInState, summarizeDomain } from '../../../mail/lists/domain-record.js';
+import { activateKey } from '../../../mail/lists/key-activation.js';
+import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/lists/list-types.js';
+import { ListSummaries } from '../../../mail/lists/summaries.js';
+import { mailSettings } from '../../../mail/settings/settings.js';
+import { CliError } from '../errors.js';
+import { NAMESPACE } from '../mail-nodes.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { table } from '../table.js';
+import { spfValue } from './address-checks.js';
+import { DomainChecker, publicAddresses, sendingNodes } from './domain-checker.js';
+import {
+  type ListAccess,
+  type ListFlags,
+  NO_SECRET,
+  openForChange,
+  openLists,
+  timeText,
+} from './list-access.js';
+
+const CONCURRENT_CHECKS = 8;
+/** Leaves room for the selector within the 253 characters of a DNS name. */
+const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;
+const KEEP_RECORD = 'Keep the old DNS record until the mail that is already signed is delivered.';
+
+export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
+  {
+    name: 'smtp domains list',
+    args: '',
+    help: 'list the stored domains and their keys',
+    options: [NAMESPACE],
+    run: (session, _, given) => listDomains(session, given),
+  },
+  change('add', 'create a DKIM key, and print the DNS records', addDomain),
+  change('rotate', 'create a key that takes over once DNS shows it', rotateKey),
+  change('remove', 'delete a domain and its keys', removeDomain),
+  {
+    name: 'smtp domains check',
+    args: '[domain...]',
+    help: 'check DKIM, DMARC, SPF and reverse DNS',
+    options: [
+      {
+        flags: '--dns <servers>',
+        help: 'DNS servers to ask: address[:port],...',
+        read: parseServers,
+      },
+      NAMESPACE,
+    ],
+    run: checkDomains,
+  },
+];
+
+function change(
+  verb: string,
+  help: string,
+  run: (session: CliSession, domain: string, given: ListFlags) => Promise<Answer>,
+): Subcommand {
+  return {
+    name: `smtp domains ${verb}`,
+    args: '<domain>',
+    help,
+    options: [NAMESPACE],
+    audit: ([name], given) => actionText(`${verb} mail domain ${name}`, given),
+    run: async (session, [name = ''], given) => run(session, parseDomain(name), given),
+  };
+}
+
+function parseDomain(text: string): string {
+  const domain = parseDomainEntry(text.trim().replace(/^@|\.$/g, '')) ?? '';
+  if (DOMAIN_NAME.test(domain) && isIP(domain) === 0) return domain;
+  throw new CliError(`"${text}" is not a domain; expected a name such as example.org`);
+}
+
+function parseServers(text: string): readonly string[] {
+  const servers = mailSettings.nextHopDns.kind.parse(text);
+  if (servers instanceof InvalidValue) throw new InvalidArgumentError(servers.what);
+  return servers;
+}
+
+function noSuchDomain(name: string): CliError {
+  return new CliError(`there is no stored domain ${name}; "smtp domains" lists them`);
+}
+
+async function readDomains({ store, namespace, sealed }: ListAccess) {
+  const domains: SendingDomain[] = [];
+  const unreadable: string[] = [];
+  if (sealed === null) {
+    domains.push(...(await new ListSummaries(store, namespace).domains({})).items);
+    return { domains, unreadable };
+  }
+  for (const [name, record] of await sealed.read('domain', (await sealed.allFields()).sort())) {
+    if (record === 'unreadable') unreadable.push(name);
+    else domains.push(summarizeDomain(record));
+  }
+  return { domains, unreadable };
+}
+
+async function listDomains(session: CliSession, given: ListFlags): Promise<Answer> {
+  const access = await openLists(session, given);
+  const { domains: stored, unreadable } = await readDomains(access);
+  const summaries = new ListSummaries(access.store, access.namespace);
+  const reports = await summaries.reports(stored.map(({ name }) => name));
+  const domains = stored.map((domain, at) => ({ ...domain, dns: reports[at] ?? null }));
+  const rows = [
+    ...domains.flatMap(({ name, keys, dns }) =>
+      keys.map((key) => [name, key.selector, key.state, timeText(key.since), reportText(dns)]),
+    ),
+    ...unreadable.map((name) => [name, '-', 'unreadable']),
+  ];
+  const heading = ['DOMAIN', 'SELECTOR', 'STATE', 'SINCE', 'LAST DNS CHECK'];
+  const lines = rows.length === 0 ? ['There are no stored domains.'] : table(heading, rows);
+  return { lines, data: { domains, unreadable } };
+}
+
+function reportText(report: DnsReport | null): string {
+  if (report === null) return '-';
+  const failed = report.checks.filter(({ status }) => status !== 'ok');
+  const texts = new Set(failed.map(({ record, status }) => `${record} ${status}`));
+  return `${timeText(report.at)} ${[...texts].join(', ') || 'ok'}`;
+}
+
+async function addDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
+  const access = await openForChange(session, given);
+  const addresses = publicAddresses(await sendingNodes(access), name);
+  const key = await generateDkimKey(Date.now());
+  await access.sealed.update(
+    'domain',
+    name,
+    (existing) => {
+      if (existing === null) return { name, keys: [key] };
+      throw new CliError(`${name} already exists; "smtp domains check" prints missing records`);
+    },
+    access.secretId,
+  );
+  const dkim = dkimRecord(name, key);
+  const others = [dmarcRecord(name)];
+  if (addresses.length > 0) others.push({ name, value: spfValue(addresses) });
+  return {
+    lines: [
+      `Added ${name}. The nodes sign its mail once DNS shows this record:`,
+      txtLine(dkim.name, dkim.value),
+      '',
+      'Also publish the following, unless the domain already has such a record:',
+      ...others.map((record) => txtLine(record.name, record.value)),
+      '',
+      `Then run: helios-cli smtp domains check ${name}`,
+    ],
+    data: { name, records: [dkim, ...others].map((record) => ({ type: 'TXT', ...record })) },
+  };
+}
+
+async function rotateKey(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
+  const { sealed } = await openForChange(session, given);
+  const fresh = await generateDkimKey(Date.now());
+  let key = fresh;
+  await sealed.update('domain', name, (domain) => {
+    if (domain === null) throw noSuchDomain(name);
+    // The record of a pending key may already be on its way into DNS.
+    key = keyInState(domain, 'pending') ?? fresh;
+    return key === fresh ? { ...domain, keys: [fresh, ...domain.keys] } : domain;
+  });
+  const record = dkimRecord(name, key);
+  return {
+    lines: [
+      `The nodes switch to the ${key === fresh ? 'new' : 'pending'} key once DNS shows this record:`,
+      txtLine(record.name, record.value),
+      KEEP_RECORD,
+    ],
+    data: { name, records: [{ type: 'TXT', ...record }] },
+  };
+}
+
+async function removeDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
+  const { sealed } = await openForChange(session, given);
+  if (!(await sealed.remove('domain', name))) throw noSuchDomain(name);
+  return { lines: [`Removed ${name}.`, KEEP_RECORD], data: 'OK' };
+}
+
+async function checkDomains(
+  session: CliSession,
+  args: readonly string[],
+  given: ListFlags,
+): Promise<Answer> {
+  const wanted = args.map(parseDomain);
+  const access = await openLists(session, given);
+  const { domains: stored, unreadable } = await readDomains(access);
+  // A forged summary would make the operator publish somebody else's key.
+  if (access.sealed === null && stored.length > 0) throw new CliError(NO_SECRET);
+  const broken = unreadable.filter((name) => wanted.length === 0 || wanted.includes(name));
+  const resolver = createResolver((given.dns ?? []) as string[]);
+  const checker = new DomainChecker(resolver, await sendingNodes(access), stored);
+  const names = (wanted.length > 0 ? wanted : checker.domains).filter(
+    (one) => !broken.includes(one),
+  );
+  if (names.length + broken.length === 0)
+    throw new CliError('no domain has a DKIM key; name a domain, or run "smtp domains add"');
+  const semaphore = new Semaphore(CONCURRENT_CHECKS);
+  const checkOne = async (name: string) => {
+    const checks = await checker.check(name);
+    const domain = stored.find((each) => each.name === name);
+    const notes = domain === undefined ? [] : await recordResult(access, domain, checks);
+    return { name, checks, notes };
+  };
+  const domains = await Promise.all(names.map((name) => semaphore.take(() => checkOne(name))));
+  return {
+    lines: [
+      ...domains.flatMap(({ name, checks, notes }) => [name, ...checkLines(checks), ...notes]),
+      ...broken.map((name) => `${name}: lists.secret cannot decrypt its keys`),
+    ],
+    data: { domains, unreadable: broken },
+    status: broken.length > 0 ? STATUS.failed : statusOf(domains.flatMap(({ checks }) => checks)),
+  };
+}
+
+/** Activates a pending key that DNS shows, and saves the result for the dashboard. */
+async function recordResult(
+  { store, namespace, sealed }: ListAccess,
+  domain: SendingDomain,
+  checks: readonly DnsCheck[],
+): Promise<string[]> {
+  const notes: string[] = [];
+  const key = keyInState(domain, 'pending');
+  const check = key && checks.find(({ subject }) => subject === dkimRecord(domain.name, key).name);
+  if (key !== undefined && sealed !== null && check?.status === 'ok') {
+    await activateKey({ store, sealed }, domain.name, key.selector, Date.now());
+    notes.push(`The key ${key.selector} is now active.`);
+  }
+  await new ListSummaries(store, namespace)
+    .saveReport(domain.name, { at: Date.now(), checks })
+    .catch((error: unknown) => notes.push(`This result was not saved: ${reasonOf(error)}`));
+  return notes;
+}
+
+function checkLines(checks: readonly DnsCheck[]): string[] {
+  const rows = checks.map(({ record, status, subject, detail }) => [
+    record,
+    status,
+    subject,
+    detail,
+  ]);
+  const lines = table(['RECORD', 'STATUS', 'FOR', ''], rows);
+  if (!checks.some(({ record }) => record === 'SPF'))
+    lines.push('A smarthost delivers this mail, so SPF and reverse DNS were not checked.');
+  const records = [...new Set(checks.map(({ publish }) => publish))].filter(Boolean);
+  return [
+    ...lines.map((line) => `  ${line}`),
+    ...(records.length > 0 ? ['Publish:'] : []),
+    ...records,
+  ];
+}
+
+function statusOf(checks: readonly DnsCheck[]): number {
+  if (checks.some(({ status }) => status === 'missing' || status === 'wrong')) return STATUS.failed;
+  return checks.every(({ status }) => status === 'ok') ? STATUS.done : STATUS.unknown;
+}

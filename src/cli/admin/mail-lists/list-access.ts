@@ -1,0 +1,83 @@
+// Opens the shared mail lists for a subcommand: the store, the secret, and the nodes that follow.
+
+import { readFileSync } from 'node:fs';
+import { reasonOf } from '../../../base/errors.js';
+import { asciiText } from '../../../base/text-encoding.js';
+import type { Store } from '../../../client/connection/store.js';
+import { lookAtCluster } from '../../../client/coordination/cluster.js';
+import type { ClusterNode } from '../../../client/coordination/view.js';
+import { InvalidValue } from '../../../config/problem.js';
+import { secretIdsOf } from '../../../mail/lists/followers.js';
+import { SealedStore } from '../../../mail/lists/sealed-store.js';
+import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
+import { CliError } from '../errors.js';
+import { mailKeyPrefix } from '../mail-nodes.js';
+import type { CliSession } from '../session.js';
+
+export type ListFlags = Readonly<Record<string, unknown>>;
+
+export interface ListAccess {
+  readonly store: Store;
+  readonly namespace: string;
+  readonly nodes: readonly ClusterNode[];
+  /** Null without the secret. */
+  readonly sealed: SealedStore | null;
+}
+
+export const NO_SECRET =
+  "this needs the mail nodes' lists.secret: set lists_secret_file in the profile, or " +
+  'LISTS_SECRET_FILE (data/lists.secret after npm start)';
+
+export async function openLists(session: CliSession, given: ListFlags): Promise<ListAccess> {
+  const sealer = readSealer(session);
+  const store = await session.store();
+  const namespace = mailKeyPrefix(given);
+  const { nodes } = await lookAtCluster(store, namespace);
+  return { store, namespace, nodes, sealed: sealer && new SealedStore(store, namespace, sealer) };
+}
+
+/**
+ * Picks the first secret that most nodes have, so that a change during a rotation locks nobody out.
+ * Warns of the nodes that will not follow the change.
+ */
+export async function openForChange(session: CliSession, given: ListFlags) {
+  const { sealed, ...access } = await openLists(session, given);
+  if (sealed === null) throw new CliError(NO_SECRET);
+  const running = access.nodes.filter(({ isRunning }) => isRunning);
+  const lacking = (id: string): ClusterNode[] =>
+    running.filter((node) => !secretIdsOf(node).includes(id));
+  const secretId = sealed.sealer.ids.sort((a, b) => lacking(a).length - lacking(b).length)[0]!;
+  const others = lacking(secretId);
+  if (others.length === running.length && others.some((node) => secretIdsOf(node).length > 0))
+    throw new CliError('no running mail node has this lists.secret; nothing was changed');
+  warnOfNodes(session, 'have an older version or lack this lists.secret', others);
+  return { ...access, sealed, secretId };
+}
+
+export function warnOfNodes(session: CliSession, why: string, nodes: readonly ClusterNode[]): void {
+  if (nodes.length === 0) return;
+  const names = nodes.map(({ id }) => id).join(', ');
+  session.terminal.error(`helios-cli: this has no effect on nodes that ${why}: ${names}`);
+}
+
+function readSealer({ variable, listsSecretFile }: CliSession): Sealer | null {
+  const file = listsSecretFile ?? variable('LISTS_SECRET_FILE');
+  const secrets = listSecrets.parse(file ? readSecretFile(file) : (variable('LISTS_SECRET') ?? ''));
+  const source = file || 'LISTS_SECRET';
+  if (secrets instanceof InvalidValue)
+    throw new CliError(`${source}: ${secrets.what}; expected ${listSecrets.expected}`);
+  if (file && secrets.length === 0) throw new CliError(`${source} is empty`);
+  return secrets.length === 0 ? null : new Sealer(secrets);
+}
+
+function readSecretFile(file: string): string {
+  try {
+    return asciiText(readFileSync(file));
+  } catch (error) {
+    throw new CliError(`cannot read the lists secret: ${reasonOf(error)}`);
+  }
+}
+
+export function timeText(ms: number | null): string {
+  return ms === null ? '-' : new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+}

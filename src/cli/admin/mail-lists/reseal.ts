@@ -1,0 +1,57 @@
+// `smtp reseal`: encrypts all logins and domains with the first secret, to rotate lists.secret.
+
+import { actionText } from '../../../base/audit-text.js';
+import { pluralize } from '../../../base/quantities.js';
+import { secretIdsOf } from '../../../mail/lists/followers.js';
+import { LIST_KINDS } from '../../../mail/lists/sealed-store.js';
+import { CliError } from '../errors.js';
+import { NAMESPACE } from '../mail-nodes.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { type ListFlags, openForChange } from './list-access.js';
+
+const CONCURRENT_WRITES = 16;
+
+export const RESEAL_SUBCOMMAND: Subcommand = {
+  name: 'smtp reseal',
+  args: '',
+  help: 'encrypt all logins and domains with the first lists.secret',
+  options: [NAMESPACE],
+  audit: (_, given) => actionText('reseal mail logins and domains', given),
+  run: (session, _, given) => reseal(session, given),
+};
+
+async function reseal(session: CliSession, given: ListFlags): Promise<Answer> {
+  const { sealed, nodes } = await openForChange(session, given);
+  const secretId = sealed.sealer.ids[0]!;
+  const behind = nodes.filter((node) => {
+    const ids = secretIdsOf(node);
+    return node.isRunning && ids.length > 0 && !ids.includes(secretId);
+  });
+  if (behind.length > 0) {
+    const names = behind.map(({ id }) => id).join(', ');
+    throw new CliError(`add the new secret to lists.secret and reload these nodes first: ${names}`);
+  }
+  let changed = 0;
+  const unreadable: string[] = [];
+  for (const kind of LIST_KINDS) {
+    const records = (await sealed.read(kind, await sealed.allFields())).entries();
+    const work = async (): Promise<void> => {
+      for (const [name, record] of records) {
+        if (record === 'unreadable') unreadable.push(`${kind} ${name}`);
+        else if (await sealed.update(kind, name, (same) => same, secretId)) changed += 1;
+      }
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_WRITES }, work));
+  }
+  const isDone = unreadable.length === 0;
+  return {
+    lines: [
+      `Resealed ${pluralize(changed, 'record')}.`,
+      ...unreadable.map((name) => `No secret decrypts the ${name}.`),
+      ...(isDone ? ['Only older backups still need the other secrets.'] : []),
+    ],
+    data: { changed, unreadable },
+    status: isDone ? STATUS.done : STATUS.failed,
+  };
+}

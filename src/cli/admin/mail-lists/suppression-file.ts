@@ -1,0 +1,138 @@
+// Reads suppressions from plain lists and from the CSV files of providers and spreadsheets, and
+// writes CSV.
+
+import { CsvError, parse } from 'csv-parse/sync';
+import { domainOf } from '../../../mail/address/domains.js';
+import { readPath } from '../../../mail/address/path.js';
+import type { LineWarning } from '../../../mail/list-file.js';
+import type { Suppression } from '../../../mail/lists/list-types.js';
+import { CliError } from '../errors.js';
+
+export interface SuppressionFile {
+  readonly entries: { readonly address: string; readonly reason: string }[];
+  readonly skipped: LineWarning[];
+}
+
+interface Columns {
+  /** -1 if no heading names the column. */
+  readonly address: number;
+  readonly reason: number;
+}
+
+/** Headings in lower case without punctuation, in order of preference. */
+const ADDRESS_HEADINGS = [
+  /^(?:recipient|rcpt|to)(?:e?mail)?(?:address)?$/,
+  /^e?mail(?:add?ress?e?)?$/,
+  /^address$/,
+];
+const REASON_HEADINGS = [/reason$/, /^(?:error|description|details?|comments?|notes?)$/];
+/** A spreadsheet would run a cell that begins like this as a formula. */
+const FORMULA = /^'*[=+@-]/;
+
+export const CSV_HEADER = 'address,source,added,expires,reason';
+
+export function csvLine({ address, source, addedAt, expiresAt, reason }: Suppression): string {
+  const times = [addedAt, expiresAt].map((ms) => (ms === null ? '' : new Date(ms).toISOString()));
+  return [address, source, ...times, reason]
+    .map((cell) => (FORMULA.test(cell) ? `'${cell}` : cell))
+    .map((cell) => (/[",;#]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell))
+    .join(',');
+}
+
+/** Accepts `ann@example.org`, `Ann <ann@example.org>` and `mailto:ann@example.org`. */
+export function parseAddress(text: string): string | null {
+  const bare = text.trim().replace(/^[^<>@]*<([^<>]*)>$|^['"](.*)['"]$/, '$1$2');
+  const path = readPath(bare.replace(/^(?:mailto|smtp):/i, ''));
+  if (path === null || path.rest !== '' || /^\*@|^[^"]*[,;:]/.test(path.address)) return null;
+  return domainOf(path.address) === '' ? null : path.address;
+}
+
+/** `column` is the heading of the addresses, if it is not a usual one. Throws CliError. */
+export function parseSuppressionFile(text: string, column?: string): SuppressionFile {
+  const file: SuppressionFile = { entries: [], skipped: [] };
+  let columns: Columns | null | undefined;
+  forEachRow(text, (cells, line) => {
+    // Below a header, a first cell such as `#A-12` is data.
+    if (isComment(cells) && (!columns || cells.length === 1)) return;
+    if (columns === undefined) {
+      columns = columnsOf(cells, column);
+      if (columns !== null) return;
+    }
+    const addresses = addressesIn(cells, columns);
+    const reason = cells[columns?.reason ?? -1] ?? '';
+    if (typeof addresses === 'string') file.skipped.push({ line, what: addresses });
+    else for (const address of addresses) file.entries.push({ address, reason });
+  });
+  return file;
+}
+
+function forEachRow(contents: string, visit: (cells: string[], line: number) => void): void {
+  // Excel may name its delimiter in the first line.
+  const [hint = '', named] = /^"?sep=(.)"?(?=[\r\n])/i.exec(contents) ?? [];
+  const text = contents.slice(hint.length).replace(/\r\n?/g, '\n');
+  const delimiter = named === undefined ? delimitersOf(text) : [named];
+  try {
+    parse(text, {
+      delimiter,
+      comment: '# ',
+      comment_no_infix: true,
+      // Trimming would swallow the tab after an empty cell.
+      ltrim: !delimiter.includes('\t'),
+      relax_column_count: true,
+      relax_quotes: true,
+      skip_empty_lines: true,
+      on_record: (row: string[], { lines }) => {
+        const cells = row.map((cell) =>
+          (FORMULA.test(cell) ? cell.replace(/^'/, '') : cell).trim(),
+        );
+        if (cells.some(Boolean)) visit(cells, lines);
+        return null;
+      },
+    });
+  } catch (error) {
+    if (error instanceof CsvError) throw new CliError(`invalid CSV: ${error.message}`);
+    throw error;
+  }
+}
+
+/** A first column with the heading `#`, or with numbers such as `#12`, is data. */
+function isComment([first = '', ...rest]: readonly string[]): boolean {
+  return first.startsWith('#') && !(rest.length > 0 && /^#\d*$/.test(first));
+}
+
+/** The most frequent delimiter of the first row. In a plain list, any of them may follow. */
+function delimitersOf(text: string): string[] {
+  const [first = ''] = /^ *(?:[^#\s]|\t|#[,;\t]).*/m.exec(text) ?? [];
+  const unquoted = first.replace(/"[^"]*"/g, '');
+  const countOf = (delimiter: string): number => unquoted.split(delimiter).length - 1;
+  const all = ['\t', ';', ','].sort((a, b) => countOf(b) - countOf(a));
+  return countOf(all[0]!) === 0 ? all : all.slice(0, 1);
+}
+
+/** Null if the first row is data. */
+function columnsOf(cells: readonly string[], column: string | undefined): Columns | null {
+  const plain = (text: string): string => text.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
+  const headings = cells.map(plain);
+  const find = (patterns: readonly RegExp[]): number =>
+    patterns
+      .map((pattern) => headings.findIndex((heading) => pattern.test(heading)))
+      .find((at) => at >= 0) ?? -1;
+  if (column === undefined && cells.some((cell) => cell.includes('@'))) return null;
+  const address = column === undefined ? find(ADDRESS_HEADINGS) : headings.indexOf(plain(column));
+  if (column !== undefined && address < 0)
+    throw new CliError(`there is no column "${column}"; the first row has ${cells.join(', ')}`);
+  return { address, reason: find(REASON_HEADINGS) };
+}
+
+/** Returns the problem if the row has no address, or if one of several could be a sender. */
+function addressesIn(cells: readonly string[], columns: Columns | null): string[] | string {
+  const isNamed = columns !== null && columns.address >= 0;
+  const comment = columns === null ? cells.findIndex((cell) => /\s#/.test(cell)) : -1;
+  const data = comment < 0 ? cells : [...cells.slice(0, comment), cells[comment]!.split(/\s#/)[0]!];
+  const candidates = isNamed ? [cells[columns.address] ?? ''] : data.filter(Boolean);
+  const addresses = candidates.flatMap((cell) => parseAddress(cell) ?? []);
+  if (addresses.length === 0) return 'no valid address';
+  if (columns === null && addresses.length === candidates.length) return addresses;
+  if (new Set(addresses).size === 1) return addresses.slice(0, 1);
+  return 'several addresses; name the heading of the right one with --column';
+}

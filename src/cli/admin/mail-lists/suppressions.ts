@@ -1,0 +1,228 @@
+// `smtp suppressions`: manages the addresses to which the mail nodes refuse to send.
+
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import { InvalidArgumentError } from 'commander';
+import { actionText } from '../../../base/audit-text.js';
+import { reasonOf } from '../../../base/errors.js';
+import { countText, pluralize } from '../../../base/quantities.js';
+import { decodeText } from '../../../base/text-encoding.js';
+import { lookAtCluster } from '../../../client/coordination/cluster.js';
+import { parseQueryTime } from '../../../mail/history/query.js';
+import { formatWarnings } from '../../../mail/list-file.js';
+import { checksSuppressions } from '../../../mail/lists/followers.js';
+import type { Suppression } from '../../../mail/lists/list-types.js';
+import {
+  SUPPRESSION_SOURCES,
+  SUPPRESSIONS_MAX,
+  type SuppressionFilter,
+  SuppressionStore,
+} from '../../../mail/lists/suppression-store.js';
+import { CliError } from '../errors.js';
+import { mailKeyPrefix, NAMESPACE } from '../mail-nodes.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
+import { table } from '../table.js';
+import { wholeNumber } from '../values.js';
+import { type ListFlags, timeText, warnOfNodes } from './list-access.js';
+import {
+  CSV_HEADER,
+  csvLine,
+  parseAddress,
+  parseSuppressionFile,
+  type SuppressionFile,
+} from './suppression-file.js';
+
+const LIMIT_MAX = 10_000;
+const ENTRIES_PER_STEP = 1_000;
+
+const FILTER_OPTIONS: readonly SubcommandOption[] = [
+  {
+    flags: '--since <time>',
+    help: 'added since a UTC time, or an age such as 6h',
+    read: checkTime,
+  },
+  { flags: '--until <time>', help: 'added until then', read: checkTime },
+  { flags: '--source <source>', help: SUPPRESSION_SOURCES.join(', '), read: checkSource },
+  NAMESPACE,
+];
+const REASON: SubcommandOption = { flags: '--reason <text>', help: 'shown to refused senders' };
+
+export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
+  {
+    name: 'smtp suppressions list',
+    args: '[address|domain]',
+    help: 'search the suppression list',
+    options: [
+      { flags: '--limit <n>', help: 'maximum number of entries (default: 100)', read: wholeNumber },
+      ...FILTER_OPTIONS,
+    ],
+    run: listEntries,
+  },
+  {
+    name: 'smtp suppressions add',
+    args: '<address...>',
+    help: 'suppress addresses permanently',
+    options: [REASON, NAMESPACE],
+    audit: (addresses, given) => actionText('add suppressions', given, addresses),
+    run: addAddresses,
+  },
+  {
+    name: 'smtp suppressions import',
+    args: '<file>',
+    help: 'add a plain list or CSV file; - reads standard input',
+    options: [{ flags: '--column <heading>', help: 'the column of addresses' }, REASON, NAMESPACE],
+    audit: (files, given) => actionText('import suppressions', given, files),
+    run: importFile,
+  },
+  {
+    name: 'smtp suppressions export',
+    args: '[domain]',
+    help: 'print the list as CSV',
+    options: FILTER_OPTIONS,
+    run: exportEntries,
+  },
+  {
+    name: 'smtp suppressions remove',
+    args: '[address|domain...]',
+    help: 'remove entries',
+    options: [{ flags: '--all', help: 'all entries' }, ...FILTER_OPTIONS],
+    audit: (targets, given) => actionText('remove suppressions', given, targets),
+    run: removeEntries,
+  },
+];
+
+function checkTime(text: string): string {
+  if (parseQueryTime(text, Date.now()) !== null) return text;
+  throw new InvalidArgumentError('expected a time such as 2026-05-01T14:00, or an age such as 6h');
+}
+
+function checkSource(text: string): string {
+  if (SUPPRESSION_SOURCES.some((source) => source === text)) return text;
+  throw new InvalidArgumentError(`expected ${SUPPRESSION_SOURCES.join(', ')}`);
+}
+
+function filterOf(
+  find: string | undefined,
+  { since, until, source }: ListFlags,
+): SuppressionFilter {
+  const timeOf = (text: unknown): number | undefined =>
+    text === undefined ? undefined : parseQueryTime(String(text), Date.now())!;
+  // `list` is the default subcommand, so a mistyped subcommand arrives here.
+  if (find !== undefined && !/[.@]/.test(find))
+    throw new CliError(`"${find}" is not an address or a domain`);
+  return {
+    find,
+    since: timeOf(since),
+    until: timeOf(until),
+    source: source as SuppressionFilter['source'],
+  };
+}
+
+async function openList(session: CliSession, given: ListFlags): Promise<SuppressionStore> {
+  return new SuppressionStore(await session.store(), mailKeyPrefix(given), Date.now);
+}
+
+async function listEntries(session: CliSession, [find]: readonly string[], given: ListFlags) {
+  const limit = Number(given.limit ?? 100);
+  if (limit > LIMIT_MAX)
+    throw new CliError(`--limit is at most ${LIMIT_MAX}; use "export" for more`);
+  const page = await (await openList(session, given)).search(filterOf(find, given), { limit });
+  const rows = page.items.map(({ address, source, addedAt, expiresAt, reason }) => {
+    return [address, source, timeText(addedAt), timeText(expiresAt), reason];
+  });
+  const heading = ['ADDRESS', 'SOURCE', 'ADDED', 'EXPIRES', 'REASON'];
+  const more = page.next === null ? '' : ' More match; use --limit or "export".';
+  const count = `${countText(rows.length)} of ${pluralize(page.total, 'suppression')}.${more}`;
+  return { lines: [...(rows.length === 0 ? [] : table(heading, rows)), count], data: page };
+}
+
+async function addAddresses(session: CliSession, words: readonly string[], given: ListFlags) {
+  const entries = words.map((word) => {
+    const address = parseAddress(word);
+    if (address === null) throw new CliError(`"${word}" is not an address`);
+    return { address, reason: '' };
+  });
+  return addEntries(session, { entries, skipped: [] }, 'manual', given);
+}
+
+async function importFile(session: CliSession, [path = '']: readonly string[], given: ListFlags) {
+  const text = await (path === '-' ? buffer(process.stdin) : readFile(path))
+    .then((bytes) => {
+      if (bytes.toString('hex', 0, 4) !== '504b0304') return decodeText(bytes);
+      throw new Error('is a workbook or ZIP archive; save it as CSV');
+    })
+    .catch((error: unknown) => {
+      throw new CliError(`${path}: ${reasonOf(error)}`);
+    });
+  const file = parseSuppressionFile(text, given.column as string | undefined);
+  for (const warning of formatWarnings(path, file.skipped)) session.terminal.error(warning);
+  if (file.entries.length === 0) throw new CliError(`${path} has no addresses`);
+  return addEntries(session, file, 'import', given);
+}
+
+async function addEntries(
+  session: CliSession,
+  { entries, skipped }: SuppressionFile,
+  source: Suppression['source'],
+  given: ListFlags,
+): Promise<Answer> {
+  const limit = `the suppression list holds at most ${countText(SUPPRESSIONS_MAX.all)} entries`;
+  if (entries.length > SUPPRESSIONS_MAX.all) throw new CliError(`${limit}; nothing was added`);
+  const list = await openList(session, given);
+  const { nodes } = await lookAtCluster(await session.store(), mailKeyPrefix(given));
+  const ignoring = nodes.filter((node) => node.isRunning && !checksSuppressions(node));
+  warnOfNodes(session, 'lack suppressions.enabled', ignoring);
+  const addedAt = Date.now();
+  let changed = 0;
+  for (let from = 0; from < entries.length; from += ENTRIES_PER_STEP) {
+    const { added, isFull } = await list.add(
+      entries.slice(from, from + ENTRIES_PER_STEP).map(({ address, reason }) => {
+        return {
+          address,
+          source,
+          addedAt,
+          expiresAt: null,
+          reason: String(given.reason ?? reason),
+        };
+      }),
+    );
+    changed += added;
+    if (isFull) throw new CliError(`${limit}, and is full after adding ${countText(changed)}`);
+    session.progress(`${countText(from)} of ${countText(entries.length)}`);
+  }
+  const known = entries.length - changed;
+  const parts = [
+    `Added ${pluralize(changed, 'suppression')}`,
+    ...(known > 0 ? [`${countText(known)} already listed`] : []),
+    ...(skipped.length > 0 ? [`${pluralize(skipped.length, 'line')} skipped`] : []),
+  ];
+  return {
+    lines: [`${parts.join('; ')}.`],
+    data: { changed, known, skipped: skipped.length },
+    status: skipped.length > 0 ? STATUS.failed : STATUS.done,
+  };
+}
+
+/** With --json, prints one object per line. */
+async function exportEntries(session: CliSession, [find]: readonly string[], given: ListFlags) {
+  const pages = (await openList(session, given)).scan(filterOf(find, given));
+  if (!session.isJson) session.terminal.out(CSV_HEADER);
+  for await (const page of pages) {
+    const lines = page.map(
+      (entry) => `${session.isJson ? JSON.stringify(entry) : csvLine(entry)}\n`,
+    );
+    session.terminal.write(Buffer.from(lines.join('')));
+  }
+  return undefined;
+}
+
+async function removeEntries(session: CliSession, targets: readonly string[], given: ListFlags) {
+  if (targets.length === 0 && !['since', 'until', 'source', 'all'].some((name) => name in given))
+    throw new CliError('expected addresses, domains, --since, --until, --source or --all');
+  const filters = (targets.length > 0 ? targets : [undefined]).map((find) => filterOf(find, given));
+  const list = await openList(session, given);
+  let changed = 0;
+  for (const filter of filters) changed += await list.remove(filter);
+  return { lines: [`Removed ${pluralize(changed, 'suppression')}.`], data: { changed } };
+}

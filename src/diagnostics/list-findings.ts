@@ -1,0 +1,58 @@
+// `doctor` checks for mail nodes that do not follow the shared logins, domains and suppressions.
+
+import { reasonOf } from '../base/errors.js';
+import { lookAtCluster } from '../client/coordination/cluster.js';
+import type { ClusterNode } from '../client/coordination/view.js';
+import type { JobStore } from '../client/jobs/store.js';
+import { checksSuppressions, listFactsOf, secretIdsOf } from '../mail/lists/followers.js';
+import { listKeys } from '../mail/lists/list-keys.js';
+import type { Finding } from './findings.js';
+
+export async function listFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const nodes = (await lookAtCluster(store, namespace)).nodes.filter(({ isRunning }) => isRunning);
+  if (nodes.length === 0) return [];
+  const keys = listKeys(namespace);
+  const findings: Finding[] = [];
+  const sizeOf = async (command: string, key: string): Promise<number> => {
+    try {
+      return Number(await store.command(command, key));
+    } catch (error) {
+      if (!reasonOf(error).includes('WRONGTYPE')) throw error;
+      const what = `the key ${key} was overwritten with another type`;
+      findings.push({ level: 'warning', member: '', what, advice: 'Restore or delete it.' });
+      return 0;
+    }
+  };
+  const [logins, domains, suppressions, bounces] = await Promise.all([
+    sizeOf('hlen', keys.login),
+    sizeOf('hlen', keys.domain),
+    sizeOf('zcard', keys.suppressions),
+    sizeOf('zcard', keys.expiries),
+  ]);
+  const hasRecords = logins + domains > 0;
+  const hasSecret = (node: ClusterNode): boolean => secretIdsOf(node).length > 0;
+  const usesRecords = hasRecords || nodes.some(hasSecret);
+  const usesSuppressions = suppressions > bounces || nodes.some(checksSuppressions);
+  for (const node of nodes) {
+    // Such a node accepts disabled logins from its files, and sends unsigned mail.
+    const level = hasRecords ? 'problem' : 'warning';
+    if (usesRecords && !hasSecret(node))
+      findings.push(ignores(node, level, 'the shared logins and domains', 'lists.secret'));
+    if (usesSuppressions && !checksSuppressions(node))
+      findings.push(ignores(node, 'warning', 'the suppression list', 'suppressions.enabled'));
+  }
+  return findings;
+}
+
+function ignores(
+  node: ClusterNode,
+  level: Finding['level'],
+  list: string,
+  setting: string,
+): Finding {
+  const advice =
+    listFactsOf(node) === null
+      ? `Upgrade it to version 0.6.0 or later, and set ${setting}.`
+      : `Set ${setting}, then send SIGHUP to the node.`;
+  return { level, member: '', what: `SMTP node ${node.id} ignores ${list}`, advice };
+}

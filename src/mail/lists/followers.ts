@@ -1,0 +1,21 @@
+// Tells from the heartbeats which mail nodes follow the shared lists.
+
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { ListFacts } from './list-types.js';
+
+/** The prefix of the problems that nodes report about the lists. `doctor` matches this text. */
+export const LIST_PROBLEM = 'shared lists';
+
+/** Null for a version before 0.6.0. */
+export function listFactsOf({ facts }: ClusterNode): ListFacts | null {
+  const lists = facts.lists as ListFacts | undefined;
+  return Array.isArray(lists?.secrets) ? lists : null;
+}
+
+export function secretIdsOf(node: ClusterNode): readonly string[] {
+  return listFactsOf(node)?.secrets ?? [];
+}
+
+export function checksSuppressions(node: ClusterNode): boolean {
+  return listFactsOf(node)?.suppressions === true;
+}

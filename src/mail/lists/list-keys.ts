@@ -1,0 +1,31 @@
+// The keys of the shared lists. They have the hash tag of the cluster keys, so they are on one
+// shard and are never evicted.
+
+export interface ListKeys {
+  /** Hash: the encrypted records and their change log (lua/put-record.lua). A reserved key. */
+  readonly sealed: string;
+  /** Hashes: name -> summary in clear. Nodes never read them. */
+  readonly login: string;
+  readonly domain: string;
+  /** Hash: domain -> result of its last DNS check. */
+  readonly dnsChecks: string;
+  /** Sorted set in lexical order (suppression-store.ts). */
+  readonly suppressions: string;
+  /** Sorted set: automatic suppression -> expiry in ms. */
+  readonly expiries: string;
+  /** String: what the DNS check needs to know of a node (sending-profile.ts). */
+  profile(digest: string): string;
+}
+
+export function listKeys(namespace: string): ListKeys {
+  const prefix = `${namespace}{cluster}:lists:`;
+  return {
+    sealed: `${prefix}sealed`,
+    login: `${prefix}logins`,
+    domain: `${prefix}domains`,
+    dnsChecks: `${prefix}dns-checks`,
+    suppressions: `${prefix}suppressions`,
+    expiries: `${prefix}expiries`,
+    profile: (digest) => `${prefix}profile:${digest}`,
+  };
+}

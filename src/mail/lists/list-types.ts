@@ -1,0 +1,78 @@
+// The operator's view of the shared lists. It contains no secrets. This file has only types, so
+// that browser code can import it. Times are Unix time in ms.
+
+export interface LoginSummary {
+  readonly name: string;
+  readonly state: 'enabled' | 'disabled';
+  /** Addresses and `@domain`. Empty: any sender. */
+  readonly senders: readonly string[];
+  /** Null if the entry only disables a name in the nodes' files. */
+  readonly passwordSetAt: number | null;
+  /** When the previous password stops working. */
+  readonly overlapUntil: number | null;
+}
+
+export interface PublicDkimKey {
+  readonly selector: string;
+  readonly type: 'rsa' | 'ed25519';
+  /** The value of `p=` in DNS. */
+  readonly publicKey: string;
+}
+
+export interface DkimKeySummary extends PublicDkimKey {
+  /** A pending key becomes active once DNS shows it, which retires the key before it. */
+  readonly state: 'pending' | 'active' | 'retired';
+  readonly since: number;
+}
+
+export interface SendingDomain {
+  readonly name: string;
+  readonly keys: readonly DkimKeySummary[];
+}
+
+export interface DnsCheck {
+  readonly record: 'DKIM' | 'DMARC' | 'SPF' | 'PTR';
+  /** The DNS name, or the node and its address. */
+  readonly subject: string;
+  /** `dns-error`: the lookup failed. `unchecked`: a node's address or keys are unknown. */
+  readonly status: 'ok' | 'missing' | 'wrong' | 'dns-error' | 'unchecked';
+  readonly detail: string;
+  /** The record to publish, in zone file format; empty if there is none. */
+  readonly publish: string;
+}
+
+export interface DnsReport {
+  readonly at: number;
+  readonly checks: readonly DnsCheck[];
+}
+
+export interface CheckedDomain extends SendingDomain {
+  /** Null before the first `smtp domains check`, and after the keys have changed. */
+  readonly dns: DnsReport | null;
+}
+
+export interface Suppression {
+  readonly address: string;
+  readonly source: 'bounce' | 'manual' | 'import';
+  readonly addedAt: number;
+  /** Only entries from bounces expire. */
+  readonly expiresAt: number | null;
+  readonly reason: string;
+}
+
+export interface ListPage<Item> {
+  /** The size of the whole list. */
+  readonly total: number;
+  readonly items: readonly Item[];
+  /** The cursor of the next page; null on the last page. */
+  readonly next: string | null;
+}
+
+/** The field `lists` of a mail node's heartbeat. Versions before 0.6.0 do not have it. */
+export interface ListFacts {
+  /** The IDs of the node's secrets. Empty if it ignores stored logins and domains. */
+  readonly secrets: readonly string[];
+  readonly suppressions: boolean;
+  /** The digest of its sending profile; empty without key files and direct delivery. */
+  readonly profile: string;
+}

@@ -1,0 +1,62 @@
+// A stored login and its passwords. Passwords are generated with 160 random bits, so a fast hash is
+// safe, and thousands of clients can log in at once.
+
+import { createHash, randomBytes } from 'node:crypto';
+import type { LoginSummary } from './list-types.js';
+
+export interface LoginRecord {
+  readonly name: string;
+  readonly isDisabled: boolean;
+  readonly senders: readonly string[];
+  /** Null if the record only disables a name in the nodes' files. */
+  readonly password: { readonly hash: string; readonly setAt: number } | null;
+  /** `until` is 0 for a rotation without overlap, which must not depend on any clock. */
+  readonly previous: { readonly hash: string; readonly until: number } | null;
+}
+
+export function generatePassword(): string {
+  return randomBytes(20).toString('hex');
+}
+
+export function passwordDigest(password: string): string {
+  return createHash('sha256').update(password).digest('base64url');
+}
+
+export function loginWithoutPassword(name: string): LoginRecord {
+  return { name, isDisabled: false, senders: [], password: null, previous: null };
+}
+
+export function withPassword(
+  login: LoginRecord,
+  password: string,
+  now: number,
+  overlapMs = 0,
+): LoginRecord {
+  const until = overlapMs === 0 ? 0 : now + overlapMs;
+  return {
+    ...login,
+    password: { hash: passwordDigest(password), setAt: now },
+    previous: login.password && { hash: login.password.hash, until },
+  };
+}
+
+/** The timing of these comparisons could only reveal a digest, which cannot be inverted. */
+export function hasPassword({ password, previous }: LoginRecord, digest: string, now: number) {
+  return password?.hash === digest || (previous?.hash === digest && now < previous.until);
+}
+
+/** True if every password that worked at `time` is known to work still. */
+export function isUnchangedSince({ password, previous }: LoginRecord, time: number, now: number) {
+  if (password === null || time < password.setAt) return false;
+  return previous === null || now < previous.until || time >= previous.until;
+}
+
+export function summarizeLogin(login: LoginRecord): LoginSummary {
+  return {
+    name: login.name,
+    state: login.isDisabled ? 'disabled' : 'enabled',
+    senders: login.senders,
+    passwordSetAt: login.password?.setAt ?? null,
+    overlapUntil: login.previous?.until || null,
+  };
+}

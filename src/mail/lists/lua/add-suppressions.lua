@@ -1,0 +1,44 @@
+--- Adds suppressions, after deleting some expired ones. ARGV: the limit of all entries, the limit
+--- of expiring entries, then the members (suppression-store.ts). A permanent entry is never
+--- replaced. Returns the number added, and 1 if a limit has stopped it.
+local entries, expiries = KEYS[1], KEYS[2]
+local max, expiringMax = tonumber(ARGV[1]), tonumber(ARGV[2])
+local function memberOf(name)
+  return redis.call('ZRANGEBYLEX', entries, '[' .. name .. '\t', '(' .. name .. '\n')[1]
+end
+local function parse(member)
+  return string.match(member, '^([^\t]*)\t([^\t]*)')
+end
+local function expires(member)
+  return select(2, parse(member)) ~= ''
+end
+
+local now = redis.call('TIME')[1] .. '000'
+for _, name in ipairs(redis.call('ZRANGEBYSCORE', expiries, 0, now, 'LIMIT', 0, 100)) do
+  local member = memberOf(name)
+  if member and expires(member) then redis.call('ZREM', entries, member) end
+  redis.call('ZREM', expiries, name)
+end
+
+local room, added = max - redis.call('ZCARD', entries), 0
+for at = 3, #ARGV do
+  local member = ARGV[at]
+  local name, expiry = parse(member)
+  local old = memberOf(name)
+  if not old then
+    if room <= 0 or (expiry ~= '' and redis.call('ZCARD', expiries) >= expiringMax) then
+      return { added, 1 }
+    end
+    room = room - 1
+  end
+  if not old or (old ~= member and expires(old)) then
+    redis.call('ZADD', entries, 0, member)
+    if old then
+      redis.call('ZREM', entries, old)
+      redis.call('ZREM', expiries, name)
+    end
+    if expiry ~= '' then redis.call('ZADD', expiries, expiry, name) end
+    added = added + 1
+  end
+end
+return { added, 0 }

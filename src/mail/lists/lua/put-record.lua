@@ -1,0 +1,35 @@
+--- Replaces a sealed record if it still has the expected value. An empty value stands for no
+--- record. Returns 'done', 'conflict' or 'full'. The sealed hash has these fields:
+---   <kind>:<name>   a record
+---   count:<kind>    the number of records
+---   version         '<sequence> <nonce>'; the nonce tells histories apart after a restore
+---   change:<n>      '<previous version> <field>' for the last CHANGES_KEPT sequence numbers
+local sealed, summaries, dnsChecks = KEYS[1], KEYS[2], KEYS[3]
+local kind, name, expected, value, summary, nonce, max = unpack(ARGV)
+local field, counter = kind .. ':' .. name, 'count:' .. kind
+local current = redis.call('HGET', sealed, field) or ''
+-- This call repeats one whose reply was lost.
+if current == value then return 'done' end
+if current ~= expected then return 'conflict' end
+local count = tonumber(redis.call('HGET', sealed, counter) or 0) or 0
+if current == '' and count >= tonumber(max) then return 'full' end
+
+-- A script whose first write is a deletion also runs in a full store, as a revocation must.
+redis.call('HDEL', sealed, field)
+if value ~= '' then redis.call('HSET', sealed, field, value) end
+count = count + (current == '' and 1 or 0) - (value == '' and 1 or 0)
+local version = redis.call('HGET', sealed, 'version') or '0 -'
+local sequence = (tonumber(string.match(version, '^%d+') or 0)) + 1
+redis.call('HSET', sealed, counter, count, 'version', sequence .. ' ' .. nonce,
+  'change:' .. (sequence % CHANGES_KEPT), version .. ' ' .. field)
+
+-- Other users can overwrite these keys, which must not prevent a revocation.
+if kind == 'domain' and redis.pcall('HGET', summaries, name) ~= summary then
+  redis.pcall('HDEL', dnsChecks, name)
+end
+if value == '' then
+  redis.pcall('HDEL', summaries, name)
+else
+  redis.pcall('HSET', summaries, name, summary)
+end
+return 'done'

@@ -1,0 +1,77 @@
+// Encrypts records with AES-256-GCM under `lists.secret`, as `<secret ID>.<base64>`. A record is
+// bound to its name, so it cannot be copied to another name.
+
+import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from 'node:crypto';
+import { type Kind, kind, list } from '../../config/kinds.js';
+import { InvalidValue } from '../../config/problem.js';
+
+const SECRET_LENGTH_MIN = 32;
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+
+/** The store holds the IDs, against which a short secret could be brute-forced. */
+export const listSecrets: Kind<readonly string[]> = list(
+  kind(
+    'text',
+    `at least ${SECRET_LENGTH_MIN} random characters, as from openssl rand -hex 32`,
+    (text) => {
+      if (/\s/.test(text)) return new InvalidValue('has a space');
+      return text.length < SECRET_LENGTH_MIN ? new InvalidValue('is too short') : text;
+    },
+  ),
+);
+
+export class Sealer {
+  readonly #keyById = new Map<string, Buffer>();
+  readonly #fingerprintKey: Buffer;
+
+  /** `secrets` is not empty. */
+  constructor(secrets: readonly string[]) {
+    for (const secret of secrets) {
+      this.#keyById.set(derive(secret, 'id').toString('hex', 0, 6), derive(secret, 'records'));
+    }
+    this.#fingerprintKey = derive(secrets[0]!, 'fingerprints');
+  }
+
+  /** Public identifiers of the secrets, in the configured order. */
+  get ids(): string[] {
+    return [...this.#keyById.keys()];
+  }
+
+  seal(name: string, text: string, secretId: string): string {
+    const nonce = randomBytes(NONCE_BYTES);
+    const cipher = createCipheriv('aes-256-gcm', this.#keyById.get(secretId)!, nonce);
+    cipher.setAAD(Buffer.from(name));
+    const bytes = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]);
+    return `${secretId}.${bytes.toString('base64')}`;
+  }
+
+  /** Null if the record is damaged, or was sealed for another name or with an unknown secret. */
+  open(name: string, sealed: string): string | null {
+    const id = secretIdOf(sealed);
+    const key = this.#keyById.get(id);
+    const bytes = Buffer.from(sealed.slice(id.length + 1), 'base64');
+    if (key === undefined || bytes.length < NONCE_BYTES + TAG_BYTES) return null;
+    const decipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, NONCE_BYTES));
+    decipher.setAAD(Buffer.from(name)).setAuthTag(bytes.subarray(-TAG_BYTES));
+    const text = decipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES));
+    try {
+      return Buffer.concat([text, decipher.final()]).toString();
+    } catch {
+      return null;
+    }
+  }
+
+  /** A keyed hash, which is safe to write to the store. */
+  fingerprint(text: string): string {
+    return createHmac('sha256', this.#fingerprintKey).update(text).digest('base64url');
+  }
+}
+
+export function secretIdOf(sealed: string): string {
+  return sealed.split('.', 1)[0]!;
+}
+
+function derive(secret: string, purpose: string): Buffer {
+  return Buffer.from(hkdfSync('sha256', secret, 'helios mail lists', purpose, 32));
+}

@@ -1,0 +1,171 @@
+// What the DNS check needs to know about a node: the public parts of its key files, and the
+// addresses from which it delivers directly. A profile is too large for the heartbeat, which
+// carries only its digest.
+
+import { createHash } from 'node:crypto';
+import { BlockList, isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Clock } from '../../platform/clock.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { type Destination, Routing, type RoutingSettings } from '../deliver/routing/routing.js';
+import type { DkimKey } from '../message/dkim.js';
+import { publicPartOf } from './domain-record.js';
+import { listKeys } from './list-keys.js';
+import type { PublicDkimKey } from './list-types.js';
+
+export interface SendingAddress {
+  /** Empty if the node does not know its public address. */
+  readonly address: string;
+  readonly helo: string;
+}
+
+export interface SendingProfile {
+  readonly keys: readonly (PublicDkimKey & { readonly domain: string })[];
+  readonly defaultRoute: readonly SendingAddress[];
+  readonly recipientRoutes: readonly SendingAddress[];
+  readonly senderRoutes: readonly (readonly [sender: string, from: readonly SendingAddress[]])[];
+}
+
+export interface ProfileSettings extends RoutingSettings {
+  readonly hostname: string;
+  readonly concurrency: number;
+  readonly publicAddresses: readonly string[];
+}
+
+export const EMPTY_PROFILE: SendingProfile = {
+  keys: [],
+  defaultRoute: [],
+  recipientRoutes: [],
+  senderRoutes: [],
+};
+
+/** Longer than a failed node stays listed. */
+const PROFILE_TTL_MS = 5 * 86_400_000;
+const REPUBLISH_MS = 600_000;
+const RETRY_MS = 5_000;
+const UNROUTED = 'any@unrouted.invalid';
+const PRIVATE_NETWORKS = `0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16
+  172.16.0.0/12 192.168.0.0/16 ::/127 fc00::/7 fe80::/10`;
+
+const privateNetworks = new BlockList();
+for (const network of PRIVATE_NETWORKS.split(/\s+/)) {
+  const [address = '', bits] = network.split('/');
+  privateNetworks.addSubnet(address, Number(bits), familyOf(address));
+}
+
+function familyOf(address: string): 'ipv4' | 'ipv6' {
+  return isIP(address) === 6 ? 'ipv6' : 'ipv4';
+}
+
+function isPublic(address: string): boolean {
+  return !privateNetworks.check(address, familyOf(address));
+}
+
+function interfaceAddresses(): string[] {
+  try {
+    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    return all.filter(({ internal }) => !internal).map(({ address }) => address);
+  } catch {
+    // A sandbox may forbid listing the interfaces.
+    return [];
+  }
+}
+
+export function sendingProfile(
+  settings: ProfileSettings,
+  dkimKeys: readonly DkimKey[],
+  interfaces: readonly string[] = interfaceAddresses(),
+): SendingProfile {
+  const keys = dkimKeys.map(({ domain, selector, privateKey }) => ({
+    domain,
+    ...publicPartOf(selector, privateKey),
+  }));
+  if (settings.concurrency === 0) return { ...EMPTY_PROFILE, keys };
+  const routing = new Routing(settings);
+  const routeOf = (recipient: string, sender: string): SendingAddress[] => {
+    const to = routing.destinationOf(recipient, sender);
+    if (to.host !== null) return [];
+    return publicAddressesOf(to, settings.publicAddresses, interfaces).map((address) => ({
+      address: canonicalIp(address),
+      helo: to.helo ?? settings.hostname,
+    }));
+  };
+  return {
+    keys,
+    defaultRoute: routeOf(UNROUTED, UNROUTED),
+    recipientRoutes: settings.nextHopRoutes.flatMap(([domain]) =>
+      routeOf(`any@${domain.replace(/^\./, 'any-subdomain.')}`, UNROUTED),
+    ),
+    senderRoutes: settings.nextHopSenderRoutes.map(([sender]) => [
+      sender,
+      routeOf(UNROUTED, sender === '<>' ? '' : sender),
+    ]),
+  };
+}
+
+function publicAddressesOf(
+  { sourceAddresses: bound = [] }: Destination,
+  configured: readonly string[],
+  interfaces: readonly string[],
+): readonly string[] {
+  if (bound.length > 0 && bound.every(isPublic)) return bound;
+  if (configured.length > 0) return [...bound.filter(isPublic), ...configured];
+  const local = bound.length > 0 ? bound : interfaces;
+  const known = local.filter(isPublic);
+  // A host with public IPv6 may still be behind NAT for IPv4.
+  const ipv4 = local.filter((address) => isIP(address) === 4);
+  const isBehindNat = known.length === 0 || (ipv4.length > 0 && !ipv4.some(isPublic));
+  return isBehindNat ? [...known, ''] : known;
+}
+
+/** The addresses from which the node may deliver the mail of a sender domain. */
+export function addressesFor(profile: SendingProfile, domain: string): SendingAddress[] {
+  const routes = profile.senderRoutes.filter(([sender]) => sender.endsWith(`@${domain}`));
+  const isWholeDomain = routes.some(([sender]) => sender === `@${domain}`);
+  const all = [
+    ...profile.recipientRoutes,
+    ...routes.flatMap(([, from]) => from),
+    ...(isWholeDomain ? [] : profile.defaultRoute),
+  ];
+  return [...new Map(all.map((each) => [each.address, each])).values()];
+}
+
+function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+}
+
+/** Null if the profile is missing or damaged. */
+export async function readSendingProfile(
+  store: JobStore,
+  namespace: string,
+  digest: string,
+): Promise<SendingProfile | null> {
+  if (digest === '') return EMPTY_PROFILE;
+  const text = String(await store.command('get', listKeys(namespace).profile(digest)));
+  return digestOf(text) === digest ? (JSON.parse(text) as SendingProfile) : null;
+}
+
+/** Keeps one profile in the store. Outdated profiles expire. */
+export class ProfilePublisher {
+  readonly digest: string;
+  readonly #text: string;
+  readonly #clock: Clock;
+  #dueAt = 0;
+
+  constructor(profile: SendingProfile, clock: Clock) {
+    this.#text = JSON.stringify(profile);
+    this.#clock = clock;
+    this.digest = this.#text === JSON.stringify(EMPTY_PROFILE) ? '' : digestOf(this.#text);
+  }
+
+  /** Never rejects. The DNS check reports a missing profile. */
+  async poll(store: JobStore, namespace: string): Promise<void> {
+    if (this.digest === '' || this.#clock.monotonic() < this.#dueAt) return;
+    this.#dueAt = this.#clock.monotonic() + REPUBLISH_MS;
+    const key = listKeys(namespace).profile(this.digest);
+    await store.command('set', key, this.#text, 'PX', PROFILE_TTL_MS).catch(() => {
+      this.#dueAt = this.#clock.monotonic() + RETRY_MS;
+    });
+  }
+}

@@ -1,0 +1,191 @@
+// The suppression list in the store: a sorted set in lexical order, so that an address, a domain
+// and a page are each one range. A member has these tab-separated fields:
+//
+//   <domain> <local part>, expiry in ms (empty: never), time added, source, reason
+
+import { script } from '../../client/jobs/lua.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { domainOf, parseDomainEntry } from '../address/domains.js';
+import { listKeys } from './list-keys.js';
+import type { ListPage, Suppression } from './list-types.js';
+import * as lua from './lua/texts.js';
+
+export interface SuppressionFilter {
+  /** An address or a domain. */
+  readonly find?: string | undefined;
+  readonly source?: Suppression['source'] | undefined;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+}
+
+export const SUPPRESSION_SOURCES = ['bounce', 'manual', 'import'] as const;
+/** Bounces have a lower limit, so that they cannot fill the store without an operator. */
+export const SUPPRESSIONS_MAX = { all: 2_000_000, bounces: 100_000 };
+
+const REASON_LENGTH_MAX = 200;
+const ENTRIES_PER_WRITE = 100;
+const ENTRIES_PER_READ = 500;
+const WRITE_TIMEOUT_MS = 10_000;
+
+const addSuppressions = script('suppressions_add', lua.addSuppressions);
+const removeSuppressions = script('suppressions_remove', lua.removeSuppressions);
+
+export class SuppressionStore {
+  readonly #store: JobStore;
+  readonly #entries: string;
+  readonly #expiries: string;
+  readonly #now: () => number;
+
+  constructor(store: JobStore, namespace: string, now: () => number) {
+    this.#store = store;
+    this.#entries = listKeys(namespace).suppressions;
+    this.#expiries = listKeys(namespace).expiries;
+    this.#now = now;
+  }
+
+  async get(address: string): Promise<Suppression | null> {
+    const [member] = await this.#range(...addressRange(address), 1);
+    return member === undefined ? null : this.#matching(member, {});
+  }
+
+  async count(): Promise<number> {
+    const [all, expired] = await Promise.all([
+      this.#store.command('zcard', this.#entries),
+      this.#store.command('zcount', this.#expiries, 0, this.#now()),
+    ]);
+    return Math.max(0, Number(all) - Number(expired));
+  }
+
+  /** Stops at the first entry for which there is no room. */
+  async add(
+    entries: readonly Suppression[],
+    max = SUPPRESSIONS_MAX,
+  ): Promise<{ added: number; isFull: boolean }> {
+    let added = 0;
+    for (let from = 0; from < entries.length; from += ENTRIES_PER_WRITE) {
+      const members = entries.slice(from, from + ENTRIES_PER_WRITE).map(encode);
+      const reply = await this.#write(addSuppressions, [max.all, max.bounces, ...members]);
+      const [count, isFull] = reply as [number, number];
+      added += count;
+      if (isFull === 1) return { added, isFull: true };
+    }
+    return { added, isFull: false };
+  }
+
+  /** Resolves with the number of entries removed. */
+  async remove(filter: SuppressionFilter): Promise<number> {
+    let removed = 0;
+    for await (const page of this.#pages(filter, '')) {
+      const members = page.filter((member) => this.#matching(member, filter) !== null);
+      for (let from = 0; from < members.length; from += ENTRIES_PER_WRITE) {
+        await this.#write(removeSuppressions, members.slice(from, from + ENTRIES_PER_WRITE));
+      }
+      removed += members.length;
+    }
+    return removed;
+  }
+
+  /** All matches, sorted by domain. */
+  async *scan(filter: SuppressionFilter): AsyncGenerator<Suppression[]> {
+    for await (const page of this.#pages(filter, '')) {
+      yield page.flatMap((member) => this.#matching(member, filter) ?? []);
+    }
+  }
+
+  /** Examines at most `scanMax` entries, so a page may be short although it is not the last. */
+  async search(
+    filter: SuppressionFilter,
+    { limit = 100, cursor = '', scanMax = Number.POSITIVE_INFINITY } = {},
+  ): Promise<ListPage<Suppression>> {
+    const total = await this.count();
+    const items: Suppression[] = [];
+    let scanned = 0;
+    let last = '';
+    for await (const page of this.#pages(filter, cursor)) {
+      for (const member of page) {
+        const entry = this.#matching(member, filter);
+        if (scanned >= scanMax || (entry !== null && items.length >= limit))
+          return { total, items, next: last.split('\t', 1)[0]! };
+        if (entry !== null) items.push(entry);
+        scanned += 1;
+        last = member;
+      }
+    }
+    return { total, items, next: null };
+  }
+
+  async *#pages({ find }: SuppressionFilter, cursor: string): AsyncGenerator<string[]> {
+    const [start, end] = rangeOf(find);
+    // The cursor of another search must not widen the range.
+    const isResumed = cursor !== '' && `[${cursor}\n` > start;
+    for (let from = isResumed ? `[${cursor}\n` : start; ; ) {
+      const page = await this.#range(from, end, ENTRIES_PER_READ);
+      yield page;
+      if (page.length < ENTRIES_PER_READ) return;
+      from = `(${page.at(-1)}`;
+    }
+  }
+
+  /** Null if the entry does not match or has expired. */
+  #matching(member: string, { source, since, until }: SuppressionFilter): Suppression | null {
+    const entry = decode(member);
+    if (entry.expiresAt !== null && entry.expiresAt <= this.#now()) return null;
+    if (source !== undefined && entry.source !== source) return null;
+    if (since !== undefined && entry.addedAt < since) return null;
+    return until !== undefined && entry.addedAt > until ? null : entry;
+  }
+
+  #range(from: string, to: string, limit: number): Promise<string[]> {
+    const reply = this.#store.command('zrangebylex', this.#entries, from, to, 'LIMIT', 0, limit);
+    return reply as Promise<string[]>;
+  }
+
+  #write(change: typeof addSuppressions, args: readonly (string | number)[]): Promise<unknown> {
+    return this.#store.script(change, [this.#entries, this.#expiries], args, WRITE_TIMEOUT_MS);
+  }
+}
+
+function nameOf(address: string): string {
+  const local = address.slice(0, address.lastIndexOf('@')).normalize('NFC').toLowerCase();
+  return `${domainOf(address)} ${local.replace(/^"([\w.+-]+)"$/, '$1')}`;
+}
+
+function addressRange(address: string): [from: string, to: string] {
+  const name = nameOf(address);
+  return [`[${name}\t`, `(${name}\n`];
+}
+
+function rangeOf(find: string | undefined): [from: string, to: string] {
+  if (find === undefined) return ['-', '+'];
+  const text = find
+    .trim()
+    .replace(/^<(.*)>$/, '$1')
+    .replace(/^@|\.$/g, '');
+  if (text.includes('@')) return addressRange(text);
+  const domain = parseDomainEntry(text) ?? text;
+  return [`[${domain} `, `(${domain}!`];
+}
+
+function encode({ address, expiresAt, addedAt, source, reason }: Suppression): string {
+  const text = reason
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, REASON_LENGTH_MAX);
+  return [nameOf(address), expiresAt ?? '', addedAt, source, text].join('\t');
+}
+
+function decode(member: string): Suppression {
+  const [name = '', expiresAt = '', addedAt, source, reason = ''] = member.split('\t');
+  const space = name.indexOf(' ');
+  return {
+    address: `${name.slice(space + 1)}@${name.slice(0, space)}`,
+    source: SUPPRESSION_SOURCES.find((known) => known === source) ?? 'manual',
+    addedAt: timeOf(addedAt),
+    expiresAt: expiresAt === '' ? null : timeOf(expiresAt),
+    reason,
+  };
+}
+
+function timeOf(text: string | undefined): number {
+  return new Date(Number(text)).getTime() || 0;
+}

@@ -1,0 +1,39 @@
+// The settings of the shared logins, sending domains and suppressions.
+
+import { isIP } from 'node:net';
+import { boolean, duration, kind, list } from '../../config/kinds.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
+import { setting } from '../../config/setting.js';
+import { listSecrets } from '../lists/sealing.js';
+
+const ipAddress = kind('address', 'an IP address', (text) =>
+  isIP(text) === 0 ? new InvalidValue(`${quoted(text)} is not an IP address`) : text,
+);
+
+export const listSettings = {
+  publicAddresses: setting(
+    'next_hop.public_addresses',
+    list(ipAddress),
+    '',
+    "this node's addresses outside NAT, for helios-cli smtp domains check",
+  ),
+  listSecrets: setting(
+    'lists.secret',
+    listSecrets,
+    '',
+    'enables and decrypts the logins and DKIM keys in the store; list several during rotation',
+    { secret: true },
+  ),
+  suppressionsEnabled: setting(
+    'suppressions.enabled',
+    boolean(),
+    'false',
+    'refuse suppressed recipients, and suppress those that a next hop reports as unknown',
+  ),
+  suppressionTtlMs: setting(
+    'suppressions.max_age',
+    duration('1m', '8760h'),
+    '720h',
+    'how long a bounce suppresses its recipient',
+  ),
+};

@@ -1,0 +1,81 @@
+// The shared lists through a failover, an outage and a slot migration, and on Redis or Valkey.
+
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { Cluster } from '../../harness/cluster.js';
+import { startAlone } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
+import { HAS_REDIS } from '../../harness/redis-server.js';
+import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { at, leaderOf } from '../../integration/cli/run-cli.js';
+import { sendOne } from './client.js';
+import { ListsRig, SEALED_KEY } from './lists-rig.js';
+import { removeStore, startRedis, urlOf } from './store.js';
+
+/** Fills the lists. `verify` checks that they still apply, and that they can be changed. */
+async function setUp(url: string) {
+  const rig = await ListsRig.open(url);
+  const node = await rig.node();
+  const { password } = await rig.smtp('logins add shop');
+  await rig.addDomain();
+  await rig.smtp('suppressions add gone@b.test');
+  const verify = async (): Promise<void> => {
+    const send = () => sendOne(node.smtpPort, { to: ['gone@b.test'] });
+    await eventually('the recipient is refused', async () => (await send()).startsWith('550'));
+    expect(await rig.signaturesVia(node)).toHaveLength(1);
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+    await rig.smtp('logins disable shop');
+    expect(await rig.loginCode(node, 'shop', password)).toBe(535);
+    await rig.smtp('suppressions remove b.test');
+    expect(await send()).toMatch(/^250/);
+  };
+  return { rig, node, password, verify };
+}
+
+it('survives the loss of the leader', async () => {
+  const cluster = await Cluster.start(3);
+  onTestFinished(() => cluster.stop());
+  const leader = await cluster.leader();
+  const hosts = [leader, ...cluster.others(leader)].map(({ port }) => `127.0.0.1:${port}`);
+  const { verify } = await setUp(`valkey://${hosts.join(',')}`);
+  await leader.kill();
+  await leaderOf(cluster.others(leader));
+  await verify();
+}, 120_000);
+
+it.skipIf(!HAS_REDIS)(
+  'survives an outage of the reference server',
+  { timeout: 120_000 },
+  async () => {
+    const store = await startRedis();
+    onTestFinished(() => removeStore(store));
+    const { rig, node, password, verify } = await setUp(urlOf(store));
+    await store.kill();
+    await eventually('the node has lost the store', () => !node.storeUp);
+    const late = await rig.node({ store: { command_timeout: '1s' }, queue: { concurrency: 0 } });
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+    expect(await rig.loginCode(late, 'shop', password)).toBe(454);
+    await store.start();
+    await eventually(
+      'it has a copy',
+      async () => (await rig.loginCode(late, 'shop', password)) === 235,
+    );
+    await verify();
+  },
+);
+
+it('migrates to another shard', async () => {
+  const start = () => startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
+  const [first, second] = await Promise.all([start(), start()]);
+  onTestFinished(async () => void (await Promise.all([first, second].map(removeStore))));
+  const { verify } = await setUp(urlOf(first));
+  expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
+  expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect(await ask(second.port, `EXISTS ${SEALED_KEY}`)).toBe('1');
+  for (const list of ['logins', 'domains', 'suppressions']) {
+    expect((await http(first, 'GET', `/v1/mail/${list}`)).body).toMatchObject({ items: [{}] });
+  }
+  await verify();
+}, 120_000);

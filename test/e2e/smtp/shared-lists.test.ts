@@ -1,0 +1,488 @@
+// Logins, sending domains and suppressions that helios-cli manages for all mail nodes.
+
+import { generateKeyPairSync } from 'node:crypto';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
+import type { DomainRecord } from '../../../src/mail/lists/domain-record.js';
+import type { DnsReport, ListPage, Suppression } from '../../../src/mail/lists/list-types.js';
+import { passwordDigest } from '../../../src/mail/lists/login-record.js';
+import { SealedStore } from '../../../src/mail/lists/sealed-store.js';
+import { Sealer } from '../../../src/mail/lists/sealing.js';
+import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
+import {
+  HAS_BROWSER,
+  navigate,
+  openBrowser,
+  openPage,
+  seriousViolations,
+} from '../../harness/browser.js';
+import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
+import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { authUser } from '../../harness/smtp-user.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually } from '../../harness/waiting.js';
+import { sendOne } from './client.js';
+import { ListsRig, SEALED_KEY, SECRET } from './lists-rig.js';
+import { refuse } from './next-hop.js';
+import { endProcess, registeredPorts, spawnNode } from './node.js';
+import { nodesOf, startProxy, waitForNodes } from './proxy.js';
+import { removeStore, urlOf } from './store.js';
+
+const OTHER_SECRET = SECRET.replace('first', 'other');
+let store: Daemon;
+let redis: Redis;
+
+beforeAll(async () => {
+  store = await startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
+  redis = new Redis(store.port, '127.0.0.1');
+  await redis.call('ACL', 'SETUSER', 'app', 'on', '>pw', ...ROLE_ACL_RULES.user);
+});
+beforeEach(async () => {
+  await redis.flushall();
+});
+afterAll(async () => {
+  redis.disconnect();
+  await removeStore(store);
+});
+
+function writeFile(name: string, contents: string | Buffer): string {
+  const path = join(dirname(store.dataDir), name);
+  writeFileSync(path, contents);
+  return path;
+}
+
+describe('a stored login', () => {
+  it('reaches all nodes, and is limited to its senders', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const first = await rig.node({ smtp: { mynetworks: [] } });
+    const second = await rig.node({ smtp: { ports: ['submission:0'] } });
+    expect(await rig.loginCode(first, 'shop', 'AUTH is not offered yet')).toBe(500);
+    const { out } = await rig.cli('smtp logins add Shop --senders Example.org,a@b.test');
+    const password = out.split('\n').at(-1)!;
+    for (const node of [first, second]) {
+      await eventually(
+        'it works',
+        async () => (await rig.loginCode(node, 'SHOP', password)) === 235,
+      );
+      expect(await rig.loginCode(node, 'shop', 'wrong')).toBe(535);
+    }
+    const { client } = await rig.login(first, 'shop', password);
+    expect(await client.message()).toMatch(/^250/);
+    expect(await client.message({ from: 'c@b.test' })).toMatch(/^553/);
+    expect(await client.message({ body: 'From: c@b.test\r\n\r\n' })).toMatch(/^550/);
+    await rig.smtp('logins senders shop any');
+    expect(await client.message({ from: 'c@b.test' })).toMatch(/^250/);
+    expect((await rig.cli('smtp logins add shop')).error).toContain('already exists');
+    expect((await rig.cli('smtp logins senders shop ann')).error).toContain('not a sender');
+    expect((await rig.cli('smtp logins')).out).toMatch(/Shop +enabled .* any/);
+    await rig.smtp('logins remove shop');
+    expect(await client.message()).toMatch(/^421/);
+  });
+
+  it('keeps its old password only during the overlap, also in open sessions', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    const first = await rig.smtp('logins add shop');
+    const second = await rig.smtp('logins rotate shop');
+    expect(await rig.loginCode(node, 'shop', first.password)).toBe(235);
+    const { client } = await rig.login(node, 'shop', second.password);
+    expect((await rig.cli('smtp logins rotate shop')).error).toContain('To confirm');
+    const third = await rig.smtp('logins rotate shop --overlap 200ms');
+    await eventually(
+      'it expires',
+      async () => (await rig.loginCode(node, 'shop', second.password)) === 535,
+    );
+    expect(await client.message()).toMatch(/^421/);
+    expect(await rig.loginCode(node, 'shop', third.password)).toBe(235);
+  });
+
+  it('is disabled in open sessions, with its mail on hold', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node({ queue: { concurrency: 0 } });
+    const stolen = await rig.smtp('logins add shop');
+    const idle = (await rig.login(node, 'shop', stolen.password)).client;
+    const busy = (await rig.login(node, 'shop', stolen.password)).client;
+    await idle.message();
+    await sendOne(node.smtpPort);
+    for (const line of ['MAIL FROM:<>', 'RCPT TO:<a@b.test>', 'DATA']) await busy.say(line);
+    expect(await rig.smtp('logins disable SHOP --hold')).toMatchObject({ held: 1, active: 0 });
+    expect(await idle.say('MAIL FROM:<>')).toMatch(/^421/);
+    expect(await busy.say('text\r\n.')).toMatch(/^421/);
+    expect(await rig.loginCode(node, 'shop', stolen.password)).toBe(535);
+    const fresh = await rig.smtp('logins rotate shop');
+    await rig.smtp('logins enable shop');
+    expect(await rig.loginCode(node, 'shop', stolen.password)).toBe(535);
+    expect(await rig.loginCode(node, 'shop', fresh.password)).toBe(235);
+    expect((await rig.cli('queue delete --login shop')).out).toMatch(/^1 message/);
+    const audit = JSON.stringify((await http(store, 'GET', '/admin/audit')).body);
+    expect(audit).toContain('disable mail login SHOP hold');
+    expect(audit).not.toContain(fresh.password);
+  });
+
+  it('stays revoked when helios-proxy moves its session', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const first = await rig.node();
+    const proxy = await startProxy(store);
+    onTestFinished(() => proxy.stop());
+    await waitForNodes(proxy, 1);
+    const clients = [];
+    for (const name of ['kept', 'removed', 'rotated']) {
+      const { password } = await rig.smtp(`logins add ${name}`);
+      clients.push((await rig.login(proxy, name, password)).client);
+    }
+    await rig.node();
+    await waitForNodes(proxy, 2);
+    await rig.smtp('logins remove removed');
+    await rig.smtp('logins rotate rotated --overlap 0');
+    expect(await nodesOf(proxy)).toContainEqual(expect.objectContaining({ id: 'n1', sessions: 3 }));
+    await first.stop();
+    const replies = await Promise.all(clients.map((client) => client.message()));
+    expect(replies.map((reply) => reply.slice(0, 9))).toEqual([
+      '250 2.0.0',
+      '421 4.7.0',
+      '421 4.7.0',
+    ]);
+  });
+
+  it("yields to a node's files, except for disabling", async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const users = [authUser('Ann', 'pw'), authUser('bob', 'pw')];
+    const auth = { allow_without_tls: true, users, senders: ['bob:bob@b.test'] };
+    const node = await rig.node({ smtp: { auth } });
+    expect(await rig.loginCode(node, 'ann', (await rig.smtp('logins add ann')).password)).toBe(535);
+    expect(await rig.loginCode(node, 'ann', 'pw')).toBe(235);
+    expect(await rig.doctor()).toContain('files take precedence for ann');
+    const shop = await rig.login(node, 'shop', (await rig.smtp('logins add shop')).password);
+    expect(await shop.client.message()).toMatch(/^250/);
+    await rig.smtp('logins disable bob');
+    expect(await rig.loginCode(node, 'bob', 'pw')).toBe(535);
+    await rig.smtp('logins enable bob');
+    expect(await rig.loginCode(node, 'bob', 'pw')).toBe(235);
+  });
+
+  it('is refused past the limit, and can be disabled in a full store', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    await redis.hset(SEALED_KEY, 'count:login', 19_999);
+    const { password } = await rig.smtp('logins add last');
+    expect((await rig.cli('smtp logins add more')).error).toContain('limit of 20,000 logins');
+    await redis.set('helios:mail:{cluster}:lists:logins', 'overwritten'.repeat(200_000));
+    await redis.config('SET', 'maxmemory', '1mb');
+    onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
+    await expect(redis.set('a', 'b')).rejects.toThrow('OOM');
+    await rig.smtp('logins disable last');
+    await rig.smtp('logins disable in-a-file');
+    expect(await rig.loginCode(node, 'last', password)).toBe(535);
+  });
+});
+
+describe('sealing', () => {
+  it("keeps secrets out of the store's files, and the key from users with ~*", async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const { password } = await rig.smtp('logins add shop');
+    await rig.addDomain();
+    const { service } = await rig.node();
+    const sealed = new SealedStore(service.store, 'helios:mail:', new Sealer([SECRET]));
+    const [domain] = (await sealed.read('domain', await sealed.allFields())).values();
+    const keyLine = (domain as DomainRecord).keys[0]!.privateKey.split('\n')[15]!;
+    await redis.save();
+    const files = readdirSync(store.dataDir, { recursive: true, encoding: 'utf8' })
+      .map((name) => join(store.dataDir, name))
+      .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+    const disk = Buffer.concat(files.map((path) => readFileSync(path)));
+    const texts = ['login:shop', password, passwordDigest(password), keyLine, SECRET];
+    expect(texts.filter((text) => disk.includes(text))).toEqual(['login:shop']);
+    expect((await rig.cli('--user app -a pw smtp logins add eve')).error).toContain('NOPERM');
+    rig.secret = '';
+    expect((await rig.cli('--user app -a pw smtp logins')).out).toContain('shop');
+    expect((await rig.cli('smtp logins add eve')).error).toContain('LISTS_SECRET_FILE');
+  });
+
+  it('defers only the names whose records are unreadable', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const { password } = await rig.smtp('logins add shop');
+    const copy = (await redis.hget(SEALED_KEY, 'login:shop'))!;
+    await redis.hset(SEALED_KEY, 'login:eve', copy, 'domain:example.org', 'damaged');
+    const node = await rig.node();
+    expect(await rig.loginCode(node, 'eve', password)).toBe(454);
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+    expect(await sendOne(node.smtpPort)).toMatch(/^451 4.3.5/);
+    expect(await sendOne(node.smtpPort, { from: 'a@b.test' })).toMatch(/^250/);
+    expect(await rig.doctor()).toContain('cannot decrypt eve, example.org');
+    await rig.smtp('domains remove example.org');
+    expect(await sendOne(node.smtpPort)).toMatch(/^250/);
+  });
+
+  it('defers own mail, but not inbound mail, on a node without a copy', async () => {
+    const rig = await ListsRig.open(`valkey://app:pw@127.0.0.1:${store.port}`);
+    const relay = await rig.node();
+    const inbound = await rig.node({ smtp: { mynetworks: [], relay_domains: ['example.net'] } });
+    expect(await rig.loginCode(relay, 'shop', 'pw')).toBe(454);
+    expect(await sendOne(relay.smtpPort)).toMatch(/^451/);
+    expect(await sendOne(inbound.smtpPort)).toMatch(/^250/);
+    expect(await rig.doctor()).toContain('cannot read logins and domains: NOPERM');
+  });
+
+  it('rotates the secret without locking a node out', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    await rig.addDomain();
+    rig.secret = OTHER_SECRET;
+    expect((await rig.cli('smtp logins add shop')).error).toContain('no running mail node has');
+    rig.secret = `${OTHER_SECRET}\r\n${SECRET}\r\n`;
+    const { password } = await rig.smtp('logins add shop');
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+    expect((await rig.cli('smtp reseal')).error).toContain('these nodes first: n1');
+    await rig.reload(node, { lists: { secret_file: writeFile('secret', `\ufeff${rig.secret}`) } });
+    expect(await rig.smtp('reseal')).toMatchObject({ changed: 2 });
+    await rig.reload(node, { lists: { secret: OTHER_SECRET } });
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+    expect(await rig.signaturesVia(node)).toHaveLength(1);
+  });
+
+  it('follows a restore to another history of changes', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const { password } = await rig.smtp('logins add restored');
+    await rig.smtp('logins add other');
+    await redis.rename(SEALED_KEY, 'backup');
+    const lost = await rig.smtp('logins add lost');
+    const node = await rig.node();
+    await redis.rename('backup', SEALED_KEY);
+    await rig.settle();
+    expect(await rig.loginCode(node, 'restored', password)).toBe(235);
+    expect(await rig.loginCode(node, 'lost', lost.password)).toBe(535);
+  });
+});
+
+describe('a sending domain', () => {
+  it('signs with a key only once DNS shows it', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    const { records } = await rig.smtp('domains add Bücher.example.');
+    const from = 'ann@news.bücher.example';
+    expect(await rig.signaturesVia(node, from)).toEqual([]);
+    rig.publish(records);
+    await eventually('it signs', async () => (await rig.signaturesVia(node, from)).length === 1);
+    const next = (await rig.smtp('domains rotate bücher.example')).records[0]!;
+    expect((await rig.smtp('domains rotate bücher.example')).records).toEqual([next]);
+    const check = `domains check --dns ${rig.dns.address}`;
+    rig.publish([{ ...next, value: next.value.slice(0, 255) }]);
+    expect((await rig.cli(`smtp ${check}`)).out).toMatch(/DKIM +wrong .*cut short/);
+    await rig.settle();
+    expect(await rig.signaturesVia(node, from)).toEqual([records[0]!.name]);
+    rig.publish([next]);
+    await rig.smtp(check);
+    expect(await rig.signaturesVia(node, from)).toEqual([next.name]);
+    expect((await rig.cli('smtp domains')).out).toMatch(/active .* ok\n.*retired/);
+  });
+
+  it('is checked for every node, also with a key file', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const { zones } = rig.dns;
+    const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
+    const dkim = { keys: [`a.test:ed:${writeFile('ed.pem', pem)}`] };
+    await rig.node({ dkim, next_hop: { public_addresses: ['192.0.2.1'] } });
+    await rig.node({ dkim, next_hop: { source_address: '2001:db8::2' } });
+    await rig.node({ dkim });
+    const check = async (name = 'a.test') => {
+      const { code, out } = await rig.cli(
+        `--json smtp domains check ${name} --dns ${rig.dns.address}`,
+      );
+      const { checks } = (JSON.parse(out) as { domains: DnsReport[] }).domains[0]!;
+      const failed = checks.filter(({ status }) => status !== 'ok');
+      return {
+        code,
+        checks,
+        failed: failed.map((one) => `${one.record} ${one.status} ${one.subject}`),
+      };
+    };
+    const { checks } = await check();
+    expect(checks.map(({ status }) => status)).toEqual(Array(6).fill('missing'));
+    for (const { publish } of checks) {
+      const [, name = '', type, value = ''] = /^(\S+)\. (\w+) "?(.*)[".]$/.exec(publish)!;
+      zones[name] = type === 'TXT' ? { txt: value } : { ptr: [value] };
+    }
+    expect(zones).toHaveProperty([`2.${'0.'.repeat(23)}8.b.d.0.1.0.0.2.ip6.arpa`]);
+    zones['mx.test'] = { addresses: ['192.0.2.1'] };
+    expect(await check()).toMatchObject({ code: 1, failed: ['PTR wrong n2 2001:db8::2'] });
+    zones['mx.test'] = { addresses: ['192.0.2.1', '2001:db8::2'] };
+    zones['news.a.test'] = { txt: 'v=spf1 redirect=a.test' };
+    expect(await check('news.a.test')).toMatchObject({ code: 0, failed: [] });
+    expect(zones['ed._domainkey.a.test']!.txt).toMatch(/k=ed25519; p=\S{44}$/);
+
+    zones['a.test'] = { txt: ['unrelated', 'v=spf1 ip4:192.0.2.0/24 include:spf.test -all'] };
+    zones['spf.test'] = { txt: 'v=spf1 -all' };
+    expect(await check()).toMatchObject({ code: 1, failed: ['SPF wrong n2 2001:db8::2'] });
+    for (const name of ['spf.test', '_dmarc.a.test', '1.2.0.192.in-addr.arpa'])
+      zones[name] = { fails: true };
+    expect(await check()).toMatchObject({
+      code: 3,
+      failed: [
+        'DMARC dns-error _dmarc.a.test',
+        'PTR dns-error n1 192.0.2.1',
+        'SPF dns-error n2 2001:db8::2',
+      ],
+    });
+    zones['_dmarc.a.test'] = { txt: 'p=none; v=DMARC1' };
+    zones['a.test'] = { txt: ['v=spf1 +all', 'v=spf1 mx'] };
+    await rig.node({ next_hop: { source_address: '10.0.0.4' } });
+    expect((await check()).failed).toEqual(
+      expect.arrayContaining([
+        'DKIM missing n4',
+        'DMARC wrong _dmarc.a.test',
+        'SPF wrong n1 192.0.2.1',
+        'SPF unchecked n4',
+      ]),
+    );
+  });
+});
+
+describe('the suppression list', () => {
+  const addressesIn = ({ items }: ListPage<Suppression>) => items.map(({ address }) => address);
+
+  it('learns only from unknown recipients of own mail, and refuses them on all nodes', async () => {
+    const rig = await ListsRig.open(urlOf(store), {
+      rcpt(to) {
+        if (to.startsWith('gone')) refuse(550, '5.1.1 User unknown');
+        if (to.startsWith('full')) refuse(550, '5.2.2 Mailbox full');
+      },
+      data: ({ to }) =>
+        to.includes('data@b.test') ? refuse(550, '5.1.1 User unknown') : undefined,
+    });
+    const first = await rig.node({ smtp: { relay_domains: ['ours.test'] } });
+    const queue = { concurrency: 0 };
+    const second = await rig.node({ queue });
+    const inbound = await rig.node({
+      queue,
+      recipients: { ask_next_hop: 'never' },
+      smtp: { mynetworks: [], relay_domains: ['b.test'] },
+    });
+    const off = await rig.node({ queue, suppressions: {} });
+    await sendOne(inbound.smtpPort, { to: ['gone-inbound@b.test'] });
+    await sendOne(first.smtpPort, { from: '', to: ['gone-notice@b.test'] });
+    await sendOne(first.smtpPort, {
+      to: ['gone@b.test', 'gone@ours.test', 'full@b.test', 'data@b.test'],
+    });
+    await eventually(
+      'all have failed',
+      async () => (await first.service.queue.depth()).failed >= 3,
+    );
+    await eventually(
+      'one is listed',
+      async () => addressesIn(await rig.smtp('suppressions')).length > 0,
+    );
+    expect(addressesIn(await rig.smtp('suppressions'))).toEqual(['gone@b.test']);
+    const message = { to: ['GONE@B.test'] };
+    expect(await sendOne(second.smtpPort, message)).toMatch(
+      /^550 5.1.1 .*suppression.*User unknown/,
+    );
+    await eventually('the history has it', async () =>
+      JSON.stringify(await http(store, 'GET', '/v1/mail/history?outcome=refused')).includes(
+        'suppression',
+      ),
+    );
+    for (const node of [inbound, off])
+      expect(await sendOne(node.smtpPort, message)).toMatch(/^250/);
+    expect(await rig.doctor()).toContain('n4 ignores the suppression list');
+    await redis.set('helios:mail:{cluster}:lists:suppressions', 'damaged');
+    expect(await sendOne(second.smtpPort, message)).toMatch(/^250/);
+    expect(await rig.doctor()).toContain('suppressions are not checked');
+  });
+
+  it('is imported, paged, exported, and removed by domain and time', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const rows = Array.from({ length: 1_200 }, (_, at) => `Jürgen;u${at}@d${at % 2}.test`);
+    const text = `\ufeffName;E-Mail\r\n${rows.join('\r\n')}\r\nBad;none\r\nAgain;U0@D0.test`;
+    expect(
+      await rig.cli(
+        `smtp suppressions import ${writeFile('in.csv', Buffer.from(text, 'utf16le'))}`,
+      ),
+    ).toEqual({
+      code: 1,
+      out: 'Added 1,200 suppressions; 1 already listed; 1 line skipped.',
+      error: expect.stringContaining('in.csv:1202: no valid address'),
+    });
+    await rig.smtp('suppressions add a@d0.test.example jörg@bücher.example');
+    expect(addressesIn(await rig.smtp('suppressions JÖRG@xn--bcher-kva.example'))).toHaveLength(1);
+    const page = async (cursor: string) =>
+      (await http(store, 'GET', `/v1/mail/suppressions?find=d0.test&limit=550&cursor=${cursor}`))
+        .body as ListPage<Suppression>;
+    const first = await page('');
+    const second = await page(encodeURIComponent(first.next!));
+    expect([first.items.length, second.items.length, second.next]).toEqual([550, 50, null]);
+    const exported = writeFile('out.csv', (await rig.cli('smtp suppressions export')).out);
+    expect((await rig.cli('smtp suppressions remove')).code).toBe(1);
+    expect(await rig.smtp('suppressions remove d0.test --until 1h')).toEqual({ changed: 0 });
+    expect(await rig.smtp('suppressions remove @D0.test --since 1h')).toEqual({ changed: 600 });
+    expect(await rig.smtp(`suppressions import ${exported}`)).toMatchObject({
+      changed: 600,
+      known: 602,
+    });
+  });
+
+  it('expires bounces, keeps permanent entries, and is bounded', async () => {
+    const { service } = await (await ListsRig.open(urlOf(store))).node();
+    const list = new SuppressionStore(service.store, 'helios:mail:', Date.now);
+    const add = (name: string, expiresAt: number | null) =>
+      list.add(
+        [{ address: `${name}@b.test`, source: 'bounce', addedAt: 1, expiresAt, reason: '' }],
+        { all: 2, bounces: 1 },
+      );
+    const later = Date.now() + 3_600_000;
+    await add('expired', 2);
+    expect([await list.get('expired@b.test'), await list.count()]).toEqual([null, 0]);
+    expect(await add('a', later)).toEqual({ added: 1, isFull: false });
+    expect(await add('b', later)).toEqual({ added: 0, isFull: true });
+    await add('a', null);
+    await add('a', later);
+    expect(await list.get('a@b.test')).toMatchObject({ expiresAt: null });
+    expect(await add('b', later)).toEqual({ added: 1, isFull: false });
+    expect(await add('c', null)).toEqual({ added: 0, isFull: true });
+  });
+});
+
+it.skipIf(!hasRelease('0.5.0'))('doctor names the nodes that ignore the lists', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  await rig.node();
+  await rig.node({ lists: {} });
+  const options = { id: 'old', storeUrl: urlOf(store), nextHopPort: rig.sink.port };
+  const old = spawnNode(options, writeFile('old.yaml', '{}'), releaseDirectory('0.5.0'));
+  onTestFinished(() => endProcess(old, 'SIGKILL'));
+  await registeredPorts('old', store);
+  expect((await rig.cli('smtp logins add shop')).error).toMatch(/no effect .*: n2, old$/);
+  const report = await rig.doctor();
+  expect(report).toMatch(/n2 ignores the shared logins and domains\W+Set lists.secret/);
+  expect(report).toMatch(/old ignores the shared logins and domains\W+Upgrade/);
+  expect(report).not.toContain('n1 ignores');
+});
+
+it.skipIf(!HAS_BROWSER)('the dashboard shows the lists, and removes a suppression', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  await rig.node();
+  await rig.smtp('logins add shop --senders example.org');
+  await rig.smtp('domains add example.org');
+  await rig.cli(`smtp domains check --dns ${rig.dns.address}`);
+  await rig.smtp('suppressions add ann@b.test --reason <b>unsubscribed</b>');
+  const browser = await openBrowser();
+  onTestFinished(() => browser.close());
+  const { page, errors } = await openPage(browser, `http://127.0.0.1:${httpPort(store)}/#/mail`);
+  await page.getByRole('heading', { name: 'Deliveries' }).waitFor();
+  const rows = {
+    Logins: /shop.*enabled/,
+    Domains: /pending.*DKIM missing/,
+    Suppressions: /<b>unsub/,
+  };
+  for (const [section, name] of Object.entries(rows)) {
+    await navigate(page, section);
+    await page.getByRole('row', { name }).waitFor();
+    expect(await seriousViolations(page)).toEqual([]);
+  }
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
+  await page.getByText('No suppressions yet').waitFor();
+  expect(errors).toEqual([]);
+});

@@ -1,0 +1,48 @@
+// The file formats of `smtp suppressions import` and `export`.
+
+import { expect, it } from 'vitest';
+import {
+  CSV_HEADER,
+  csvLine,
+  parseSuppressionFile,
+} from '../../../../../src/cli/admin/mail-lists/suppression-file.js';
+
+it.each([
+  'a@x.test\rb@x.test',
+  '# old, "bad\n\n  a@x.test  # left, c@x.test\n#c@x.test\n<b@x.test>\n',
+  'a@x.test, b@x.test',
+  '"Smith, Ann" <a@x.test>\nmailto:b@x.test;',
+  'Ann,a@x.test,2020\n,,\nBob,b@x.test,2021',
+  'status,reason,email,created\r\n5.1.1,"550 <c@x.test>,\r\n""gone""",a@x.test,1\r\n,,b@x.test,2',
+  'From,EmailAddress\nc@x.test,a@x.test\nc@x.test,b@x.test',
+  '"Address", "Email Address"\n"1 Main St, Town", "a@x.test"\n, "b@x.test" ',
+  'sep=;\nName;E-Mail-Adresse\nSmith, Ann;a@x.test\n;b@x.test',
+  'Name\tEmail\n\ta@x.test\nBob\tb@x.test',
+  '#,Courriel\n#1,a@x.test\n#2,b@x.test',
+  'Order,Email\n#A-1,a@x.test\n#A-2,b@x.test',
+])('reads %j', (text) => {
+  expect(parseSuppressionFile(text)).toMatchObject({
+    entries: [{ address: 'a@x.test' }, { address: 'b@x.test' }],
+    skipped: [],
+  });
+});
+
+it('names the lines that it skips, and never guesses between two columns', () => {
+  const { skipped } = parseSuppressionFile('a@x.test\n\n@x.test\n*@x.test\na b@x.test');
+  expect(skipped.map(({ line }) => line)).toEqual([3, 4, 5]);
+  const text = 'Von,An\nc@x.test,a@x.test';
+  expect(parseSuppressionFile(text).skipped[0]?.what).toContain('--column');
+  expect(parseSuppressionFile(text, 'an').entries).toMatchObject([{ address: 'a@x.test' }]);
+  expect(() => parseSuppressionFile(text, 'to')).toThrow('no column "to"');
+  expect(() => parseSuppressionFile('email\n"a@x.test')).toThrow('invalid CSV');
+});
+
+it.each(['+1@x.test', '#a@x.test', '"a, b"@x.test'])(
+  'exports %s without a formula, and reads it back',
+  (address) => {
+    const entry = { address, reason: '=SUM(1;2), "x"' };
+    const line = csvLine({ ...entry, source: 'manual', addedAt: 0, expiresAt: null });
+    expect(line).not.toMatch(/(?:^|,)"?[=+]/);
+    expect(parseSuppressionFile(`${CSV_HEADER}\n${line}`).entries).toEqual([entry]);
+  },
+);
