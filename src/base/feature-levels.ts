@@ -166,3 +166,8 @@ export const PINNED_WATCHES_LEVEL = 6;
 export const FEED_UPKEEP_LEVEL = 6;
 /** In `apply`, the ACL pattern `~*` also excludes the key of the mail logins and DKIM keys. */
 export const SEALED_LISTS_LEVEL = 6;
+/**
+ * Collections count as the bytes that they are stored as (store/keyspace/memory.ts). A request may
+ * read only as many elements as fit into memory, and skipping expired fields counts no work.
+ */
+export const COMPACT_SIZES_LEVEL = 6;

@@ -2,6 +2,7 @@
 // our Reply objects. It does not use src/store/resp, so that an error there is noticed.
 
 import { formatDouble } from '../../src/base/numbers.js';
+import { encodeReply } from '../../src/store/resp/encoder.js';
 import {
   AttributedReply,
   BigNumberReply,
@@ -70,7 +71,7 @@ export function treeOfReply(reply: Reply, protocol: Protocol): ReplyTree {
   if (reply instanceof PushReply) return treeOfItems('>', reply.items, protocol);
   if (reply instanceof SeveralReplies) return treeOfItems('', reply.replies, protocol);
   if (reply instanceof EncodedList) {
-    return parseTree(`*${reply.count}\r\n${Buffer.concat(reply.encoded).latin1Slice()}`, 0)!.tree;
+    return parseTree(encodeReply(reply, protocol), 0)!.tree;
   }
   return treeOfItems('*', reply, protocol);
 }

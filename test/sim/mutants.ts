@@ -480,8 +480,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'frozen-values-change',
     file: 'store/keyspace/copy-on-write.ts',
-    from: '  if (shared === null || !shared.has(chunk)) return chunk;',
-    to: '  if (shared !== undefined) return chunk;',
+    from: '  if (chunk.sharers === 0) return chunk;',
+    to: '  if (chunk.sharers >= 0) return chunk;',
     profile: 'snapshot',
   },
   {

@@ -24,6 +24,9 @@ const UNLIMITED = Number.POSITIVE_INFINITY;
 const READ_TOO_LARGE = new ErrorReply(
   'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
 );
+const TOO_MANY_ELEMENTS = new ErrorReply(
+  'OOM the request reads more elements than fit into memory; read fewer at a time',
+);
 
 export class MemoryBudget {
   /** Null if there are no limits, as in entries below MEMORY_LIMITS_LEVEL. */
@@ -32,6 +35,8 @@ export class MemoryBudget {
   #bytesAtStart = 0;
   #reserveBytes = RESERVE_BYTES;
   #externalBytesRead = 0;
+  #elementBytesRead = 0;
+  #callElementBytes = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -42,6 +47,7 @@ export class MemoryBudget {
     if (this.limits === null) return false;
     this.#bytesAtStart = this.#keyspace.bytes;
     this.#externalBytesRead = 0;
+    this.#elementBytesRead = 0;
     this.#reserveBytes = RESERVE_BYTES;
     return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
   }
@@ -49,12 +55,27 @@ export class MemoryBudget {
   /** Starts a read-only command, script or transaction. */
   beginRead(): void {
     this.#externalBytesRead = 0;
+    this.#elementBytesRead = 0;
   }
 
   /** The disk holds more than fits into memory, so one request may read only a part of it. */
   countExternalRead(bytes: number): void {
     this.#externalBytesRead += bytes;
     if (this.#externalBytesRead > this.scriptCopyBytesMax) throw READ_TOO_LARGE;
+  }
+
+  /** Starts a redis.call. Unlike a transaction, a script holds only one reply at a time. */
+  beginCall(): void {
+    this.#callElementBytes = 0;
+  }
+
+  /** Counts elements that the request takes out of collections. Throws if they do not fit. */
+  countElementRead(bytes: number, inScript: boolean): void {
+    if (this.limits === null) return;
+    const held = this.#elementBytesRead + (inScript ? this.#callElementBytes : 0);
+    if (held + bytes > this.limits.hard + OVERDRAFT_BYTES) throw TOO_MANY_ELEMENTS;
+    if (inScript) this.#callElementBytes += bytes;
+    else this.#elementBytesRead += bytes;
   }
 
   /** Extends the reserve, so that a write is never interrupted for storing what its client sent. */
@@ -65,8 +86,11 @@ export class MemoryBudget {
   /** Whether the current write has grown the data past the limit by more than its reserve. */
   get isSpent(): boolean {
     if (this.limits === null) return false;
-    const limit = Math.min(this.limits.refuseAbove, this.limits.hard);
-    return this.#keyspace.bytes > this.#limitWithReserve(limit);
+    return this.#keyspace.bytes > this.#limitWithReserve(this.dataBytesMax);
+  }
+
+  get dataBytesMax(): number {
+    return this.limits === null ? UNLIMITED : Math.min(this.limits.refuseAbove, this.limits.hard);
   }
 
   /**

@@ -1,7 +1,7 @@
 // Reads a key as a value of one type, and throws WRONG_TYPE if it holds another one. `read*` is for
 // commands that only read, `edit*` for those that change the value in place.
 
-import { EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
+import { COMPACT_SIZES_LEVEL, EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
 import { ExternalString } from '../keyspace/external-string.js';
 import { HashValue } from '../keyspace/hash.js';
 import { ListValue } from '../keyspace/list.js';
@@ -65,8 +65,23 @@ export function readStoredHash(context: CommandContext, key: string): HashValue 
 export function readHash(context: CommandContext, key: string): HashValue | undefined {
   const hash = readStoredHash(context, key);
   if (hash === undefined || hash.volatileSize === 0) return hash;
-  const live = hash.liveAt(context.now);
+  const live = withoutExpiredFields(context, key, hash);
   return live.size === 0 ? undefined : live;
+}
+
+/**
+ * Released versions charge for the copy unless it is cached, so at their levels the hash is stored
+ * as an object, with its cache. Later the copy is free, because the cache differs between members.
+ */
+export function withoutExpiredFields(
+  { db, now, level }: CommandContext,
+  key: string,
+  hash: HashValue,
+): HashValue {
+  const countsWork = level < COMPACT_SIZES_LEVEL;
+  const live = hash.liveAt(now, countsWork);
+  if (countsWork && live !== hash) db.table.setValue(db.table.find(key), hash);
+  return live;
 }
 
 export function editHash(context: CommandContext, key: string): HashValue | undefined {

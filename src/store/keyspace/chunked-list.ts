@@ -1,257 +1,215 @@
-// A sequence of strings in chunks of limited length. Operations at both ends take O(1) amortised
-// time; those in the middle change one short array after a walk over the chunk lengths from the
-// nearer end. The division into chunks does not affect any result.
-// Invariants: no chunk is empty or longer than CHUNK_MAX; the chunk lengths add up to `length`.
+// The elements of a list with the encoding `quicklist`. Operations at both ends take O(1) amortised
+// time; those in the middle change one block after a walk over the row counts from the nearer end.
 
 import { assert } from '../../base/assert.js';
 import { preallocateArray } from '../../base/long-array.js';
-import { copyOnWrite } from './copy-on-write.js';
+import type { RowCell } from './cell.js';
+import { NAME, ROW_LAYOUT, RowBlock } from './row-block.js';
+import { RowStore, type RowVisitor } from './row-store.js';
 import { countReads } from './work.js';
 
+/** A block is full at this many rows, or at this size. */
 export const CHUNK_MAX = 256;
+const CHUNK_BYTES_MAX = 32 * 1024;
+/** Neighbouring blocks are merged if together they fill at most this share of a block. */
+const MERGED_SHARE_MAX = 3 / 4;
+/** Opening a list in a record reads every element, so only short lists are stored there. */
+const INLINE_BYTES_MAX = 2048;
 
 /** Gets the distance of a match from where the search began. Returns true to stop the search. */
 export type OnMatch = (distance: number) => boolean;
 
-export class ChunkedList {
-  /** Replaced on the first insert: a literal allocates 1 element, but a push allocates 17. */
-  #chunks: string[][] = [];
-  #length = 0;
-  /** Chunk and offset of the position last passed to #locate. */
-  #locatedChunk = 0;
-  #locatedOffset = 0;
-  #sharedChunks: WeakSet<string[]> | null = null;
+export class ChunkedList extends RowStore {
+  /** The row of the position last passed to #locate. */
+  #locatedRow = 0;
 
-  get length(): number {
-    return this.#length;
+  constructor(block = RowBlock.empty(ROW_LAYOUT.names)) {
+    super(block);
   }
 
-  /** The element at a position; undefined outside [0, length). */
+  protected get isSmall(): boolean {
+    return this.textBytes <= INLINE_BYTES_MAX;
+  }
+
+  /** The element at a position; undefined outside [0, size). */
   get(at: number): string | undefined {
-    if (at < 0 || at >= this.#length) return undefined;
-    this.#locate(at);
-    return this.#chunks[this.#locatedChunk]![this.#locatedOffset];
+    if (at < 0 || at >= this.size) return undefined;
+    return this.blocks[this.#locate(at)]!.text(this.#locatedRow, NAME);
   }
 
-  /** Replaces the element at a position in [0, length) and returns the old one. */
-  set(at: number, value: string): string {
-    assert(at >= 0 && at < this.#length, 'list position in range');
-    this.#locate(at);
-    const chunk = this.#writableChunk(this.#locatedChunk);
-    const old = chunk[this.#locatedOffset]!;
-    chunk[this.#locatedOffset] = value;
+  /** Replaces the element at a position in [0, size) and returns the old one. */
+  set(at: number, value: RowCell): string {
+    assert(at >= 0 && at < this.size, 'list position in range');
+    const number = this.#locate(at);
+    const block = this.beginEdit(number);
+    const old = block.text(this.#locatedRow, NAME);
+    block.replace(this.#locatedRow, NAME, value);
+    this.endEdit(number);
+    this.#mergeAround(number);
     return old;
   }
 
-  pushHead(value: string): void {
-    const first = this.#chunks[0];
-    if (first === undefined) this.#chunks = [[value]];
-    else if (first.length >= CHUNK_MAX) this.#chunks.unshift([value]);
-    else this.#writableChunk(0).unshift(value);
-    this.#length++;
-  }
-
-  pushTail(value: string): void {
-    const last = this.#chunks[this.#chunks.length - 1];
-    if (last === undefined) this.#chunks = [[value]];
-    else if (last.length >= CHUNK_MAX) this.#chunks.push([value]);
-    else this.#writableChunk(this.#chunks.length - 1).push(value);
-    this.#length++;
-  }
-
-  popHead(): string | undefined {
-    if (this.#length === 0) return undefined;
-    const first = this.#writableChunk(0);
-    const value = first.shift();
-    if (first.length === 0) this.#chunks.shift();
-    this.#length--;
-    return value;
-  }
-
-  popTail(): string | undefined {
-    if (this.#length === 0) return undefined;
-    const last = this.#writableChunk(this.#chunks.length - 1);
-    const value = last.pop();
-    if (last.length === 0) this.#chunks.pop();
-    this.#length--;
-    return value;
-  }
-
-  /** Inserts a value before the element at `at`, or at the end when `at` is the length. */
-  insertAt(at: number, value: string): void {
-    assert(at >= 0 && at <= this.#length, 'list position in range');
-    if (at === this.#length) this.pushTail(value);
-    else if (at === 0) this.pushHead(value);
-    else this.#insertInside(at, value);
-  }
-
-  #insertInside(at: number, value: string): void {
-    this.#locate(at);
-    const chunk = this.#writableChunk(this.#locatedChunk);
-    chunk.splice(this.#locatedOffset, 0, value);
-    if (chunk.length > CHUNK_MAX) {
-      this.#chunks.splice(this.#locatedChunk + 1, 0, chunk.splice(CHUNK_MAX >> 1));
+  /** Inserts a value before the element at `at`, or at the end when `at` is the size. */
+  insertAt(at: number, value: RowCell): void {
+    assert(at >= 0 && at <= this.size, 'list position in range');
+    let number = this.#locate(at);
+    let row = this.#locatedRow;
+    const isFull = fillOf(this.blocks[number]!) >= 1;
+    const isAtEnd = at === 0 || at === this.size;
+    if (isFull && isAtEnd) {
+      number = this.extend(at === 0 ? 'head' : 'tail');
+      row = 0;
     }
-    this.#length++;
+    this.beginEdit(number).insert(row, value);
+    this.endEdit(number);
+    if (isFull && !isAtEnd) this.split(number);
   }
 
-  /** Removes and returns the element at a position in [0, length). */
+  /** Removes and returns the element at a position in [0, size). */
   removeAt(at: number): string {
-    assert(at >= 0 && at < this.#length, 'list position in range');
-    if (at === 0) return this.popHead()!;
-    if (at === this.#length - 1) return this.popTail()!;
-    this.#locate(at);
-    const chunk = this.#writableChunk(this.#locatedChunk);
-    const [removed] = chunk.splice(this.#locatedOffset, 1);
-    if (chunk.length < CHUNK_MAX >> 2) this.#mergeWithNeighbour(this.#locatedChunk);
-    this.#length--;
-    return removed!;
+    assert(at >= 0 && at < this.size, 'list position in range');
+    const number = this.#locate(at);
+    const removed = this.blocks[number]!.text(this.#locatedRow, NAME);
+    this.removeRows(number, this.#locatedRow, 1);
+    this.#mergeAround(number);
+    return removed;
   }
 
   /** Removes up to `limit` occurrences of `value`. Returns the number removed. */
   removeEqual(value: string, limit: number, fromTail: boolean): number {
-    const chunks = this.#chunks;
-    let removed = 0;
+    const { blocks, size } = this;
     let read = 0;
-    for (let i = 0; i < chunks.length && removed < limit; i++) {
-      const number = fromTail ? chunks.length - 1 - i : i;
-      if (!chunks[number]!.includes(value)) {
-        read += chunks[number]!.length;
-        continue;
-      }
-      const chunk = this.#writableChunk(number);
-      const { length } = chunk;
-      const reach = removeFromChunk(chunk, value, limit - removed, fromTail);
-      removed += length - chunk.length;
-      read += removed === limit ? reach : length;
+    for (let i = 0; i < blocks.length && size - this.size < limit; i++) {
+      const number = fromTail ? blocks.length - 1 - i : i;
+      read += this.#removeFromBlock(number, value, limit - (size - this.size), fromTail);
     }
     countReads(read, value);
-    if (removed === 0) return 0;
-    let kept = 0;
-    for (const chunk of chunks) if (chunk.length > 0) chunks[kept++] = chunk;
-    chunks.length = kept;
-    this.#length -= removed;
-    return removed;
+    if (this.size < size) this.#mergeAll();
+    return size - this.size;
   }
 
-  /** Removes all elements outside [start, end), which must be within [0, length]. */
-  keep(start: number, end: number): void {
+  /** Removes all elements outside [start, end), which must be within [0, size]. */
+  trim(start: number, end: number): void {
     if (start >= end) {
-      this.#chunks = [];
-      this.#length = 0;
+      this.removeRows(0, 0, this.size);
       return;
     }
-    this.#locate(end - 1);
-    const last = this.#locatedChunk;
-    this.#writableChunk(last).length = this.#locatedOffset + 1;
-    this.#chunks.length = last + 1;
-    this.#length = end;
-    this.#locate(start);
-    this.#writableChunk(this.#locatedChunk).splice(0, this.#locatedOffset);
-    this.#chunks.splice(0, this.#locatedChunk);
-    this.#length = end - start;
+    const last = this.#locate(end - 1);
+    this.removeRows(last, this.#locatedRow + 1, this.size - end);
+    this.#countSeek(start);
+    this.removeRows(0, 0, start);
+    this.#mergeAround(0);
   }
 
-  /** The elements in [start, end), which must be within [0, length]. */
+  visit(start: number, end: number, visitor: RowVisitor): void {
+    if (start >= end) return;
+    const number = this.#locate(start);
+    this.visitRows(number, this.#locatedRow, end - start, visitor);
+  }
+
+  /** The elements in [start, end), which must be within [0, size]. */
   slice(start: number, end: number): string[] {
-    if (start >= end) return [];
-    const length = end - start;
-    const result = preallocateArray<string>(length);
-    this.#locate(start);
-    let offset = this.#locatedOffset;
-    for (let i = this.#locatedChunk, at = 0; at < length; i++) {
-      const chunk = this.#chunks[i]!;
-      const stop = Math.min(chunk.length, offset + length - at);
-      for (; offset < stop; offset++) result[at++] = chunk[offset]!;
-      offset = 0;
-    }
+    const result = preallocateArray<string>(Math.max(0, end - start));
+    let at = 0;
+    this.visit(start, end, (block, from, to) => {
+      for (let row = from; row < to; row++) result[at++] = block.text(row, NAME);
+    });
     return result;
   }
 
   /** See `ListValue.search`. */
-  search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
-    const chunks = this.#chunks;
+  search(value: RowCell, fromTail: boolean, limit: number, onMatch: OnMatch): number {
+    const { blocks } = this;
+    const step = fromTail ? -1 : 1;
     let read = 0;
-    for (let i = 0; i < chunks.length && read < limit; i++) {
-      const chunk = chunks[fromTail ? chunks.length - 1 - i : i]!;
-      const count = Math.min(chunk.length, limit - read);
-      // `includes` rules out a chunk much faster than the loop.
-      if (count < chunk.length || chunk.includes(value)) {
-        for (let j = 0; j < count; j++) {
-          const isMatch = chunk[fromTail ? chunk.length - 1 - j : j] === value;
-          if (isMatch && onMatch(read + j)) return read + j + 1;
-        }
+    for (let i = 0; i < blocks.length && read < limit; i++) {
+      const block = blocks[fromTail ? blocks.length - 1 - i : i]!;
+      const count = Math.min(block.rows, limit - read);
+      const first = fromTail ? block.rows - 1 : 0;
+      const end = first + step * count;
+      let row = block.find(value, first, end);
+      for (; row >= 0; row = block.find(value, row + step, end)) {
+        const distance = read + Math.abs(row - first);
+        if (onMatch(distance)) return distance + 1;
       }
       read += count;
     }
     return read;
   }
 
-  *forward(): IterableIterator<string> {
-    for (const chunk of this.#chunks) for (const value of chunk) yield value;
-  }
-
   copy(): ChunkedList {
-    const copy = new ChunkedList();
-    copy.#sharedChunks = this.#sharedChunks = new WeakSet(this.#chunks);
-    copy.#chunks = this.#chunks.slice();
-    copy.#length = this.#length;
-    return copy;
+    return this.shareWith(new ChunkedList());
   }
 
-  #writableChunk(number: number): string[] {
-    return copyOnWrite(this.#chunks, number, this.#sharedChunks, (chunk) => chunk.slice());
-  }
-
-  /** Sets #locatedChunk and #locatedOffset for a position, searching from the nearer end. */
-  #locate(at: number): void {
-    countReads(Math.min(at, this.#length - at) >> 10);
-    if (at < this.#length >> 1) {
-      let chunk = 0;
-      let offset = at;
-      while (offset >= this.#chunks[chunk]!.length) offset -= this.#chunks[chunk++]!.length;
-      this.#locatedChunk = chunk;
-      this.#locatedOffset = offset;
-      return;
+  /** Returns the block of a position in [0, size], and sets #locatedRow. */
+  #locate(at: number): number {
+    const { blocks } = this;
+    this.#countSeek(at);
+    if (at < this.size >> 1) {
+      let number = 0;
+      let row = at;
+      while (row >= blocks[number]!.rows) row -= blocks[number++]!.rows;
+      this.#locatedRow = row;
+      return number;
     }
-    let chunk = this.#chunks.length - 1;
-    let start = this.#length - this.#chunks[chunk]!.length;
-    while (start > at) start -= this.#chunks[--chunk]!.length;
-    this.#locatedChunk = chunk;
-    this.#locatedOffset = at - start;
+    let number = blocks.length - 1;
+    let start = this.size - blocks[number]!.rows;
+    while (start > at) start -= blocks[--number]!.rows;
+    this.#locatedRow = at - start;
+    return number;
   }
 
-  /** Removes an empty chunk, or joins a short chunk with the next one if both are small. */
-  #mergeWithNeighbour(at: number): void {
-    const chunk = this.#writableChunk(at);
-    if (chunk.length === 0) {
-      this.#chunks.splice(at, 1);
-      return;
+  #countSeek(at: number): void {
+    countReads(Math.min(at, this.size - at) >> 10);
+  }
+
+  /** May leave the block empty. Returns how many of its elements were compared. */
+  #removeFromBlock(number: number, value: string, limit: number, fromTail: boolean): number {
+    const searched = this.blocks[number]!;
+    const { rows } = searched;
+    const end = fromTail ? -1 : rows;
+    const matches: number[] = [];
+    for (let row = fromTail ? rows - 1 : 0; matches.length < limit; row += fromTail ? -1 : 1) {
+      row = searched.find(value, row, end);
+      if (row < 0) break;
+      matches.push(row);
     }
-    const next = this.#chunks[at + 1];
-    if (next === undefined || chunk.length + next.length > CHUNK_MAX >> 1) return;
-    for (const value of next) chunk.push(value);
-    this.#chunks.splice(at + 1, 1);
+    const lastMatch = matches.at(-1);
+    if (lastMatch === undefined) return rows;
+    const block = this.beginEdit(number);
+    for (const row of fromTail ? matches : matches.reverse()) block.remove(row, row + 1);
+    this.endEdit(number);
+    if (matches.length < limit) return rows;
+    return fromTail ? rows - lastMatch : lastMatch + 1;
+  }
+
+  #mergeAround(number: number): void {
+    const { blocks } = this;
+    const last = Math.min(number, blocks.length - 2);
+    for (let first = last; first >= Math.max(0, number - 1); first--) {
+      if (areMergeable(blocks[first]!, blocks[first + 1]!)) this.mergeWithNext(first);
+    }
+  }
+
+  /** Drops the empty blocks and merges the small ones, in one pass. */
+  #mergeAll(): void {
+    const old = this.blocks;
+    this.blocks = [];
+    for (const block of old) {
+      if (block.rows === 0) continue;
+      const last = this.blocks.push(block) - 1;
+      if (last > 0 && areMergeable(this.blocks[last - 1]!, block)) this.mergeWithNext(last - 1);
+    }
+    if (this.blocks.length === 0) this.blocks.push(old[0]!);
   }
 }
 
-/** Removes up to `limit` elements equal to `value`. Returns how many elements it scanned. */
-function removeFromChunk(chunk: string[], value: string, limit: number, fromTail: boolean): number {
-  let skipped = 0;
-  if (fromTail) {
-    for (const item of chunk) if (item === value) skipped++;
-    skipped = Math.max(0, skipped - limit);
-  }
-  let seen = 0;
-  let kept = 0;
-  let reach = 0;
-  for (let i = 0; i < chunk.length; i++) {
-    const item = chunk[i]!;
-    const matches = item === value && seen++ >= skipped && seen - skipped <= limit;
-    if (!matches) chunk[kept++] = item;
-    else if (!fromTail) reach = i + 1;
-    else if (reach === 0) reach = chunk.length - i;
-  }
-  chunk.length = kept;
-  return reach;
+/** 1 or more for a full block. */
+function fillOf(block: RowBlock): number {
+  return Math.max(block.rows / CHUNK_MAX, block.length / CHUNK_BYTES_MAX);
+}
+
+function areMergeable(block: RowBlock, next: RowBlock): boolean {
+  if (block.rows + next.rows > MERGED_SHARE_MAX * CHUNK_MAX) return false;
+  return block.length + next.length <= MERGED_SHARE_MAX * CHUNK_BYTES_MAX;
 }

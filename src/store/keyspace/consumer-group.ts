@@ -60,7 +60,7 @@ export class ConsumerGroup {
   readonly #streamSize: SizeEstimate;
   readonly #pending: IdTable;
   readonly #consumers = new NameMap<Consumer>();
-  readonly #consumersByNumber: (Consumer | null)[] = [];
+  #consumersByNumber: (Consumer | null)[] = [];
   readonly #freeConsumerNumbers: number[] = [];
 
   constructor(
@@ -96,9 +96,8 @@ export class ConsumerGroup {
   }
 
   addConsumer(name: string, now: number): Consumer {
-    return this.#registerConsumer(
-      new Consumer(name, this.#freeConsumerNumbers.pop() ?? this.#consumersByNumber.length, now),
-    );
+    const number = this.#freeConsumerNumbers.pop() ?? this.#consumersByNumber.length;
+    return this.#registerConsumer(new Consumer(name, number, now));
   }
 
   /** Removes a consumer and its pending entries. */
@@ -110,7 +109,7 @@ export class ConsumerGroup {
     this.#streamSize.bytes -= CONSUMER_BYTES + name.length + pending.size * PENDING_BYTES;
     this.#consumersByNumber[number] = null;
     this.#freeConsumerNumbers.push(number);
-    this.#consumers.delete(name);
+    this.#consumers.delete(consumer);
   }
 
   ownerAt(position: number): Consumer {
@@ -211,8 +210,10 @@ export class ConsumerGroup {
   }
 
   #registerConsumer(consumer: Consumer): Consumer {
+    // A literal allocates one element, but growing an empty array allocates 17.
+    if (this.#consumersByNumber.length === 0) this.#consumersByNumber = [null];
     this.#consumersByNumber[consumer.number] = consumer;
-    this.#consumers.add(consumer.name, consumer);
+    this.#consumers.add(consumer);
     this.#streamSize.bytes += CONSUMER_BYTES + consumer.name.length;
     return consumer;
   }

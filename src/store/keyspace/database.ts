@@ -55,7 +55,7 @@ export class Database {
   #table: KeyTable;
   /** Every slot with an expiry, including expired ones. */
   #expiryQueue: DeadlineQueue;
-  #expiringHashes = new ExpiringHashes();
+  #expiringHashes: ExpiringHashes;
 
   constructor(index: number, keyspace: DatabaseOwner) {
     this.index = index;
@@ -63,6 +63,7 @@ export class Database {
     this.#table = new KeyTable(keyspace.limits, keyspace.externalValues);
     this.#table.countIn(keyspace.total);
     this.#expiryQueue = new DeadlineQueue(this.#table);
+    this.#expiringHashes = new ExpiringHashes(this.#table);
   }
 
   /** Number of keys, including expired keys not deleted yet (as for DBSIZE). */
@@ -154,7 +155,7 @@ export class Database {
       this.#keyspace.observer?.beforeChange(this.#table, slot);
       this.#table.setValue(slot, value);
       this.#keyspace.noteAccess(this.#table, slot);
-      this.#trackFieldExpiry(key, value);
+      this.#trackFieldExpiry(slot, value);
     }
     this.#changeExpiry(slot, expireAt);
     this.#keyspace.changed(this.index, key, event);
@@ -170,7 +171,7 @@ export class Database {
       this.#insert(key, value);
     } else {
       this.#table.setValue(slot, value);
-      this.#trackFieldExpiry(key, value);
+      this.#trackFieldExpiry(slot, value);
     }
     this.#keyspace.changed(this.index, key, event);
   }
@@ -234,8 +235,7 @@ export class Database {
   /** The earliest expiry of a key or a field in ms; Infinity when there is none. */
   nextDeadline(): number {
     if (this.isImporting) return Number.POSITIVE_INFINITY;
-    const field = this.#expiringHashes.first()?.at ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#nextKeyDeadline(), field);
+    return Math.min(this.#nextKeyDeadline(), this.#expiringHashes.nextDeadline);
   }
 
   #nextKeyDeadline(): number {
@@ -260,17 +260,16 @@ export class Database {
       this.#expireSlot(slot);
       removed++;
     }
-    while (removed < budget) {
-      const next = this.#expiringHashes.first();
-      if (next === undefined || next.at > now) break;
-      if (this.isPinned(next.key)) {
-        this.#expiringHashes.postponeFirst();
+    while (removed < budget && this.#expiringHashes.nextDeadline <= now) {
+      const slot = this.#expiringHashes.first();
+      const key = this.#table.keyAt(slot)!;
+      if (this.isPinned(key)) {
+        this.#expiringHashes.postpone(slot);
         continue;
       }
-      const slot = this.#table.find(next.key);
       this.#keyspace.observer?.beforeChange(this.#table, slot);
       const hash = this.#table.valueAt(slot) as HashValue;
-      removed += this.expireFields(next.key, hash, now, budget - removed);
+      removed += this.expireFields(key, hash, now, budget - removed);
     }
     return removed;
   }
@@ -354,12 +353,13 @@ export class Database {
     this.#table = new KeyTable(this.#keyspace.limits, this.#keyspace.externalValues);
     this.#table.countIn(this.#keyspace.total);
     this.#expiryQueue = new DeadlineQueue(this.#table);
-    this.#expiringHashes = new ExpiringHashes();
+    this.#expiringHashes = new ExpiringHashes(this.#table);
   }
 
   canonicalize(): void {
     const renumbering = this.#table.canonicalize();
     this.#expiryQueue.renumber(renumbering.newSlots);
+    this.#expiringHashes.renumber(renumbering);
     this.#keyspace.observer?.afterRenumbering(this.#table, renumbering);
   }
 
@@ -377,8 +377,7 @@ export class Database {
   /** Adds a key from a snapshot without recording a change. Returns false for a duplicate. */
   load(key: ByteSpan, value: Value, expireAt: number): boolean {
     const slot = this.#table.insertBytes(key, value);
-    if (slot >= 0 && hasExpiringFields(value))
-      this.#trackFieldExpiry(this.#table.keyAt(slot)!, value);
+    if (slot >= 0) this.#trackFieldExpiry(slot, value);
     return this.#finishLoad(slot, expireAt);
   }
 
@@ -432,15 +431,15 @@ export class Database {
     this.#keyspace.noteAccess(this.#table, slot);
     this.#keyspace.observer?.afterInsert(this.#table, slot);
     this.#keyspace.notify(this.index, key, 'new');
-    this.#trackFieldExpiry(key, value);
+    this.#trackFieldExpiry(slot, value);
     return slot;
   }
 
   /** Updates the index of hashes with expiring fields after a value has changed. */
-  #trackFieldExpiry(key: string, value: Value): void {
+  #trackFieldExpiry(slot: number, value: Value): void {
     const expires = hasExpiringFields(value);
     if (!expires && this.#expiringHashes.size === 0) return;
-    this.#expiringHashes.note(key, expires ? value.nextExpiry : Number.POSITIVE_INFINITY);
+    this.#expiringHashes.note(slot, expires ? value.nextExpiry : 0);
   }
 
   #expireSlot(slot: number): void {
@@ -454,7 +453,7 @@ export class Database {
     this.#keyspace.feeds?.beforeRemove(this.index, key, slot);
     this.#keyspace.observer?.beforeChange(this.#table, slot);
     if (this.#table.expireAt(slot) !== 0) this.#expiryQueue.remove(slot);
-    if (this.#expiringHashes.size > 0) this.#expiringHashes.note(key, Number.POSITIVE_INFINITY);
+    if (this.#expiringHashes.size > 0) this.#expiringHashes.note(slot, 0);
     this.#table.remove(slot);
   }
 

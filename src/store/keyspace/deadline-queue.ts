@@ -67,6 +67,14 @@ export class DeadlineQueue {
     if (last !== slot) this.#sift(at, last);
   }
 
+  /** Frees spare capacity after the owner's slot count has fallen. */
+  shrink(): void {
+    const { slotCount } = this.#table;
+    if (this.#heapIndexes.length <= 2 * slotCount) return;
+    this.#heapIndexes = this.#heapIndexes.slice(0, slotCount);
+    this.#heap = this.#heap.slice(0, this.#size);
+  }
+
   /** Hides a slot from `first` until its next update, or until `resume`. */
   postpone(slot: number): void {
     this.remove(slot);

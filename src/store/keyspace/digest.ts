@@ -8,12 +8,15 @@
 import { assertNever } from '../../base/assert.js';
 import { type ByteSpan, putInteger } from '../../base/latin1.js';
 import { runToEnd as finishSteps, type Steps } from '../../base/steps.js';
+import { newSpan, type RowCell } from './cell.js';
 import { PENDING_WORDS } from './consumer-group.js';
 import type { HashValue } from './hash.js';
 import { ID_WORDS, type IdTable } from './id-table.js';
 import { Intset } from './intset.js';
 import { ListValue } from './list.js';
 import type { Listpack } from './listpack.js';
+import { NAME, type RowBlock, VALUE } from './row-block.js';
+import type { RowStore } from './row-store.js';
 import type { SetValue } from './set.js';
 import type { SortedSetValue } from './sorted-set.js';
 import type { StreamValue } from './stream.js';
@@ -85,7 +88,7 @@ export class Digest {
     switch (value.type) {
       case 'list':
         absorbWord(value.length);
-        yield* forEachYielding(value, absorb);
+        yield* forEachRow(value.rows!, absorbName);
         break;
       case 'stream':
         yield* absorbStream(value);
@@ -269,19 +272,7 @@ function absorbPacked(value: PackableValue): void {
 
 function* absorbElements(value: HashValue | SetValue | SortedSetValue): Steps {
   const outer = beginSum();
-  switch (value.type) {
-    case 'set':
-      yield* forEachYielding(value, (member) => addElement(member));
-      break;
-    case 'zset':
-      yield* forEachYielding(value, (item) => addElement(...item));
-      break;
-    case 'hash':
-      yield* forEachYielding(value.withExpiries(), (item) => addElement(...item));
-      break;
-    default:
-      assertNever(value, 'value type');
-  }
+  yield* forEachRow(value.rows!, value.type === 'zset' ? addScoredRow : addTableRow);
   endSum(outer, value.size);
 }
 
@@ -323,17 +314,30 @@ const YIELD_AFTER_LENGTH = 4096;
 const ELEMENT_OVERHEAD = 32;
 let lengthSinceYield = 0;
 
-/** Calls `absorbItem` for each item. Saves the global hash state across each yield. */
 function* forEachYielding<T>(items: Iterable<T>, absorbItem: (item: T) => void): Steps {
   for (const item of items) {
     absorbItem(item);
     lengthSinceYield += ELEMENT_OVERHEAD;
-    if (lengthSinceYield < YIELD_AFTER_LENGTH) continue;
-    const state = [a, b, sumA, sumB] as const;
-    yield;
-    [a, b, sumA, sumB] = state;
-    lengthSinceYield = 0;
+    if (lengthSinceYield >= YIELD_AFTER_LENGTH) yield* pause();
   }
+}
+
+function* forEachRow(rows: RowStore, absorbRow: (block: RowBlock, row: number) => void): Steps {
+  for (const block of rows.blocks) {
+    for (let row = 0; row < block.rows; row++) {
+      absorbRow(block, row);
+      lengthSinceYield += ELEMENT_OVERHEAD;
+      if (lengthSinceYield >= YIELD_AFTER_LENGTH) yield* pause();
+    }
+  }
+}
+
+/** Saves the global hash state across a yield. */
+function* pause(): Steps {
+  const state = [a, b, sumA, sumB] as const;
+  yield;
+  [a, b, sumA, sumB] = state;
+  lengthSinceYield = 0;
 }
 
 /** The sum over the elements of a collection without an order. */
@@ -354,13 +358,30 @@ function endSum(outer: readonly [a: number, b: number], size: number): void {
   absorbWord(sumB);
 }
 
-function addElement(name: string, content?: string | number, expireAt = 0): void {
+/** Adds a member of a set, or a field with its value and expiry. */
+function addTableRow(block: RowBlock, row: number): void {
   beginHash(0, 0);
-  absorb(name);
-  if (typeof content === 'string') absorb(content);
-  else if (content !== undefined) absorbDouble(content);
+  absorbName(block, row);
+  if (block.width === 2) absorbCell(block.cell(row, VALUE, entrySpan));
+  const expireAt = block.number(row);
   if (expireAt !== 0) absorbDouble(expireAt);
   addToSum();
+}
+
+function addScoredRow(block: RowBlock, row: number): void {
+  beginHash(0, 0);
+  absorbName(block, row);
+  absorbDouble(block.number(row));
+  addToSum();
+}
+
+function absorbName(block: RowBlock, row: number): void {
+  absorbCell(block.cell(row, NAME, entrySpan));
+}
+
+function absorbCell(cell: RowCell): void {
+  if (typeof cell === 'string') absorb(cell);
+  else absorbSpan(cell.bytes, cell.start, cell.end);
 }
 
 function addToSum(): void {
@@ -395,7 +416,7 @@ function addIntegers(intset: Intset): void {
   }
 }
 
-const entrySpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const entrySpan = newSpan();
 
 /** Adds the text of an entry and returns the offset of the next one. */
 function absorbEntry(pack: Listpack, at: number): number {

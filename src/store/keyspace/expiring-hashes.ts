@@ -1,59 +1,69 @@
-// A priority queue of the hashes that have expiring fields, ordered by next expiry, then by key.
-// Such hashes are rare, so they are tracked by name. Outdated queue entries are skipped lazily.
+// The slots of the hashes that have expiring fields, ordered by next expiry, then by key.
 
-import { Heap } from '../../base/heap.js';
+import { Column } from './column.js';
+import { type DeadlineOwner, DeadlineQueue } from './deadline-queue.js';
+import type { KeyTable, Renumbering } from './key-table.js';
 
-interface Deadline {
-  readonly key: string;
-  readonly at: number;
-}
+export class ExpiringHashes implements DeadlineOwner {
+  readonly #table: KeyTable;
+  readonly #queue = new DeadlineQueue(this);
+  /** By slot; 0 for a slot that is not in the queue. */
+  #deadlines = new Column(Float64Array);
 
-function isBefore(a: Deadline, b: Deadline): boolean {
-  return a.at === b.at ? a.key < b.key : a.at < b.at;
-}
-
-export class ExpiringHashes {
-  readonly #deadlines = new Map<string, number>();
-  readonly #queue = new Heap<Deadline>(isBefore);
-  #hasPostponed = false;
+  constructor(table: KeyTable) {
+    this.#table = table;
+  }
 
   get size(): number {
-    return this.#deadlines.size;
+    return this.#queue.size;
   }
 
-  /** Records a hash's next field expiry. Infinity removes the key from the queue. */
-  note(key: string, at: number): void {
-    if (at === Number.POSITIVE_INFINITY) {
-      this.#deadlines.delete(key);
-      return;
-    }
-    if (this.#deadlines.get(key) === at) return;
-    this.#deadlines.set(key, at);
-    this.#queue.push({ key, at });
-    if (this.#queue.size > 2 * this.size + 64) this.#rebuild();
+  /** Records a hash's next field expiry. 0 removes the slot from the queue. */
+  note(slot: number, at: number): void {
+    if (this.expireAt(slot) === at) return;
+    this.#deadlines.set(slot, at);
+    if (at === 0) this.#queue.remove(slot);
+    else this.#queue.update(slot);
   }
 
-  first(): Deadline | undefined {
-    for (let next = this.#queue.peek(); next !== undefined; next = this.#queue.peek()) {
-      if (this.#deadlines.get(next.key) === next.at) return next;
-      this.#queue.pop();
-    }
-    return undefined;
+  /** The slot with the earliest expiry, or -1. */
+  first(): number {
+    return this.#queue.first();
   }
 
-  /** Hides the result of `first`, at most until `resume`. */
-  postponeFirst(): void {
-    this.#queue.pop();
-    this.#hasPostponed = true;
+  /** Infinity if no field expires. */
+  get nextDeadline(): number {
+    const slot = this.first();
+    return slot < 0 ? Number.POSITIVE_INFINITY : this.expireAt(slot);
+  }
+
+  /** Hides a slot from `first`, at most until `resume`. */
+  postpone(slot: number): void {
+    this.#queue.postpone(slot);
   }
 
   resume(): void {
-    if (this.#hasPostponed) this.#rebuild();
+    this.#queue.resume();
   }
 
-  #rebuild(): void {
-    this.#hasPostponed = false;
-    this.#queue.clear();
-    for (const [key, at] of this.#deadlines) this.#queue.push({ key, at });
+  renumber({ oldSlots, newSlots }: Renumbering): void {
+    const deadlines = new Column(Float64Array);
+    oldSlots.forEach((old, slot) => {
+      if (this.expireAt(old) !== 0) deadlines.set(slot, this.expireAt(old));
+    });
+    this.#deadlines = deadlines;
+    this.#queue.renumber(newSlots);
+  }
+
+  get slotCount(): number {
+    return this.#table.slotCount;
+  }
+
+  expireAt(slot: number): number {
+    return this.#deadlines.get(slot);
+  }
+
+  isBefore(slot: number, other: number): boolean {
+    return this.#table.isBefore(slot, other);
   }
 }

@@ -6,8 +6,16 @@
 import { assert } from '../../base/assert.js';
 import { FieldTable } from './field-table.js';
 import { Listpack } from './listpack.js';
-import { MutableValue } from './memory.js';
+import {
+  EXPIRY_COLUMN_BYTES,
+  FIELD_EXPIRY_BYTES,
+  MutableValue,
+  ROW_OVERHEADS,
+  rowBytes,
+  rowSurplus,
+} from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { NAME, VALUE } from './row-block.js';
 import { countEdits } from './work.js';
 
 export type HashEncoding = 'listpack' | 'hashtable';
@@ -15,16 +23,20 @@ export type HashEncoding = 'listpack' | 'hashtable';
 export class HashValue extends MutableValue {
   readonly type = 'hash';
   readonly #limits: Readonly<PackingLimits>;
-  #listpack: Listpack | null;
+  #listpack: Listpack | null = null;
   /** Null while the hash is packed. */
   #table: FieldTable | null = null;
   /** Caches the result of `liveAt` until the next write. */
   #unexpiredCopy: { readonly hash: HashValue; readonly since: number } | null = null;
 
-  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
+  constructor(
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+    fields: Listpack | FieldTable = new Listpack(),
+  ) {
     super();
     this.#limits = limits;
-    this.#listpack = pack;
+    if (fields instanceof Listpack) this.#listpack = fields;
+    else this.#table = fields;
   }
 
   /** Rebuilds a hash from distinct fields in order, ignoring the packing limits. */
@@ -43,7 +55,7 @@ export class HashValue extends MutableValue {
   copy(): HashValue {
     if (this.#listpack !== null) return HashValue.restore(this, 'listpack', this.#limits);
     countEdits(this.size);
-    return this.#withTable(this.#table!.copy());
+    return new HashValue(this.#limits, this.#table!.copy());
   }
 
   /** Null for a hashtable. */
@@ -51,8 +63,25 @@ export class HashValue extends MutableValue {
     return this.#listpack;
   }
 
+  /** Null while the value is packed. */
+  get rows(): FieldTable | null {
+    return this.#table;
+  }
+
   get bytes(): number {
-    return this.#listpack === null ? this.#table!.bytes : this.#listpack.length;
+    const table = this.#table;
+    if (table === null) return this.#listpack!.length;
+    const expiryBytes = table.volatileSize * FIELD_EXPIRY_BYTES + this.#expiryColumnBytes;
+    return rowBytes(ROW_OVERHEADS.hash, table) + expiryBytes;
+  }
+
+  override get legacySurplus(): number {
+    const table = this.#table;
+    return table === null ? 0 : rowSurplus(ROW_OVERHEADS.hash, table) - this.#expiryColumnBytes;
+  }
+
+  get #expiryColumnBytes(): number {
+    return this.volatileSize === 0 ? 0 : this.size * EXPIRY_COLUMN_BYTES;
   }
 
   get size(): number {
@@ -64,7 +93,7 @@ export class HashValue extends MutableValue {
   }
 
   has(field: string): boolean {
-    return this.#listpack === null ? this.#table!.has(field) : this.#findInListpack(field) >= 0;
+    return (this.#table?.find(field) ?? this.#findInListpack(field)) >= 0;
   }
 
   get(field: string): string | undefined {
@@ -76,6 +105,7 @@ export class HashValue extends MutableValue {
 
   /** Returns true when the field is new. */
   set(field: string, value: string): boolean {
+    this.#unexpiredCopy = null;
     const limits = this.#limits;
     if (field.length > limits.hashValueBytes || value.length > limits.hashValueBytes) {
       this.convertToHashtable();
@@ -94,6 +124,7 @@ export class HashValue extends MutableValue {
 
   /** Returns true when the field existed. */
   delete(field: string): boolean {
+    this.#unexpiredCopy = null;
     const pack = this.#listpack;
     if (pack === null) return this.#table!.delete(field);
     const at = this.#findInListpack(field);
@@ -127,6 +158,7 @@ export class HashValue extends MutableValue {
   /** Sets when an existing field expires; 0 for never. */
   setExpireAt(field: string, at: number): void {
     if (at === 0 && this.volatileSize === 0) return;
+    this.#unexpiredCopy = null;
     this.convertToHashtable();
     this.#table!.setExpireAt(this.#table!.find(field), at);
   }
@@ -141,7 +173,7 @@ export class HashValue extends MutableValue {
     let removed = 0;
     for (; removed < budget && this.nextExpiry <= now; removed++) {
       const table = this.#table!;
-      const [field] = table.at(table.firstExpiring);
+      const field = table.text(table.firstExpiring, NAME);
       table.delete(field);
       onDelete?.(field);
     }
@@ -160,12 +192,18 @@ export class HashValue extends MutableValue {
     return end > 0 && end <= now;
   }
 
+  /** Whether `liveAt` has cached a copy, which a record could not hold. */
+  get hasUnexpiredCopy(): boolean {
+    return this.#unexpiredCopy !== null;
+  }
+
   /** Returns this hash, or a copy without the fields that have expired at `now`. */
-  liveAt(now: number): HashValue {
+  liveAt(now: number, countsWork = false): HashValue {
     if (this.nextExpiry > now) return this;
     const known = this.#unexpiredCopy;
     if (known !== null && known.since <= now && known.hash.nextExpiry > now) return known.hash;
-    const hash = this.copy();
+    if (countsWork) countEdits(this.size);
+    const hash = new HashValue(this.#limits, this.#table!.copy());
     hash.deleteExpired(now);
     this.#unexpiredCopy = { hash, since: now };
     return hash;
@@ -174,8 +212,9 @@ export class HashValue extends MutableValue {
   /** Field and value at a position in [0, size). */
   at(position: number): [field: string, value: string] {
     const pack = this.#listpack;
-    if (pack === null) return this.#table!.at(position);
     assert(position < this.size, 'hash position in range');
+    if (pack === null)
+      return [this.#table!.text(position, NAME), this.#table!.text(position, VALUE)];
     const at = pack.seek(2 * position);
     return [pack.text(at), pack.text(pack.next(at))];
   }
@@ -197,7 +236,7 @@ export class HashValue extends MutableValue {
   *[Symbol.iterator](): IterableIterator<[field: string, value: string]> {
     const table = this.#table;
     if (table !== null) {
-      for (let i = 0; i < table.size; i++) yield table.at(i);
+      for (let i = 0; i < table.size; i++) yield this.at(i);
       return;
     }
     const items = this.toArray();
@@ -211,20 +250,14 @@ export class HashValue extends MutableValue {
 
   /** Returns a read-only copy-on-write view. The hash must not be packed. */
   freeze(): HashValue {
-    return this.#withTable(this.#table!.freeze());
-  }
-
-  #withTable(table: FieldTable): HashValue {
-    const hash = new HashValue(this.#limits);
-    hash.#listpack = null;
-    hash.#table = table;
-    return hash;
+    return new HashValue(this.#limits, this.#table!.freeze());
   }
 
   /** Changes to the encoding for large hashes, which is permanent. */
   convertToHashtable(): void {
     if (this.#listpack === null) return;
     const items = this.toArray();
+    this.#listpack.releaseScratch();
     this.#table = new FieldTable();
     this.#listpack = null;
     for (let i = 0; i < items.length; i += 2) this.#table.set(items[i]!, items[i + 1]!);

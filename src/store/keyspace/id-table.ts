@@ -4,21 +4,28 @@
 // A position encodes a chunk and a row, and is valid until a row is inserted or removed.
 // Invariants: no chunk is empty; one of any two neighbours is more than a quarter full.
 
-import { copyOnWrite } from './copy-on-write.js';
+import { copyOnWrite, share } from './copy-on-write.js';
 import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './stream-id.js';
 
 const CHUNK_BITS = 7;
 const CHUNK_ROWS = 2 ** CHUNK_BITS;
-const INITIAL_CHUNK_ROWS = 4;
+/** A chunk starts with one row, which is all that many consumers have, and then gets this many. */
+const GROWN_ROWS_MIN = 4;
 export const ID_WORDS = 4;
 
-interface Chunk {
+class Chunk {
   words: Uint32Array;
   rows: number;
-}
+  sharers = 0;
 
-function copyChunk({ words, rows }: Chunk): Chunk {
-  return { words: words.slice(), rows };
+  constructor(words: Uint32Array, rows: number) {
+    this.words = words;
+    this.rows = rows;
+  }
+
+  clone(): Chunk {
+    return new Chunk(this.words.slice(), this.rows);
+  }
 }
 
 /** Scratch space for the id being searched. */
@@ -43,7 +50,6 @@ export class IdTable {
   readonly #rowWords: number;
   #chunks: Chunk[] = [];
   #size = 0;
-  #sharedChunks: WeakSet<Chunk> | null = null;
 
   /** `columns` is the number of words per row after the id. */
   constructor(columns: number) {
@@ -115,7 +121,7 @@ export class IdTable {
     let number = this.#findChunk();
     let row = this.#findRow(number);
     if (number === this.#chunks.length) {
-      this.#chunks.push(this.#newChunk());
+      this.#chunks = [this.#newChunk()];
     } else if (this.#chunks[number]!.rows === CHUNK_ROWS) {
       // Most inserts are appends, which start a new chunk and leave the old one full.
       const kept = row === CHUNK_ROWS ? CHUNK_ROWS : CHUNK_ROWS / 2;
@@ -137,6 +143,9 @@ export class IdTable {
     chunk.words.copyWithin(at, at + this.#rowWords, chunk.rows * this.#rowWords);
     chunk.rows--;
     this.#size--;
+    const used = chunk.rows * this.#rowWords;
+    const isSparse = chunk.words.length > 2 * used + GROWN_ROWS_MIN * this.#rowWords;
+    if (used > 0 && isSparse) chunk.words = chunk.words.slice(0, used);
     if (chunk.rows > CHUNK_ROWS / 4) return;
     if (chunk.rows === 0) {
       this.#chunks.splice(number, 1);
@@ -147,7 +156,7 @@ export class IdTable {
   }
 
   /** Iterates over the raw chunks. Each row has `width` words. */
-  *chunks(): IterableIterator<Readonly<Chunk & { width: number }>> {
+  *chunks(): IterableIterator<Readonly<{ words: Uint32Array; rows: number; width: number }>> {
     for (const { words, rows } of this.#chunks) yield { words, rows, width: this.#rowWords };
   }
 
@@ -157,13 +166,12 @@ export class IdTable {
   }
 
   copy(): IdTable {
-    return this.#withChunks(this.#chunks.map(copyChunk));
+    return this.#withChunks(this.#chunks.map((chunk) => chunk.clone()));
   }
 
   /** Returns a read-only view that later changes do not affect. */
   freeze(): IdTable {
-    this.#sharedChunks = new WeakSet(this.#chunks);
-    return this.#withChunks(this.#chunks.slice());
+    return this.#withChunks(share(this.#chunks));
   }
 
   #withChunks(chunks: Chunk[]): IdTable {
@@ -174,7 +182,7 @@ export class IdTable {
   }
 
   #writableChunk(number: number): Chunk {
-    return copyOnWrite(this.#chunks, number, this.#sharedChunks, copyChunk);
+    return copyOnWrite(this.#chunks, number);
   }
 
   /** Returns the last chunk that starts at or before the searched id, or else the first chunk. */
@@ -230,7 +238,7 @@ export class IdTable {
   }
 
   #newChunk(): Chunk {
-    return { words: new Uint32Array(INITIAL_CHUNK_ROWS * this.#rowWords), rows: 0 };
+    return new Chunk(new Uint32Array(this.#rowWords), 0);
   }
 
   /** Moves the rows from `kept` on into a new chunk. */
@@ -269,7 +277,9 @@ export class IdTable {
   #ensureCapacity(chunk: Chunk, rows: number): void {
     const room = chunk.words.length / this.#rowWords;
     if (rows <= room) return;
-    const words = new Uint32Array(Math.min(CHUNK_ROWS, Math.max(rows, 2 * room)) * this.#rowWords);
+    const words = new Uint32Array(
+      Math.min(CHUNK_ROWS, Math.max(rows, 2 * room, GROWN_ROWS_MIN)) * this.#rowWords,
+    );
     words.set(chunk.words);
     chunk.words = words;
   }

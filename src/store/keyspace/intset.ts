@@ -11,6 +11,12 @@ export type Int64 = number | bigint;
 const HEADER_BYTES = 8;
 const EMPTY = Buffer.from([2, 0, 0, 0, 0, 0, 0, 0]);
 
+/** An intset starts with its integer size, and a listpack with its length: 7, or at least 9. */
+export function isIntset(bytes: Buffer, start: number): boolean {
+  const first = int32At(bytes, start);
+  return first === 2 || first === 4 || first === 8;
+}
+
 export class Intset extends PackedBytes {
   /** Wraps the intset at `start`. It may grow in place to `room` bytes. */
   constructor(bytes: Buffer = EMPTY, start = 0, room = EMPTY.length) {

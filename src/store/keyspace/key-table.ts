@@ -4,7 +4,7 @@
 // layout. Only `canonicalize` moves keys to other slots.
 // Keys, short strings and small collections are bytes in pages (record-pages.ts). Other values are
 // objects that the record references. Reading a record creates a temporary value: store it again
-// after a change. A packed value is valid only until its key changes.
+// after a change. A small collection is valid only until its key changes.
 // The table itself decides which strings are external, so every way of storing a key agrees.
 
 import { assert } from '../../base/assert.js';
@@ -14,8 +14,9 @@ import { Column } from './column.js';
 import { DataSize } from './data-size.js';
 import { ExternalString, isExternalKey, isExternalLength } from './external-string.js';
 import type { ExternalValues } from './external-values.js';
-import { KEY_BYTES } from './memory.js';
+import { KEY_BYTES, MutableValue } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { RawString } from './raw-string.js';
 import {
   KIND,
   keyWordOf,
@@ -26,14 +27,25 @@ import {
   valueCapacityAt,
   wordOffset,
 } from './record-pages.js';
+import { isRowBlock, storedSurplus, storeSurplus } from './row-block.js';
 import { SlotIndex } from './slot-index.js';
 import { LookupKey } from './sought-key.js';
-import { kindOf, openPacked, type Value, valueBytes } from './value.js';
+import {
+  kindOf,
+  openPacked,
+  type PackableValue,
+  recordForm,
+  type Value,
+  valueBytes,
+} from './value.js';
 
 /** Longer strings are kept as JavaScript strings. */
 const INLINE_TEXT_BYTES_MAX = 16_384;
-/** A larger packed collection gets a separate buffer, so that an edit does not copy it twice. */
+/** A larger collection gets a separate buffer, so that an edit does not copy it twice. */
 const INLINE_PACKED_BYTES_MAX = 2048;
+const INLINE_ROWS_BYTES_MAX = 4096;
+/** A RawString is copied out of its record for every command. */
+const INLINE_RAW_BYTES_MAX = 2048;
 
 /** What a record holds: the bytes of the key and of the value, if the value has any. */
 export interface StoredKey {
@@ -52,7 +64,7 @@ export interface Renumbering {
 
 type StoredObject = Exclude<Value, number>;
 /** Record kinds that can be loaded from an RDB file as raw bytes. */
-export type ByteKind = Exclude<RecordKind, typeof KIND.number | typeof KIND.reference>;
+export type ByteKind = Exclude<RecordKind, (typeof KIND)['number' | 'raw' | 'reference']>;
 
 /** A sentinel that no latin1 key can equal. V8 compares it faster than null. */
 const NO_KEY = '\u0100';
@@ -103,7 +115,8 @@ export class KeyTable implements RecordOwner {
 
   /** Estimated size of keys and values (memory.ts). */
   get bytes(): number {
-    return this.#dataSize.bytes;
+    const { baseBytes, legacySurplus } = this.#dataSize;
+    return baseBytes + (this.#keyspaceTotal.countsSurplus ? legacySurplus : 0);
   }
 
   get hasExternalStrings(): boolean {
@@ -226,6 +239,7 @@ export class KeyTable implements RecordOwner {
     if (kind === KIND.text) return latin1(bytes, start, start + size);
     if (kind === KIND.reference) return this.#heapValues[size];
     if (kind === KIND.number) return integerAt(bytes, start, start + size);
+    if (kind === KIND.raw) return RawString.copyOf(bytes, start, start + size);
     return openPacked(kind, this.#limits, bytes, start, size >>> 16);
   }
 
@@ -259,7 +273,9 @@ export class KeyTable implements RecordOwner {
   bytesAt(slot: number): number {
     const position = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(position);
-    return KEY_BYTES + (words[wordOffset(position) + 1]! >>> 3) + this.#valueBytesAt(position);
+    const keyLength = words[wordOffset(position) + 1]! >>> 3;
+    const surplus = this.#keyspaceTotal.countsSurplus ? this.#surplusAt(position) : 0;
+    return KEY_BYTES + keyLength + this.#valueBytesAt(position) + surplus;
   }
 
   /** Whether the key of a used slot comes before that of another, in the order of their bytes. */
@@ -324,6 +340,7 @@ export class KeyTable implements RecordOwner {
     const keyLength = words[word + 1]! >>> 3;
     const oldRoom = valueCapacityAt(words, word);
     this.#addBytes(-this.#valueBytesAt(old));
+    this.#countSurplus(this.#surplusAt(old), -1);
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     const kind = storedKind(value);
     const room = capacityFor(kind, value, oldRoom);
@@ -350,7 +367,8 @@ export class KeyTable implements RecordOwner {
       lookupKey.setBytes(bytes, start, start + keyLength);
     }
     this.#index.remove(isLast ? this.#lastHash : lookupKey.hash, slot);
-    this.#addBytes(-this.bytesAt(slot));
+    this.#addBytes(-(KEY_BYTES + keyLength + this.#valueBytesAt(position)));
+    this.#countSurplus(this.#surplusAt(position), -1);
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     this.#records.free(position, recordUnits(keyLength, valueCapacityAt(words, word)));
     this.#slots.set(2 * slot, 0);
@@ -409,8 +427,14 @@ export class KeyTable implements RecordOwner {
   }
 
   #addBytes(bytes: number): void {
-    this.#dataSize.bytes += bytes;
-    this.#keyspaceTotal.bytes += bytes;
+    this.#dataSize.baseBytes += bytes;
+    this.#keyspaceTotal.baseBytes += bytes;
+  }
+
+  #countSurplus(bytes: number, sign: 1 | -1): void {
+    if (bytes === 0) return;
+    this.#dataSize.legacySurplus += sign * bytes;
+    this.#keyspaceTotal.legacySurplus += sign * bytes;
   }
 
   #countExternal({ length }: ExternalString, sign: 1 | -1): void {
@@ -504,14 +528,36 @@ export class KeyTable implements RecordOwner {
     words[word + 1] = (keyLength << 3) | kind;
     if (kind === KIND.reference) {
       words[word + 2] = this.#storeHeapValue(value as StoredObject);
-    } else if (typeof value === 'object') {
+    } else if (kind > KIND.reference) {
       words[word + 2] = length | (room << 16);
-      value.packed!.store(bytes, at, room);
+      this.#storeCollection(value as PackableValue, bytes, at, room);
     } else {
       words[word + 2] = length;
-      putLatin1(bytes, at, String(value));
+      if (kind === KIND.raw) (value as RawString).copyTo(bytes, at);
+      else putLatin1(bytes, at, String(value));
     }
     this.#addBytes(length);
+  }
+
+  #storeCollection(value: PackableValue, bytes: Buffer, at: number, room: number): void {
+    recordForm(value)!.store(bytes, at, room);
+    if (value.packed !== null) return;
+    const { legacySurplus } = value;
+    storeSurplus(bytes, at, legacySurplus);
+    this.#countSurplus(legacySurplus, 1);
+  }
+
+  #surplusAt(position: number): number {
+    const { bytes, words } = this.#records.pageOf(position);
+    const word = wordOffset(position);
+    const kind = words[word + 1]! & 7;
+    if (kind < KIND.reference) return 0;
+    if (kind === KIND.reference) {
+      const object = this.#heapValues[words[word + 2]!];
+      return object instanceof MutableValue ? object.accountedSurplus : 0;
+    }
+    const start = 4 * keyWordOf(position) + (words[word + 1]! >>> 3);
+    return isRowBlock(bytes, start) ? storedSurplus(bytes, start) : 0;
   }
 
   #valueBytesAt(position: number): number {
@@ -527,8 +573,15 @@ export class KeyTable implements RecordOwner {
   #storeHeapValue(value: StoredObject): number {
     if (typeof value === 'object') {
       value.accounted = value.bytes;
-      value.packed?.keep();
-      if (value instanceof ExternalString) this.#countExternal(value, 1);
+      if (value instanceof ExternalString) {
+        this.#countExternal(value, 1);
+      } else if (value.type === 'string') {
+        value.keep();
+      } else if (value.type !== 'stream') {
+        (value.packed ?? value.rows!).keep();
+        value.accountedSurplus = value.legacySurplus;
+        this.#countSurplus(value.accountedSurplus, 1);
+      }
     }
     const number = this.#freeHeapIndexes.pop() ?? this.#heapValues.length;
     this.#heapValues[number] = value;
@@ -567,10 +620,11 @@ function integerAt(bytes: Buffer, start: number, end: number): number {
 /** Returns the capacity to reserve for a value, given the record's current capacity `room`. */
 function capacityFor(kind: RecordKind, value: Value, room: number): number {
   if (kind === KIND.reference) return 0;
-  const length = valueBytes(value);
-  if (kind < KIND.reference || room === 0) return length;
+  if (kind < KIND.reference) return valueBytes(value);
+  const { length } = recordForm(value as PackableValue)!;
+  if (room === 0) return length;
   // A collection that grows will probably grow again.
-  return length <= room && 2 * length >= room ? room : length + (length >> 3);
+  return length <= room && room <= length + (length >> 2) + 16 ? room : length + (length >> 3);
 }
 
 /** Short strings and small collections are stored inline, and other values by reference. */
@@ -579,6 +633,12 @@ function storedKind(value: Value): RecordKind {
     return value.length <= INLINE_TEXT_BYTES_MAX ? KIND.text : KIND.reference;
   }
   if (typeof value === 'number') return KIND.number;
-  if (value.packed === null || value.packed.length > INLINE_PACKED_BYTES_MAX) return KIND.reference;
-  return kindOf(value);
+  if (value.type === 'stream') return KIND.reference;
+  if (value.type === 'string') {
+    const isShort = value instanceof RawString && value.length <= INLINE_RAW_BYTES_MAX;
+    return isShort ? KIND.raw : KIND.reference;
+  }
+  const form = recordForm(value);
+  const bytesMax = value.packed === null ? INLINE_ROWS_BYTES_MAX : INLINE_PACKED_BYTES_MAX;
+  return form === null || form.length > bytesMax ? KIND.reference : kindOf(value);
 }

@@ -11,6 +11,7 @@ import type { KeyTable } from './key-table.js';
 import { MassDeletions } from './mass-deletions.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RecentTouches } from './recent-touches.js';
+import { legacySurplusOf, type Value, valueBytes } from './value.js';
 
 export const DATABASE_COUNT = 16;
 
@@ -100,6 +101,11 @@ export class Keyspace implements DatabaseOwner {
   /** The memory use. It decides which writes are refused, so it must be equal on all members. */
   get bytes(): number {
     return this.total.memoryBytes(this.diskLimit);
+  }
+
+  /** The estimated size of a value at the current feature level. */
+  bytesOf(value: Value): number {
+    return valueBytes(value) + (this.total.countsSurplus ? legacySurplusOf(value) : 0);
   }
 
   /** The disk space that the external strings need. */

@@ -7,34 +7,39 @@
 
 import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
+import type { RowCell } from './cell.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
-import { MutableValue, stringBytes } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { NAME } from './row-block.js';
 import { countLookups, countReads } from './work.js';
 
 export type ListEncoding = 'listpack' | 'quicklist';
 
-/** Estimated memory of an empty quicklist, including spare array capacity. */
-const BASE_BYTES = 296;
-/** Estimated overhead per quicklist element. */
-const ENTRY_BYTES = 8;
 const EMPTY_LISTPACK_BYTES = 7;
 
 export class ListValue extends MutableValue {
   readonly type = 'list';
   readonly #limits: Readonly<PackingLimits>;
-  #listpack: Listpack | null;
-  /** Empty while the list is packed. */
-  #quicklist = new ChunkedList();
-  /** Estimated size of the quicklist, and that of a listpack with the same elements. */
-  #quicklistBytes = BASE_BYTES;
+  #listpack: Listpack | null = null;
+  /** Null while the list is packed. */
+  #quicklist: ChunkedList | null = null;
+  /** The size of a listpack with the elements of the quicklist. */
   #bytesIfPacked = EMPTY_LISTPACK_BYTES;
 
-  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack = new Listpack()) {
+  constructor(
+    limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
+    elements: Listpack | ChunkedList = new Listpack(),
+  ) {
     super();
     this.#limits = limits;
-    this.#listpack = pack;
+    if (elements instanceof Listpack) {
+      this.#listpack = elements;
+    } else {
+      this.#quicklist = elements;
+      this.#bytesIfPacked += packedBytesOf(elements, 0, elements.size);
+    }
   }
 
   /** Rebuilds a list from its elements in order, ignoring the packing limits. */
@@ -43,8 +48,10 @@ export class ListValue extends MutableValue {
     encoding: ListEncoding,
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
   ): ListValue {
-    const list = new ListValue(limits);
-    if (encoding === 'quicklist') list.#listpack = null;
+    const list = new ListValue(
+      limits,
+      encoding === 'quicklist' ? new ChunkedList() : new Listpack(),
+    );
     for (const value of values) list.#insert(list.length, value);
     countLookups(list.length);
     return list;
@@ -55,12 +62,23 @@ export class ListValue extends MutableValue {
     return this.#listpack;
   }
 
+  /** Null while the value is packed. */
+  get rows(): ChunkedList | null {
+    return this.#quicklist;
+  }
+
   get bytes(): number {
-    return this.#listpack === null ? this.#quicklistBytes : this.#listpack.length;
+    const { rows } = this;
+    return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.list, rows);
+  }
+
+  override get legacySurplus(): number {
+    const { rows } = this;
+    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.list, rows);
   }
 
   get length(): number {
-    return this.#listpack === null ? this.#quicklist.length : this.#listpack.count;
+    return this.#listpack === null ? this.#quicklist!.size : this.#listpack.count;
   }
 
   get encoding(): ListEncoding {
@@ -70,7 +88,7 @@ export class ListValue extends MutableValue {
   /** The element at a position from the head; undefined outside [0, length). */
   get(at: number): string | undefined {
     const pack = this.#listpack;
-    if (pack === null) return this.#quicklist.get(at);
+    if (pack === null) return this.#quicklist!.get(at);
     return at < 0 || at >= pack.count ? undefined : pack.text(pack.seek(at));
   }
 
@@ -81,8 +99,8 @@ export class ListValue extends MutableValue {
       this.#listpack.replace(this.#listpack.seek(at), value);
       return;
     }
-    this.#adjustSizes(this.#quicklist.set(at, value), -1);
-    this.#adjustSizes(value, 1);
+    this.#bytesIfPacked -= listpackEntryBytes(this.#quicklist!.set(at, value));
+    this.#bytesIfPacked += listpackEntryBytes(value);
     this.#packIfSmall();
   }
 
@@ -102,6 +120,12 @@ export class ListValue extends MutableValue {
 
   pushTail(value: string): void {
     this.insertAt(this.length, value);
+  }
+
+  /** Appends an element to a quicklist that is being loaded. */
+  load(value: RowCell): void {
+    this.#bytesIfPacked += listpackEntryBytes(value);
+    this.#quicklist!.insertAt(this.length, value);
   }
 
   popHead(): string | undefined {
@@ -127,8 +151,8 @@ export class ListValue extends MutableValue {
       pack.remove(from, pack.next(from), 1);
       return value;
     }
-    const value = this.#quicklist.removeAt(at);
-    this.#adjustSizes(value, -1);
+    const value = this.#quicklist!.removeAt(at);
+    this.#bytesIfPacked -= listpackEntryBytes(value);
     this.#packIfSmall();
     return value;
   }
@@ -136,8 +160,7 @@ export class ListValue extends MutableValue {
   /** Removes up to `limit` occurrences of `value`. Returns the number removed. */
   removeEqual(value: string, limit: number, fromTail: boolean): number {
     if (this.#listpack !== null) return removeFromPack(this.#listpack, value, limit, fromTail);
-    const removed = this.#quicklist.removeEqual(value, limit, fromTail);
-    this.#quicklistBytes -= removed * (ENTRY_BYTES + stringBytes(value));
+    const removed = this.#quicklist!.removeEqual(value, limit, fromTail);
     this.#bytesIfPacked -= removed * listpackEntryBytes(value);
     if (removed > 0) this.#packIfSmall();
     return removed;
@@ -163,7 +186,7 @@ export class ListValue extends MutableValue {
     const from = Math.max(0, start);
     const to = Math.min(end, this.length);
     const pack = this.#listpack;
-    if (pack === null) return this.#quicklist.slice(from, to);
+    if (pack === null) return this.#quicklist!.slice(from, to);
     const values: string[] = [];
     if (from >= to) return values;
     let at = pack.seek(from);
@@ -173,7 +196,7 @@ export class ListValue extends MutableValue {
 
   /** From head to tail. The list must not change during the iteration. */
   [Symbol.iterator](): IterableIterator<string> {
-    if (this.#listpack === null) return this.#quicklist.forward();
+    if (this.#listpack === null) return this.#quicklist!.names();
     return this.slice(0, this.length)[Symbol.iterator]();
   }
 
@@ -181,8 +204,7 @@ export class ListValue extends MutableValue {
   freeze(): ListValue {
     const copy = new ListValue(this.#limits);
     copy.#listpack = null;
-    copy.#quicklist = this.#quicklist.copy();
-    copy.#quicklistBytes = this.#quicklistBytes;
+    copy.#quicklist = this.#quicklist!.copy();
     copy.#bytesIfPacked = this.#bytesIfPacked;
     return copy;
   }
@@ -195,7 +217,7 @@ export class ListValue extends MutableValue {
 
   /** Looks for `value` in up to `limit` elements from one end. Returns how many it has read. */
   search(value: string, fromTail: boolean, limit: number, onMatch: OnMatch): number {
-    if (this.#listpack === null) return this.#quicklist.search(value, fromTail, limit, onMatch);
+    if (this.#listpack === null) return this.#quicklist!.search(value, fromTail, limit, onMatch);
     return searchPack(this.#listpack, value, fromTail, limit, onMatch);
   }
 
@@ -206,57 +228,60 @@ export class ListValue extends MutableValue {
     if (pack === null) return;
     if (pack.length + characters <= listBytes && pack.count + elements <= listEntries) return;
     const values = this.slice(0, this.length);
+    pack.releaseScratch();
     this.#listpack = null;
+    this.#quicklist = new ChunkedList();
     for (const value of values) this.#insert(this.length, value);
   }
 
   #insert(at: number, value: string): void {
     const pack = this.#listpack;
     if (pack === null) {
-      this.#adjustSizes(value, 1);
-      this.#quicklist.insertAt(at, value);
+      this.#bytesIfPacked += listpackEntryBytes(value);
+      this.#quicklist!.insertAt(at, value);
     } else {
       pack.insert(pack.seek(at), value);
     }
   }
 
   #trimQuicklist(start: number, end: number): void {
+    const list = this.#quicklist!;
     const kept = Math.max(0, end - start);
     const removed = this.length - kept;
-    // Update the sizes from the kept or the removed elements, whichever are fewer.
+    // Update the size from the kept or the removed elements, whichever are fewer.
     if (kept < removed) {
-      const rest = this.#quicklist.slice(start, end);
-      this.#quicklistBytes = BASE_BYTES;
-      this.#bytesIfPacked = EMPTY_LISTPACK_BYTES;
-      for (const value of rest) this.#adjustSizes(value, 1);
+      this.#bytesIfPacked = EMPTY_LISTPACK_BYTES + packedBytesOf(list, start, end);
     } else {
-      for (const value of this.#quicklist.slice(0, start)) this.#adjustSizes(value, -1);
-      for (const value of this.#quicklist.slice(end, this.length)) this.#adjustSizes(value, -1);
+      this.#bytesIfPacked -= packedBytesOf(list, 0, start) + packedBytesOf(list, end, list.size);
     }
     countReads(Math.min(kept, removed));
-    this.#quicklist.keep(start, end);
+    list.trim(start, end);
     this.#packIfSmall();
   }
 
   #packIfSmall(): void {
     const { listBytes, listEntries } = this.#limits;
-    if (this.#bytesIfPacked > listBytes / 2 || this.#quicklist.length > listEntries / 2) return;
+    if (this.#bytesIfPacked > listBytes / 2 || this.#quicklist!.size > listEntries / 2) return;
     const pack = new Listpack();
-    for (const value of this.#quicklist.forward()) pack.push(value);
+    for (const value of this.#quicklist!.names()) pack.push(value);
     assert(pack.length === this.#bytesIfPacked, 'the size of the listpack was counted right');
     this.#listpack = pack;
-    this.#quicklist = new ChunkedList();
-    this.#quicklistBytes = BASE_BYTES;
+    this.#quicklist = null;
     this.#bytesIfPacked = EMPTY_LISTPACK_BYTES;
-  }
-
-  #adjustSizes(value: string, sign: 1 | -1): void {
-    this.#quicklistBytes += sign * (ENTRY_BYTES + stringBytes(value));
-    this.#bytesIfPacked += sign * listpackEntryBytes(value);
   }
 }
 
 const elementSpan: ByteSpan = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+/** The bytes that the elements in [start, end) would take in a listpack. */
+function packedBytesOf(list: ChunkedList, start: number, end: number): number {
+  let bytes = 0;
+  list.visit(start, end, (block, from, to) => {
+    for (let row = from; row < to; row++)
+      bytes += listpackEntryBytes(block.cell(row, NAME, elementSpan));
+  });
+  return bytes;
+}
 
 function searchPack(
   pack: Listpack,

@@ -9,6 +9,7 @@
 import { assert } from '../../base/assert.js';
 import { type ByteSpan, copyBytes, latin1, putInteger, putLatin1 } from '../../base/latin1.js';
 import { formatDouble, parseDouble, parseInt64 } from '../../base/numbers.js';
+import { cellByte, cellLength, cellText, type RowCell } from './cell.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 import { countReads } from './work.js';
 
@@ -191,8 +192,7 @@ export class Listpack extends PackedBytes {
   #spliceEntry(at: number, removed: number, added: number): void {
     const { size } = scratch;
     this.splice(at, removed, size);
-    const { bytes, start } = this;
-    for (let i = 0; i < size; i++) bytes[start + at + i] = scratch.bytes[i]!;
+    copyBytes(scratch.bytes, 0, size, this.bytes, this.start + at);
     this.#setHeader(Math.min(this.count + added, UNKNOWN_COUNT));
   }
 
@@ -218,10 +218,8 @@ export class ListpackBuilder {
     this.#count = 0;
   }
 
-  push(text: ByteSpan): void {
-    const { bytes: from, start, end } = text;
-    const mayBe = end > start && mayBeInteger(from[start]!, from[end - 1]!, end - start);
-    if (mayBe) encode(latin1(from, start, end));
+  push(text: RowCell): void {
+    if (typeof text === 'string' || mayBeInteger(text)) encode(cellText(text));
     else encodeSpan(text);
     const { bytes, size } = scratch;
     // Leave room for the terminator.
@@ -334,15 +332,16 @@ function finishEntry(size: number): void {
   scratch.size = size + putBackLength(scratch.bytes, size);
 }
 
-function tryParseInteger(text: string): number | bigint | null {
-  const { length } = text;
-  const mayBe = length > 0 && mayBeInteger(text.charCodeAt(0), text.charCodeAt(length - 1), length);
-  return mayBe ? parseInt64(text) : null;
+function tryParseInteger(text: RowCell): number | bigint | null {
+  return mayBeInteger(text) ? parseInt64(cellText(text)) : null;
 }
 
 /** A quick test that rules out most non-integers by their first and last character. */
-function mayBeInteger(first: number, last: number, length: number): boolean {
-  return length <= 20 && isDigit(last) && (isDigit(first) || first === 45);
+function mayBeInteger(text: RowCell): boolean {
+  const length = cellLength(text);
+  if (length === 0 || length > 20) return false;
+  const first = cellByte(text, 0);
+  return (isDigit(first) || first === 45) && isDigit(cellByte(text, length - 1));
 }
 
 function isDigit(code: number): boolean {
@@ -415,8 +414,8 @@ function backLengthBytes(size: number): number {
 }
 
 /** Bytes that a text takes in a listpack. */
-export function listpackEntryBytes(text: string): number {
-  const { length } = text;
+export function listpackEntryBytes(text: RowCell): number {
+  const length = cellLength(text);
   const integer = tryParseInteger(text);
   const head = length < 64 ? 1 : length < 4096 ? 2 : 5;
   const size = integer === null ? head + length : encodeInteger(integer);

@@ -3,10 +3,7 @@
 // buffer until they are stored again.
 
 import { copyBytes } from '../../base/latin1.js';
-
-const SCRATCH_BYTES = 4096;
-/** The shared scratch buffer; null while a collection holds it, or if it was never returned. */
-let idleScratch: Buffer | null = null;
+import { returnScratchBuffer, SCRATCH_BUFFER_BYTES, takeScratchBuffer } from './scratch-buffers.js';
 
 export abstract class PackedBytes {
   protected bytes: Buffer;
@@ -25,22 +22,39 @@ export abstract class PackedBytes {
 
   /** Moves the bytes to an offset in `target`. */
   store(target: Buffer, at: number, room: number): void {
-    if (this.bytes === target && this.start === at) return;
-    this.copyTo(target, at);
-    if (this.#bufferKind === 'edit') idleScratch = this.bytes;
+    if (this.bytes !== target || this.start !== at) this.copyTo(target, at);
+    this.releaseScratch();
     this.#bufferKind = 'borrowed';
     this.#setBuffer(target, at, room);
   }
 
   /** Moves the bytes to a dedicated buffer, so that the collection stays valid indefinitely. */
   keep(): void {
-    if (this.#bufferKind !== 'kept') this.reserve(this.length >> 3);
+    const isOversized = this.#capacity > this.length + this.length / 3;
+    if (this.#bufferKind !== 'kept' || isOversized) this.#reallocate(this.length >> 3);
+  }
+
+  /** Like `keep`, for a collection that is not expected to grow. */
+  seal(): void {
+    const isOversized = this.#capacity > this.length + (this.length >> 3);
+    if (this.#bufferKind !== 'kept' || isOversized) this.#reallocate(0);
+  }
+
+  /** Call it when the bytes are no longer needed, so that their scratch buffer can be reused. */
+  releaseScratch(): void {
+    if (this.#bufferKind !== 'edit') return;
+    returnScratchBuffer(this.bytes);
+    this.#bufferKind = 'borrowed';
   }
 
   /** Like `keep`, with `more` bytes of spare capacity. A new buffer gets at least `growth`. */
   reserve(more: number, growth = 0): void {
     if (this.#bufferKind === 'kept' && this.length + more <= this.#capacity) return;
-    const room = this.length + Math.max(more, growth);
+    this.#reallocate(Math.max(more, growth));
+  }
+
+  #reallocate(spare: number): void {
+    const room = this.length + spare;
     this.store(Buffer.allocUnsafeSlow(room), 0, room);
     this.#bufferKind = 'kept';
   }
@@ -73,16 +87,11 @@ export abstract class PackedBytes {
   }
 
   #allocateLarger(bytes: number): Buffer {
-    if (this.#bufferKind === 'borrowed' && bytes <= SCRATCH_BYTES) {
-      const taken = idleScratch ?? Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-      idleScratch = null;
+    if (this.#bufferKind === 'borrowed' && bytes <= SCRATCH_BUFFER_BYTES) {
       this.#bufferKind = 'edit';
-      return taken;
+      return takeScratchBuffer();
     }
-    if (this.#bufferKind === 'edit') {
-      idleScratch = this.bytes;
-      this.#bufferKind = 'borrowed';
-    }
+    this.releaseScratch();
     return Buffer.allocUnsafeSlow(bytes);
   }
 

@@ -1,134 +1,310 @@
-// The members of a large sorted set: in order (ranked-members.ts), with an index of the scores.
+// The members of a sorted set with the encoding `skiplist`. A row's number is its score. The rows
+// are ordered by score (-0 equals 0, never NaN), then by name.
+// Invariants: a set without an index has one block, unless it is a frozen view; the blocks of a set
+// with an index have tags.
 
-import { EntryMap } from './entry-map.js';
-import { stringBytes } from './memory.js';
-import { RankedMembers } from './ranked-members.js';
-import { ScanOrder, type ScanPart } from './scan-order.js';
+import { BlockRanks } from './block-ranks.js';
+import { newSpan, type RowCell } from './cell.js';
+import { MemberIndex, memberHash } from './member-index.js';
+import { NAME, ROW_LAYOUT, RowBlock, type RowLayout } from './row-block.js';
+import { INDEXED_ROWS_MIN, RowStore, type RowVisitor, UNINDEXED_ROWS_MAX } from './row-store.js';
 
-/** Estimated memory of an empty set, including spare array capacity. */
-const BASE_BYTES = 528;
-/** Estimated overhead per member: two array elements, an index entry and a boxed score. */
-const ENTRY_BYTES = 68;
+const BLOCK_ROWS_MAX = UNINDEXED_ROWS_MAX;
+/** Neighbouring blocks are merged if they have at most this many rows together. */
+const MERGED_ROWS_MAX = 96;
 
-const HASH_SPACE_SIZE = 2 ** 32;
+const memberSpan = newSpan();
 
-export class RankedSet {
-  bytes = BASE_BYTES;
-  readonly #rankedMembers: RankedMembers;
-  #scores = new EntryMap<number>();
-  /** The index for the hash range that ZSCAN last reached; null if there is none. */
-  #scanOrder: ScanOrder | null = null;
+export class RankedSet extends RowStore {
+  #index: MemberIndex | null = null;
+  /** The first score of each block but the first, so that a search reads little memory. */
+  #firstScores = [Number.NEGATIVE_INFINITY];
+  /** Built on demand. */
+  #ranks: BlockRanks | null = null;
+  /** The member's row after a successful `#find`. */
+  #foundRow = 0;
 
-  constructor(order = new RankedMembers()) {
-    this.#rankedMembers = order;
+  constructor(block = RowBlock.empty(ROW_LAYOUT.names)) {
+    super(block);
   }
 
-  get size(): number {
-    return this.#rankedMembers.size;
+  protected get isSmall(): boolean {
+    return this.#index === null;
   }
 
-  score(member: string): number | undefined {
-    return this.#scores.get(member);
+  /** Sizes the index of an empty set for members that will be loaded. */
+  expect(members: number): void {
+    if (members > UNINDEXED_ROWS_MAX) this.#addIndex(members);
+  }
+
+  score(member: RowCell): number | undefined {
+    return this.#find(member)?.number(this.#foundRow);
   }
 
   /** The member must not exist yet. */
-  add(member: string, score: number): void {
-    this.#rankedMembers.insert(member, score);
-    this.#scores.set(member, score);
-    this.bytes += ENTRY_BYTES + stringBytes(member);
-    this.#scanOrder?.add(member);
-    this.#dropStaleScanOrder();
+  add(member: RowCell, score: number): void {
+    if (this.#index === null && this.size === UNINDEXED_ROWS_MAX) this.#addIndex(this.size);
+    let number = this.#blockFor(member, score);
+    let row = lowerBound(this.blocks[number]!, member, score);
+    if (this.blocks[number]!.rows === BLOCK_ROWS_MAX) {
+      this.#addBlockAfter(number, row);
+      const kept = this.blocks[number]!.rows;
+      if (row >= kept) {
+        number++;
+        row -= kept;
+      }
+    }
+    const block = this.beginEdit(number);
+    block.insert(row, member, '', score);
+    if (this.#index !== null) {
+      block.setTag(row, memberHash(member));
+      this.#index.addRows(block, row, row + 1);
+    }
+    this.endEdit(number);
+    this.#ranks?.addRows(number, 1);
+    if (row === 0) this.#firstScores[number] = score;
   }
 
   /** Returns true when the member existed. */
-  remove(member: string): boolean {
-    const score = this.#scores.get(member);
-    if (score === undefined) return false;
-    this.#rankedMembers.remove(member, score);
-    this.#scores.delete(member);
-    this.bytes -= ENTRY_BYTES + stringBytes(member);
-    this.#scanOrder?.delete(member);
-    this.#dropStaleScanOrder();
+  remove(member: RowCell): boolean {
+    const block = this.#find(member);
+    if (block === null) return false;
+    const row = this.#foundRow;
+    this.#index?.removeRows(block, row, row + 1);
+    this.#removeUnindexed(this.#blockFor(member, block.number(row)), row, 1);
     return true;
   }
 
-  /** Removes the members at ranks [start, end). */
+  /** Removes the members at ranks [start, end), which must not be empty. */
   removeRange(start: number, end: number): void {
-    if (end - start > this.size / 2) {
-      this.#rankedMembers.removeRange(start, end);
-      this.#rebuildIndex();
-      return;
-    }
-    const removed: string[] = [];
-    this.#rankedMembers.collect(start, end, removed, []);
-    this.#rankedMembers.removeRange(start, end);
-    for (const member of removed) {
-      this.#scores.delete(member);
-      this.bytes -= ENTRY_BYTES + stringBytes(member);
-      this.#scanOrder?.delete(member);
-    }
-    this.#dropStaleScanOrder();
-  }
-
-  /** Rebuilds the score index and the size from the remaining members. */
-  #rebuildIndex(): void {
-    this.bytes = BASE_BYTES;
-    this.#scores = new EntryMap(this.size);
-    this.#scanOrder = null;
-    for (const [member, score] of this.#rankedMembers.forward()) {
-      this.#scores.set(member, score);
-      this.bytes += ENTRY_BYTES + stringBytes(member);
-    }
+    if (this.#index !== null) this.#unindexRange(start, end);
+    const number = this.#blockAtRank(start);
+    this.#removeUnindexed(number, start - this.#rowsBefore(number), end - start);
   }
 
   /** The member must exist. */
-  rank(member: string): number {
-    return this.#rankedMembers.rank(member, this.#scores.get(member)!);
+  rank(member: RowCell): number {
+    const number = this.#blockFor(member, this.score(member)!);
+    return this.#rowsBefore(number) + this.#foundRow;
   }
 
   /** The number of members with a lower score or, if `inclusive`, one that is not higher. */
   countBelow(score: number, inclusive: boolean): number {
-    return this.#rankedMembers.countBelow(score, inclusive);
+    const isBelow = (other: number): boolean => (inclusive ? other <= score : other < score);
+    const number = partitionPoint(1, this.blocks.length, (at) => isBelow(this.#firstScores[at]!));
+    const block = this.blocks[number - 1]!;
+    const rows = partitionPoint(0, block.rows, (row) => isBelow(block.number(row)));
+    return this.#rowsBefore(number - 1) + rows;
   }
 
-  /** Like countBelow, by member. Meaningful only when all scores are equal. */
-  countMembersBelow(member: string, inclusive: boolean): number {
-    return this.#rankedMembers.countMembersBelow(member, inclusive);
+  /**
+   * Like countBelow, by member. Meaningful only when all scores are equal, as for ZRANGEBYLEX in
+   * Redis. The binary search uses ranks, not blocks, so that even with different scores the result
+   * is the same on every member.
+   */
+  countMembersBelow(member: RowCell, inclusive: boolean): number {
+    return partitionPoint(0, this.size, (rank) => {
+      const number = this.#blockAtRank(rank);
+      const order = this.blocks[number]!.compare(rank - this.#rowsBefore(number), member);
+      return inclusive ? order <= 0 : order < 0;
+    });
+  }
+
+  visit(start: number, end: number, visitor: RowVisitor): void {
+    if (start >= end) return;
+    const number = this.#blockAtRank(start);
+    this.visitRows(number, start - this.#rowsBefore(number), end - start, visitor);
   }
 
   /** Appends the members and scores at ranks [start, end) to the arrays. */
   collect(start: number, end: number, members: string[], scores: number[]): void {
-    this.#rankedMembers.collect(start, end, members, scores);
+    this.visit(start, end, (block, from, to) => {
+      for (let row = from; row < to; row++) {
+        members.push(block.text(row, NAME));
+        scores.push(block.number(row));
+      }
+    });
   }
 
-  forward(): IterableIterator<[member: string, score: number]> {
-    return this.#rankedMembers.forward();
+  *forward(): IterableIterator<[member: string, score: number]> {
+    for (const block of this.blocks) {
+      for (let row = 0; row < block.rows; row++) yield [block.text(row, NAME), block.number(row)];
+    }
+  }
+
+  /** See scan-order.ts. */
+  membersNear(from: number, to: number): Iterable<string> {
+    return this.#index?.membersNear(from, to) ?? this.names();
   }
 
   /** Returns a read-only view that later changes do not affect. It has no lookup by name. */
   freeze(): RankedSet {
-    return new RankedSet(this.#rankedMembers.copy());
+    const copy = this.shareWith(new RankedSet());
+    copy.#firstScores = this.#firstScores.slice();
+    return copy;
   }
 
   copy(): RankedSet {
     const copy = this.freeze();
-    copy.#scores = this.#scores.copy();
-    copy.bytes = this.bytes;
+    copy.#index = this.#index?.copy() ?? null;
     return copy;
   }
 
-  /** Returns about `count` members from `cursor` on. See `SortedSetValue.scan`. */
-  scan(cursor: number, count: number): ScanPart {
-    const members: string[] = [];
-    let hash = cursor;
-    while (members.length < count && hash < HASH_SPACE_SIZE) {
-      if (!this.#scanOrder?.has(hash)) this.#scanOrder = new ScanOrder(this.#scores.partAt(hash));
-      hash = this.#scanOrder.collect(hash, count, members);
-    }
-    return { cursor: hash < HASH_SPACE_SIZE ? hash : 0, members };
+  protected override beginEdit(number: number): RowBlock {
+    const shared = this.blocks[number];
+    const block = super.beginEdit(number);
+    if (block !== shared) this.#index?.setBlock(block);
+    return block;
   }
 
-  #dropStaleScanOrder(): void {
-    if (this.#scanOrder?.isStale) this.#scanOrder = null;
+  protected override dropBlocks(number: number, count: number): void {
+    for (let i = number; i < number + count; i++) this.#index!.deleteBlock(this.blocks[i]!);
+    super.dropBlocks(number, count);
+    this.#firstScores.splice(number, count);
+    this.#ranks = null;
   }
+
+  #find(member: RowCell): RowBlock | null {
+    const block = this.#index === null ? this.blocks[0]! : this.#index.find(member);
+    if (block === null) return null;
+    this.#foundRow = this.#index === null ? block.find(member) : this.#index.foundRow;
+    return this.#foundRow < 0 ? null : block;
+  }
+
+  /** The last block whose first row is not above (score, member), or else the first block. */
+  #blockFor(member: RowCell, score: number): number {
+    const scores = this.#firstScores;
+    let low = 1;
+    let high = scores.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const first = scores[middle]!;
+      if (first < score || (first === score && this.blocks[middle]!.compare(0, member) <= 0)) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    return low - 1;
+  }
+
+  #blockAtRank(rank: number): number {
+    const last = this.blocks.length - 1;
+    if (rank < this.blocks[0]!.rows) return 0;
+    if (rank >= this.#rowsBefore(last)) return last;
+    this.#ranks ??= new BlockRanks(this.blocks);
+    return this.#ranks.blockAt(rank);
+  }
+
+  #rowsBefore(number: number): number {
+    if (number === 0) return 0;
+    if (number === this.blocks.length - 1) return this.size - this.blocks[number]!.rows;
+    this.#ranks ??= new BlockRanks(this.blocks);
+    return this.#ranks.rowsBefore(number);
+  }
+
+  /** Makes room for an insertion at `row` of a full block. An append leaves the block full. */
+  #addBlockAfter(number: number, row: number): void {
+    const isAppend = row === BLOCK_ROWS_MAX && number === this.blocks.length - 1;
+    if (isAppend) this.extend('tail');
+    else this.split(number);
+    const next = this.blocks[number + 1]!;
+    this.#index!.addBlock(next);
+    this.#index!.moveRows(next, this.blocks[number]!.id, next.id);
+    this.#firstScores.splice(number + 1, 0, isAppend ? 0 : next.number(0));
+    this.#ranks = null;
+  }
+
+  /** Updates the index from the removed or the remaining members, whichever are fewer. */
+  #unindexRange(start: number, end: number): void {
+    const remaining = this.size - (end - start);
+    if (remaining >= end - start) {
+      this.visit(start, end, (block, from, to) => this.#index!.removeRows(block, from, to));
+      return;
+    }
+    const index = new MemberIndex(remaining);
+    const add: RowVisitor = (block, from, to) => {
+      index.setBlock(block);
+      index.addRows(block, from, to);
+    };
+    this.visit(0, start, add);
+    this.visit(end, this.size, add);
+    this.#index = index;
+  }
+
+  /** Removes rows that are no longer in the index. */
+  #removeUnindexed(number: number, row: number, count: number): void {
+    const { blocks } = this;
+    const isInOneBlock = row + count <= blocks[number]!.rows;
+    this.removeRows(number, row, count);
+    if (this.#index === null) return;
+    if (this.size < INDEXED_ROWS_MIN) {
+      this.#rebuildAsOneBlock(ROW_LAYOUT.names);
+      this.#index = null;
+      return;
+    }
+    if (isInOneBlock) this.#ranks?.addRows(number, -count);
+    else this.#ranks = null;
+    if (row === 0 || !isInOneBlock) {
+      const shortened = row === 0 ? number : number + 1;
+      if (shortened < blocks.length) this.#firstScores[shortened] = blocks[shortened]!.number(0);
+    }
+    if (!isInOneBlock) this.#mergeIfSmall(number + 1);
+    this.#mergeIfSmall(number);
+    this.#mergeIfSmall(number - 1);
+  }
+
+  #mergeIfSmall(number: number): void {
+    if (number < 0 || number + 1 >= this.blocks.length) return;
+    const block = this.blocks[number]!;
+    const next = this.blocks[number + 1]!;
+    if (block.rows + next.rows > MERGED_ROWS_MAX) return;
+    this.#index!.moveRows(next, next.id, block.id);
+    this.mergeWithNext(number);
+  }
+
+  #addIndex(expected: number): void {
+    const block = this.#rebuildAsOneBlock(ROW_LAYOUT.taggedNames);
+    for (let row = 0; row < block.rows; row++) {
+      block.setTag(row, memberHash(block.cell(row, NAME, memberSpan)));
+    }
+    this.#index = new MemberIndex(expected);
+    this.#index.addBlock(block);
+    this.#index.addRows(block, 0, block.rows);
+  }
+
+  #rebuildAsOneBlock(layout: RowLayout): RowBlock {
+    const block = RowBlock.empty(layout, this.blocks[0]!.length);
+    for (const old of this.blocks) block.append(old, 0, old.rows);
+    this.blocks = [block];
+    this.#firstScores.length = 1;
+    this.#ranks = null;
+    return block;
+  }
+}
+
+/** The first row that is not below (score, member). */
+function lowerBound(block: RowBlock, member: RowCell, score: number): number {
+  let low = 0;
+  let high = block.rows;
+  if (high > 0 && block.number(high - 1) < score) return high;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const other = block.number(middle);
+    if (other < score || (other === score && block.compare(middle, member) < 0)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Binary search for the first number in [from, to) that fails the test, or else `to`. */
+function partitionPoint(from: number, to: number, isBelow: (at: number) => boolean): number {
+  let low = from;
+  let high = to;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBelow(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -2,6 +2,7 @@
 // buffer, so the cost of an edit does not depend on the length of the string. OBJECT ENCODING
 // returns `raw`.
 
+import { copyBytes } from '../../base/latin1.js';
 import { MutableValue } from './memory.js';
 import { countCopy } from './work.js';
 
@@ -11,18 +12,17 @@ export class RawString extends MutableValue {
   #buffer: Buffer;
   #length: number;
 
-  constructor(text: string) {
+  /** Uses a buffer without copying it, so the caller must not use it any more. */
+  constructor(text: string | Buffer) {
     super();
-    this.#buffer = Buffer.from(text, 'latin1');
+    this.#buffer = typeof text === 'string' ? Buffer.from(text, 'latin1') : text;
     this.#length = text.length;
   }
 
-  /** Uses the buffer without copying it, so the caller must not use it any more. */
-  static ofBytes(bytes: Buffer): RawString {
-    const raw = new RawString('');
-    raw.#buffer = bytes;
-    raw.#length = bytes.length;
-    return raw;
+  static copyOf(bytes: Buffer, start: number, end: number): RawString {
+    const copy = Buffer.allocUnsafe(end - start);
+    copyBytes(bytes, start, end, copy, 0);
+    return new RawString(copy);
   }
 
   /** Excludes spare capacity, which differs on a member that loaded a snapshot. */
@@ -75,6 +75,21 @@ export class RawString extends MutableValue {
     return this.#buffer.subarray(0, this.#length);
   }
 
+  copyTo(target: Buffer, at: number): void {
+    copyBytes(this.#buffer, 0, this.#length, target, at);
+  }
+
+  /** Leaves Node's buffer pool, since a slice that is kept would keep the whole pool alive. */
+  keep(): void {
+    if (this.#buffer.buffer.byteLength > this.#buffer.length)
+      this.#moveTo(Buffer.alloc(this.#length));
+  }
+
+  #moveTo(buffer: Buffer): void {
+    this.copyTo(buffer, 0);
+    this.#buffer = buffer;
+  }
+
   #reserve(length: number): void {
     if (length <= this.#length) return;
     // The buffer grows by up to 1 MB more than necessary, and is copied each time.
@@ -82,11 +97,9 @@ export class RawString extends MutableValue {
       length - this.#length + this.#length * Math.min(1, (length - this.#length) / 2 ** 20),
     );
     if (length > this.#buffer.length) {
-      const grown = Buffer.alloc(
-        Math.max(length, Math.min(this.#buffer.length * 2, length + 2 ** 20)),
-      );
-      this.#buffer.copy(grown, 0, 0, this.#length);
-      this.#buffer = grown;
+      const capacity = length + Math.min(this.#length >> 3, 2 ** 20);
+      const isPooled = capacity < Buffer.poolSize / 2;
+      this.#moveTo(isPooled ? Buffer.allocUnsafe(capacity).fill(0) : Buffer.alloc(capacity));
     }
     this.#length = length;
   }

@@ -11,18 +11,18 @@ import { assert } from '../../base/assert.js';
 
 /**
  * The kind of a record's value, which determines the meaning of its size word:
- * - text, number: the length
+ * - text, number, raw (a RawString): the length
  * - reference: the object's index
- * - packed collections: the length, with the capacity in the upper 16 bits
+ * - collections: the estimated size, with the capacity in the upper 16 bits
  */
 export const KIND = {
   text: 0,
   number: 1,
-  reference: 2,
-  hash: 3,
-  list: 4,
-  set: 5,
-  integerSet: 6,
+  raw: 2,
+  reference: 3,
+  hash: 4,
+  list: 5,
+  set: 6,
   sortedSet: 7,
 } as const;
 

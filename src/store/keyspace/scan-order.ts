@@ -1,11 +1,7 @@
-// The order in which ZSCAN returns a large sorted set: members are in buckets by the first bits of
-// their hash, so a change to other members does not move them. A cursor is the lowest hash not yet
-// returned. It remains valid on other nodes, after a restart, and after the number of buckets has
-// changed; then at most one bucket is returned twice.
-// This is an index of one part of the members (entry-map.ts), built when a scan gets there, updated
-// by edits, and dropped when it is no longer used. It is not replicated and not part of `bytes`.
+// The order in which ZSCAN returns a large sorted set: by `textHash`, so that a change to other
+// members does not move a member. A cursor is the lowest hash not yet returned. It remains valid on
+// other nodes and after a restart. A reply depends only on the cursor, the count and the members.
 
-import type { HashedPart } from './entry-map.js';
 import { textHash } from './text-hash.js';
 
 export interface ScanPart {
@@ -14,66 +10,37 @@ export interface ScanPart {
   readonly members: readonly string[];
 }
 
-/** Average members per bucket in a new index, and the average that triggers a rebuild. */
+interface ScannedSet {
+  readonly size: number;
+  /** At least the members whose hashes are in [from, to). */
+  membersNear(from: number, to: number): Iterable<string>;
+}
+
+const HASH_SPACE_SIZE = 2 ** 32;
+/** A scan returns whole buckets of hashes, which average at most this many members. */
 const BUCKET_FILL = 16;
-const BUCKET_FILL_MAX = 64;
+/** With narrower buckets, too many calls would read the same range of the index. */
+const BUCKET_BITS_MAX = 16;
+/** Bounds the members that are sorted at once. */
+const BUCKETS_PER_STEP_MAX = 256;
 
-export class ScanOrder {
-  readonly #startHash: number;
-  readonly #endHash: number;
-  readonly #buckets: string[][];
-  readonly #bucketWidth: number;
-  #size = 0;
-  #editsSinceScan = 0;
-
-  constructor({ keys, from, to }: HashedPart) {
-    const range = to - from;
-    const bits = Math.max(1, Math.ceil(Math.log2(keys.length / BUCKET_FILL)));
-    const count = Math.min(2 ** bits, range);
-    this.#startHash = from;
-    this.#endHash = to;
-    this.#bucketWidth = range / count;
-    this.#buckets = Array.from({ length: count }, () => []);
-    for (const key of keys) this.add(key);
-  }
-
-  has(hash: number): boolean {
-    return hash >= this.#startHash && hash < this.#endHash;
-  }
-
-  add(member: string): void {
-    const bucket = this.#bucketOf(member);
-    if (bucket === undefined) return;
-    bucket.push(member);
-    this.#size++;
-    this.#editsSinceScan++;
-  }
-
-  delete(member: string): void {
-    const bucket = this.#bucketOf(member);
-    if (bucket === undefined) return;
-    bucket.splice(bucket.indexOf(member), 1);
-    this.#size--;
-    this.#editsSinceScan++;
-  }
-
-  /** True if the buckets are too full, or upkeep since the last scan has cost a full rebuild. */
-  get isStale(): boolean {
-    if (this.#editsSinceScan > 1024 + this.#size) return true;
-    return this.#size > BUCKET_FILL_MAX * this.#buckets.length;
-  }
-
-  /** Appends whole buckets, starting at `hash`, until `count` is reached. Returns the cursor. */
-  collect(hash: number, count: number, members: string[]): number {
-    this.#editsSinceScan = 0;
-    let at = Math.floor((hash - this.#startHash) / this.#bucketWidth);
-    for (; at < this.#buckets.length && members.length < count; at++) {
-      for (const member of this.#buckets[at]!) members.push(member);
+/** Returns about `count` members from `cursor` on. */
+export function scanByHash(set: ScannedSet, cursor: number, count: number): ScanPart {
+  const bits = Math.max(1, Math.ceil(Math.log2(set.size / BUCKET_FILL)));
+  const width = HASH_SPACE_SIZE / 2 ** Math.min(bits, BUCKET_BITS_MAX);
+  const fill = Math.max(BUCKET_FILL, set.size / 2 ** BUCKET_BITS_MAX);
+  const members: string[] = [];
+  let from = cursor;
+  while (members.length < count && from < HASH_SPACE_SIZE) {
+    const buckets = Math.min(Math.ceil((count - members.length) / fill), BUCKETS_PER_STEP_MAX);
+    const to = Math.min(HASH_SPACE_SIZE, from - (from % width) + buckets * width);
+    const found: string[] = [];
+    for (const member of set.membersNear(from, to)) {
+      const hash = textHash(member);
+      if (hash >= from && hash < to) found.push(member);
     }
-    return this.#startHash + at * this.#bucketWidth;
+    for (const member of found.sort()) members.push(member);
+    from = to;
   }
-
-  #bucketOf(member: string): string[] | undefined {
-    return this.#buckets[Math.floor((textHash(member) - this.#startHash) / this.#bucketWidth)];
-  }
+  return { cursor: from < HASH_SPACE_SIZE ? from : 0, members };
 }

@@ -13,10 +13,6 @@ export class ScorePack {
     this.listpack = listpack;
   }
 
-  get bytes(): number {
-    return this.listpack.length;
-  }
-
   get size(): number {
     return this.listpack.count >> 1;
   }

@@ -1,16 +1,18 @@
 // The value of a set. A small one is packed: integers in an intset, in numeric order; other members
-// in a listpack, in the order of insertion. A large one is a table (member-table.ts). An intset can
+// in a listpack, in the order of insertion. A large one is a table (row-table.ts). An intset can
 // become a listpack or hashtable, and a listpack a hashtable, but never the reverse. The bytes, or
 // the order in the table, are the whole state: a set rebuilt with `restore` gives the same results
 // for all later edits, random choices and scans.
 
 import { assert } from '../../base/assert.js';
 import { parseInt64 } from '../../base/numbers.js';
+import { cellText, newSpan, type RowCell } from './cell.js';
 import { type Int64, Intset } from './intset.js';
 import { Listpack } from './listpack.js';
-import { MemberTable } from './member-table.js';
-import { MutableValue } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
+import { NAME } from './row-block.js';
+import { RowTable } from './row-table.js';
 import { countEdits } from './work.js';
 
 export type SetEncoding = 'intset' | 'listpack' | 'hashtable';
@@ -18,17 +20,18 @@ export type SetEncoding = 'intset' | 'listpack' | 'hashtable';
 export class SetValue extends MutableValue {
   readonly type = 'set';
   readonly #limits: Readonly<PackingLimits>;
-  #packed: Intset | Listpack | null;
+  #packed: Intset | Listpack | null = null;
   /** Null while the set is packed. */
-  #table: MemberTable | null = null;
+  #table: RowTable | null = null;
 
   constructor(
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
-    pack: Intset | Listpack = new Intset(),
+    members: Intset | Listpack | RowTable = new Intset(),
   ) {
     super();
     this.#limits = limits;
-    this.#packed = pack;
+    if (members instanceof RowTable) this.#table = members;
+    else this.#packed = members;
   }
 
   /** Rebuilds a set from distinct members in order, ignoring the packing limits. */
@@ -50,7 +53,7 @@ export class SetValue extends MutableValue {
   copy(): SetValue {
     if (this.#packed !== null) return SetValue.restore(this, this.encoding, this.#limits);
     countEdits(this.size);
-    return this.#withTable(this.#table!.copy());
+    return new SetValue(this.#limits, this.#table!.copy());
   }
 
   /** Null for a hashtable. */
@@ -58,12 +61,23 @@ export class SetValue extends MutableValue {
     return this.#packed;
   }
 
+  /** Null while the value is packed. */
+  get rows(): RowTable | null {
+    return this.#table;
+  }
+
   get bytes(): number {
-    return this.#packed === null ? this.#table!.bytes : this.#packed.length;
+    const { rows } = this;
+    return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.set, rows);
+  }
+
+  override get legacySurplus(): number {
+    const { rows } = this;
+    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.set, rows);
   }
 
   get size(): number {
-    return this.#packed === null ? this.#table!.members.length : this.#packed.count;
+    return this.#packed === null ? this.#table!.size : this.#packed.count;
   }
 
   get encoding(): SetEncoding {
@@ -71,17 +85,19 @@ export class SetValue extends MutableValue {
     return this.#packed instanceof Intset ? 'intset' : 'listpack';
   }
 
-  has(member: string): boolean {
+  has(cell: RowCell): boolean {
     const pack = this.#packed;
-    if (pack === null) return this.#table!.has(member);
+    if (pack === null) return this.#table!.find(cell) >= 0;
+    const member = cellText(cell);
     if (pack instanceof Listpack) return pack.find(member, pack.first, 1) >= 0;
     const value = parseInt64(member);
     return value !== null && pack.isAt(pack.place(value), value);
   }
 
   /** Returns true when the member is new. */
-  add(member: string): boolean {
-    if (this.#packed === null) return this.#table!.add(member);
+  add(cell: RowCell): boolean {
+    if (this.#packed === null) return this.#table!.add(cell) < 0;
+    const member = cellText(cell);
     if (this.#packed instanceof Intset) {
       const value = parseInt64(member);
       if (value !== null) {
@@ -117,45 +133,58 @@ export class SetValue extends MutableValue {
   at(position: number): string {
     assert(position >= 0 && position < this.size, 'set position in range');
     const pack = this.#packed;
-    if (pack === null) return this.#table!.members.get(position);
+    if (pack === null) return this.#table!.text(position, NAME);
     return pack instanceof Intset ? String(pack.at(position)) : pack.text(pack.seek(position));
   }
 
   /** All members by position, in a new array. */
   toArray(): string[] {
     const pack = this.#packed;
-    if (pack === null) return this.#table!.members.toArray();
+    if (pack === null) return this.#table!.toArray();
     if (pack instanceof Intset) return pack.toArray();
     const members: string[] = [];
     for (let at = pack.first; at < pack.end; at = pack.next(at)) members.push(pack.text(at));
     return members;
   }
 
+  /** Calls `visit` in order of position until it returns true. A span is valid during the call. */
+  visitUntil(visit: (member: RowCell) => boolean): void {
+    if (this.#table === null) {
+      this.toArray().some(visit);
+      return;
+    }
+    const span = newSpan();
+    for (const block of this.#table.blocks) {
+      for (let row = 0; row < block.rows; row++) if (visit(block.cell(row, NAME, span))) return;
+    }
+  }
+
+  addAll(other: SetValue): void {
+    other.visitUntil((member) => {
+      this.add(member);
+      return false;
+    });
+  }
+
   /** In order of position. The set must not change during the iteration. */
   [Symbol.iterator](): IterableIterator<string> {
-    const members = this.#packed === null ? this.#table!.members : this.toArray();
+    const members = this.#packed === null ? this.#table!.names() : this.toArray();
     return members[Symbol.iterator]();
   }
 
   /** Returns a read-only copy-on-write view. The set must not be packed. */
   freeze(): SetValue {
-    return this.#withTable(this.#table!.freeze());
+    return new SetValue(this.#limits, this.#table!.freeze());
   }
 
-  #withTable(table: MemberTable): SetValue {
-    const set = new SetValue(this.#limits);
-    set.#packed = null;
-    set.#table = table;
-    return set;
-  }
-
-  /** Upgrades the encoding; it never downgrades. `expected` is a size hint. */
-  convertTo(encoding: SetEncoding, expected = 0): void {
+  /** Upgrades the encoding; it never downgrades. */
+  convertTo(encoding: SetEncoding): void {
     const pack = this.#packed;
     if (pack === null || encoding === 'intset' || encoding === this.encoding) return;
     const members = this.toArray();
+    pack.releaseScratch();
     this.#packed = encoding === 'listpack' ? new Listpack() : null;
-    if (encoding === 'hashtable') this.#table = new MemberTable(expected);
+    if (encoding === 'hashtable') this.#table = new RowTable();
     for (const member of members) this.#append(member);
   }
 
@@ -172,7 +201,7 @@ export class SetValue extends MutableValue {
   }
 
   #append(member: string): void {
-    if (this.#packed === null) this.#table!.push(member);
+    if (this.#packed === null) this.#table!.add(member);
     else (this.#packed as Listpack).push(member);
   }
 }

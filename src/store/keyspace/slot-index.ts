@@ -1,6 +1,9 @@
 // Maps key hashes to slots with extendible hashing. The hash prefix selects a segment, which is an
 // open-addressing table of a few thousand buckets. A full segment is split in two, so an insertion
-// never rehashes more than one segment.
+// never rehashes more than one segment. Key tables and large collections both use it; for a
+// collection, a slot is a position or a block.
+
+import { copyOnWrite } from './copy-on-write.js';
 
 /** The bucket count at which a segment is split instead of enlarged. */
 const BUCKETS_MAX = 4096;
@@ -9,6 +12,14 @@ const BUCKETS_MIN = 16;
 const KEYS_PER_SEGMENT = 3200;
 /** Only colliding hashes would need a deeper split, and the keyed hash prevents forging them. */
 const DEPTH_MAX = 22;
+
+/** The two halves of a split are merged again at this many keys. */
+const MERGED_KEYS_MAX = 1024;
+/** Preallocating for more elements of one collection would stall the node. */
+const RESERVED_ELEMENTS_MAX = 2 ** 20;
+
+/** Holds the entries of a segment while it is split. */
+const splitBuckets = new Int32Array(2 * BUCKETS_MAX);
 
 export interface KeyHolder {
   /** Whether a slot holds the current lookup key. */
@@ -19,8 +30,9 @@ class Segment {
   /** Two words per bucket: the hash, and the slot plus one (0 if the bucket is empty). */
   buckets: Int32Array;
   count = 0;
+  sharers = 0;
   /** Length of the hash prefix that all keys of this segment share, in bits. */
-  readonly depth: number;
+  depth: number;
 
   constructor(buckets: number, depth: number) {
     this.buckets = new Int32Array(2 * buckets);
@@ -38,6 +50,14 @@ class Segment {
     buckets[2 * at] = hash;
     buckets[2 * at + 1] = entry;
     this.count++;
+  }
+
+  /** The entry must exist. */
+  bucketOf(hash: number, entry: number): number {
+    const { buckets, mask } = this;
+    let at = hash & mask;
+    while (buckets[2 * at + 1] !== entry || buckets[2 * at] !== hash) at = (at + 1) & mask;
+    return at;
   }
 
   /** Deletes by shifting later entries back, so that no probe sequence has a gap. */
@@ -59,10 +79,26 @@ class Segment {
     const old = this.buckets;
     this.buckets = new Int32Array(2 * buckets);
     this.count = 0;
-    for (let at = 0; at < old.length; at += 2) {
-      if (old[at + 1] !== 0) this.add(old[at]!, old[at + 1]!);
+    this.addAll(old);
+  }
+
+  addAll(buckets: Int32Array): void {
+    for (let at = 0; at < buckets.length; at += 2) {
+      if (buckets[at + 1] !== 0) this.add(buckets[at]!, buckets[at + 1]!);
     }
   }
+
+  clone(): Segment {
+    const copy = new Segment(this.mask + 1, this.depth);
+    copy.buckets.set(this.buckets);
+    copy.count = this.count;
+    return copy;
+  }
+}
+
+/** The size of a segment that holds this many keys without growing. */
+function bucketsFor(keys: number): number {
+  return Math.max(BUCKETS_MIN, 1 << (32 - Math.clz32(keys + (keys >> 2))));
 }
 
 export class SlotIndex {
@@ -71,9 +107,16 @@ export class SlotIndex {
   /** The shift that extracts a hash's prefix, which has at least one bit. */
   #prefixShift = 31;
 
-  constructor() {
-    const first = new Segment(BUCKETS_MIN, 0);
+  constructor(buckets = BUCKETS_MIN) {
+    const first = new Segment(buckets, 0);
     this.#segments = [first, first];
+  }
+
+  /** An empty index for a collection that will soon have this many elements. */
+  static forElements(count: number): SlotIndex {
+    const index = new SlotIndex(count > KEYS_PER_SEGMENT ? BUCKETS_MIN : bucketsFor(count));
+    index.reserve(Math.min(count, RESERVED_ELEMENTS_MAX));
+    return index;
   }
 
   /** Preallocates an empty index for this many keys, to avoid rehashing. */
@@ -96,7 +139,7 @@ export class SlotIndex {
   }
 
   add(hash: number, slot: number): void {
-    let segment = this.#segments[hash >>> this.#prefixShift]!;
+    let segment = this.#writableSegment(hash);
     while (5 * (segment.count + 1) > 4 * (segment.mask + 1)) {
       this.#growOrSplit(segment, hash);
       segment = this.#segments[hash >>> this.#prefixShift]!;
@@ -106,13 +149,39 @@ export class SlotIndex {
 
   /** The entry must exist. */
   remove(hash: number, slot: number): void {
-    const segment = this.#segments[hash >>> this.#prefixShift]!;
-    const { buckets, mask } = segment;
-    let at = hash & mask;
-    while (buckets[2 * at + 1] !== slot + 1) at = (at + 1) & mask;
-    segment.remove(at);
-    const size = mask + 1;
-    if (size > BUCKETS_MIN && 8 * segment.count < size) segment.resize(size / 2);
+    const segment = this.#writableSegment(hash);
+    segment.remove(segment.bucketOf(hash, slot + 1));
+    const size = segment.mask + 1;
+    if (size > BUCKETS_MIN && 4 * segment.count < size) segment.resize(size / 2);
+    if (segment.count <= MERGED_KEYS_MAX) this.#mergeIfSparse(segment, hash);
+  }
+
+  /** Changes the slot of an existing entry. */
+  move(hash: number, from: number, to: number): void {
+    const segment = this.#writableSegment(hash);
+    segment.buckets[2 * segment.bucketOf(hash, from + 1) + 1] = to + 1;
+  }
+
+  /** Visits the entries whose unsigned hashes are in [first, last], in no defined order. */
+  visitRange(first: number, last: number, visit: (hash: number, slot: number) => void): void {
+    const shift = this.#prefixShift;
+    for (const { buckets } of new Set(
+      this.#segments.slice(first >>> shift, (last >>> shift) + 1),
+    )) {
+      for (let at = 0; at < buckets.length; at += 2) {
+        const isInRange = (buckets[at]! - first) >>> 0 <= last - first;
+        if (isInRange && buckets[at + 1] !== 0) visit(buckets[at]!, buckets[at + 1]! - 1);
+      }
+    }
+  }
+
+  /** Returns a copy-on-write copy. */
+  copy(): SlotIndex {
+    const copy = new SlotIndex();
+    for (const segment of new Set(this.#segments)) segment.sharers++;
+    copy.#segments = this.#segments.slice();
+    copy.#prefixShift = this.#prefixShift;
+    return copy;
   }
 
   /** Iterates over the used slots in no defined order. Removed slots take no time. */
@@ -146,18 +215,50 @@ export class SlotIndex {
       this.#segments = this.#segments.flatMap((each) => [each, each]);
       this.#prefixShift--;
     }
-    const depth = segment.depth + 1;
-    const halves = [new Segment(BUCKETS_MAX, depth), new Segment(BUCKETS_MAX, depth)] as const;
-    const { buckets } = segment;
-    for (let at = 0; at < buckets.length; at += 2) {
-      if (buckets[at + 1] === 0) continue;
-      halves[(buckets[at]! >>> (32 - depth)) & 1]!.add(buckets[at]!, buckets[at + 1]!);
+    const bit = 1 << (32 - ++segment.depth);
+    const upper = new Segment(BUCKETS_MAX, segment.depth);
+    splitBuckets.set(segment.buckets);
+    segment.buckets.fill(0);
+    segment.count = 0;
+    for (let at = 0; at < splitBuckets.length; at += 2) {
+      if (splitBuckets[at + 1] === 0) continue;
+      const half = (splitBuckets[at]! & bit) === 0 ? segment : upper;
+      half.add(splitBuckets[at]!, splitBuckets[at + 1]!);
     }
-    // The segment covers a run of prefixes. The next bit is 0 in the first half of that run.
-    const run = 2 ** (32 - this.#prefixShift - depth);
+    this.#install(upper, hash | bit);
+  }
+
+  #mergeIfSparse(segment: Segment, hash: number): void {
+    const { depth } = segment;
+    if (depth === 0) return;
+    const other = this.#segments[(hash ^ (1 << (32 - depth))) >>> this.#prefixShift]!;
+    const count = segment.count + other.count;
+    if (other.depth !== depth || count > MERGED_KEYS_MAX) return;
+    const merged = new Segment(bucketsFor(count), depth - 1);
+    merged.addAll(segment.buckets);
+    merged.addAll(other.buckets);
+    this.#install(merged, hash);
+    const bits = 32 - this.#prefixShift;
+    if (bits > 1 && depth === bits && this.#segments.every((each) => each.depth < bits)) {
+      this.#segments = this.#segments.filter((_, prefix) => prefix % 2 === 0);
+      this.#prefixShift++;
+    }
+    this.#mergeIfSparse(merged, hash);
+  }
+
+  #writableSegment(hash: number): Segment {
     const prefix = hash >>> this.#prefixShift;
-    const first = prefix - (prefix % (2 * run));
-    this.#segments.fill(halves[0], first, first + run);
-    this.#segments.fill(halves[1], first + run, first + 2 * run);
+    const shared = this.#segments[prefix];
+    const segment = copyOnWrite(this.#segments, prefix);
+    if (segment !== shared) this.#install(segment, hash);
+    return segment;
+  }
+
+  /** Assigns a segment to the run of prefixes that it covers, which includes that of `hash`. */
+  #install(segment: Segment, hash: number): void {
+    const run = 2 ** (32 - this.#prefixShift - segment.depth);
+    const prefix = hash >>> this.#prefixShift;
+    const first = prefix - (prefix % run);
+    this.#segments.fill(segment, first, first + run);
   }
 }

@@ -5,10 +5,10 @@
 
 import { assert } from '../../base/assert.js';
 import type { Listpack } from './listpack.js';
-import { MutableValue } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RankedSet } from './ranked-set.js';
-import type { ScanPart } from './scan-order.js';
+import { type ScanPart, scanByHash } from './scan-order.js';
 import { ScorePack } from './score-pack.js';
 import { countEdits } from './work.js';
 
@@ -19,10 +19,10 @@ export class SortedSetValue extends MutableValue {
   readonly #limits: Readonly<PackingLimits>;
   #members: ScorePack | RankedSet;
 
-  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, pack?: Listpack) {
+  constructor(limits: Readonly<PackingLimits> = DEFAULT_LIMITS, members?: Listpack | RankedSet) {
     super();
     this.#limits = limits;
-    this.#members = new ScorePack(pack);
+    this.#members = members instanceof RankedSet ? members : new ScorePack(members);
   }
 
   /** Rebuilds a sorted set from distinct members, ignoring the packing limits. */
@@ -41,10 +41,8 @@ export class SortedSetValue extends MutableValue {
   copy(): SortedSetValue {
     const members = this.#members;
     if (members instanceof ScorePack) return SortedSetValue.restore(this, 'listpack', this.#limits);
-    const copy = new SortedSetValue(this.#limits);
-    copy.#members = members.copy();
     countEdits(this.size);
-    return copy;
+    return new SortedSetValue(this.#limits, members.copy());
   }
 
   /** Null for a skiplist. */
@@ -52,8 +50,19 @@ export class SortedSetValue extends MutableValue {
     return this.#members instanceof ScorePack ? this.#members.listpack : null;
   }
 
+  /** Null while the value is packed. */
+  get rows(): RankedSet | null {
+    return this.#members instanceof RankedSet ? this.#members : null;
+  }
+
   get bytes(): number {
-    return this.#members.bytes;
+    const { rows } = this;
+    return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.zset, rows);
+  }
+
+  override get legacySurplus(): number {
+    const { rows } = this;
+    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.zset, rows);
   }
 
   get size(): number {
@@ -171,18 +180,16 @@ export class SortedSetValue extends MutableValue {
 
   /** Returns a read-only copy-on-write view. The sorted set must not be packed. */
   freeze(): SortedSetValue {
-    const copy = new SortedSetValue(this.#limits);
-    copy.#members = (this.#members as RankedSet).freeze();
-    return copy;
+    return new SortedSetValue(this.#limits, this.rows!.freeze());
   }
 
   /**
    * Returns about `count` members from the cursor of the previous call, 0 for the first; all of a
-   * small sorted set. A member that exists during the whole scan is returned, in rare cases twice.
-   * Not for scripts, because the order differs between nodes.
+   * small sorted set. A member that exists during the whole scan is returned.
+   * Not for scripts, because the order differs between versions.
    */
   scan(cursor: number, count: number): ScanPart {
-    if (this.#members instanceof RankedSet) return this.#members.scan(cursor, count);
+    if (this.#members instanceof RankedSet) return scanByHash(this.#members, cursor, count);
     const members: string[] = [];
     this.collect(0, this.size, members, []);
     return { cursor: 0, members };
@@ -193,6 +200,7 @@ export class SortedSetValue extends MutableValue {
     if (this.#members instanceof RankedSet) return;
     const table = new RankedSet();
     for (const [member, score] of this) table.add(member, score);
+    this.#members.listpack.releaseScratch();
     this.#members = table;
   }
 

@@ -2,6 +2,7 @@
 // hash faster than characters. The hash is keyed HalfSipHash-1-2, which prevents hash flooding.
 
 import { putLatin1 } from '../../base/latin1.js';
+import type { RowCell } from './cell.js';
 
 const INITIAL_BYTES = 4096;
 const SHRINK_ABOVE_BYTES = 65_536;
@@ -95,4 +96,13 @@ export class LookupKey {
     }
     return b ^ d;
   }
+}
+
+const elementKey = new LookupKey();
+
+/** The keyed hash of an element of a collection. */
+export function hashOfCell(cell: RowCell): number {
+  if (typeof cell === 'string') elementKey.setText(cell);
+  else elementKey.setBytes(cell.bytes, cell.start, cell.end);
+  return elementKey.hash;
 }

@@ -16,11 +16,14 @@ export const SAME_FIELDS = 2;
 const FIXED_ELEMENTS = 3;
 /** Maximum encoding overhead of one element. */
 const ELEMENT_OVERHEAD = 11;
+/** A node's buffer doubles up to this size. Then its growth falls towards a half. */
+const DOUBLED_BYTES_MAX = 512;
 
 export class StreamNode {
   /** The id of the first entry added, even if that entry was deleted. */
   readonly id: StreamId;
   readonly pack: Listpack;
+  sharers = 0;
   readonly #fieldCount: number;
   #firstEntryOffset: number;
 
@@ -137,7 +140,7 @@ export class StreamNode {
     const hasSameFields = this.#matchesNodeFields(args, from);
     let bytes = (args.length - from + FIXED_ELEMENTS + 2) * ELEMENT_OVERHEAD;
     for (let i = from; i < args.length; i++) bytes += args[i]!.length;
-    pack.reserve(bytes, pack.length);
+    pack.reserve(bytes, Math.min(pack.length, (pack.length + DOUBLED_BYTES_MAX) >> 1));
     pack.pushInteger(hasSameFields ? SAME_FIELDS : 0);
     pack.pushInteger(differenceTo(id.ms, this.id.ms));
     pack.pushInteger(differenceTo(id.seq, this.id.seq));
@@ -163,10 +166,9 @@ export class StreamNode {
     this.#adjustCounts(-entries, entries);
   }
 
-  copy(): StreamNode {
-    const bytes = Buffer.allocUnsafeSlow(this.pack.length);
-    this.pack.copyTo(bytes, 0);
-    const pack = new Listpack(bytes, 0, bytes.length);
+  clone(): StreamNode {
+    const pack = new Listpack(this.pack.view(), 0, this.pack.length);
+    pack.seal();
     return new StreamNode(this.id, pack);
   }
 

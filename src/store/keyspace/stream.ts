@@ -3,7 +3,7 @@
 // are part of the state: they are saved, loaded and copied as they are.
 
 import { ConsumerGroup, type SizeEstimate } from './consumer-group.js';
-import { copyOnWrite } from './copy-on-write.js';
+import { copyOnWrite, share } from './copy-on-write.js';
 import { MutableValue } from './memory.js';
 import { NameMap } from './name-map.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
@@ -69,7 +69,6 @@ export class StreamValue extends MutableValue {
   readonly #memory: SizeEstimate = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
   #nodes: StreamNode[] = [];
-  #sharedNodes: WeakSet<StreamNode> | null = null;
   #size = 0;
   #entryBytes = 0;
 
@@ -105,19 +104,20 @@ export class StreamValue extends MutableValue {
 
   addGroup(name: string, lastId: StreamId, entriesRead: number | null): ConsumerGroup {
     const group = new ConsumerGroup(name, lastId, entriesRead, this.#memory);
-    this.#groups.add(name, group);
+    this.#groups.add(group);
     return group;
   }
 
   deleteGroup(group: ConsumerGroup): void {
     group.close();
-    this.#groups.delete(group.name);
+    this.#groups.delete(group);
   }
 
   /** Adds an entry with the fields and values in args[from] and later. Its id is after `lastId`. */
   append(id: StreamId, args: readonly string[], from: number): void {
     let node = this.#nodes.at(-1);
     if (node === undefined || this.#isNodeFull(node, args, from)) {
+      node?.pack.seal();
       node = StreamNode.begin(id, args, from);
       this.addNode(node);
     } else {
@@ -133,7 +133,9 @@ export class StreamValue extends MutableValue {
   }
 
   addNode(node: StreamNode): void {
-    this.#nodes.push(node);
+    // A literal allocates one element, but the first push allocates 17.
+    if (this.#nodes.length === 0) this.#nodes = [node];
+    else this.#nodes.push(node);
     this.#size += node.live;
     this.#entryBytes += NODE_BYTES + node.pack.length;
   }
@@ -292,9 +294,8 @@ export class StreamValue extends MutableValue {
 
   copy(): StreamValue {
     const copy = new StreamValue(this.#limits);
-    copy.#sharedNodes = this.#sharedNodes = new WeakSet(this.#nodes);
-    for (const node of this.#nodes) copy.addNode(node);
-    for (const group of this.groups) copy.#groups.add(group.name, group.copy(copy.#memory));
+    for (const node of share(this.#nodes)) copy.addNode(node);
+    for (const group of this.groups) copy.#groups.add(group.copy(copy.#memory));
     copy.#copyCounters(this);
     countCopy(this.bytes);
     return copy;
@@ -302,11 +303,10 @@ export class StreamValue extends MutableValue {
 
   /** Returns a read-only copy-on-write view, which later changes do not affect. */
   freeze(): StreamValue {
-    this.#sharedNodes = new WeakSet(this.#nodes);
     const copy = new StreamValue(this.#limits);
-    copy.#nodes = this.#nodes.slice();
+    copy.#nodes = share(this.#nodes);
     copy.#size = this.#size;
-    for (const group of this.groups) copy.#groups.add(group.name, group.freeze(copy.#memory));
+    for (const group of this.groups) copy.#groups.add(group.freeze(copy.#memory));
     copy.#copyCounters(this);
     return copy;
   }
@@ -319,7 +319,7 @@ export class StreamValue extends MutableValue {
   }
 
   #writableNode(number: number): StreamNode {
-    return copyOnWrite(this.#nodes, number, this.#sharedNodes, (node) => node.copy());
+    return copyOnWrite(this.#nodes, number);
   }
 
   /** Like Redis, ignores the new entry's encoding overhead. */

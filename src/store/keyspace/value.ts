@@ -3,14 +3,19 @@
 // string edited in place a RawString, and a mail body an ExternalString.
 
 import { assertNever } from '../../base/assert.js';
+import { ChunkedList } from './chunked-list.js';
 import type { ExternalString } from './external-string.js';
+import { FieldTable } from './field-table.js';
 import { HashValue } from './hash.js';
-import { Intset } from './intset.js';
+import { Intset, isIntset } from './intset.js';
 import { ListValue } from './list.js';
 import { Listpack } from './listpack.js';
 import type { PackingLimits } from './packing-limits.js';
+import { RankedSet } from './ranked-set.js';
 import type { RawString } from './raw-string.js';
 import { KIND, type RecordKind } from './record-pages.js';
+import { isRowBlock, RowBlock } from './row-block.js';
+import { RowTable } from './row-table.js';
 import { SetValue } from './set.js';
 import { SortedSetValue } from './sorted-set.js';
 import type { StreamValue } from './stream.js';
@@ -21,7 +26,7 @@ export type Value = StringValue | CollectionValue;
 
 /** The collections that have a packed encoding while they are small. */
 export type PackableValue = Exclude<CollectionValue, StreamValue>;
-type PackedKind = Exclude<RecordKind, (typeof KIND)['text' | 'number' | 'reference']>;
+type PackedKind = Exclude<RecordKind, (typeof KIND)['text' | 'number' | 'raw' | 'reference']>;
 
 /** As returned by TYPE. */
 export type TypeName = 'string' | CollectionValue['type'];
@@ -53,13 +58,23 @@ export function frozenView(value: LargeValue): LargeValue {
   return value.freeze() as LargeValue;
 }
 
-/** Estimated size without the key. */
+/** Ends the use of a frozen view. This is optional, and saves the value from cloning its chunks. */
+export function releaseView(view: LargeValue): void {
+  if (view.type !== 'stream') view.rows!.release();
+}
+
+/** What the value counts for beyond `valueBytes` below COMPACT_SIZES_LEVEL. */
+export function legacySurplusOf(value: Value): number {
+  return isString(value) ? 0 : value.legacySurplus;
+}
+
+/** Estimated size without the key. Inside `apply`, use `Keyspace.bytesOf`. */
 export function valueBytes(value: Value): number {
   if (typeof value === 'string') return value.length;
   return typeof value === 'number' ? String(value).length : value.bytes;
 }
 
-/** How a packed collection is marked in its record. */
+/** How a collection is marked in its record. */
 export function kindOf(value: PackableValue): PackedKind {
   switch (value.type) {
     case 'hash':
@@ -67,7 +82,7 @@ export function kindOf(value: PackableValue): PackedKind {
     case 'list':
       return KIND.list;
     case 'set':
-      return value.packed instanceof Intset ? KIND.integerSet : KIND.set;
+      return KIND.set;
     case 'zset':
       return KIND.sortedSet;
     default:
@@ -75,7 +90,7 @@ export function kindOf(value: PackableValue): PackedKind {
   }
 }
 
-/** Wraps the packed collection at `start`. It may grow in place to `room` bytes. */
+/** Wraps the listpack, intset or row block at `start`. It may grow in place to `room` bytes. */
 export function openPacked(
   kind: PackedKind,
   limits: Readonly<PackingLimits>,
@@ -83,7 +98,9 @@ export function openPacked(
   start: number,
   room: number,
 ): CollectionValue {
-  if (kind === KIND.integerSet) return new SetValue(limits, new Intset(bytes, start, room));
+  if (isRowBlock(bytes, start)) return openRows(kind, limits, new RowBlock(bytes, start, room));
+  if (kind === KIND.set && isIntset(bytes, start))
+    return new SetValue(limits, new Intset(bytes, start, room));
   const listpack = new Listpack(bytes, start, room);
   switch (kind) {
     case KIND.hash:
@@ -97,4 +114,29 @@ export function openPacked(
     default:
       return assertNever(kind, 'record kind');
   }
+}
+
+function openRows(
+  kind: PackedKind,
+  limits: Readonly<PackingLimits>,
+  block: RowBlock,
+): CollectionValue {
+  switch (kind) {
+    case KIND.hash:
+      return new HashValue(limits, new FieldTable(block));
+    case KIND.list:
+      return new ListValue(limits, new ChunkedList(block));
+    case KIND.set:
+      return new SetValue(limits, new RowTable(block));
+    case KIND.sortedSet:
+      return new SortedSetValue(limits, new RankedSet(block));
+    default:
+      return assertNever(kind, 'record kind');
+  }
+}
+
+/** The bytes from which `openPacked` can restore the collection; null if it has no such form. */
+export function recordForm(value: PackableValue): Listpack | Intset | RowBlock | null {
+  if (value.type === 'hash' && value.hasUnexpiredCopy) return null;
+  return value.packed ?? value.rows!.inlineBlock();
 }

@@ -15,6 +15,9 @@ import { type Image, type LuaInterpreter, LuaVm, OutOfFuel, OutOfMemory } from '
 import { mathRandom, RandomSequence } from './math-random.js';
 import { struct } from './struct.js';
 
+/** Compiled code may take this share of the limit for data, within the bounds below. */
+const IMAGE_CACHE_SHARE = 1 / 16;
+const IMAGE_CACHE_BYTES_MIN = 12 * 2 ** 20;
 const IMAGE_CACHE_BYTES_MAX = 64 * 2 ** 20;
 const PER_STRING_FUEL = 8;
 /** The extra cost of raising an error, from feature level 3 on. */
@@ -54,6 +57,8 @@ export class LuaEngine {
   readonly random = new RandomSequence();
   /** The limit of LuaVm.countCopy for the next run. */
   copyBytesMax = Number.POSITIVE_INFINITY;
+  /** The limit for data as of the last run, which sizes the image cache. */
+  dataBytesMax = 0;
   /** A copy of the VM's memory after the prelude, before any user code. */
   protected readonly base: Image;
   /** Least recently used first. */
@@ -101,8 +106,10 @@ export class LuaEngine {
     this.#memoryImages.set(name, image);
     this.#newestImage = image;
     this.#imageBytes += bytes;
+    const share = Math.min(IMAGE_CACHE_SHARE * this.dataBytesMax, IMAGE_CACHE_BYTES_MAX);
+    const bytesMax = Math.max(share, IMAGE_CACHE_BYTES_MIN);
     for (const [oldest, { data, heap }] of this.#memoryImages) {
-      if (this.#imageBytes <= IMAGE_CACHE_BYTES_MAX || oldest === name) break;
+      if (this.#imageBytes <= bytesMax || oldest === name) break;
       this.#memoryImages.delete(oldest);
       this.#imageBytes -= data.length + heap.length;
     }

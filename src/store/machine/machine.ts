@@ -8,6 +8,7 @@ import {
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
   CHECKED_IMPORT_LEVEL,
+  COMPACT_SIZES_LEVEL,
   EXTERNAL_STRINGS_LEVEL,
   FEED_UPKEEP_LEVEL,
   FORWARDING_LEVEL,
@@ -178,6 +179,7 @@ export class Machine {
     this.#localOrigin = self;
     this.#commands = commands;
     this.#levelMax = levelMax;
+    this.keyspace.total.countsSurplus = this.level < COMPACT_SIZES_LEVEL;
     this.users = new Users(commands);
     this.scripting = interpreter === null ? null : this.#makeScripting(interpreter);
     const { keyspace, settings, users } = this;
@@ -420,6 +422,7 @@ export class Machine {
     if (level > this.#levelMax) throw levelTooHigh(level, this.#levelMax);
     this.level = level;
     this.#useDiskLimit(this.#diskLimit);
+    this.keyspace.total.countsSurplus = level < COMPACT_SIZES_LEVEL;
     this.users.level = level;
     this.imports.level = level;
     this.slots.guard.level = level;

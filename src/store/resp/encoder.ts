@@ -114,9 +114,14 @@ function encodeSpecial(reply: SpecialReply, protocol: Protocol): string {
   if (reply instanceof AttributedReply) return encodeAttributed(reply, protocol);
   if (reply instanceof SeveralReplies) return encodeItems(reply.replies, protocol);
   if (reply instanceof EncodedList) {
-    return `*${reply.count}\r\n${reply.encoded.map((part) => part.latin1Slice()).join('')}`;
+    return headerOf(reply, protocol) + reply.encoded.map((part) => part.latin1Slice()).join('');
   }
   return encodeReply(reply, protocol);
+}
+
+function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
+  if (protocol === 2 || type === 'array') return `*${count}\r\n`;
+  return type === 'map' ? `%${count >> 1}\r\n` : `~${count}\r\n`;
 }
 
 function encodeDouble({ value, text }: DoubleReply, protocol: Protocol): string {
@@ -185,7 +190,7 @@ function encodeMany(items: readonly Reply[], protocol: Protocol): string {
 export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | null {
   if (reply instanceof EncodedList) {
     if (reply.count < LONG_LIST_ITEMS) return null;
-    return [Buffer.from(`*${reply.count}\r\n`), ...reply.encoded];
+    return [Buffer.from(headerOf(reply, protocol)), ...reply.encoded];
   }
   // In RESP2 these are flat lists too.
   const items = reply instanceof ItemsReply && protocol === 2 ? reply.items : reply;

@@ -10,7 +10,7 @@
 //
 // A reply never changes: many are shared constants.
 
-import { copyBytes, putInteger } from '../../base/latin1.js';
+import { type ByteSpan, copyBytes, putInteger } from '../../base/latin1.js';
 
 export type Reply = string | number | bigint | null | boolean | readonly Reply[] | SpecialReply;
 
@@ -132,11 +132,17 @@ export class SeveralReplies {
 }
 
 const BULK_OVERHEAD_BYTES = 16;
+/** The same for a string of up to 999 bytes. */
+const SHORT_BULK_OVERHEAD_BYTES = 8;
 const CHUNK_BYTES_MIN = 512;
 const CHUNK_BYTES_MAX = 256 * 1024;
 
+/** The RESP3 type of a list. In RESP2 all are flat arrays. */
+export type AggregateType = 'array' | 'map' | 'set';
+
 /** An array of pre-encoded elements, whose encoding is the same in RESP2 and RESP3. */
 export abstract class EncodedList {
+  type: AggregateType = 'array';
   /** Number of elements. */
   count = 0;
   /** The elements in wire format. */
@@ -149,8 +155,21 @@ export abstract class EncodedList {
  */
 export class TextsReply extends EncodedList {
   readonly #fullChunks: Buffer[] = [];
-  #chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES_MIN);
+  #chunk: Buffer;
   #writeOffset = 0;
+
+  /** The expected number of strings and their total length only size the first buffer. */
+  constructor(type: AggregateType = 'array', expectedCount = 0, expectedBytes = CHUNK_BYTES_MIN) {
+    super();
+    this.type = type;
+    const bytes = expectedBytes + expectedCount * SHORT_BULK_OVERHEAD_BYTES + BULK_OVERHEAD_BYTES;
+    this.#chunk = Buffer.allocUnsafe(Math.min(bytes, CHUNK_BYTES_MAX));
+  }
+
+  addCell(cell: string | ByteSpan): void {
+    if (typeof cell === 'string') this.add(Buffer.from(cell, 'latin1'), 0, cell.length);
+    else this.add(cell.bytes, cell.start, cell.end);
+  }
 
   /** Adds the bytes [start, end). */
   add(bytes: Buffer, start: number, end: number): void {

@@ -27,6 +27,7 @@ import { mailLists } from './mail-lists.js';
 import { memory } from './memory.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
+import { shapes } from './shapes.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
@@ -46,6 +47,7 @@ interface Benchmark {
 
 const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   memory: { about: 'growth of resident memory with data', run: memory },
+  shapes: { about: 'application data on one node', run: shapes },
   loading: { about: 'startup time with a snapshot', run: loading },
   flush: {
     about: 'after values of up to 3 MB and FLUSHALL',

@@ -121,7 +121,7 @@ function bitop(context: CommandContext, args: Args): Reply {
     sources.push(bytesOf(readStringValue(context, args[i]!) ?? ''));
   }
   const result = combineBytes(sources, name);
-  return store(context, args[2]!, RawString.ofBytes(result), 'set');
+  return store(context, args[2]!, new RawString(result), 'set');
 }
 
 /** Applies the operation byte by byte, padding shorter sources with zeros. */

@@ -6,6 +6,7 @@ import { countLookups } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
+import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -188,12 +189,20 @@ function validateSearch(
 }
 
 /** Returns the members in an area. A positive `limit` stops the search after that many. */
-function membersIn(set: SortedSetValue, area: Area, limit: number): Match[] {
+function membersIn(
+  context: CommandContext,
+  set: SortedSetValue,
+  area: Area,
+  limit: number,
+): Match[] {
   const found: Match[] = [];
   for (const [from, to] of rangesFor(area)) {
     const members: string[] = [];
     const scores: number[] = [];
-    set.collect(set.firstAtLeast(from), set.firstAtLeast(to), members, scores);
+    const start = set.firstAtLeast(from);
+    const end = set.firstAtLeast(to);
+    admitElements(context, set, end - start);
+    set.collect(start, end, members, scores);
     countLookups(members.length);
     for (let i = 0; i < members.length; i++) {
       if (limit > 0 && found.length >= limit) return found;
@@ -211,7 +220,7 @@ function searchCommand(form: SearchVariant): Run {
     const set = readSortedSet(context, args[form.keyAt]!);
     const search = parseSearch(args, form, set);
     const { destination, count, order } = search;
-    const found = set === undefined ? [] : findMatches(set, search);
+    const found = set === undefined ? [] : findMatches(context, set, search);
     if (order !== '') {
       const sign = order === 'asc' ? 1 : -1;
       found.sort((a, b) => sign * (a.distance - b.distance));
@@ -222,10 +231,14 @@ function searchCommand(form: SearchVariant): Run {
   };
 }
 
-function findMatches(set: SortedSetValue, { centre, size, any, count }: Search): Match[] {
+function findMatches(
+  context: CommandContext,
+  set: SortedSetValue,
+  { centre, size, any, count }: Search,
+): Match[] {
   const { width, height, unit } = size!;
   const area = { centre: centre!, width: width * unit, height: height && height * unit };
-  return membersIn(set, area, any ? count : 0);
+  return membersIn(context, set, area, any ? count : 0);
 }
 
 function matchReply(

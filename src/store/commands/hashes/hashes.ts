@@ -6,6 +6,7 @@ import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, MapReply, OK, PairsReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
+import { admitElements, copiedElements, copiedRange, readEach } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -58,21 +59,27 @@ function hget(context: CommandContext, args: Args): Reply {
 
 function hmget(context: CommandContext, args: Args): Reply {
   const hash = readStoredHash(context, args[1]!);
-  const values: Reply[] = [];
-  for (let i = 2; i < args.length; i++) values.push(hash?.getAt(context.now, args[i]!) ?? null);
-  return values;
+  const fields = args.slice(2);
+  if (hash === undefined) return fields.map(() => null);
+  return readEach(hash, fields, (field) => hash.getAt(context.now, field) ?? null);
 }
 
 function hgetall(context: CommandContext, args: Args): Reply {
-  return new MapReply(readHash(context, args[1]!)?.toArray() ?? []);
+  const hash = readHash(context, args[1]!);
+  if (hash === undefined) return new MapReply([]);
+  return copiedElements(context, hash) ?? new MapReply(hash.toArray());
 }
 
 function hkeys(context: CommandContext, args: Args): Reply {
-  return readHash(context, args[1]!)?.fields() ?? [];
+  const hash = readHash(context, args[1]!);
+  admitElements(context, hash);
+  return hash?.fields() ?? [];
 }
 
 function hvals(context: CommandContext, args: Args): Reply {
-  return readHash(context, args[1]!)?.values() ?? [];
+  const hash = readHash(context, args[1]!);
+  admitElements(context, hash);
+  return hash?.values() ?? [];
 }
 
 function hdel(context: CommandContext, args: Args): Reply {
@@ -134,8 +141,9 @@ function hrandfield(context: CommandContext, args: Args): Reply {
   const hash = readHash(context, args[1]!);
   if (hash === undefined) return [];
   const items: string[] = [];
-  for (const position of randomPositions(context.rng, hash.size, count)) {
-    const [field, value] = hash.at(position);
+  admitElements(context, hash, Math.abs(count));
+  const positions = randomPositions(context.rng, hash.size, count);
+  for (const [field, value] of readEach(hash, positions, (position) => hash.at(position))) {
     items.push(field);
     if (withValues) items.push(value);
   }
@@ -158,6 +166,12 @@ function hscan(context: CommandContext, args: Args): Reply {
     return ['0', items];
   }
   const { from, to } = scanWindow(cursor, hash.size, scan);
+  if (scan.pattern === null && !scan.namesOnly && hash.volatileSize === 0) {
+    const copied = copiedRange(context, hash, { start: from, end: to });
+    if (copied !== null) return [String(from), copied];
+  } else {
+    admitElements(context, hash, to - from);
+  }
   for (let i = from; i < to; i++) if (!hash.hasExpired(context.now, i)) add(hash.at(i));
   return [String(from), items];
 }

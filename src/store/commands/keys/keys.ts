@@ -6,13 +6,7 @@ import type { Database } from '../../keyspace/database.js';
 import { ExternalString, isExternalKey } from '../../keyspace/external-string.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import {
-  isString,
-  type StringValue,
-  typeName,
-  type Value,
-  valueBytes,
-} from '../../keyspace/value.js';
+import { isString, type StringValue, typeName, type Value } from '../../keyspace/value.js';
 import { countBytes, countCopy } from '../../keyspace/work.js';
 import { OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { argument, database } from '../arguments.js';
@@ -129,7 +123,7 @@ function copy(context: CommandContext, args: Args): Reply {
   context.feeds?.beforeOverwrite(target, to);
   const value = db.lookup(from, now);
   if (value === undefined || (!replace && target.has(to, now))) return 0;
-  context.memory.checkAllocation(valueBytes(value));
+  context.memory.checkAllocation(context.keyspace.bytesOf(value));
   const copied = copyOf(value, context.level);
   target.set(to, copied, 'copy_to', db.expireAt(from));
   return 1;

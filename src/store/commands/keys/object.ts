@@ -3,7 +3,7 @@
 import { parseInt64 } from '../../../base/numbers.js';
 import type { AccessReading } from '../../keyspace/keyspace.js';
 import { keyBytes } from '../../keyspace/memory.js';
-import { isString, type Value, valueBytes } from '../../keyspace/value.js';
+import { isString, type Value } from '../../keyspace/value.js';
 import { countCopy } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
@@ -86,12 +86,12 @@ function memoryUsageCommand(context: CommandContext, args: Args): Reply {
     if (integer(argument(args, ++i)) < 0) throw SYNTAX;
   }
   const value = context.db.peek(args[2]!, context.now);
-  return value === undefined ? null : keyBytes(args[2]!) + memoryUsage(value, context.inScript);
+  return value === undefined ? null : keyBytes(args[2]!) + memoryUsage(context, value);
 }
 
 /** In a script, a string's size depends only on its content, so that all members agree. */
-function memoryUsage(value: Value, inScript: boolean): number {
-  if (!(inScript && isString(value))) return valueBytes(value);
+function memoryUsage({ inScript, keyspace }: CommandContext, value: Value): number {
+  if (!(inScript && isString(value))) return keyspace.bytesOf(value);
   countCopy(lengthOf(value));
   return lengthOf(value);
 }

@@ -13,10 +13,11 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
+import { admitElements } from '../element-replies.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { chargeForRead, lengthOf, textOf } from '../typed-lookup.js';
+import { chargeForRead, lengthOf, textOf, withoutExpiredFields } from '../typed-lookup.js';
 
 type Sortable = ListValue | SetValue | SortedSetValue;
 
@@ -121,7 +122,7 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   countLookups(2);
   if (isField) {
     return value instanceof HashValue
-      ? (value.liveAt(context.now).get(pattern.slice(arrow + 2)) ?? null)
+      ? (withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2)) ?? null)
       : null;
   }
   if (value === undefined) return null;
@@ -194,6 +195,7 @@ function sort(
 
 function orderedElements(context: CommandContext, key: string, options: SortOptions): string[] {
   const value = readSortable(context, key);
+  if (value !== null) admitElements(context, value);
   const elements = elementsOf(value);
   if (!options.keepOrder) return sort(context, elements, options);
   if (value instanceof SetValue) {

@@ -11,6 +11,7 @@ import {
   nonNegative,
   updateOrDelete,
 } from '../collection-arguments.js';
+import { copiedRange } from '../element-replies.js';
 import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -76,8 +77,8 @@ function lrange(context: CommandContext, args: Args): Reply {
   const last = integer(args[3]!);
   const list = readList(context, args[1]!);
   if (list === undefined) return [];
-  const { start, end } = indexRange(first, last, list.length);
-  return list.slice(start, end);
+  const range = indexRange(first, last, list.length);
+  return copiedRange(context, list, range) ?? list.slice(range.start, range.end);
 }
 
 function ltrim(context: CommandContext, args: Args): Reply {

@@ -4,6 +4,7 @@ import { ListValue } from '../../keyspace/list.js';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, LIST_POPS } from '../effects.js';
+import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -27,6 +28,7 @@ export function popMany(
   list: ListValue,
   options: { readonly end: ListEnd; readonly count: number },
 ): string[] {
+  admitElements(context, list, options.count);
   const values: string[] = [];
   for (let left = Math.min(options.count, list.length); left > 0; left--) {
     values.push((options.end === 'left' ? list.popHead() : list.popTail())!);

@@ -124,6 +124,7 @@ export class ScriptRun implements ScriptCalls {
     memory.allowFor(keys);
     memory.allowFor(args);
     engine.copyBytesMax = memory.scriptCopyBytesMax;
+    engine.dataBytesMax = memory.dataBytesMax;
     vm.protectsScratch = context.level >= SAFE_FINALIZERS_LEVEL;
     this.#vm = vm;
     this.#context = context;
@@ -178,6 +179,7 @@ export class ScriptRun implements ScriptCalls {
       this.#hasWritten = true;
     }
     this.onCall?.(command, args, context.db.index);
+    context.memory.beginCall();
     const before = work.units;
     const reply = this.#execute(command, context, args);
     if (trial === null) this.onReply(command, reply, args, context.db.index);

@@ -2,18 +2,21 @@
 // the encoding that Redis 7.2 gives it.
 
 import { parseInt64 } from '../../../base/numbers.js';
+import { cellText, type RowCell } from '../../keyspace/cell.js';
 import type { EventName } from '../../keyspace/events.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { type Reply, SetReply } from '../../resp/reply.js';
 import { atLeastOne, nonNegative, store } from '../collection-arguments.js';
+import { admitElements, copiedElements } from '../element-replies.js';
 import { NEGATIVE_LIMIT, NO_NUMKEYS, SYNTAX, TOO_MANY_KEYS } from '../errors.js';
 import { countedKeys, key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSet } from '../typed-lookup.js';
 
 type Sets = readonly (SetValue | undefined)[];
+type SetOperation = (context: CommandContext, sets: Sets) => SetValue;
 type Limits = Readonly<PackingLimits>;
 
 /** Looks up the sets named by args.slice(from, to). */
@@ -23,25 +26,34 @@ function readSets(context: CommandContext, args: Args, from: number, to = args.l
   return sets;
 }
 
-/** At most `limit` members that all sets have. */
-function intersection(sets: Sets, limit = Number.POSITIVE_INFINITY): string[] {
+/** Passes on at most `limit` members that all sets have, and returns their number. */
+function intersect(sets: Sets, limit: number, take: (member: RowCell) => void): number {
   const present = sets.filter((set) => set !== undefined);
-  if (present.length < sets.length) return [];
+  if (present.length < sets.length) return 0;
   const [smallest, ...others] = present.sort((a, b) => a.size - b.size);
-  const members: string[] = [];
+  let found = 0;
   let read = 0;
-  for (const member of smallest!) {
+  smallest!.visitUntil((member) => {
     read++;
-    if (!others.every((other) => other === smallest || other.has(member))) continue;
-    members.push(member);
-    if (members.length >= limit) break;
-  }
+    for (const other of others) if (other !== smallest && !other.has(member)) return false;
+    take(member);
+    return ++found >= limit;
+  });
   countLookups(read * sets.length);
+  return found;
+}
+
+function intersection(context: CommandContext, sets: Sets): string[] {
+  const smallest = sets.reduce((a, b) => ((b?.size ?? 0) < (a?.size ?? 0) ? b : a));
+  admitElements(context, smallest);
+  const members: string[] = [];
+  intersect(sets, Number.POSITIVE_INFINITY, (member) => members.push(cellText(member)));
   return members;
 }
 
-function intersectionValue(sets: Sets, limits: Limits): SetValue {
-  const members = intersection(sets);
+function intersectionValue(context: CommandContext, sets: Sets): SetValue {
+  const { limits } = context.keyspace;
+  const members = intersection(context, sets);
   const result = new SetValue(limits);
   const fitsIntset =
     members.length <= limits.setIntegers && members.every((member) => parseInt64(member) !== null);
@@ -51,12 +63,13 @@ function intersectionValue(sets: Sets, limits: Limits): SetValue {
   return result;
 }
 
-function union(sets: Sets, limits: Limits): SetValue {
+function union(context: CommandContext, sets: Sets): SetValue {
+  const { limits } = context.keyspace;
   const [first, ...others] = sets.filter((set) => set !== undefined);
   if (first === undefined) return new SetValue(limits);
   const result = copySet(first, limits);
   for (const set of others) {
-    for (const member of set) result.add(member);
+    result.addAll(set);
     countEdits(set.size);
   }
   return result;
@@ -69,13 +82,14 @@ function copySet(first: SetValue, limits: Limits): SetValue {
     return first.packed === null ? first.copy() : SetValue.restore(first, 'hashtable', limits);
   }
   const result = new SetValue(limits);
-  for (const member of first) result.add(member);
+  result.addAll(first);
   countEdits(first.size);
   return result;
 }
 
 /** The members that only the first set has. */
-function difference(sets: Sets, limits: Limits): SetValue {
+function difference(context: CommandContext, sets: Sets): SetValue {
+  const { limits } = context.keyspace;
   const [first, ...others] = sets;
   const result = new SetValue(limits);
   if (first === undefined) return result;
@@ -90,7 +104,7 @@ function difference(sets: Sets, limits: Limits): SetValue {
     countEdits(result.size);
     return result;
   }
-  for (const member of first) result.add(member);
+  result.addAll(first);
   for (const other of present) {
     if (result.size === 0) break;
     for (const member of other) result.delete(member);
@@ -100,21 +114,19 @@ function difference(sets: Sets, limits: Limits): SetValue {
 }
 
 function sinter(context: CommandContext, args: Args): Reply {
-  return new SetReply(intersection(readSets(context, args, 1)));
+  return new SetReply(intersection(context, readSets(context, args, 1)));
 }
 
-function sunion(context: CommandContext, args: Args): Reply {
-  return new SetReply(union(readSets(context, args, 1), context.keyspace.limits).toArray());
-}
-
-function sdiff(context: CommandContext, args: Args): Reply {
-  const sets = readSets(context, args, 1);
-  return new SetReply(difference(sets, context.keyspace.limits).toArray());
-}
-
-function storeCommand(combine: (sets: Sets, limits: Limits) => SetValue, event: EventName): Run {
+function replyCommand(combine: SetOperation): Run {
   return (context, args) => {
-    const result = combine(readSets(context, args, 2), context.keyspace.limits);
+    const result = combine(context, readSets(context, args, 1));
+    return copiedElements(context, result) ?? new SetReply(result.toArray());
+  };
+}
+
+function storeCommand(combine: SetOperation, event: EventName): Run {
+  return (context, args) => {
+    const result = combine(context, readSets(context, args, 2));
     return store(context, args[1]!, result, event);
   };
 }
@@ -128,7 +140,7 @@ function sintercard(context: CommandContext, args: Args): Reply {
     limit = nonNegative(args[i + 1]!, NEGATIVE_LIMIT);
   }
   const sets = readSets(context, args, 2, keyCount + 2);
-  return intersection(sets, limit === 0 ? undefined : limit).length;
+  return intersect(sets, limit || Number.POSITIVE_INFINITY, () => {});
 }
 
 const row = rowsOf('set');
@@ -147,7 +159,7 @@ export const setAlgebraCommands: readonly Command[] = [
     keys: [countedKeys(1, 'RO access')],
     docs: ['7.0.0', 'O(N*M) for M sets of N members', 'Counts the members that all sets have.'],
   }),
-  row('sunion', -2, ['readonly'], sunion, {
+  row('sunion', -2, ['readonly'], replyCommand(union), {
     keys: [keysFrom(1, 'RO access')],
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N) for N members', 'Returns the members of all sets.'],
@@ -156,7 +168,7 @@ export const setAlgebraCommands: readonly Command[] = [
     keys: [key(1, 'OW update'), keysFrom(2, 'RO access')],
     docs: ['1.0.0', 'O(N) for N members', 'Stores the members of all sets.'],
   }),
-  row('sdiff', -2, ['readonly'], sdiff, {
+  row('sdiff', -2, ['readonly'], replyCommand(difference), {
     keys: [keysFrom(1, 'RO access')],
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N) for N members', 'Returns the members that only the first set has.'],

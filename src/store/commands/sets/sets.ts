@@ -13,6 +13,7 @@ import {
   updateOrDelete,
 } from '../collection-arguments.js';
 import { withReply } from '../effects.js';
+import { admitElements, copiedElements, readEach } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -87,7 +88,8 @@ function scard(context: CommandContext, args: Args): Reply {
 
 function smembers(context: CommandContext, args: Args): Reply {
   const set = readSet(context, args[1]!);
-  return new SetReply(set?.toArray() ?? []);
+  if (set === undefined) return new SetReply([]);
+  return copiedElements(context, set) ?? new SetReply(set.toArray());
 }
 
 function spop(context: CommandContext, args: Args): Reply {
@@ -109,6 +111,7 @@ function takeRandom(set: SetValue, rng: Rng): string {
 function spopMany(context: CommandContext, key: string, count: number): Reply {
   const set = editSet(context, key);
   if (set === undefined || count === 0) return new SetReply([]);
+  admitElements(context, set, count);
   if (count >= set.size) {
     context.db.delete(key, 'spop');
     context.db.notify(key, 'del');
@@ -147,7 +150,9 @@ function srandmember(context: CommandContext, args: Args): Reply {
   const count = randomCount(args[2]!, false);
   const set = readSet(context, args[1]!);
   if (set === undefined) return [];
-  return randomPositions(context.rng, set.size, count).map((position) => set.at(position));
+  admitElements(context, set, Math.abs(count));
+  const positions = randomPositions(context.rng, set.size, count);
+  return readEach(set, positions, (position) => set.at(position));
 }
 
 function sscan(context: CommandContext, args: Args): Reply {
@@ -158,6 +163,7 @@ function sscan(context: CommandContext, args: Args): Reply {
   if (set.packed !== null)
     return ['0', set.toArray().filter((each) => matchesScanPattern(scan, each))];
   const { from, to } = scanWindow(cursor, set.size, scan);
+  admitElements(context, set, to - from);
   const members: string[] = [];
   for (let i = from; i < to; i++) {
     const member = set.at(i);

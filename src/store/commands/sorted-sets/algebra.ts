@@ -8,6 +8,7 @@ import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, double, integer } from '../arguments.js';
 import { nonNegative, store } from '../collection-arguments.js';
+import { admitElements } from '../element-replies.js';
 import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -113,7 +114,16 @@ function parseRequest(
       throw SYNTAX;
     }
   }
+  const read = sourcesOfResult(form.operation, sources);
+  for (const { value } of read) admitElements(context, value, request.limit || undefined);
   return request;
+}
+
+/** The sources that bound the size of the result. */
+function sourcesOfResult(operation: Operation, sources: readonly Source[]): readonly Source[] {
+  if (operation === 'union') return sources;
+  if (operation === 'difference') return [sources[0]!];
+  return [sources.reduce((a, b) => (sizeOf(b) < sizeOf(a) ? b : a))];
 }
 
 function parseWeights(args: Args, at: number, request: Request): number {

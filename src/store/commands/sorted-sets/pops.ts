@@ -4,6 +4,7 @@ import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { DoubleReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, SCORE_POPS } from '../effects.js';
+import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -20,6 +21,7 @@ export function popMembers(
 ): Reply[] {
   const { size } = sortedSet;
   const count = Math.min(options.count, size);
+  admitElements(context, sortedSet, count);
   const members: string[] = [];
   const scores: number[] = [];
   if (options.end === 'min') sortedSet.take(0, count, members, scores);

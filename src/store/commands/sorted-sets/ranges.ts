@@ -5,6 +5,7 @@ import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { indexRange, store, updateOrDelete } from '../collection-arguments.js';
+import { admitElements, copiedRange } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -112,6 +113,12 @@ function readRange(form: RangeVariant): Run {
     const sortedSet = readSortedSet(context, args[form.keyAt]!);
     if (sortedSet === undefined) return [];
     const { start, end } = request.find(sortedSet);
+    if (request.reverse || request.withScores) {
+      admitElements(context, sortedSet, end - start);
+    } else {
+      const copied = copiedRange(context, sortedSet, { start, end });
+      if (copied !== null) return copied;
+    }
     const members: string[] = [];
     const scores: number[] = [];
     sortedSet.collect(start, end, members, scores);
@@ -135,6 +142,7 @@ function zrangestore(context: CommandContext, args: Args): Reply {
   const result = new SortedSetValue(context.keyspace.limits);
   if (sortedSet !== undefined) {
     const { start, end } = request.find(sortedSet);
+    admitElements(context, sortedSet, end - start);
     const members: string[] = [];
     const scores: number[] = [];
     sortedSet.collect(start, end, members, scores);

@@ -7,6 +7,7 @@ import { countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
 import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
+import { admitElements, readEach } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions } from '../element-scan.js';
 import { SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -178,8 +179,9 @@ function zrandmember(context: CommandContext, args: Args): Reply {
   const sortedSet = readSortedSet(context, args[1]!);
   if (sortedSet === undefined) return [];
   const items: Reply[] = [];
-  for (const rank of randomPositions(context.rng, sortedSet.size, count)) {
-    const [member, score] = sortedSet.at(rank)!;
+  admitElements(context, sortedSet, Math.abs(count));
+  const ranks = randomPositions(context.rng, sortedSet.size, count);
+  for (const [member, score] of readEach(sortedSet, ranks, (rank) => sortedSet.at(rank)!)) {
     items.push(member);
     if (withScores) items.push(new DoubleReply(score));
   }
@@ -191,11 +193,12 @@ function zscan(context: CommandContext, args: Args): Reply {
   const sortedSet = readSortedSet(context, args[1]!);
   if (sortedSet === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
+  admitElements(context, sortedSet, context.inScript ? sortedSet.size : scan.count);
   const isSmall = sortedSet.encoding === 'listpack';
   // ZSCAN is the only command in which Redis prints a large set's scores with 17 digits.
   const print = isSmall ? formatDouble : formatPrecise;
-  // The order of `scan` depends on when its index was built, which differs between members. In a
-  // script, whose writes must be the same, all members are returned at once.
+  // The order of `scan` differs between versions. In a script, whose writes must be the same on all
+  // members, the whole set is returned at once.
   const part =
     isSmall || context.inScript
       ? { cursor: 0, members: Array.from(sortedSet, (entry) => entry[0]) }

@@ -35,6 +35,9 @@ const SAVED_BYTES_MAX = 12 * 2 ** 20;
 const LOG_SHARE_MAX = 1 / 4;
 /** Slice length once the pauses have ended. Shorter slices would fall behind a busy event loop. */
 const CATCH_UP_SLICE_MS = 4;
+/** The pauses protect clients, so they are skipped after a period with at most so many requests. */
+const IDLE_PERIOD_MS = 1000;
+const IDLE_REQUESTS_MAX = 20;
 
 export interface WalkPorts {
   readonly machine: Machine;
@@ -57,6 +60,9 @@ export class SnapshotWalk {
   readonly #pacer: Pacer;
   readonly #logBytesAtStart: number;
   #digest = '';
+  #isHurried: boolean;
+  /** The time and the request count at the start of the period that may turn out idle. */
+  #periodStart: { readonly at: number; readonly requests: number };
 
   /** `meta` describes the machine's present state. `hurried`: without pauses. */
   constructor(ports: WalkPorts, meta: SnapshotMeta, hurried: boolean) {
@@ -65,6 +71,8 @@ export class SnapshotWalk {
     this.meta = meta;
     this.#ports = ports;
     this.#logBytesAtStart = ports.logBytes();
+    this.#isHurried = hurried;
+    this.#periodStart = { at: ports.clock.monotonic(), requests: this.#requests };
     this.#pacer = new Pacer(ports.clock, SLICE_MS, hurried ? 0 : REST_MS);
     this.#aux = auxOf(meta, machine.dumpState());
     this.#writer = new SnapshotWriter(machine.keyspace, this.#aux);
@@ -93,11 +101,13 @@ export class SnapshotWalk {
   }
 
   hurry(): void {
+    this.#isHurried = true;
     this.#pacer.restMs = 0;
   }
 
   /** write() rejects at the next slice. */
   cancel(): void {
+    this.hurry();
     this.#pacer.cancel();
   }
 
@@ -121,11 +131,27 @@ export class SnapshotWalk {
 
   /** Speeds up if writes are outrunning the snapshot. Called often, also during verification. */
   keepUp(): void {
+    if (!this.#isHurried) this.#pauseOnlyForClients();
     const { copiedBytes = 0, logBytes = 0 } = this.backlog ?? {};
     const logBytesMax = LOG_SHARE_MAX * this.#ports.logBytesMax;
     if (copiedBytes <= SAVED_BYTES_MAX && logBytes <= logBytesMax) return;
     this.hurry();
     this.#pacer.sliceMs = CATCH_UP_SLICE_MS;
+  }
+
+  #pauseOnlyForClients(): void {
+    const at = this.#ports.clock.monotonic();
+    const requests = this.#requests;
+    const isBusy = requests - this.#periodStart.requests > IDLE_REQUESTS_MAX;
+    if (!isBusy && at - this.#periodStart.at < IDLE_PERIOD_MS) return;
+    this.#pacer.restMs = isBusy ? REST_MS : 0;
+    this.#periodStart = { at, requests };
+  }
+
+  /** Writes and key lookups so far. */
+  get #requests(): number {
+    const { writes, keyspace } = this.#ports.machine;
+    return writes + keyspace.stats.hits + keyspace.stats.misses;
   }
 }
 

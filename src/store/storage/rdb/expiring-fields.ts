@@ -3,10 +3,11 @@
 
 import type { Steps } from '../../../base/steps.js';
 import { HashValue } from '../../keyspace/hash.js';
+import { NAME, VALUE } from '../../keyspace/row-block.js';
 import { countEdits } from '../../keyspace/work.js';
 import type { ValueOrigin } from './format.js';
 import { once, type RdbInput, type ResumableRead, repeat } from './input.js';
-import { type RdbOutput, writeEach } from './output.js';
+import { type RdbOutput, writeRows } from './output.js';
 import { decodeBlob, readListpack } from './packed-input.js';
 
 /** Valkey stores -1 for a field without an expiry. */
@@ -60,18 +61,20 @@ export function writeExpiringFields(out: RdbOutput, hash: HashValue): Steps {
   const first = hash.nextExpiry;
   out.time(first);
   out.length(hash.size);
-  return writeEach(out, hash.withExpiries(), ([field, value, expireAt]) => {
+  return writeRows(out, hash.rows!, (block, row) => {
+    const expireAt = block.number(row);
     out.length(expireAt === 0 ? 0 : expireAt - first + 1);
-    out.string(field);
-    out.string(value);
+    out.cell(block, row, NAME);
+    out.cell(block, row, VALUE);
   });
 }
 
 function writeValkeyFields(out: RdbOutput, hash: HashValue): Steps {
   out.length(hash.size);
-  return writeEach(out, hash.withExpiries(), ([field, value, expireAt]) => {
-    out.string(field);
-    out.string(value);
+  return writeRows(out, hash.rows!, (block, row) => {
+    const expireAt = block.number(row);
+    out.cell(block, row, NAME);
+    out.cell(block, row, VALUE);
     if (expireAt === 0) out.raw(NO_EXPIRY_BYTES);
     else out.uint64(expireAt);
   });

@@ -153,6 +153,12 @@ export class RdbInput {
     return this.#window.readUInt32BE(this.#cursor - 4);
   }
 
+  double(): number {
+    this.#requireBytes(8);
+    this.#cursor += 8;
+    return this.#window.readDoubleLE(this.#cursor - 8);
+  }
+
   /** A view of the next bytes. */
   bytes(length: number): Buffer {
     this.#requireBytes(length);

@@ -5,7 +5,10 @@
 import { assert } from '../../../base/assert.js';
 import { type ByteSpan, copyBytes } from '../../../base/latin1.js';
 import type { Steps } from '../../../base/steps.js';
+import { newSpan } from '../../keyspace/cell.js';
 import type { PackedBytes } from '../../keyspace/packed-bytes.js';
+import type { RowBlock, RowColumn } from '../../keyspace/row-block.js';
+import type { RowStore } from '../../keyspace/row-store.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Enough chunks for the longest slice of a snapshot. */
@@ -25,6 +28,25 @@ export function* writeEach<T>(out: RdbOutput, items: Iterable<T>, write: (item: 
     end = out.bytes + YIELD_AFTER_BYTES;
   }
 }
+
+/** Like `writeEach`, for the rows of a collection. */
+export function* writeRows(
+  out: RdbOutput,
+  rows: RowStore,
+  write: (block: RowBlock, row: number) => void,
+): Steps {
+  let end = out.bytes + YIELD_AFTER_BYTES;
+  for (const block of rows.blocks) {
+    for (let row = 0; row < block.rows; row++) {
+      write(block, row);
+      if (out.bytes < end) continue;
+      yield;
+      end = out.bytes + YIELD_AFTER_BYTES;
+    }
+  }
+}
+
+const cellSpan = newSpan();
 
 export class RdbOutput {
   /** Valkey 9 and Redis 7.4 have different types for hashes with fields that expire. */
@@ -101,6 +123,13 @@ export class RdbOutput {
     this.#reserve(end - start);
     copyBytes(bytes, start, end, this.#buffer, this.#cursor);
     this.#cursor += end - start;
+  }
+
+  /** As `blob`, for a cell of a row. */
+  cell(block: RowBlock, row: number, column: RowColumn): void {
+    const cell = block.cell(row, column, cellSpan);
+    if (typeof cell === 'string') this.string(cell);
+    else this.span(cell);
   }
 
   /** As `blob`, for a packed collection. */

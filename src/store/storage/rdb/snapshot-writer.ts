@@ -18,7 +18,7 @@ import { ExternalString } from '../../keyspace/external-string.js';
 import type { KeyTable, Renumbering, StoredKey } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
-import { frozenView, isLarge, type LargeValue } from '../../keyspace/value.js';
+import { frozenView, isLarge, type LargeValue, releaseView } from '../../keyspace/value.js';
 import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import {
@@ -345,6 +345,7 @@ export class SnapshotWriter implements ChangeObserver {
     writeKey(this.#out, key, value, expireAt);
     yield* writeLarge(this.#out, value);
     yield* this.#digest.addLarge(db, key, value, expireAt);
+    releaseView(value);
   }
 
   #resume(steps: Steps): number {

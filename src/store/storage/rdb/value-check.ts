@@ -46,7 +46,7 @@ export function* checkValue(
     const members = digest.addElements(db, key, 'zset', expireAt);
     yield* repeat(input, input.count(9), () => {
       input.span(elementSpan);
-      members.add(elementSpan, input.bytes(8).readDoubleLE(0));
+      members.add(elementSpan, input.double());
     });
     members.end();
   } else if (type === TYPE.listQuicklist2 && hint !== '') {

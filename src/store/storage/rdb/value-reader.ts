@@ -6,13 +6,17 @@
 
 import type { ByteSpan } from '../../../base/latin1.js';
 import { parseDouble } from '../../../base/numbers.js';
+import { newSpan } from '../../keyspace/cell.js';
+import { FieldTable } from '../../keyspace/field-table.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { checkIntset, Intset } from '../../keyspace/intset.js';
 import type { ByteKind } from '../../keyspace/key-table.js';
 import { ListValue } from '../../keyspace/list.js';
 import { checkListpack, Listpack, ListpackBuilder } from '../../keyspace/listpack.js';
 import { DEFAULT_LIMITS, type PackingLimits } from '../../keyspace/packing-limits.js';
+import { RankedSet } from '../../keyspace/ranked-set.js';
 import { KIND } from '../../keyspace/record-pages.js';
+import { RowTable } from '../../keyspace/row-table.js';
 import { SetValue } from '../../keyspace/set.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import type { Value } from '../../keyspace/value.js';
@@ -89,7 +93,7 @@ export function readRecord(
       return KIND.text;
     case TYPE.setIntset:
       readValidBlob(input, checkIntset, value);
-      return KIND.integerSet;
+      return KIND.set;
     case TYPE.hashListpack:
       readValidBlob(input, checkListpack, value);
       return KIND.hash;
@@ -140,15 +144,23 @@ function* readStrings(input: RdbInput, count: number): ResumableRead<string[]> {
   return items;
 }
 
-function* readPlainHash(input: RdbInput, { limits }: ValueOrigin): ResumableRead<Value | null> {
-  const value = new HashValue(limits);
-  value.convertToHashtable();
-  yield* repeat(input, input.count(2), () => {
-    const field = input.string();
-    value.set(field, input.string());
+const nameSpan = newSpan();
+const valueSpan = newSpan();
+
+function* readPlainHash(
+  input: RdbInput,
+  { isOwn, limits }: ValueOrigin,
+): ResumableRead<Value | null> {
+  const count = input.count(2);
+  const table = new FieldTable();
+  if (isOwn) table.expect(count);
+  yield* repeat(input, count, () => {
+    input.span(nameSpan);
+    input.span(valueSpan);
+    table.set(nameSpan, valueSpan);
   });
-  countEdits(value.size);
-  return value.size === 0 ? null : value;
+  countEdits(table.size);
+  return table.size === 0 ? null : new HashValue(limits, table);
 }
 
 function readPackedHash(input: RdbInput, origin: ValueOrigin): Value | null {
@@ -197,6 +209,12 @@ function* readQuicklist(
     if (container === LIST_CONTAINER.plain) {
       value.pushTail(input.string());
       isPlain = true;
+    } else if (container === LIST_CONTAINER.packed && isOwn && hasTypes) {
+      const pack = readListpackCopy(input);
+      for (let at = pack.first; at < pack.end; at = pack.next(at)) {
+        pack.span(at, nameSpan);
+        value.load(nameSpan);
+      }
     } else if (container === LIST_CONTAINER.packed) {
       for (const entry of decodeBlob(input, read)) value.pushTail(entry);
     } else {
@@ -235,11 +253,23 @@ function* readPlainSet(
     const isSmall = hint === '' ? fitsSetListpack(members) : hint === 'listpack';
     return SetValue.restore(members, isSmall ? 'listpack' : 'hashtable', limits);
   }
+  if (isOwn) return new SetValue(limits, yield* readMemberTable(input, count));
   const value = new SetValue(limits);
-  value.convertTo(isOwn ? 'hashtable' : 'listpack', count);
+  value.convertTo('listpack');
   yield* repeat(input, count, () => value.add(input.string()));
   countEdits(value.size);
   return value.size === 0 ? null : value;
+}
+
+function* readMemberTable(input: RdbInput, count: number): ResumableRead<RowTable> {
+  const table = new RowTable();
+  table.expect(count);
+  yield* repeat(input, count, () => {
+    input.span(nameSpan);
+    table.add(nameSpan);
+  });
+  countEdits(table.size);
+  return table;
 }
 
 /** Whether Redis 7.2 would store the members as a listpack, with its default limits. */
@@ -254,14 +284,20 @@ export function fitsSetListpack(members: Iterable<string>): boolean {
 
 function* readSortedSet(
   input: RdbInput,
-  { limits }: ValueOrigin,
+  { isOwn, limits }: ValueOrigin,
   readScore: (input: RdbInput) => number,
 ): ResumableRead<Value | null> {
-  const value = new SortedSetValue(limits);
-  value.convertToSkiplist();
-  yield* repeat(input, input.count(2), () => {
-    const member = input.string();
-    value.set(member, checkedScore(input, readScore(input)));
+  const count = input.count(2);
+  const members = new RankedSet();
+  const value = new SortedSetValue(limits, members);
+  if (isOwn) members.expect(count);
+  yield* repeat(input, count, () => {
+    input.span(nameSpan);
+    const score = checkedScore(input, readScore(input));
+    const old = members.score(nameSpan);
+    if (old === score) return;
+    if (old !== undefined) members.remove(nameSpan);
+    members.add(nameSpan, score);
   });
   countEdits(value.size);
   return value.size === 0 ? null : value;
@@ -288,7 +324,7 @@ function checkedScore(input: RdbInput, score: number): number {
 }
 
 function binaryScore(input: RdbInput): number {
-  return input.bytes(8).readDoubleLE(0);
+  return input.double();
 }
 
 /** One byte: 253 nan, 254 inf, 255 -inf, otherwise the number of digits that follow. */

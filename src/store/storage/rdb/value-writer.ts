@@ -6,15 +6,18 @@
 import { assertNever } from '../../../base/assert.js';
 import type { ByteSpan } from '../../../base/latin1.js';
 import { runToEnd, type Steps } from '../../../base/steps.js';
+import { cellLength } from '../../keyspace/cell.js';
 import { Intset } from '../../keyspace/intset.js';
 import { ListValue } from '../../keyspace/list.js';
-import { Listpack } from '../../keyspace/listpack.js';
+import { Listpack, ListpackBuilder } from '../../keyspace/listpack.js';
+import { NAME, VALUE } from '../../keyspace/row-block.js';
+import type { RowStore } from '../../keyspace/row-store.js';
 import { SetValue } from '../../keyspace/set.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { isLarge, type LargeValue, type PackableValue, type Value } from '../../keyspace/value.js';
 import { writeExpiringFields } from './expiring-fields.js';
 import { ENCODING_HINT, LIST_CONTAINER, OPCODE, TYPE } from './format.js';
-import { type RdbOutput, writeEach } from './output.js';
+import { type RdbOutput, writeRows } from './output.js';
 import { activeTimes, writeStream } from './stream-writer.js';
 import { fitsSetListpack } from './value-reader.js';
 
@@ -108,24 +111,24 @@ function writePacked(out: RdbOutput, value: PackableValue): void {
 export function writeLarge(out: RdbOutput, value: LargeValue): Steps {
   switch (value.type) {
     case 'list':
-      return writeList(out, value);
+      return writeList(out, value.rows!);
     case 'stream':
       return writeStream(out, value);
     case 'set':
       out.length(value.size);
-      return writeEach(out, value, (member) => out.string(member));
+      return writeRows(out, value.rows!, (block, row) => out.cell(block, row, NAME));
     case 'hash':
       if (value.volatileSize > 0) return writeExpiringFields(out, value);
       out.length(value.size);
-      return writeEach(out, value, ([field, text]) => {
-        out.string(field);
-        out.string(text);
+      return writeRows(out, value.rows!, (block, row) => {
+        out.cell(block, row, NAME);
+        out.cell(block, row, VALUE);
       });
     case 'zset':
       out.length(value.size);
-      return writeEach(out, value, ([member, score]) => {
-        out.string(member);
-        out.double(score);
+      return writeRows(out, value.rows!, (block, row) => {
+        out.cell(block, row, NAME);
+        out.double(block.number(row));
       });
     default:
       return assertNever(value, 'value type');
@@ -161,51 +164,52 @@ function writePackedList(out: RdbOutput, packed: Listpack): void {
   out.packed(packed);
 }
 
-function* writeList(out: RdbOutput, list: ListValue): Steps {
+function* writeList(out: RdbOutput, list: RowStore): Steps {
   const sizes = yield* nodeSizes(list);
   out.length(sizes.length);
   let left = 0;
   let index = 0;
-  let node = new Listpack();
-  yield* writeEach(out, list, (item) => {
+  const node = new ListpackBuilder();
+  yield* writeRows(out, list, (block, row) => {
     if (left === 0) left = sizes[index++]!;
     if (left === PLAIN_NODE) {
       out.length(LIST_CONTAINER.plain);
-      out.string(item);
+      out.cell(block, row, NAME);
       left = 0;
       return;
     }
-    node.push(item);
+    node.push(block.cell(row, NAME, entrySpan));
     if (--left > 0) return;
     out.length(LIST_CONTAINER.packed);
-    out.packed(node);
-    node = new Listpack();
+    node.finish(entrySpan);
+    out.span(entrySpan);
+    node.begin();
   });
 }
 
 const PLAIN_NODE = -1;
-const ELEMENTS_PER_YIELD = 1024;
 
 /** Number of elements in each node; PLAIN_NODE for a single large element. */
-function* nodeSizes(list: ListValue): Steps<number[]> {
+function* nodeSizes(list: RowStore): Steps<number[]> {
   const sizes: number[] = [];
   let count = 0;
   let bytes = 0;
-  let seen = 0;
-  for (const item of list) {
-    if (++seen % ELEMENTS_PER_YIELD === 0) yield;
-    const size = item.length + 11;
-    if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
-      sizes.push(count);
-      count = 0;
-      bytes = 0;
+  for (const block of list.blocks) {
+    for (let row = 0; row < block.rows; row++) {
+      const size = cellLength(block.cell(row, NAME, entrySpan)) + 11;
+      if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
+        sizes.push(count);
+        count = 0;
+        bytes = 0;
+      }
+      if (size > NODE_BYTES) {
+        sizes.push(PLAIN_NODE);
+        continue;
+      }
+      count++;
+      bytes += size;
     }
-    if (size > NODE_BYTES) {
-      sizes.push(PLAIN_NODE);
-      continue;
-    }
-    count++;
-    bytes += size;
+    yield;
   }
   if (count > 0) sizes.push(count);
   if (sizes.length === 1 && sizes[0] !== PLAIN_NODE) {

@@ -9,7 +9,7 @@ import { setCommands } from '../../../../src/store/commands/sets/sets.js';
 import { sortedSetCommands } from '../../../../src/store/commands/sorted-sets/sorted-sets.js';
 import type { CommandContext } from '../../../../src/store/commands/spec.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
-import { RankedMembers } from '../../../../src/store/keyspace/ranked-members.js';
+import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { work } from '../../../../src/store/keyspace/work.js';
 import { ErrorReply, type Reply, SetReply } from '../../../../src/store/resp/reply.js';
@@ -167,12 +167,12 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
 
 it('removes most of a large sorted set without reading what it removes', () => {
   run('zadd', 'k', ...numbered(1000, '').flatMap((score) => [score, `m${score}`]));
-  const collect = vi.spyOn(RankedMembers.prototype, 'collect');
-  onTestFinished(() => collect.mockRestore());
+  const text = vi.spyOn(RowBlock.prototype, 'text');
+  onTestFinished(() => text.mockRestore());
   expect(run('zremrangebyscore', 'k', '-inf', '(998')).toBe(998);
-  expect(collect).not.toHaveBeenCalled();
+  expect(text).not.toHaveBeenCalled();
   expect(run('zrange', 'k', '0', '-1')).toEqual(['m998', 'm999']);
-  expect(collect).toHaveBeenCalled();
+  expect(text).toHaveBeenCalled();
 });
 
 // Members of different versions must abort a script at the same point.

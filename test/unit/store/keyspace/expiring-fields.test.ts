@@ -43,10 +43,10 @@ it('fields are deleted in the order of their expiry, a few at a time', () => {
   keyspace.addListener({ keyChanged, databaseChanged: () => {} });
   expect(keyspace.nextDeadline()).toBe(97);
   expect(keyspace.deleteExpired(98, 3)).toBe(3);
-  const hash = keyspace.database(0).peek('h', 0) as HashValue;
-  expect(hash.fields().sort()).toEqual(['f0', 'f1', 'f4', 'f5', 'f6', 'f8']);
+  const fields = () => (keyspace.database(0).peek('h', 0) as HashValue).fields().sort();
+  expect(fields()).toEqual(['f0', 'f1', 'f4', 'f5', 'f6', 'f8']);
   expect(keyspace.deleteExpired(99, 100)).toBe(6);
-  expect(hash.fields().sort()).toEqual(['f0', 'f4', 'f8']);
+  expect(fields()).toEqual(['f0', 'f4', 'f8']);
   expect(keyspace.database(3).size).toBe(0);
   expect(events).toEqual(['hexpired h', 'hexpired h', 'hexpired all', 'del all']);
   expect(keyspace.nextDeadline()).toBe(100);

@@ -36,7 +36,7 @@ describe('RawString', () => {
   });
 
   it('uses a given buffer without copying it', () => {
-    const raw = RawString.ofBytes(Buffer.from('abc', 'latin1'));
+    const raw = new RawString(Buffer.from('abc', 'latin1'));
     raw.append('d');
     expect(raw.toString()).toBe('abcd');
   });

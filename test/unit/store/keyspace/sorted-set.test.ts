@@ -207,7 +207,7 @@ describe('SortedSetValue', () => {
     }
   });
 
-  // At the larger size, the index (entry-map.ts) splits during the scan.
+  // At the larger size, the index (slot-index.ts) splits during the scan.
   it.each([2000, 15_500])(
     'returns every member that exists during the whole scan (%i members)',
     (all) => {

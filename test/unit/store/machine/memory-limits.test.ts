@@ -113,3 +113,14 @@ test('no limit applies below feature level 4', () => {
   expect(member.pipeline(allocations(6))).toEqual(Array(6).fill(MB));
   expect(member.write('EVAL', ALLOCATING_SCRIPT, '0', 'k')).toBe(1);
 });
+
+test.each([
+  { limitMb: 8, cacheMb: 12 },
+  { limitMb: 384, cacheMb: 24 },
+])('compiled scripts take $cacheMb MB with a limit of $limitMb MB', ({ limitMb, cacheMb }) => {
+  const member = new LoneMachine();
+  member.raise(5);
+  member.memoryLimits = { refuseAbove: limitMb * MB, hard: limitMb * MB };
+  for (let i = 0; i < 1000; i++) expect(member.write('EVAL', `return ${i}`, '0')).toBe(i);
+  expect(member.machine.scripting!.codeBytes / MB).toBeCloseTo(cacheMb, 0);
+});

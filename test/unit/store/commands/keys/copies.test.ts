@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
+import { liveMemory } from '../../../../harness/live-memory.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 
 /** Large enough for the index to be split into several parts. */
@@ -72,10 +73,11 @@ describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) 
 
   it('share the memory of unchanged elements', () => {
     const member = filledMember(add, 'a');
-    const before = process.memoryUsage().heapUsed;
+    const before = liveMemory().total;
     for (let n = 0; n < 200; n++) expect(member.write('copy', 'a', `copy:${n}`)).toBe(1);
-    // Field TTLs are copied, at 8 bytes per field.
-    const times = add.includes('HSETEX') ? 8 : 0;
-    expect(process.memoryUsage().heapUsed - before).toBeLessThan(200 * SIZE * (times + 2));
+    // The queue of field TTLs is copied, at up to 10 bytes per field.
+    const times = add.includes('HSETEX') ? 10 : 0;
+    expect(liveMemory().total - before).toBeLessThan(200 * SIZE * (times + 2));
+    expect(member.read('dbsize')).toBe(201);
   });
 });
