@@ -22,6 +22,7 @@ const SECTIONS = {
     ['chaos-membership', 'replaces every node under load', program('tools/chaos/membership/main')],
     ['chaos-shards', 'migrates slots while nodes fail', program('tools/chaos/groups/main')],
     ['chaos-rebalance', 'adds and drains shards under load', program('tools/chaos/rebalance/main')],
+    ['chaos-degraded', 'degrades one member under load', program('tools/chaos/degraded/main')],
     ['chaos-feeds', 'follows a change feed while nodes fail', program('tools/chaos/feeds/main')],
     ['chaos-blocking', 'fails nodes under blocked clients', program('tools/chaos/blocking/main')],
     ['soak', 'relays 100,000 messages while nodes are killed', program('tools/soak/main')],

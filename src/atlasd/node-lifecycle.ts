@@ -101,6 +101,7 @@ function profileOf({ config, platform, version: program }: LifecycleOptions): Me
     tlsPort,
     capacity,
     compression,
+    runId: platform.entropy.uuid(),
     ...placementProfile(config),
   };
 }

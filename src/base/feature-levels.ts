@@ -171,3 +171,5 @@ export const SEALED_LISTS_LEVEL = 6;
  * read only as many elements as fit into memory, and skipping expired fields counts no work.
  */
 export const COMPACT_SIZES_LEVEL = 6;
+/** Members report slow, blocked and failed disks, but only to peers that support this level. */
+export const DISK_HEALTH_LEVEL = 6;

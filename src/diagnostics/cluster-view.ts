@@ -77,3 +77,16 @@ export function peerFields(line: string): Record<string, string> {
     }),
   );
 }
+
+/** Reads INFO fields of the form `<name><n>:id=ID,key=TEXT` into a map from ID to TEXT. */
+export function numberedFields(
+  { members }: Pick<StoreView, 'members'>,
+  name: string,
+): Map<string, string> {
+  const fields = members.flatMap(({ info }) => [...(info ?? [])]);
+  const texts = fields.flatMap(([key, value]) => {
+    const found = /^id=([^,]*),\w+=(.*)$/.exec(value);
+    return found !== null && /^\d+$/.test(key.replace(name, '')) ? [found] : [];
+  });
+  return new Map(texts.map(([, id = '', text = '']) => [id, text]));
+}

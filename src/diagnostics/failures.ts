@@ -1,6 +1,11 @@
 // Which members count toward the quorum, and how many more voters may fail.
 
-import type { InfoFields, MemberView, StoreView } from './cluster-view.js';
+import {
+  type InfoFields,
+  type MemberView,
+  numberedFields,
+  type StoreView,
+} from './cluster-view.js';
 
 /** A member that lags by more entries than this does not count toward the quorum. */
 export const LAG_MAX = 1_000;
@@ -72,5 +77,43 @@ export function canAcknowledge(member: MemberView): boolean {
 /** How many more voters can fail. Negative if the write quorum is already lost. */
 export function failureTolerance(members: readonly MemberView[]): number {
   const voters = members.filter(({ role }) => role !== 'learner');
-  return voters.filter(canAcknowledge).length - Math.floor(voters.length / 2) - 1;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const faults = numberedFields({ members }, 'raft_fault');
+  const working = voters
+    .filter((voter) => canAcknowledge(voter) && (voter.info !== null || !faults.has(voter.id)))
+    .map(({ id }) => id);
+  const spare = working.length - quorum;
+  const broken = brokenLinks(members);
+  if (broken.length === 0) return spare;
+  const areLinked = (a: string, b: string): boolean =>
+    a === b || !broken.some((link) => link.includes(a) && link.includes(b));
+  const canElect = (alive: readonly string[]): boolean =>
+    alive.some((candidate) => alive.filter((id) => areLinked(candidate, id)).length >= quorum);
+  for (let failures = 0; failures <= spare; failures++) {
+    if (!subsetsOf(working, working.length - failures).every(canElect)) return failures - 1;
+  }
+  return spare;
+}
+
+/** Pairs of voters that both replicate, although the first cannot connect to the second. */
+export function brokenLinks(members: readonly MemberView[]): [from: string, to: string][] {
+  const voters = members.filter((member) => member.role !== 'learner' && isReplicating(member));
+  return voters.flatMap(({ id: from, info }) => {
+    const unreachable = info?.get('raft_unreachable_peers')?.split(',') ?? [];
+    return voters
+      .filter(({ id }) => unreachable.includes(id))
+      .map(({ id }): [string, string] => [from, id]);
+  });
+}
+
+/** True if this connection error says that the node accepts no more clients. */
+export function isOutOfConnections(problem: string): boolean {
+  return problem.includes('max number of clients reached');
+}
+
+function subsetsOf(ids: readonly string[], size: number): string[][] {
+  if (size === 0) return [[]];
+  return ids.flatMap((id, at) =>
+    subsetsOf(ids.slice(at + 1), size - 1).map((rest) => [id, ...rest]),
+  );
 }

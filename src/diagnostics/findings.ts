@@ -1,13 +1,21 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
 import { bytesText, countText, formatDuration, pluralize } from '../base/quantities.js';
-import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
 import {
+  type InfoFields,
+  type MemberView,
+  numberedFields,
+  numberIn,
+  type StoreView,
+} from './cluster-view.js';
+import {
+  brokenLinks,
   canAcknowledge,
   type Detachment,
   detachmentOf,
   failureTolerance,
   isForming,
+  isOutOfConnections,
   isReplicating,
   isUp,
   LAG_MAX,
@@ -42,6 +50,9 @@ const CHECKS: readonly Check[] = [
   checkQuorum,
   checkUnreachableMembers,
   checkDetachedMembers,
+  checkReportedFaults,
+  checkLinks,
+  checkDataDirectories,
   checkDigestAgreement,
   perMember(checkLoading),
   perMember(checkQuarantine),
@@ -59,7 +70,10 @@ const CHECKS: readonly Check[] = [
   checkEvictionPolicy,
   checkScriptCache,
   perMember(checkClientCount),
+  perMember(checkDescriptors),
   perMember(checkCertificateExpiry),
+  perMember(checkMemberCertificate),
+  perMember(checkMemberAuthority),
   perMember(checkLastSnapshot),
   perMember(checkLastBackup),
   checkBackupAge,
@@ -87,16 +101,6 @@ function perMember(check: (info: InfoFields, member: MemberView) => CheckResult)
     });
 }
 
-/** Reads INFO fields of the form `<name><n>:id=ID,key=TEXT` into a map from ID to TEXT. */
-function numberedFields({ members }: StoreView, name: string): Map<string, string> {
-  const fields = members.flatMap(({ info }) => [...(info ?? [])]);
-  const texts = fields.flatMap(([key, value]) => {
-    const found = /^id=([^,]*),\w+=(.*)$/.exec(value);
-    return found !== null && /^\d+$/.test(key.replace(name, '')) ? [found] : [];
-  });
-  return new Map(texts.map(([, id = '', text = '']) => [id, text]));
-}
-
 function checkJoinRequests(view: StoreView): Finding[] {
   return [...numberedFields(view, 'raft_applicant')].map(([id, address]) => ({
     level: 'problem',
@@ -106,11 +110,18 @@ function checkJoinRequests(view: StoreView): Finding[] {
   }));
 }
 
+const OUT_OF_CONNECTIONS: Pick<Finding, 'what' | 'advice'> = {
+  what: 'refuses new clients: it has reached maxclients or its limit of file descriptors',
+  advice: 'Look for a connection leak (ss -tn), or raise maxclients and ulimit -n.',
+};
+
 function checkUnreachableMembers(view: StoreView): Finding[] {
   const refusals = numberedFields(view, 'raft_refusal');
   const isNew = isForming(view);
+  const faults = numberedFields(view, 'raft_fault');
   return view.members
     .filter(({ info, isUnresponsive }) => info === null && !isUnresponsive)
+    .filter(({ id }) => !faults.has(id))
     .map(({ id, problem, isConnected, isStopped, wantedRole }) => {
       const refusal = refusals.get(id);
       if (refusal !== undefined) {
@@ -121,6 +132,8 @@ function checkUnreachableMembers(view: StoreView): Finding[] {
           advice: 'The rejected node serves no clients until this is fixed.',
         };
       }
+      if (isOutOfConnections(problem))
+        return { level: 'problem', member: id, ...OUT_OF_CONNECTIONS };
       if (isConnected) {
         const what = `is up, but unreachable from this machine: ${problem}`;
         const advice =
@@ -171,12 +184,75 @@ const DIAGNOSES: Record<Exclude<Detachment, 'fenced'>, Pick<Finding, 'what' | 'a
 
 function checkDetachedMembers(view: StoreView): Finding[] {
   if (isForming(view)) return [];
+  const faults = numberedFields(view, 'raft_fault');
   return view.members.flatMap((member): Finding[] => {
     const detachment = detachmentOf(member, view.members);
     // Fenced members are reported by recovery-findings.ts.
     if (detachment === null || detachment === 'fenced') return [];
+    const isExplained =
+      (member.info === null && faults.has(member.id)) ||
+      member.info?.get('helios_directory_deleted') === '1';
+    if (isExplained) return [];
     return [{ level: 'problem', member: member.id, ...DIAGNOSES[detachment] }];
   });
+}
+
+const REJOIN_ADVICE =
+  'Restart it: it then copies the data from the leader. Without a cluster secret, it also needs helios-cli readmit.';
+
+/** By the causes in store/peer/peer-faults.ts. */
+const REPORTED_FAULTS: Readonly<Record<string, Pick<Finding, 'what' | 'advice'>>> = {
+  'disk-blocked': {
+    what: 'its disk is frozen: the process is blocked in a disk operation',
+    advice: 'Check its volume and the kernel log. The node resumes when the disk does.',
+  },
+  'disk-read-only': {
+    what: 'exited because its file system is read-only',
+    advice: 'Check the kernel log, repair and remount the file system, then restart the node.',
+  },
+  'disk-error': {
+    what: 'exited because of a disk error',
+    advice: 'The end of its log names the operation. Check the disk before you restart the node.',
+  },
+  'directory-deleted': {
+    what: 'exited because its data directory was deleted',
+    advice: REJOIN_ADVICE,
+  },
+  cloned: {
+    what: 'two processes have its identity, probably on a cloned machine',
+    advice:
+      "Stop the copy, and empty its data directory. The other members' logs show its address.",
+  },
+};
+
+/** Faults that the other members report. */
+function checkReportedFaults(view: StoreView): Finding[] {
+  return [...numberedFields(view, 'raft_fault')].flatMap(([member, cause]): Finding[] => {
+    const answers = view.members.some(({ id, info }) => id === member && info !== null);
+    if (answers && cause !== 'cloned') return [];
+    const { what = `has a fault: ${cause}`, advice = 'Check its log.' } =
+      REPORTED_FAULTS[cause] ?? {};
+    return [{ level: 'problem', member, what, advice }];
+  });
+}
+
+function checkLinks({ members }: StoreView): Finding[] {
+  return brokenLinks(members).map(([from, to]) => ({
+    level: 'problem',
+    member: from,
+    what: `cannot reach ${to}, so the two cannot elect a leader together`,
+    advice: 'Check the firewall and the routes between their Raft ports, in both directions.',
+  }));
+}
+
+function checkDataDirectories({ members }: StoreView): Finding[] {
+  const deleted = members.filter(({ info }) => info?.get('helios_directory_deleted') === '1');
+  const advice =
+    deleted.length < members.length
+      ? REJOIN_ADVICE
+      : 'Do not restart it: its memory has the only copy. Read the keys that you need from it, or restore a backup.';
+  const what = 'its data directory was deleted, so it stores no writes';
+  return deleted.map(({ id }) => ({ level: 'problem', member: id, what, advice }));
 }
 
 function checkDigestAgreement({ members }: StoreView): Finding[] {
@@ -224,11 +300,15 @@ function checkQuorum(view: StoreView): Finding[] {
   }
   if (failureTolerance(members) <= 0 && voters.length > 2) {
     const missing = voters.filter((voter) => !canAcknowledge(voter)).map(({ id }) => id);
+    const remedy =
+      missing.length > 0
+        ? `wait for ${missing.join(' and ')} to catch up`
+        : 'repair the links between the voters';
     return about(
       failureTolerance(members) < 0
         ? 'writes are stalled: too few voters can store them'
         : 'if one more voter fails, writes are refused',
-      `Before you stop or upgrade another voter, wait for ${missing.join(' and ')} to catch up. ` +
+      `Before you stop or upgrade another voter, ${remedy}. ` +
         'Replace any voter that is permanently lost.',
     );
   }
@@ -306,6 +386,10 @@ function checkDiskSpace(info: InfoFields): CheckResult {
     const what = `its disk is full: ${bytesText(free)} are free`;
     return ['problem', what, 'Free up disk space. The node then resumes automatically.'];
   }
+  if (info.get('helios_disk_own_low') === '1') {
+    const what = `its disk is low on space: ${bytesText(free)} are free`;
+    return ['warning', what, 'Free up disk space, or the next snapshot may not fit.'];
+  }
   if (free <= 0 || free >= needed) return null;
   return [
     'warning',
@@ -315,17 +399,28 @@ function checkDiskSpace(info: InfoFields): CheckResult {
 }
 
 function checkDiskLatency(info: InfoFields): CheckResult {
+  if (info.get('helios_directory_deleted') === '1') return null;
   // A full disk holds up syncs, too.
   const stalled = info.get('helios_disk_stalled') === '1' && info.get('helios_disk_full') !== '1';
   const ms = numberIn(info, 'raft_fsync_usec_p50') / 1_000;
   const isSlow = ms > FSYNC_MS_MAX && numberIn(info, 'raft_fsync_usec_count') >= SYNC_SAMPLES_MIN;
+  const advice =
+    'Look for other programs that write to it (iostat -x 1), and for errors in the kernel log.';
+  const flushMs = numberIn(info, 'helios_disk_slow_flush_ms');
+  if (!stalled && flushMs > 0) {
+    return [
+      'warning',
+      `its disk is slow: a flush takes ${flushMs} ms, far longer than on the other voters`,
+      advice,
+    ];
+  }
   if (!stalled && !isSlow) return null;
   return [
     stalled ? 'problem' : 'warning',
     stalled
       ? 'its disk is stalled'
       : `its disk is slow: median fsync latency is ${Math.round(ms)} ms`,
-    'Look for other programs that write to it (iostat -x 1), and for errors in the kernel log.',
+    advice,
   ];
 }
 
@@ -457,16 +552,40 @@ function checkClientCount(info: InfoFields): CheckResult {
   return ['warning', what, 'Check CLIENT LIST for a connection leak, or raise maxclients.'];
 }
 
-function checkCertificateExpiry(info: InfoFields): CheckResult {
-  const days = Number(info.get('tls_certificate_days_left') ?? Number.NaN);
-  if (!(days < CERTIFICATE_WARNING_DAYS)) return null;
+function checkDescriptors(info: InfoFields): CheckResult {
+  const used = numberIn(info, 'client_descriptors');
+  const budget = numberIn(info, 'client_descriptors_max');
+  if (budget === 0 || used <= budget * NEARLY_FULL_RATIO) return null;
   return [
-    days < 0 ? 'problem' : 'warning',
-    days < 0
-      ? 'its certificate has expired'
-      : `its certificate expires ${days < 1 ? 'within a day' : `in ${pluralize(days, 'day')}`}`,
-    'Replace tls-cert-file and tls-key-file, then send SIGHUP. Clients stay connected.',
+    used >= budget ? 'problem' : 'warning',
+    `its clients hold ${countText(used)} of at most ${countText(budget)} file descriptors`,
+    'Look for a connection leak on any of its ports (ss -tn), or raise ulimit -n.',
   ];
+}
+
+function checkCertificateExpiry(info: InfoFields): CheckResult {
+  const advice =
+    'Replace tls-cert-file and tls-key-file, then send SIGHUP. Clients stay connected.';
+  return expiryResult(info.get('tls_certificate_days_left'), 'its certificate', advice);
+}
+
+function checkMemberCertificate(info: InfoFields): CheckResult {
+  const advice =
+    'Renew raft.tls_cert_file. An expired certificate cannot admit a new or wiped member.';
+  return expiryResult(info.get('raft_certificate_days_left'), 'its member certificate', advice);
+}
+
+function checkMemberAuthority(info: InfoFields): CheckResult {
+  const advice = 'Renew raft.tls_ca_file. An expired CA cannot admit a new or wiped member.';
+  return expiryResult(info.get('raft_ca_days_left'), 'the CA of its member certificate', advice);
+}
+
+function expiryResult(daysLeft: string | undefined, subject: string, advice: string): CheckResult {
+  const days = Number(daysLeft ?? Number.NaN);
+  if (!(days < CERTIFICATE_WARNING_DAYS)) return null;
+  if (days < 0) return ['problem', `${subject} has expired`, advice];
+  const when = days < 1 ? 'within a day' : `in ${pluralize(days, 'day')}`;
+  return ['warning', `${subject} expires ${when}`, advice];
 }
 
 function checkLastSnapshot(info: InfoFields): CheckResult {

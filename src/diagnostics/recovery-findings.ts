@@ -14,6 +14,15 @@ type Diagnosis = Pick<Finding, 'what' | 'advice'> | null;
 
 function diagnoseFence(id: string, info: InfoFields): Diagnosis {
   if (info.get('raft_fenced') !== '1') return null;
+  if (info.get('raft_fence_cause') === 'diverged') {
+    return {
+      what: 'has committed writes that the leader lacks, and refuses clients',
+      advice:
+        "A voter's disk was probably rolled back. To keep this member's data, start a new cluster from it: " +
+        'helios-cli restore --from ITS-DATA-DIR --data-dir NEW. ' +
+        `To keep the leader's data instead, connect to this member and run: helios-cli reset ${id}`,
+    };
+  }
   const advice = `Copy its data directory if you need the lost writes. Then connect to it and run: helios-cli reset ${id}`;
   if (info.get('raft_fence_cause') !== 'duplicate') {
     return { what: 'has data from before a disaster recovery, and refuses clients', advice };

@@ -5,6 +5,7 @@ import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { OperationalError } from '../base/errors.js';
 import { DiskError } from '../platform/disk-fault.js';
+import { waitForDisk } from '../platform/disk-wait.js';
 import { makeDirectory } from '../platform/make-directory.js';
 
 const BUFFERED_CHARS_MAX = 4 * 1024 * 1024;
@@ -36,7 +37,7 @@ export class LogSink {
   reopen(): void {
     if (this.#file === '') return;
     const old = this.#fd;
-    this.#fd = openFile(this.#file);
+    this.#fd = waitForDisk(() => openFile(this.#file));
     closeSync(old);
   }
 
@@ -58,7 +59,8 @@ export class LogSink {
           this.#unwritten = Buffer.from(this.#bufferedText);
           this.#bufferedText = '';
         }
-        this.#unwritten = this.#unwritten.subarray(writeSync(this.#fd, this.#unwritten));
+        const written = waitForDisk(() => writeSync(this.#fd, this.#unwritten));
+        this.#unwritten = this.#unwritten.subarray(written);
       }
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') this.#unwritten = EMPTY_BUFFER;

@@ -7,6 +7,7 @@
 import fs, { promises as fsp } from 'node:fs';
 import { dirname } from 'node:path';
 import { DiskError } from './disk-fault.js';
+import { waitForDisk } from './disk-wait.js';
 import { lockFile } from './lock-file.js';
 import { makeDirectory } from './make-directory.js';
 import { openScratch, type ScratchFile, type Volume, volumeOf } from './scratch-file.js';
@@ -24,6 +25,8 @@ export interface DiskFile {
   /** Reads into `room` from `position`. Returns the byte count, which is short only at EOF. */
   read(position: number, room: Buffer): Promise<number>;
   truncate(length: number): Promise<void>;
+  /** True if the file is no longer at its path. The simulator does not implement it. */
+  isDeleted?(): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -113,13 +116,15 @@ const SYNCHRONOUS_BYTES_MAX = 256 * 1024;
 class SystemFile implements DiskFile {
   readonly #fd: number;
   readonly #path: string;
+  readonly #inode: number;
   #size: number;
   #buffers: readonly Uint8Array[] = [];
   #onAppendDone: ((error: Error | null) => void) | null = null;
   #nextBuffer = 0;
   #expectedBytes = 0;
 
-  constructor(fd: number, path: string, size: number) {
+  constructor(fd: number, path: string, { size, ino }: fs.Stats) {
+    this.#inode = ino;
     this.#fd = fd;
     this.#path = path;
     this.#size = size;
@@ -162,6 +167,16 @@ class SystemFile implements DiskFile {
     });
   }
 
+  async isDeleted(): Promise<boolean> {
+    try {
+      if ((await fsp.stat(this.#path)).ino === this.#inode) return false;
+      // Some network file systems change inode numbers, so compare both at the same time.
+      return waitForDisk(() => fs.fstatSync(this.#fd).ino !== fs.statSync(this.#path).ino);
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === 'ENOENT';
+    }
+  }
+
   close(): Promise<void> {
     return new Promise((resolve, reject) => {
       fs.close(this.#fd, (error) => {
@@ -193,7 +208,9 @@ class SystemFile implements DiskFile {
     let count = 0;
     let fault: Error | null = null;
     try {
-      count = part.length === 1 ? fs.writeSync(this.#fd, part[0]!) : fs.writevSync(this.#fd, part);
+      count = waitForDisk(() =>
+        part.length === 1 ? fs.writeSync(this.#fd, part[0]!) : fs.writevSync(this.#fd, part),
+      );
     } catch (error) {
       fault = error as Error;
     }
@@ -291,7 +308,11 @@ export const systemDisk: Disk = {
           else resolve(opened);
         });
       });
-      return new SystemFile(fd, path, fs.fstatSync(fd).size);
+      return new SystemFile(
+        fd,
+        path,
+        waitForDisk(() => fs.fstatSync(fd)),
+      );
     }),
   readFile: (path) => wrapErrors('read', path, () => fsp.readFile(path)),
   replaceFile: (path, bytes, mode) =>

@@ -13,6 +13,7 @@ import {
 } from '@grpc/grpc-js';
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
 import { reasonOf } from '../base/errors.js';
+import { limitClients } from './descriptors.js';
 import {
   CLOSE_MS_MAX,
   Connections,
@@ -98,7 +99,7 @@ export async function listenGrpc(
     if (options.tls) options.tls.begin(socket, accept, 'h2');
     else accept(socket);
   });
-  const listener = await listenOn(acceptor, options);
+  const listener = await listenOn(limitClients(acceptor), options);
   acceptor.on('error', (error) => options.onError?.(error));
   return {
     port: listener.port,

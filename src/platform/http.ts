@@ -3,6 +3,7 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { limitClients } from './descriptors.js';
 import { remoteAddressOf } from './net.js';
 
 export interface HttpConnection {
@@ -98,6 +99,7 @@ export const SILENCE_MS_MAX = 120_000;
 /** Exceeds the idle timeout of common proxies, so that they never reuse a closed connection. */
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
 export const CLOSE_MS_MAX = 5000;
+const TOO_MANY_CONNECTIONS = 'too many connections; try again later';
 
 /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
 export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<HttpListener> {
@@ -122,6 +124,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
     else socket.destroy();
   });
   guardConnections(server, connections, options.tls ?? null);
+  limitClients(server, options.tls ? '' : rawErrorResponse(503, TOO_MANY_CONNECTIONS));
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host: options.host, port: options.port }, () => {
@@ -154,7 +157,7 @@ function guardConnections(server: Server, connections: Connections, tls: Handsha
 function refuseConnection(socket: Socket): void {
   socket.setTimeout(CLOSE_MS_MAX, () => socket.destroy());
   socket.resume();
-  socket.end(rawErrorResponse(503, 'too many connections; try again later'));
+  socket.end(rawErrorResponse(503, TOO_MANY_CONNECTIONS));
 }
 
 function closeGracefully(server: Server): Promise<void> {

@@ -1,11 +1,13 @@
 // Starts and controls the liveness worker thread (liveness.ts).
 
 import { Worker } from 'node:worker_threads';
+import { diskCallCounter } from './disk-wait.js';
 import { type LivenessOrder, type LivenessThread, MainThreadTicks } from './liveness.js';
 import type { LinkIdentity } from './member-keys.js';
 
 export interface WorkerData {
   readonly words: Int32Array;
+  readonly diskCallCounter: Int32Array;
   readonly tickMs: number;
   readonly identity: LinkIdentity;
 }
@@ -20,7 +22,7 @@ export class WorkerLiveness implements LivenessThread {
 
   /** `failed` is called if the thread crashes. */
   constructor(tickMs: number, identity: LinkIdentity, failed: (error: Error) => void) {
-    const workerData: WorkerData = { words: this.#ticks.words, tickMs, identity };
+    const workerData: WorkerData = { words: this.#ticks.words, diskCallCounter, tickMs, identity };
     const program = new URL('./liveness-worker.cjs', import.meta.url);
     this.#worker = new Worker(program, { workerData, execArgv: [], resourceLimits: HEAP_LIMITS });
     this.#worker.on('error', failed);

@@ -2,15 +2,20 @@
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { systemClock, type Timer } from './clock.js';
+import { watchDiskCalls } from './disk-wait.js';
 import { Liveness, MainThreadTicks } from './liveness.js';
 import type { WorkerData, WorkerMessage } from './liveness-thread.js';
 import { TlsMemberNet } from './member-net.js';
 
-const { words, tickMs, identity } = workerData as WorkerData;
+const { words, diskCallCounter, tickMs, identity } = workerData as WorkerData;
 const net = new TlsMemberNet(identity);
 const clock = { now: systemClock.now, every: pollEvery };
-const liveness = new Liveness(new MainThreadTicks(words), tickMs, clock, (to, opened) =>
-  net.connect(to, opened),
+const liveness = new Liveness(
+  new MainThreadTicks(words),
+  tickMs,
+  clock,
+  (to, opened) => net.connect(to, opened),
+  watchDiskCalls(diskCallCounter),
 );
 parentPort!.on('message', handleMessage);
 

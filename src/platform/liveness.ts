@@ -1,6 +1,7 @@
 // Sends heartbeats from a worker thread while the main thread cannot: during a long command or GC
 // pause, or while its messages queue behind a large value. The worker watches the main thread's
 // tick counter and uses separate connections. A stopped or partitioned process sends nothing.
+// The worker never vouches for a main thread that waits for its disk: another member should lead.
 
 import type { Clock, Timer } from './clock.js';
 import type { Connection } from './net.js';
@@ -15,6 +16,8 @@ export interface LivenessOrder {
   readonly frame: Uint8Array;
   /** Sent instead while the main thread runs a script. */
   readonly scriptFrame?: Uint8Array;
+  /** Sent while the main thread waits for its disk. It reports the fault, and is not a heartbeat. */
+  readonly diskFrame?: Uint8Array | undefined;
   readonly to: readonly LivenessTarget[];
 }
 
@@ -101,6 +104,7 @@ interface HeartbeatLink {
 export class Liveness {
   readonly #mainTicks: MainThreadTicks;
   readonly #connect: Connect;
+  readonly #pollDiskWait: () => boolean;
   readonly #clock: LivenessClock;
   readonly #tickMs: number;
   readonly #timer: Timer;
@@ -109,11 +113,19 @@ export class Liveness {
   #heartbeat: LivenessOrder = { frame: new Uint8Array(), to: [] };
   #lastTickCount = 0;
   #pollsWithoutTick = 0;
+  #waitsForDisk = false;
 
-  constructor(main: MainThreadTicks, tickMs: number, clock: LivenessClock, connect: Connect) {
+  constructor(
+    main: MainThreadTicks,
+    tickMs: number,
+    clock: LivenessClock,
+    connect: Connect,
+    pollDiskWait: () => boolean = () => false,
+  ) {
     const pollMs = TICKS_PER_POLL * tickMs;
     this.#mainTicks = main;
     this.#connect = connect;
+    this.#pollDiskWait = pollDiskWait;
     this.#clock = clock;
     this.#tickMs = tickMs;
     this.#pollMs = pollMs;
@@ -141,7 +153,11 @@ export class Liveness {
     this.#pollsWithoutTick = newTicks === 0 ? this.#pollsWithoutTick + 1 : 0;
     const late = delayed || (newTicks < TICKS_PER_POLL / 2 && !this.#isMainAsleep);
     const pollsMax = Math.ceil((inScript ? SCRIPT_MS_MAX : BUSY_MS_MAX) / this.#pollMs);
-    if (late && this.#pollsWithoutTick <= pollsMax) {
+    this.#waitsForDisk = this.#pollDiskWait();
+    if (this.#waitsForDisk) {
+      const { diskFrame } = this.#heartbeat;
+      if (diskFrame !== undefined) for (const to of this.#heartbeat.to) this.#send(to, diskFrame);
+    } else if (late && this.#pollsWithoutTick <= pollsMax) {
       const { frame, scriptFrame = frame } = this.#heartbeat;
       for (const to of this.#heartbeat.to)
         this.#send(to, inScript && newTicks === 0 ? scriptFrame : frame);
@@ -169,7 +185,7 @@ export class Liveness {
     const connection = this.#connect(to, () => {
       link.open = true;
       link.idle = 0;
-      connection.write(this.#heartbeat.frame);
+      if (!this.#waitsForDisk) connection.write(this.#heartbeat.frame);
     });
     const link: HeartbeatLink = { connection, open: false, idle: 0 };
     this.#links.set(name, link);

@@ -16,6 +16,10 @@ const LOCK_ATTEMPTS_MAX = 5;
  */
 const OWNER_EXIT_WAIT_MS = 3000;
 const POLL_MS = 50;
+/** Positions in the result of procStatFields. */
+const STATE_FIELD = 0;
+const THREAD_COUNT_FIELD = 17;
+const START_TIME_FIELD = 19;
 
 /** Paths that this process has locked. The lock file alone cannot distinguish its callers. */
 const lockedPaths = new Set<string>();
@@ -93,7 +97,9 @@ function createLockHandle(path: string): { release(): Promise<void> } {
 /** `pid starttime bootid`; the boot id is empty without /proc. */
 async function processIdentity(pid: number): Promise<string> {
   const boot = (await readOrEmpty('/proc/sys/kernel/random/boot_id')).trim();
-  return `${pid} ${await (boot === '' ? startTimeFromPs(pid) : startTimeFromProc(pid))} ${boot}`;
+  const startTime =
+    boot === '' ? await psColumn(pid, 'lstart') : (await procStatFields(pid))[START_TIME_FIELD];
+  return `${pid} ${startTime ?? ''} ${boot}`;
 }
 
 async function isAlive(description: string): Promise<boolean> {
@@ -107,7 +113,7 @@ async function isAlive(description: string): Promise<boolean> {
   const current = await processIdentity(pid);
   // If a start time is unknown, only the pid can be compared.
   if ([current, description].includes(`${pid}  `)) return pid !== process.pid;
-  return current === description;
+  return current === description && !(await isZombie(pid));
 }
 
 /** The pid of the running process that holds a lock; null if there is none. */
@@ -116,20 +122,28 @@ export async function lockHolder(path: string): Promise<number | null> {
   return (await isAlive(description)) ? Number.parseInt(description, 10) : null;
 }
 
+/** True if the process has exited, but its parent has not reaped it yet. */
+async function isZombie(pid: number): Promise<boolean> {
+  const fields = await procStatFields(pid);
+  if (fields.length === 0) return (await psColumn(pid, 'stat')).startsWith('Z');
+  // The main thread can exit while another thread is still writing to the disk.
+  return fields[STATE_FIELD] === 'Z' && Number(fields[THREAD_COUNT_FIELD]) <= 1;
+}
+
 /** For systems without /proc, such as macOS. Empty if `ps` fails. */
-async function startTimeFromPs(pid: number): Promise<string> {
+async function psColumn(pid: number, column: 'lstart' | 'stat'): Promise<string> {
   const env = { PATH: '/bin:/usr/bin', LC_ALL: 'C', TZ: 'UTC' };
   return new Promise((resolve) => {
-    execFile('ps', ['-o', 'lstart=', '-p', String(pid)], { env }, (_, output) => {
+    execFile('ps', ['-o', `${column}=`, '-p', String(pid)], { env }, (_, output) => {
       resolve(output.trim().replace(/\s+/g, '-'));
     });
   });
 }
 
-/** Reads field 22 of /proc/PID/stat, after the process name, which may contain spaces. */
-async function startTimeFromProc(pid: number): Promise<string> {
+/** The fields of /proc/PID/stat after the process name, which may contain spaces. */
+async function procStatFields(pid: number): Promise<string[]> {
   const stat = await readOrEmpty(`/proc/${pid}/stat`);
-  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
+  return stat === '' ? [] : stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
 async function readOrEmpty(path: string): Promise<string> {

@@ -75,6 +75,31 @@ export function certificateIn(text: string): X509Certificate | null {
   return tryOrDefault(null, () => new X509Certificate(text));
 }
 
+/** Unix times in ms. */
+export interface CertificateExpiry {
+  /** The first expiry in the member's own chain. */
+  readonly own: number;
+  readonly authority: number;
+}
+
+/** Null unless a configured CA issued the certificate: only then do its dates matter. */
+export function expiryOf({ key, authorities }: LinkIdentity): CertificateExpiry | null {
+  if (authorities === '') return null;
+  const chain = certificatesIn(key);
+  const issuers = certificatesIn(authorities).filter((authority) =>
+    chain.some((certificate) => certificate.checkIssued(authority)),
+  );
+  if (issuers.length === 0) return null;
+  const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+  // A renewed CA certificate may be listed beside the old one.
+  return { own: Math.min(...chain.map(endOf)), authority: Math.max(...issuers.map(endOf)) };
+}
+
+function certificatesIn(text: string): X509Certificate[] {
+  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
+  return blocks.flatMap((block) => certificateIn(block) ?? []);
+}
+
 function tryOrDefault<T>(otherwise: T, read: () => T): T {
   try {
     return read();

@@ -10,6 +10,7 @@ import {
   type SecureContext,
   type TLSSocket,
 } from 'node:tls';
+import { reservedDescriptors } from './descriptors.js';
 import type { LivenessThread } from './liveness.js';
 import { WorkerLiveness } from './liveness-thread.js';
 import { fingerprintOf, type LinkIdentity } from './member-keys.js';
@@ -29,6 +30,8 @@ export interface LinkProof {
   readonly key: string;
   /** True if the configured CA issued the peer's certificate. */
   readonly certified: boolean;
+  /** True if the CA check failed because a certificate of the chain has expired. */
+  readonly hasExpired?: boolean;
   /** A channel binding: secret keying material unique to this connection. */
   readonly binding: string;
 }
@@ -140,9 +143,10 @@ export class TlsMemberNet implements MemberNet {
       keepAlive: true,
     });
     const handshakes = new Map<string, Socket>();
+    const handshakesMax = Math.min(HANDSHAKES_MAX, reservedDescriptors() / 4);
     server.on('connection', (socket) => {
       const [oldest] = handshakes;
-      if (handshakes.size >= HANDSHAKES_MAX) {
+      if (handshakes.size >= handshakesMax) {
         handshakes.delete(oldest![0]);
         oldest![1].destroy();
       }
@@ -208,6 +212,9 @@ export class TlsMemberNet implements MemberNet {
     return {
       key: fingerprintOf(certificate.publicKey),
       certified: this.#identity.authorities !== '' && socket.authorized,
+      hasExpired:
+        this.#identity.authorities !== '' &&
+        String(socket.authorizationError) === 'CERT_HAS_EXPIRED',
       binding: socket
         .exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0))
         .toString('hex'),

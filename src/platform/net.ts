@@ -1,6 +1,7 @@
 // TCP connections. The simulator has its own implementation.
 
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
+import { limitClients, RESP_REFUSAL } from './descriptors.js';
 import { DirectWriter, readFrom, unsentBytes } from './direct-io.js';
 
 export type { Socket };
@@ -154,7 +155,7 @@ export const tcp: Net = {
       if (seconds !== undefined) socket.setKeepAlive(seconds > 0, seconds * 1000);
       accept(new SocketConnection(socket));
     });
-    return listenOn(server, at);
+    return listenOn(limitClients(server, RESP_REFUSAL), at);
   },
   connect(to, opened) {
     const socket = connectTcp({ host: to.host, port: to.port, noDelay: true, keepAlive: true });

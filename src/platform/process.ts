@@ -7,6 +7,7 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.js';
+import { clientDescriptors, type DescriptorUsage } from './descriptors.js';
 import { cgroupMemoryLimit } from './memory-limit.js';
 
 /** Memory in bytes. */
@@ -44,6 +45,7 @@ export interface ProcessInfo {
   readonly heapLimit?: number;
   memory(): MemoryUsage;
   cpu(): CpuUsage;
+  clientDescriptors?(): DescriptorUsage;
   /** Seconds since the process started, with fractions. */
   uptime(): number;
   /** Runs a full garbage collection. False if the runtime does not allow it (no --expose-gc). */
@@ -81,6 +83,7 @@ export const systemProcess: ProcessInfo = {
     return { user: user / 1e6, system: system / 1e6 };
   },
   uptime: () => process.uptime(),
+  clientDescriptors,
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
     globalThis.gc();

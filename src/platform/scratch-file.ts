@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { DiskError } from './disk-fault.js';
+import { waitForDisk } from './disk-wait.js';
 
 /** The synchronous methods throw DiskError. */
 export interface ScratchFile {
@@ -134,7 +135,7 @@ class SystemScratchFile implements ScratchFile {
 
 function attempt<T>(operation: string, path: string, run: () => T): T {
   try {
-    return run();
+    return waitForDisk(run);
   } catch (error) {
     throw new DiskError(operation, path, error as Error);
   }

@@ -11,6 +11,7 @@ import {
 } from 'node:tls';
 import { OperationalError } from '../base/errors.js';
 import { asciiText } from '../base/text-encoding.js';
+import { limitClients } from './descriptors.js';
 import { tlsKeyOf } from './discovery-proof.js';
 import {
   type Connection,
@@ -79,7 +80,7 @@ export class TlsPort {
       if (seconds !== undefined) socket.setKeepAlive(seconds > 0, seconds * 1000);
       this.#handshake(this.#server!, socket, (secured) => accept(new SocketConnection(secured)));
     });
-    const listener = await listenOn(server, { host, port });
+    const listener = await listenOn(limitClients(server), { host, port });
     const close = (): Promise<void> => {
       for (const { socket: unfinished } of [...this.#handshakes.values()]) unfinished.destroy();
       return listener.close();

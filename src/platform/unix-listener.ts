@@ -3,6 +3,7 @@
 import { chmodSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { resolve } from 'node:path';
+import { limitClients, RESP_REFUSAL } from './descriptors.js';
 import { listenOnPath } from './local-socket.js';
 import { type Connection, type Listener, SocketConnection } from './net.js';
 
@@ -17,7 +18,7 @@ export async function listenUnix(
   const server = createServer({ allowHalfOpen: true }, (socket) =>
     accept(new SocketConnection(socket, address, address)),
   );
-  await listenOnPath(server, path, { isPublic: false });
+  await listenOnPath(limitClients(server, RESP_REFUSAL), path, { isPublic: false });
   if (mode !== 0) chmodSync(path, mode);
   return { host: path, port: 0, close: () => new Promise((done) => server.close(() => done())) };
 }

@@ -3,6 +3,8 @@
 // `DATADIR.control` (faults.ts sends them) and answers each with "done":
 //   stall, flow             hold back every sync; release them
 //   slow MS                 every sync takes MS milliseconds longer
+//   freeze                  synchronous writes block until `DATADIR.frozen` is deleted
+//   read-only               writes fail with EROFS
 //   full, room              writes fail with ENOSPC; writes succeed again
 //   free BYTES              the volume reports BYTES free, less later log and snapshot growth
 //   fail-sync, fail-write   the next sync or write fails with an I/O error
@@ -12,7 +14,7 @@
 // `APPEND` to a key that begins with "assertion" fails an assertion, on every member alike.
 // HELIOS_FAULT_PROGRAM is the directory of another build to run.
 
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import fs, { readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 
 const root = process.env.HELIOS_FAULT_PROGRAM ?? new URL('../..', import.meta.url).pathname;
@@ -25,6 +27,7 @@ const { disk, clock } = systemPlatform;
 let stalledSyncs = null;
 let slowMs = 0;
 let full = false;
+let isReadOnly = false;
 let volumeBytes = null;
 /** The operation that will fail next. */
 let failingOperation = '';
@@ -41,6 +44,21 @@ const COMMANDS = {
   },
   slow: (ms) => {
     slowMs = Number(ms);
+  },
+  freeze: () => {
+    const marker = `${config.dataDir}.frozen`;
+    const nothing = new Int32Array(new SharedArrayBuffer(4));
+    fs.writeFileSync(marker, '');
+    for (const name of ['writeSync', 'writevSync']) {
+      const write = fs[name];
+      fs[name] = (...args) => {
+        while (fs.existsSync(marker)) Atomics.wait(nothing, 0, 0, 50);
+        return write(...args);
+      };
+    }
+  },
+  'read-only': () => {
+    isReadOnly = true;
   },
   full: () => {
     full = true;
@@ -87,6 +105,7 @@ function fault(operation, path, code) {
 
 /** The error that this operation fails with, or null. */
 function nextFault(operation, path) {
+  if (isReadOnly) return fault(operation, path, 'EROFS');
   const isOfSnapshot = operation === 'fdatasync' && path.includes('temp-snapshot');
   if (failingOperation === (isOfSnapshot ? `${operation} of a snapshot` : operation)) {
     failingOperation = '';

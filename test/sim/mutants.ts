@@ -6,6 +6,7 @@ import type { Mutant } from './mutant.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
 import { RECOVERY_MUTANTS } from './recovery-mutants.js';
 import { RESTART_MUTANTS } from './restart-mutants.js';
+import { ROLLBACK_MUTANTS } from './rollback-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
 import { VALUE_MUTANTS } from './value-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
@@ -535,4 +536,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...REBALANCE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...RESTART_MUTANTS,
+  ...ROLLBACK_MUTANTS,
 ];

@@ -265,7 +265,10 @@ export const LINES = [
   { name: 'process restarted to rejoin or be added', log: 'Starting again' },
   { name: 'voter replaced by a spare', log: 'Unreachable voter replaced' },
   { name: 'voter could not be replaced', log: 'Cannot replace an unreachable voter' },
-  { name: 'leadership moved by priority', log: 'Transferring leadership to a voter' },
+  {
+    name: 'leadership moved by priority',
+    log: 'Transferring leadership to a voter with a higher priority',
+  },
   { name: 'preferred leader backed off', log: 'The preferred leader is unstable' },
   { name: 'log streamed at a restart', log: 'Log replayed from disk' },
   { name: 'snapshot installed', log: 'Snapshot installed' },

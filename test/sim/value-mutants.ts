@@ -13,8 +13,8 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'value-file-takes-the-last-space',
     file: 'store/storage/value-file.ts',
-    from: '.freeBytes - freeBytesMin',
-    to: '.freeBytes',
+    from: 'spare = freeBytes - freeBytesMin',
+    to: 'spare = freeBytes',
     profile: 'bodies',
   },
   {

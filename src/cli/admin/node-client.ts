@@ -4,6 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
+import { isOutOfConnections } from '../../diagnostics/failures.js';
 import { systemClock } from '../../platform/clock.js';
 import { within } from '../../platform/deadline.js';
 import { LoginRejectedError, UnreachableError } from './errors.js';
@@ -62,7 +63,14 @@ export class NodeClient {
       enableOfflineQueue: false,
     });
     this.#redis.on('error', (error) => {
-      this.#lastError = error.message;
+      if (!isOutOfConnections(this.#lastError)) this.#lastError = error.message;
+    });
+    // ioredis ignores an error reply to its handshake, and reports only the closed connection.
+    this.#redis.on('connect', () => {
+      this.#redis.stream.once('data', (chunk: Buffer) => {
+        const reply = chunk.toString('latin1');
+        if (isOutOfConnections(reply)) this.#lastError = reply.slice(1).trim();
+      });
     });
   }
 

@@ -6,6 +6,7 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import { limitClients } from '../../platform/descriptors.js';
 import { listenOrExplain } from '../../platform/listen.js';
 import { listenOnPath } from '../../platform/local-socket.js';
 import { listenOn } from '../../platform/net.js';
@@ -55,6 +56,7 @@ export class PolicyListener {
     // Some tools half-close the connection after their request and then wait for the reply.
     const settings = { noDelay: true, keepAlive: true, allowHalfOpen: true };
     this.#server = createServer(settings, (socket) => void this.#serve(socket));
+    limitClients(this.#server);
   }
 
   get connections(): number {

@@ -5,10 +5,11 @@ import type { SecureContext } from 'node:tls';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import { limitClients } from '../../platform/descriptors.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { Balancers } from '../address/balancers.js';
-import type { MailPort, Purpose } from '../settings/ports.js';
+import { type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import { ClientConnection } from './client-connection.js';
 import { ClientSession } from './client-session.js';
 import { Conversation, type ConversationOptions } from './conversation.js';
@@ -46,6 +47,8 @@ export class ProxyListener {
       ...one,
       server: createServer(settings, (socket) => void this.#serve(socket, one.purpose)),
     }));
+    // Each client also needs a connection to a node.
+    for (const { server, purpose } of this.#ports) limitClients(server, overloadReply(purpose), 2);
   }
 
   get ports(): readonly MailPort[] {

@@ -5,8 +5,9 @@ import type { SMTPServer } from 'smtp-server';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import { limitClients } from '../../platform/descriptors.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
-import { isSubmission, type MailPort, type Purpose } from '../settings/ports.js';
+import { isSubmission, type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import { acceptProxyHeaders } from './balanced-sockets.js';
 import type { SmtpCallbacks } from './callbacks.js';
@@ -146,6 +147,7 @@ export class SmtpListener {
       callbacks.noteTls(socket as TLSSocket, session);
       setImmediate(done);
     };
+    limitClients(server.server, overloadReply(purpose));
     this.#listenForErrors(server);
     acceptProxyHeaders(server);
     return server;

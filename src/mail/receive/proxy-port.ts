@@ -6,6 +6,7 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { limitClients } from '../../platform/descriptors.js';
 import {
   HELLO_BYTES_MAX,
   PROXY_IDENTITY,
@@ -44,6 +45,7 @@ export class ProxyPort {
       pskCallback: (_socket, identity) => (identity === PROXY_IDENTITY ? key.bytes : null),
     });
     this.#server.on('connection', (socket: Socket) => this.#trackUnauthenticated(socket));
+    limitClients(this.#server);
     this.#server.on('secureConnection', (socket) => this.#readHandshake(socket));
     this.#server.on('tlsClientError', (error) => {
       log.debug('Connection on proxy.port failed', { reason: error.message });

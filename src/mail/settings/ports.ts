@@ -38,3 +38,8 @@ export const portKind: Kind<MailPort> = kind(
 export function isSubmission(purpose: Purpose): boolean {
   return purpose !== 'relay';
 }
+
+/** The reply when no file descriptor is left for a client. A TLS port cannot send one. */
+export function overloadReply(purpose: Purpose): string {
+  return purpose === 'submissions' ? '' : '421 4.3.2 Too many clients, please try again later\r\n';
+}

@@ -215,8 +215,11 @@ const RAFT_METRICS: readonly MetricRow[] = [
   gauge('helios_behind', '1: this node is catching up and refuses clients', ({ status }) =>
     status.behind ? 1 : 0,
   ),
-  gauge('helios_quarantined', "1: this node's data differs from the quorum's", ({ status }) =>
-    status.integrity.quarantine === '' ? 0 : 1,
+  gauge(
+    'helios_quarantined',
+    "1: this node's data differs from the quorum's",
+    ({ status, server }) =>
+      status.integrity.quarantine === '' && server.group.membership().fence !== 'diverged' ? 0 : 1,
   ),
   gauge(
     'helios_checkpoint_index',
@@ -293,8 +296,10 @@ const RAFT_METRICS: readonly MetricRow[] = [
   gauge('helios_disk_full', '1: less free space than disk_free_min', ({ status }) =>
     Number(status.disk.full),
   ),
-  gauge('helios_disk_low', '1: a voter is low on disk, so new mail may be refused', ({ server }) =>
-    Number(server.group.isDiskLow),
+  gauge(
+    'helios_disk_low',
+    '1: this disk is low, or no quorum has room for new mail',
+    ({ server, status }) => Number(server.group.isDiskLow || status.disk.low === true),
   ),
   gauge('helios_disk_refusing_growth', '1: writes that need more space are refused', ({ status }) =>
     Number(status.disk.refusing),

@@ -80,6 +80,9 @@ export class Dialer {
   sentBytes = 0;
   /** When the member was last heard from, in monotonic ms. */
   heardAt = Number.NEGATIVE_INFINITY;
+  readonly createdAt: number;
+  /** The process that answered the last successful handshake. */
+  peer: AuthenticatedPeer | null = null;
 
   constructor(options: {
     target: DialTarget;
@@ -97,6 +100,7 @@ export class Dialer {
     this.#ownIdentity = options.self;
     this.#net = options.net;
     this.#clock = options.clock;
+    this.createdAt = options.clock.monotonic();
     this.#events = options.events;
     this.#checkMember = options.check;
     this.#pinger = new Pinger(
@@ -233,6 +237,7 @@ export class Dialer {
     if (isCompressed(this.#ownIdentity(), member))
       this.#blockWriter = new BlockWriter(this.#connection!);
     this.#isUp = true;
+    this.peer = member;
     this.heardAt = this.#clock.monotonic();
     this.#retryMs = RETRY_MS_MIN;
     this.#events.onUp(member);

@@ -45,6 +45,8 @@ export interface MemberProfile {
   readonly priority?: string;
   readonly role?: string;
   readonly replication?: string;
+  /** Random for each start, to tell a member from its clone. Missing before version 0.6.0. */
+  readonly runId?: string;
 }
 
 export interface MemberIdentity extends Partial<MemberProfile> {
@@ -177,6 +179,7 @@ const OPTIONAL_FIELDS = [
   'priority',
   'role',
   'replication',
+  'runId',
   'wipes',
 ] as const;
 /** Maximum length of a string field in a handshake. */

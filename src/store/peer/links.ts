@@ -32,6 +32,7 @@ import {
 } from './handshake.js';
 import { decodeLiveness } from './liveness-codec.js';
 import { LivenessSender } from './liveness-sender.js';
+import { type PeerFault, PeerFaults } from './peer-faults.js';
 import type { PeerNet } from './peer-net.js';
 import {
   decodeNack,
@@ -119,6 +120,9 @@ const KINDS_FROM_UNKNOWN: ReadonlySet<number> = new Set([
   FrameKind.subscribers,
 ]);
 
+/** A member that has just started or joined connects within this time. */
+const CONNECT_MS_MAX = 2000;
+
 export class PeerLinks {
   readonly #options: LinkOptions;
   readonly #acceptor: Acceptor;
@@ -129,6 +133,7 @@ export class PeerLinks {
   readonly #outbox = new Map<string, Buffer[]>();
   #hasUrgentFrames = false;
   readonly #liveness: LivenessSender;
+  readonly #faults: PeerFaults;
   /** Counts and logs refusals, including those that other components report. */
   readonly refusals: PeerRefusals;
 
@@ -137,8 +142,10 @@ export class PeerLinks {
     const { events } = options;
     this.refusals = new PeerRefusals(options.clock, (text) => events.onNotice(text));
     this.#liveness = new LivenessSender(options);
+    this.#faults = new PeerFaults(options.clock);
     this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
-      checkHello: (hello) => events.checkHello(hello),
+      checkHello: (hello) =>
+        this.#faults.checkClone(hello, this.#dialers.get(hello.nodeId)) ?? events.checkHello(hello),
       onOpen: (link) => {
         const { nodeId: from, kind } = link.hello;
         // A `join` connection may be unauthenticated.
@@ -175,6 +182,7 @@ export class PeerLinks {
       // The closing connection may still be sending pooled buffers, so they cannot be reused.
       this.buffers.abandonHeld();
       this.#dialers.delete(id);
+      this.#faults.forget(id);
     }
     for (const member of members) {
       if (!this.#dialers.has(member.id)) this.#dialers.set(member.id, this.#dial(member));
@@ -197,6 +205,21 @@ export class PeerLinks {
 
   isUp(nodeId: string): boolean {
     return this.#dialers.get(nodeId)?.up ?? false;
+  }
+
+  /** The members that this node has been unable to connect to for a while. */
+  get unreachable(): string[] {
+    const since = this.#options.clock.monotonic() - CONNECT_MS_MAX;
+    return [...this.#dialers]
+      .filter(([, { up, heardAt, createdAt }]) => !up && Math.max(heardAt, createdAt) < since)
+      .map(([id]) => id);
+  }
+
+  get faults(): { id: string; fault: PeerFault }[] {
+    return [...this.#dialers.keys()].flatMap((id) => {
+      const fault = this.#faults.of(id);
+      return fault === null ? [] : [{ id, fault }];
+    });
   }
 
   /** Milliseconds since the member was last heard from; Infinity if never. */
@@ -266,7 +289,8 @@ export class PeerLinks {
   }
 
   sendDiskState(to: string, state: DiskState): void {
-    if (this.isUp(to)) this.#enqueue(to, [encodeDiskState(state)]);
+    const dialer = this.#dialers.get(to);
+    if (dialer?.up) this.#enqueue(to, [encodeDiskState(state, dialer.peer?.level)]);
   }
 
   /** Writes the queued frames, with one system call for each member. */
@@ -331,6 +355,7 @@ export class PeerLinks {
       events: {
         onUp: (identity) => {
           this.#identities.set(identity.nodeId, identity);
+          this.#faults.forget(identity.nodeId);
           events.onUp(identity);
         },
         onDown: () => events.onDown(member.id, 'out'),
@@ -358,6 +383,10 @@ export class PeerLinks {
     const from = this.#acceptor.holderOf(key);
     const note = decodeLiveness(body);
     if (from === null || typeof note === 'string' || !events.isKnown(from)) return false;
+    if (note.waitsForDisk) {
+      this.#faults.noteBlocked(from.nodeId);
+      return true;
+    }
     this.#dialers.get(from.nodeId)?.noteLiveness(note.inScript);
     this.#liveness.received();
     events.onLiveness(from.nodeId, note.term);
@@ -421,7 +450,10 @@ export class PeerLinks {
           events.onSnapshotWanted(from, at),
         );
       case FrameKind.diskState:
-        return deliverDecoded(decodeDiskState(body), (state) => events.onDiskState(from, state));
+        return deliverDecoded(decodeDiskState(body), (state) => {
+          if (state.failure !== undefined) this.#faults.noteFailure(from, state.failure);
+          events.onDiskState(from, state);
+        });
       case FrameKind.subscribers:
         return deliverDecoded(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
       case FrameKind.clockProbe:

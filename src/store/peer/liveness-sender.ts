@@ -2,9 +2,10 @@
 // thread is busy. The leader sends them to all members, and a follower to the leader. The thread
 // starts once the node has a peer.
 
+import { DISK_HEALTH_LEVEL } from '../../base/feature-levels.js';
 import type { LivenessThread } from '../../platform/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
-import { encodeLiveness } from './liveness-codec.js';
+import { encodeDiskWait, encodeLiveness } from './liveness-codec.js';
 import type { PeerNet } from './peer-net.js';
 
 /**
@@ -37,6 +38,7 @@ export class LivenessSender {
   /** The term and recipients last passed to the thread. */
   #term = 0;
   #recipients: readonly PeerAddress[] = [];
+  #reportsDisk = false;
   /** Estimated bytes still in transit. */
   #backlogBytes = 0;
   #sentBytes = 0;
@@ -66,12 +68,16 @@ export class LivenessSender {
       .map(({ endpoint }) => endpoint);
     const isSame =
       to.length === this.#recipients.length && to.every((each, i) => each === this.#recipients[i]);
-    if (term === this.#term && isSame) return;
+    // An older member would take the report for a heartbeat.
+    const reportsDisk = dialers.every(({ peer }) => !peer || peer.level >= DISK_HEALTH_LEVEL);
+    if (term === this.#term && isSame && reportsDisk === this.#reportsDisk) return;
+    this.#reportsDisk = reportsDisk;
     this.#term = term;
     this.#recipients = to;
     this.#thread.order({
       frame: encodeLiveness(term),
       scriptFrame: encodeLiveness(term, true),
+      diskFrame: reportsDisk ? encodeDiskWait(term) : undefined,
       to,
     });
   }

@@ -4,7 +4,12 @@
 // not know the key yet.
 
 import { constantTimeEqual, hmac } from '../../platform/checksum.js';
-import type { LinkIdentity, MemberKeys } from '../../platform/member-keys.js';
+import {
+  type CertificateExpiry,
+  expiryOf,
+  type LinkIdentity,
+  type MemberKeys,
+} from '../../platform/member-keys.js';
 import type { LinkProof, MemberNet } from '../../platform/member-net.js';
 import type { Voucher } from '../raft/types.js';
 
@@ -29,6 +34,8 @@ export interface VerifiedCredentials {
   readonly vouchedBy: readonly string[];
   /** True if the peer knows a cluster secret or has a certificate from the configured CA. */
   readonly trusted: boolean;
+  /** True if the peer's certificate, or that of its CA, has expired. */
+  readonly hasExpired?: boolean | undefined;
 }
 
 /** A member key, as stored in the data directory. */
@@ -63,6 +70,7 @@ export class PeerNet {
   readonly listen: MemberNet['listen'];
   readonly connect: MemberNet['connect'];
   readonly startLiveness: MemberNet['startLiveness'];
+  certificateExpiry: CertificateExpiry | null;
   readonly #net: MemberNet;
   readonly #keys: MemberKeys;
   readonly #nodeId: string;
@@ -85,6 +93,7 @@ export class PeerNet {
     this.#nodeId = parts.nodeId;
     this.#knownVouchers = parts.known;
     this.#fingerprint = parts.keys.fingerprintOf(own.pem);
+    this.certificateExpiry = expiryOf({ key: own.pem, authorities: trust.authorities });
     this.#ownKey = own;
     this.#trust = trust;
     this.listen = this.#net.listen.bind(this.#net);
@@ -116,6 +125,7 @@ export class PeerNet {
   use(own: OwnKey, trust: OperatorTrust): void {
     this.#net.identify({ key: own.pem, authorities: trust.authorities });
     this.#fingerprint = this.#keys.fingerprintOf(own.pem);
+    this.certificateExpiry = expiryOf({ key: own.pem, authorities: trust.authorities });
     this.#ownKey = own;
     this.#trust = trust;
   }
@@ -167,6 +177,7 @@ export class PeerNet {
       key: link.key,
       vouchedBy: this.#verifyVoucherChain(greeting.nodeId, link.key, greeting.vouchers),
       trusted: link.certified || this.#trust.secrets.some(proves),
+      hasExpired: link.hasExpired,
     };
   }
 

@@ -134,9 +134,19 @@ export class RaftCore<B> {
     return this.#state.votesGranted;
   }
 
-  /** Why this node must stop and rejoin; empty if it is healthy. */
+  /** Why this node must stop; empty if it is healthy. */
   get fault(): string {
     return this.#state.fault;
+  }
+
+  /** True if the fault is that the leader lacks committed entries of this log. */
+  get hasDiverged(): boolean {
+    return this.#state.hasDiverged;
+  }
+
+  /** The last entry that is committed and durable on this node. */
+  get applicableIndex(): number {
+    return this.#state.applicableIndex;
   }
 
   /**

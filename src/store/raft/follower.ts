@@ -1,6 +1,7 @@
 // A follower's handlers for messages of the leader. An append is acknowledged only when its entries
 // are durable.
 
+import { contradictsCommitted, findDivergence, stopDiverged } from './divergence.js';
 import { startElection } from './election.js';
 import type {
   Append,
@@ -17,8 +18,13 @@ import type { Entry } from './types.js';
 export function onAppend<B>(state: RaftState<B>, message: Append<B>): void {
   onLeaderContact(state, message.from);
   if (state.pendingSnapshot !== null || !wellFormed(message)) return;
+  const divergedAt = findDivergence(state, message);
+  if (divergedAt !== null) {
+    stopDiverged(state, message.from, divergedAt);
+    return;
+  }
   if (message.prevIndex < state.commitIndex) {
-    // An old or repeated append. Committed entries always match the leader's.
+    // An old or repeated append.
     accept(state, state.commitIndex);
     return;
   }
@@ -27,11 +33,6 @@ export function onAppend<B>(state: RaftState<B>, message: Append<B>): void {
     return;
   }
   const at = firstNewPosition(state, message.entries);
-  const conflict = message.entries[at];
-  if (conflict !== undefined && conflict.index <= state.commitIndex) {
-    state.fail(`committed entry ${conflict.index} differs from the leader's`);
-    return;
-  }
   state.appendFrom(message, at);
   const last = message.prevIndex + message.entries.length;
   state.commitTo(Math.min(message.commitIndex, last));
@@ -66,11 +67,9 @@ export function onSnapshot<B>(state: RaftState<B>, message: MessageOf<B, 'snapsh
   // While a snapshot is being installed, nothing can be acknowledged.
   if (state.pendingSnapshot !== null || meta.index <= 0 || meta.term > message.term) return;
   const known = state.log.termAt(meta.index);
-  if (meta.index <= state.commitIndex) {
-    if (known >= 0 && known !== meta.term) {
-      state.fail(`snapshot at ${meta.index} has term ${meta.term}, the log ${known}`);
-      return;
-    }
+  if (contradictsCommitted(state, meta.index, meta.term)) {
+    stopDiverged(state, message.from, meta.index);
+  } else if (meta.index <= state.commitIndex) {
     accept(state, state.commitIndex);
   } else if (known === meta.term) {
     // The log contains the snapshot, whose entries are committed.
@@ -90,7 +89,11 @@ export function onTimeoutNow<B>(state: RaftState<B>, message: TimeoutNow): void 
 
 export function onReadIndexResponse<B>(state: RaftState<B>, message: ReadIndexResponse): void {
   const { id, index } = message;
-  for (const read of state.forwardedReads.take(id)) state.answerRead(state.id, read, index);
+  const reads = state.forwardedReads.take(id);
+  // A read index covers everything that was committed before the request.
+  const isStale = reads.length > 0 && index >= 0 && index < state.storedCommitIndex;
+  for (const read of reads) state.answerRead(state.id, read, isStale ? -1 : index);
+  if (isStale) stopDiverged(state, message.from, state.storedCommitIndex);
 }
 
 export function refuseReadIndex<B>(state: RaftState<B>, message: ReadIndexRequest): void {

@@ -50,8 +50,8 @@ export interface Ready<B> {
   /** Peers that need the driver's newest snapshot. core.snapshotSent reports the end of each. */
   readonly sendSnapshotTo: readonly string[];
   /**
-   * Empty, or why this node must stop now and rejoin as a learner: its log lacks or contradicts
-   * entries that it had acknowledged.
+   * Empty, or why this node must stop now: its log lacks entries that it had acknowledged, or the
+   * leader's log does (core.hasDiverged).
    */
   readonly fault: string;
 }

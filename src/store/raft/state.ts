@@ -51,6 +51,11 @@ export class RaftState<B> {
   /** A received snapshot that the driver is installing. The log already starts after it. */
   pendingSnapshot: SnapshotMeta | null = null;
   fault = '';
+  /** The fault is the leader's: it lacks committed entries of this log (divergence.ts). */
+  hasDiverged = false;
+  /** The commit index before this start. It is only evidence: the leader decides what to apply. */
+  readonly storedCommitIndex: number;
+  readonly isSameBody: (a: B, b: B) => boolean;
   /**
    * The state machine's data differs from the majority's. Until it is replaced by another member's
    * snapshot, the node follows the leader without voting or acknowledging.
@@ -116,6 +121,8 @@ export class RaftState<B> {
     this.term = boot.hardState.term;
     this.vote = boot.hardState.vote;
     this.commitIndex = base.index;
+    this.storedCommitIndex = Math.max(base.index, boot.storedCommitIndex ?? 0);
+    this.isSameBody = boot.isSameBody ?? (() => true);
     this.appliedIndex = base.index;
     this.snapshotIndex = boot.snapshot.index;
     this.lease = new ReadLease(config.lease ?? null);

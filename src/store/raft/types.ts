@@ -137,6 +137,10 @@ export interface RaftConfig {
 
 /** The state that the driver read from disk. */
 export interface BootState<B> {
+  /** The entries up to this index were committed before this start; see divergence.ts. */
+  readonly storedCommitIndex?: number;
+  /** Compares two entries that have the same index and term; see divergence.ts. */
+  readonly isSameBody?: (a: B, b: B) => boolean;
   /** The term is at least that of the last entry. */
   readonly hardState: HardState;
   /** Base of the log. Without a snapshot, index 0 and the initial membership. */

@@ -12,13 +12,17 @@ import type { PeerNet } from '../peer/peer-net.js';
 import type { Roster } from '../raft/types.js';
 import type { Config } from '../settings/load.js';
 import type { DiskSpace } from '../storage/disk-space.js';
+import { SEAL_FILE } from '../storage/stable-seal.js';
 import type { OpenedMember } from './boot/open-member.js';
 import type { SettledMembers } from './boot/settle-members.js';
 import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './boot/start-core.js';
 import { Capacities } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
+import { DirectoryWatch } from './directory-watch.js';
+import { DiskHandover } from './disk-handover.js';
 import { DiskMonitor } from './disk-monitor.js';
-import { NODE_LAGGING, QUARANTINED } from './errors.js';
+import { DIRECTORY_DELETED, NODE_LAGGING, QUARANTINED } from './errors.js';
+import { FlushLatency } from './flush-latency.js';
 import type { GroupContext } from './group-context.js';
 import { LagMonitor } from './lag-monitor.js';
 import { Administration } from './membership/administration.js';
@@ -84,6 +88,7 @@ export interface AssemblyOptions {
 }
 
 type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
+type DiskParts = Pick<GroupParts, 'diskMonitor' | 'diskHandover' | 'directory'>;
 type DataPathParts = Pick<
   GroupParts,
   | 'clocks'
@@ -94,7 +99,7 @@ type DataPathParts = Pick<
   | 'applier'
   | 'backpressure'
   | 'integrity'
-  | 'diskMonitor'
+  | keyof DiskParts
   | 'time'
   | 'staleness'
   | 'subscribers'
@@ -154,6 +159,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
     ...snapshots,
     values: makeValueMaintenance(options, context, dataPath, snapshots.transfer),
     stable: opened.stable,
+    fence: options.fence,
     onTurnStart: options.onTurnStart,
     onTurnEnd: options.onTurnEnd,
     onGap: options.onGap,
@@ -181,8 +187,8 @@ function makeReadWritePath(
   time: ClusterTime,
   maker: EntryMaker,
 ): DataPathParts {
-  const { config, opened } = options;
-  const { stable, space } = opened;
+  const { opened } = options;
+  const { stable } = opened;
   const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
   const origin = originName(nodeId, opened.uuid);
   const clocks = new VoterClocks({ core, links, clock, time, machine, logger });
@@ -225,17 +231,40 @@ function makeReadWritePath(
     applier: new Applier(core, machine, opened.entryApplier, writes.proposals, clock),
     backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
     integrity: new Integrity({ ...context, onQuarantine }),
-    diskMonitor: new DiskMonitor({
-      core,
-      logger,
-      space,
-      lacksValues: () => machine.keyspace.externalValues.dropped > 0,
-      flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
-      stallTicks: electionTicksOf(config),
-      isUp: (id) => links.isUp(id),
-      tellPeer: (to, state) => links.sendDiskState(to, state),
-    }),
+    ...makeDiskParts(options, context, { durable, writes, reads }),
   };
+}
+
+function makeDiskParts(
+  { config, opened, fence, onGap }: AssemblyOptions,
+  context: GroupContext,
+  { durable, writes, reads }: Pick<GroupParts, 'durable' | 'writes' | 'reads'>,
+): DiskParts {
+  const { core, machine, store, links, logger, schedule } = context;
+  const directory = new DirectoryWatch({
+    ...context,
+    sealPath: `${config.raftDataDir}/${SEAL_FILE}`,
+    onDeleted: () => {
+      writes.proposals.failAll();
+      reads.failAll(DIRECTORY_DELETED);
+      onGap();
+      schedule();
+    },
+  });
+  const diskMonitor = new DiskMonitor({
+    core,
+    logger,
+    space: opened.space,
+    latency: new FlushLatency(store, tickMsOf(config)),
+    lacksValues: () => machine.keyspace.externalValues.dropped > 0,
+    isDeleted: () => directory.isDeleted,
+    isFenced: () => fence.isUp,
+    flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
+    stallTicks: electionTicksOf(config),
+    isUp: (id) => links.isUp(id),
+    tellPeer: (to, state) => links.sendDiskState(to, state),
+  });
+  return { directory, diskMonitor, diskHandover: new DiskHandover(context, diskMonitor) };
 }
 
 function makeAdministration(
@@ -256,6 +285,7 @@ function makeAdministration(
     capacities,
     changes,
     isHealthy,
+    hasDiskHandicap: () => diskMonitor.handicap !== null,
     time,
     reset,
     replaceKey: options.replaceKey,
@@ -343,7 +373,7 @@ function makeSnapshots(
   { config, limits, opened, peerCheck, profile, timelines, onGap }: AssemblyOptions,
   context: GroupContext,
   { members, capacities }: MembershipParts,
-  { reads, writes, integrity, applier, lag, durable, time }: DataPathParts,
+  { reads, writes, integrity, applier, lag, durable, time, directory }: DataPathParts,
 ): SnapshotParts {
   const { clock, machine, store, links } = context;
   const entriesKept = config.raftSnapshotThreshold;
@@ -357,6 +387,7 @@ function makeSnapshots(
   const due = new SnapshotSchedule(policy, clock, machine, store, capacities, opened.snapshotMark);
   const own = new OwnSnapshots({
     ...shared,
+    directory,
     space: opened.space,
     applier,
     lag,

@@ -1,14 +1,14 @@
-// Handles full and stalled disks. A disk is stalled if a flush makes no progress for an election
+// Tracks the disks of all members. A disk is stalled if a flush makes no progress for an election
 // timeout, or a write is waiting for space. A stalled node does not campaign, and resigns if it
-// leads. A node refuses writes that add data if its own disk or the leader's is full, or if no
-// quorum has space. Time is counted in ticks, so a paused process does not mistake its pause for a
-// stall.
+// leads. Writes that add data are refused only if no quorum of connected, working voters has space.
+// Time is counted in ticks, so a paused process does not mistake its pause for a stall.
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
-import type { DiskState } from '../peer/disk-codec.js';
+import type { DiskFailure, DiskState } from '../peer/disk-codec.js';
 import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
+import type { FlushLatency } from './flush-latency.js';
 import type { DiskStatus } from './group.js';
 
 export interface DiskMonitorParts {
@@ -16,6 +16,11 @@ export interface DiskMonitorParts {
   readonly space: { readonly full: boolean; readonly blocked: boolean };
   /** True while mail bodies are missing for lack of space, so that this node should not lead. */
   readonly lacksValues?: () => boolean;
+  /** True once the data directory has been deleted. */
+  readonly isDeleted: () => boolean;
+  /** A fenced node stores nothing, so its peers must not count on its disk. */
+  readonly isFenced: () => boolean;
+  readonly latency: Pick<FlushLatency, 'tick' | 'recentMs' | 'sustainedMs'>;
   /** Changes when a flush ends or makes progress; null while none is under way. */
   readonly flush: () => number | null;
   /** A flush is stalled after this many ticks without progress. */
@@ -25,15 +30,27 @@ export interface DiskMonitorParts {
   readonly logger: Logger;
 }
 
+/** How this member's disk is worse than those of a quorum. */
+export type DiskHandicap = 'slow' | 'short of space';
+
+/** A disk is slow if its flushes take this long, and this many times as long as a quorum's. */
+const SLOW_MS_MIN = 30;
+const SLOW_FACTOR = 4;
+const HEALTHY: DiskState = { full: false, stalled: false, low: false };
+
+const isFull = ({ full }: DiskState): boolean => full;
+const isLowOrFull = ({ low, full }: DiskState): boolean => low || full;
+
 export class DiskMonitor {
   readonly #parts: DiskMonitorParts;
   readonly #peerDisks = new Map<string, DiskState>();
-  #ownDisk: DiskState = { full: false, stalled: false, low: false };
+  #ownDisk: DiskState = { ...HEALTHY, flushMs: 0 };
   /** The last value of `parts.flush()`; null while no flush is running. */
   #flushProgress: number | null = null;
   #ticksWithoutProgress = 0;
   #groupFull = false;
   #groupLow = false;
+  #wasFenced = false;
   /** Whether this node reports its disk as low; see DiskState. */
   isLow: () => boolean = () => false;
   /** Number of stalls since start-up. */
@@ -48,14 +65,45 @@ export class DiskMonitor {
     return this.#groupFull;
   }
 
-  /** True if a voter's disk is low or full. A stalled or disconnected voter does not count. */
+  /** True if every quorum of connected, working voters has a disk that is low or full. */
   get groupLow(): boolean {
     return this.#groupLow;
   }
 
   status(freeBytes: number): DiskStatus {
-    const { full, stalled } = this.#ownDisk;
-    return { full, stalled, freeBytes, stalls: this.stalls, refusing: this.groupFull };
+    const { full, stalled, low, flushMs = 0 } = this.#ownDisk;
+    return {
+      full,
+      stalled,
+      low,
+      freeBytes,
+      stalls: this.stalls,
+      refusing: this.groupFull,
+      slowFlushMs: this.#isSlow ? flushMs : 0,
+      deleted: this.#parts.isDeleted(),
+    };
+  }
+
+  /** Null unless a quorum of the other voters has better disks. */
+  get handicap(): DiskHandicap | null {
+    if (isLowOrFull(this.#ownDisk) && this.#isQuorum(this.betterVoters('short of space'))) {
+      return 'short of space';
+    }
+    return this.#isSlow ? 'slow' : null;
+  }
+
+  /** The other connected voters whose disks work, and do not have this handicap. */
+  betterVoters(handicap: DiskHandicap): string[] {
+    const { core, latency } = this.#parts;
+    return this.#workingVoters((disk) => {
+      if (handicap === 'short of space') return !isLowOrFull(disk);
+      return disk.flushMs !== undefined && SLOW_FACTOR * disk.flushMs <= latency.sustainedMs;
+    }).filter((id) => id !== core.id);
+  }
+
+  /** Tells the peers why this node is about to exit, so that `doctor` can name the cause. */
+  announceFailure(failure: DiskFailure): void {
+    this.#broadcast({ ...this.#ownDisk, stalled: true, failure });
   }
 
   get own(): DiskState {
@@ -63,19 +111,24 @@ export class DiskMonitor {
   }
 
   tick(ticks: number): void {
-    const { space, core } = this.#parts;
-    const stalled = this.#needsSpace || this.#trackFlushStall(ticks);
+    const { space, core, latency, flush, isDeleted, isFenced } = this.#parts;
+    latency.tick(ticks, flush() !== null);
+    const stalled = isDeleted() || this.#needsSpace || this.#trackFlushStall(ticks);
     const { full } = space;
     const low = this.isLow();
+    const flushMs = latency.recentMs;
     const own = this.#ownDisk;
-    if (full !== own.full || stalled !== own.stalled || low !== own.low) {
-      this.#setOwnDisk({ full, stalled, low });
+    const hasChanged =
+      full !== own.full || stalled !== own.stalled || low !== own.low || flushMs !== own.flushMs;
+    if (hasChanged || isFenced() !== this.#wasFenced) {
+      this.#wasFenced = isFenced();
+      this.#setOwnDisk({ full, stalled, low, flushMs });
     }
-    this.#groupLow = core.membership.voters.some((id) => this.#needsRelief(id));
+    this.#groupLow = this.#lacksQuorumWithout(isLowOrFull);
     if (stalled && core.role === 'leader' && this.othersCanLead() && core.resign()) {
       this.#parts.logger.warn('Leadership given up: the disk is stalled');
     }
-    this.#updateGroupFull();
+    this.#groupFull = this.#lacksQuorumWithout(isFull);
   }
 
   /** Starts timing a new flush now, instead of at the next tick, which may be far away. */
@@ -85,11 +138,11 @@ export class DiskMonitor {
 
   onPeer(from: string, state: DiskState): void {
     this.#peerDisks.set(from, state);
-    this.#updateGroupFull();
+    this.#groupFull = this.#lacksQuorumWithout(isFull);
   }
 
   onLinkUp(to: string): void {
-    this.#parts.tellPeer(to, this.#ownDisk);
+    this.#parts.tellPeer(to, this.#report);
   }
 
   /** Forgets the disk state of a disconnected peer. */
@@ -114,51 +167,59 @@ export class DiskMonitor {
 
   /** True if the other connected voters with working disks form a quorum. */
   othersCanLead(): boolean {
-    const { core, isUp } = this.#parts;
-    const { voters } = core.membership;
-    const isHealthy = (id: string): boolean =>
-      id !== core.id && isUp(id) && this.#peerDisks.get(id)?.stalled !== true;
-    return voters.filter(isHealthy).length * 2 > voters.length;
+    const { core } = this.#parts;
+    return this.#isQuorum(this.#workingVoters(() => true).filter((id) => id !== core.id));
   }
 
   #setOwnDisk(own: DiskState): void {
-    const { core, logger, tellPeer } = this.#parts;
+    const { core, logger, isDeleted } = this.#parts;
     if (own.stalled && !this.#ownDisk.stalled) {
       this.stalls++;
       const why = this.#needsSpace ? 'a write is waiting for disk space' : 'a flush is hanging';
-      logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
+      if (!isDeleted())
+        logger.warn('Disk is stalled: this node cannot vote, lead or acknowledge', { why });
     } else if (this.#ownDisk.stalled && !own.stalled) {
       logger.info('Disk is no longer stalled');
     }
     this.#ownDisk = own;
     core.stalled = own.stalled;
-    for (const id of allMembers(core.membership)) if (id !== core.id) tellPeer(id, own);
+    this.#broadcast(this.#report);
   }
 
-  #updateGroupFull(): void {
-    const { core } = this.#parts;
-    if (!this.#ownDisk.full && this.#peerDisks.size === 0) {
-      this.#groupFull = false;
-      return;
-    }
-    const { voters } = core.membership;
-    let withRoom = 0;
-    for (const id of voters) if (!this.#isFull(id)) withRoom++;
-    // A node that is joining does not know the voters yet.
-    const noMajority = voters.length > 0 && withRoom * 2 <= voters.length;
-    this.#groupFull = this.#ownDisk.full || noMajority || this.#isFull(core.leader);
+  get #report(): DiskState {
+    return this.#wasFenced ? { ...this.#ownDisk, stalled: true } : this.#ownDisk;
   }
 
-  #needsRelief(id: string): boolean {
-    const disk = this.#diskOf(id);
-    return disk !== undefined && !disk.stalled && (disk.low || disk.full);
+  #broadcast(state: DiskState): void {
+    const { core, tellPeer } = this.#parts;
+    for (const id of allMembers(core.membership)) if (id !== core.id) tellPeer(id, state);
   }
 
-  #isFull(id: string): boolean {
-    return this.#diskOf(id)?.full ?? false;
+  get #isSlow(): boolean {
+    return (
+      this.#parts.latency.sustainedMs >= SLOW_MS_MIN && this.#isQuorum(this.betterVoters('slow'))
+    );
   }
 
-  #diskOf(id: string): DiskState | undefined {
-    return id === this.#parts.core.id ? this.#ownDisk : this.#peerDisks.get(id);
+  /** True if some voters are short of space, and the others that work are not a quorum. */
+  #lacksQuorumWithout(isShort: (disk: DiskState) => boolean): boolean {
+    if (!this.#parts.core.membership.voters.some((id) => isShort(this.#diskOf(id)))) return false;
+    return !this.#isQuorum(this.#workingVoters((disk) => !isShort(disk)));
+  }
+
+  #workingVoters(qualifies: (disk: DiskState) => boolean): string[] {
+    const { core, isUp } = this.#parts;
+    return core.membership.voters.filter((id) => {
+      const disk = this.#diskOf(id);
+      return (id === core.id || isUp(id)) && !disk.stalled && qualifies(disk);
+    });
+  }
+
+  #isQuorum(voters: readonly string[]): boolean {
+    return 2 * voters.length > this.#parts.core.membership.voters.length;
+  }
+
+  #diskOf(id: string): DiskState {
+    return id === this.#parts.core.id ? this.#ownDisk : (this.#peerDisks.get(id) ?? HEALTHY);
   }
 }

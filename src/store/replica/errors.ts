@@ -57,6 +57,14 @@ export const DISK_FULL = new ErrorReply(
 export const DISK_BLOCKED = new ErrorReply(
   'MISCONF The disk of this node has no room left at all; the command was not executed',
 );
+/** Client libraries recognize the beginning, and fail over to another node. */
+export const DIRECTORY_DELETED = new ErrorReply(
+  'MISCONF The disk of this node has lost its data directory; the command was not executed',
+);
+export const DIVERGED = new ErrorReply(
+  'CLUSTERDOWN This node is fenced, because it has committed writes that the leader lacks; the ' +
+    'command was not executed. Connect to another node',
+);
 export const UNKNOWN_OUTCOME = new ErrorReply(
   'UNKNOWN outcome: the cluster did not answer in time; the write may or may not have been executed',
 );

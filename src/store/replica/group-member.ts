@@ -4,11 +4,12 @@
 import { OperationalError } from '../../base/errors.js';
 import { MissingValueError } from '../../base/value-storage.js';
 import type { Logger } from '../../observe/logger.js';
-import { isDiskFull } from '../../platform/disk-fault.js';
+import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { listenOrExplain } from '../../platform/listen.js';
 import type { Platform } from '../../platform/platform.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import type { Catalogue } from '../commands/catalogue.js';
+import type { DiskFailure } from '../peer/disk-codec.js';
 import type { MemberIdentity, MemberProfile } from '../peer/handshake.js';
 import { PeerLinks } from '../peer/links.js';
 import { PeerNet } from '../peer/peer-net.js';
@@ -88,6 +89,12 @@ function bootstrapsAlone(
 ): boolean {
   const isEmpty = entries.length === 0 && snapshot === null;
   return isEmpty && settled?.members.length === 1 && !settled.joining;
+}
+
+function diskFailureOf(error: OperationalError): DiskFailure {
+  if (error instanceof DiskError && error.errno === 'ENOENT') return 'directory-deleted';
+  // LevelDB reports system errors only as text.
+  return /EROFS|Read-only file system/.test(error.message) ? 'disk-read-only' : 'disk-error';
 }
 
 export class GroupMember {
@@ -309,7 +316,8 @@ export class GroupMember {
     if (this.#openedMember === null) return;
     const { store, stable, valueFile } = this.#openedMember;
     const closed = this.#closeStore(store).then(() => true);
-    if (!(await Promise.race([closed, this.#outOfDiskSpace]))) await store.abandon();
+    if (await Promise.race([closed, this.#outOfDiskSpace])) await this.#markCleanShutdown();
+    else await store.abandon();
     await valueFile.close();
     await stable.close();
   }
@@ -322,7 +330,21 @@ export class GroupMember {
       await parts.own.close();
       await parts.base.idle();
     }
+    // Entries may be waiting for a save of the term.
+    await this.#openedMember!.stable.load();
     await store.close();
+  }
+
+  /** Records where the synced log ends, so that the next start can tell whether it is complete. */
+  async #markCleanShutdown(): Promise<void> {
+    const { store, stable, uuid, storedCommitIndex } = this.#openedMember!;
+    const { parts } = this;
+    if (parts !== null && (parts.durable.oldest !== null || parts.directory.isDeleted)) return;
+    const { lastIndex } = store;
+    const commitIndex = Math.max(storedCommitIndex, parts?.core.applicableIndex ?? 0);
+    await stable.saveShutdown(uuid, { lastIndex, commitIndex }).catch((error: unknown) => {
+      this.#options.logger.warn('Failed to record the clean shutdown', { error: String(error) });
+    });
   }
 
   /** Fails writes that are waiting for disk space, because they would block the shutdown. */
@@ -433,7 +455,9 @@ export class GroupMember {
         ];
         Promise.all(saved).catch(fatal);
       },
-      reset: (reason) => restart({ reason, kind: 'forget' }),
+      // A diverged node is still a member, so the leader adds it again without an operator.
+      reset: (reason) =>
+        restart({ reason, kind: this.#fence.cause === 'diverged' ? 'rejoin' : 'forget' }),
       reload: (reason) => restart({ reason, kind: 'reload' }),
       replaceKey: config.raftTlsKeyFile === '' ? () => this.#replaceKey() : null,
       fatal,
@@ -454,6 +478,10 @@ export class GroupMember {
     } else if (!this.#waitsForDiskSpace && isDiskFull(error)) {
       logger.warn('The disk is full: stopping without the last writes', { path: error.path });
     } else {
+      if (error instanceof OperationalError && error.code === 'E_DISK') {
+        this.parts?.diskMonitor.announceFailure(diskFailureOf(error));
+        this.#links?.flush();
+      }
       fatal(error);
     }
   }

@@ -2,11 +2,13 @@
 // order, and never synchronously.
 
 import type { MemoryLimits } from '../../base/log-entry.js';
+import type { CertificateExpiry } from '../../platform/member-keys.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
 import type { Machine } from '../machine/machine.js';
 import type { WriteBytes } from '../machine/payload.js';
 import type { AdminOutcome } from '../peer/admin-codec.js';
 import type { MemberProfile } from '../peer/handshake.js';
+import type { PeerFault } from '../peer/peer-faults.js';
 import type { RefusalCounts } from '../peer/refusals.js';
 import type { CountedSubscription } from '../peer/subscribers-codec.js';
 import type { LeaseStatus } from '../raft/types.js';
@@ -106,6 +108,14 @@ export interface GroupStatus {
   /** Comparison of the members' data at checkpoints. */
   readonly integrity: IntegrityStatus;
   readonly disk: DiskStatus;
+  /** Missing while the node loads its data. */
+  readonly links?: MemberLinkStatus;
+}
+
+export interface MemberLinkStatus {
+  readonly unreachable: readonly string[];
+  readonly faults: readonly { readonly id: string; readonly fault: PeerFault }[];
+  readonly certificateExpiry: CertificateExpiry | null;
 }
 
 /** Write latency by stage. */
@@ -143,6 +153,12 @@ export interface DiskStatus {
   readonly full: boolean;
   /** This node cannot make anything durable now. */
   readonly stalled: boolean;
+  /** More data would leave this node no room for a snapshot. */
+  readonly low?: boolean;
+  /** The duration of a flush if it is far above that of a quorum; otherwise 0. */
+  readonly slowFlushMs?: number;
+  /** The data directory was deleted while this node was running. */
+  readonly deleted?: boolean;
   /** Number of stalls since start-up. */
   readonly stalls: number;
   /** This node refuses writes that need disk space. */
@@ -238,7 +254,7 @@ export interface GroupRequests {
   refusal(): ErrorReply | null;
   /** The error for commands that need disk space; null if there is enough. */
   readonly growthRefusal: ErrorReply | null;
-  /** True if more data would leave a working voter without room for a snapshot. */
+  /** True if more data would leave no quorum with room for a snapshot. */
   readonly isDiskLow: boolean;
   /** The error for a local read beyond `read_max_staleness`; `waits` while that is unknown. */
   readonly staleRefusal: ErrorReply | 'waits' | null;

@@ -62,7 +62,7 @@ export class PeerPort implements LinkEvents {
 
   onMessage(message: PeerMessage): void {
     const { running } = this;
-    if (running === null || running.capacities.outgrown) return;
+    if (running === null || running.capacities.outgrown || running.directory.isDeleted) return;
     const { timelines, fence } = this.#parts;
     // A fenced node must not help the other lost members to form a quorum.
     if (fence.isUp) return;
@@ -82,7 +82,7 @@ export class PeerPort implements LinkEvents {
 
   onProposal(from: string, proposal: ForwardedBatch): void {
     // A fenced sole voter could still commit the writes of its read replicas.
-    if (this.#parts.fence.isUp) return;
+    if (this.#mustKeepFiles) return;
     this.running?.writes.onProposal(from, proposal);
     this.running?.replica.schedule();
   }
@@ -139,7 +139,7 @@ export class PeerPort implements LinkEvents {
   }
 
   onBulkFrame(link: AcceptedLink, kind: number, body: Buffer): void {
-    if (this.running?.capacities.outgrown) link.close();
+    if (this.running?.capacities.outgrown || this.#mustKeepFiles) link.close();
     else this.running?.transfer.receiver.onFrame(link, kind, body);
   }
 
@@ -204,7 +204,7 @@ export class PeerPort implements LinkEvents {
   checkHello(hello: Hello): HandshakeRefusal | null {
     const { running } = this;
     const mayLeave = hello.trusted || !this.#parts.requiresCredentials();
-    if (hello.kind === 'join' && !mayLeave) return untrusted(hello.nodeId, this.#parts.nodeId);
+    if (hello.kind === 'join' && !mayLeave) return untrusted(hello, this.#parts.nodeId);
     // An older leader would make this node a voter.
     if (hello.kind === 'join' && this.#parts.isReplica && hello.level < ZONES_LEVEL) {
       return refusalOf(needsUpgrade('the role replica'));
@@ -240,6 +240,11 @@ export class PeerPort implements LinkEvents {
     const { peerCheck, fence } = this.#parts;
     const isAuthentic = hello.trusted || peerCheck.hasKey(hello.nodeId, hello.key);
     return isAuthentic && !fence.isUp && asksToWipe(hello, members.identity());
+  }
+
+  /** True if neither writes nor a snapshot may change this node's data. */
+  get #mustKeepFiles(): boolean {
+    return this.#parts.fence.isUp || this.running?.directory.isDeleted === true;
   }
 
   #applyJoinAnswer({ refusal, leave }: JoinAnswer): HandshakeRefusal | null {

@@ -15,11 +15,14 @@ import type { RoleChange } from '../raft/types.js';
 import type { StableStore } from '../storage/stable-store.js';
 import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
+import type { DirectoryWatch } from './directory-watch.js';
+import type { DiskHandover } from './disk-handover.js';
 import type { DiskMonitor } from './disk-monitor.js';
 import { lostLogError } from './errors.js';
 import type { GroupContext } from './group-context.js';
 import type { LagMonitor } from './lag-monitor.js';
 import type { Administration } from './membership/administration.js';
+import type { Fence } from './membership/fence.js';
 import type { Formation } from './membership/formation.js';
 import type { LeaderChanges } from './membership/leader-changes.js';
 import type { Members } from './membership/members.js';
@@ -64,6 +67,9 @@ export interface ReplicaParts extends GroupContext {
   readonly applier: Applier;
   readonly backpressure: ApplyBackpressure;
   readonly diskMonitor: DiskMonitor;
+  readonly diskHandover: DiskHandover;
+  readonly directory: DirectoryWatch;
+  readonly fence: Fence;
   readonly lag: LagMonitor;
   readonly staleness: Staleness;
   readonly integrity: Integrity;
@@ -235,7 +241,7 @@ export class Replica {
   #processReady(): void {
     this.updateLeaseClock();
     for (let ready = this.#core.takeReady(); ready !== null; ready = this.#core.takeReady()) {
-      if (ready.fault !== '') throw lostLogError(ready.fault, this.#parts.nodeId);
+      if (ready.fault !== '') this.#onFault(ready.fault);
       if (ready.change !== null) this.#onRoleChange(ready.change);
       for (const message of ready.messages) this.#parts.backpressure.send(message);
       this.#makeDurable(ready);
@@ -247,6 +253,14 @@ export class Replica {
       for (const peer of ready.sendSnapshotTo) void this.#parts.served.sendTo(peer);
       if (ready.snapshot !== null) this.#transfer.install(ready.snapshot);
     }
+  }
+
+  #onFault(fault: string): void {
+    const { store, fence, nodeId } = this.#parts;
+    // Without a sync for each write, a quorum may lose entries in a power failure. The operator has
+    // accepted that, so this node rejoins by itself.
+    if (!this.#core.hasDiverged || store.fsync !== 'every') throw lostLogError(fault, nodeId);
+    fence.raise('diverged', fault);
   }
 
   #onRoleChange(change: RoleChange): void {
@@ -308,8 +322,14 @@ export class Replica {
     if (applied === before) return;
     this.#writes.applied(applied);
     this.#reads.applied(applied);
-    own.takeIfDue();
+    this.#snapshotIfDue();
     this.schedule();
+  }
+
+  /** A snapshot would crash a node without a directory, and change the files of a diverged one. */
+  #snapshotIfDue(): void {
+    const { directory, fence, own } = this.#parts;
+    if (!directory.isDeleted && fence.cause !== 'diverged') own.takeIfDue();
   }
 
   /** True if nothing is in progress that relies on frequent polls or turns. */
@@ -353,7 +373,7 @@ export class Replica {
     this.#reads.poll(this.#awakeMs, before);
     this.#parts.staleness.poll(now);
     this.#writes.poll(this.#awakeMs, before, this.leaderless);
-    own.takeIfDue();
+    this.#snapshotIfDue();
     own.trimMemory();
     if (this.#members.poll()) {
       this.#writes.proposals.failAll();
@@ -367,6 +387,8 @@ export class Replica {
     administration.poll();
     this.#parts.ownCluster.poll();
     this.#parts.values.poll();
+    this.#parts.diskHandover.poll(now);
+    this.#parts.directory.poll(now);
     this.schedule();
   }
 

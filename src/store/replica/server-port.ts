@@ -9,8 +9,10 @@ import type { GroupParts } from './assemble.js';
 import {
   BUSY,
   CLUSTER_DOWN,
+  DIRECTORY_DELETED,
   DISK_BLOCKED,
   DISK_FULL,
+  DIVERGED,
   NODE_LAGGING,
   QUARANTINED,
   REMOVED,
@@ -139,6 +141,7 @@ export class ServerPort implements Group {
 
   get quarantine(): ErrorReply | null {
     const { integrity, ownCluster, capacities } = this.#parts;
+    if (this.#parts.fence.cause === 'diverged') return DIVERGED;
     if (capacities.outgrown) return REPLICA_TOO_SMALL;
     if (this.machine.keyspace.externalValues.dropped > 0) return VALUES_DROPPED;
     return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
@@ -158,7 +161,7 @@ export class ServerPort implements Group {
   }
 
   read(read: PendingRead): void {
-    const refusal = this.#members.gone ? REMOVED : this.#parts.lag.behind ? NODE_LAGGING : null;
+    const refusal = this.#readRefusal;
     if (refusal !== null) {
       this.#parts.clock.endOfTurn(() => {
         read.onFailed(refusal);
@@ -170,9 +173,16 @@ export class ServerPort implements Group {
     this.#replica.schedule();
   }
 
+  get #readRefusal(): ErrorReply | null {
+    if (this.#members.gone) return REMOVED;
+    if (this.#parts.directory.isDeleted && !this.leads) return DIRECTORY_DELETED;
+    return this.#parts.lag.behind ? NODE_LAGGING : null;
+  }
+
   refusal(): ErrorReply | null {
     if (this.#stopping) return SHUTTING_DOWN;
     if (this.quarantine !== null) return this.quarantine;
+    if (this.#parts.directory.isDeleted) return DIRECTORY_DELETED;
     if (this.#parts.space.blocked) return DISK_BLOCKED;
     if (this.#members.gone) return REMOVED;
     if (this.#parts.lag.behind) return NODE_LAGGING;
@@ -210,6 +220,11 @@ export class ServerPort implements Group {
       refusedBy: members.refusedBy,
       integrity: integrity.status(),
       disk: diskMonitor.status(space.freeBytes),
+      links: {
+        unreachable: links.unreachable,
+        faults: links.faults,
+        certificateExpiry: this.#parts.net.certificateExpiry,
+      },
     };
   }
 

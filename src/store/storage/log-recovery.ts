@@ -5,6 +5,7 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { FAIL_AT_ONCE } from './disk-space.js';
 import { findForeignData, installStagedLog } from './foreign-data.js';
 import {
   createSegmentFile,
@@ -27,7 +28,7 @@ import {
 } from './manifest.js';
 import { isWithoutRecords, readLog, type StreamedLog, type TornWrite } from './read-log.js';
 import { segmentHeader } from './segment.js';
-import { missingFile, unlistedSegment } from './storage-errors.js';
+import { missingFile, truncatedLog, unlistedSegment } from './storage-errors.js';
 
 /** All of its records are durable. */
 export interface RecoveredLog extends StreamedLog {
@@ -44,9 +45,9 @@ export interface RecoveredLog extends StreamedLog {
  * anything else.
  */
 export async function openLogStore(options: LogStoreOptions): Promise<RecoveredLog> {
-  const { disk, directory } = options;
+  const { disk, directory, space = FAIL_AT_ONCE } = options;
   await disk.makeDirectory(directory);
-  const lock = await disk.lock(`${directory}/helios.lock`);
+  const lock = await space.retry(() => disk.lock(`${directory}/helios.lock`));
   try {
     await installStagedLog(disk, directory);
     const foreign = await findForeignData(disk, directory, options.used ?? false);
@@ -125,6 +126,11 @@ async function recoverLog(
     options.tailBytes,
   );
   await refuseUnlisted(options, aof, manifest);
+  const { expectedLastIndex = lastIndex } = options;
+  // A truncated file can also make the log longer, by reviving entries that were overwritten.
+  if (lastIndex !== expectedLastIndex) {
+    throw truncatedLog(options.directory, lastIndex, expectedLastIndex);
+  }
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);

@@ -31,6 +31,8 @@ export interface LogStoreOptions {
   readonly owner: string;
   /** This node already had data here; default false. */
   readonly used?: boolean;
+  /** Where the log ended at a clean shutdown. A log that ends elsewhere is damaged. */
+  readonly expectedLastIndex?: number | undefined;
   readonly fsync: FsyncPolicy;
   /** A new segment begins when the current one exceeds this size. Default SEGMENT_BYTES_MAX. */
   readonly segmentBytesMax?: number;
@@ -182,6 +184,16 @@ export class LogStore {
     return this.#progressCount + this.#writer.pieces;
   }
 
+  /** Number of completed flushes. Each step of a multi-step write counts as one. */
+  get flushes(): number {
+    return this.#writer.flushes + this.steps;
+  }
+
+  /** Total time for which writes have blocked the main thread. */
+  get blockedMs(): number {
+    return this.#writer.blockedMs;
+  }
+
   get fsyncMicros(): LatencySummary {
     return this.#writer.fsyncMicros;
   }
@@ -285,6 +297,12 @@ export class LogStore {
         await this.#options.disk.remove(`${this.#directory}/${incrName(seq)}`);
       }
     });
+  }
+
+  /** True if the segment being written was deleted or moved, so that a restart would not find it. */
+  async isDeleted(): Promise<boolean> {
+    const file = this.#file;
+    return (await file.isDeleted?.()) === true && file === this.#file;
   }
 
   /** Makes everything durable and releases the directory. */

@@ -60,6 +60,10 @@ export class LogWriter {
   pieces = 0;
   /** The lowest log index that is written but not synced. */
   unsyncedFrom = NO_INDEX;
+  /** Number of completed rounds. */
+  flushes = 0;
+  /** Total time for which writes have blocked the main thread. */
+  blockedMs = 0;
 
   constructor(
     file: DiskFile,
@@ -172,8 +176,14 @@ export class LogWriter {
     if (writes) {
       this.#sizeBeforeWrite = this.#file.size;
       if (round.bytes > this.#pieceBytes) void this.#writeInPieces(round.buffers);
-      else this.#file.append(round.buffers, this.#onWritten);
+      else this.#writeAtOnce(round.buffers);
     } else this.#afterWrite(round);
+  }
+
+  #writeAtOnce(buffers: readonly Uint8Array[]): void {
+    const begun = this.#clock.monotonic();
+    this.#file.append(buffers, this.#onWritten);
+    this.blockedMs += this.#clock.monotonic() - begun;
   }
 
   async #writeInPieces(buffers: readonly Uint8Array[]): Promise<void> {
@@ -268,6 +278,7 @@ export class LogWriter {
   };
 
   #completeRound(): void {
+    this.flushes++;
     const round = this.#rounds[0]!;
     for (const done of round.done) done();
     if (this.#failed) return;

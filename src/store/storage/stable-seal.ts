@@ -9,7 +9,7 @@ import { isDiskFull } from '../../platform/disk-fault.js';
 import { unknownFormat } from './data-format.js';
 import { decodeSealed, type SealedState } from './stable-state.js';
 
-const SEAL_FILE = 'stable.seal';
+export const SEAL_FILE = 'stable.seal';
 /** When the file would exceed this size, it is replaced by the new line. */
 const BYTES_MAX = 64 * 1024;
 

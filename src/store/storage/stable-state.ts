@@ -27,9 +27,17 @@ export interface NodeIdentity {
 
 /**
  * `recovery`: the cluster was recovered without this node. `duplicate`: this node bootstrapped a
- * cluster although it is a member of another one.
+ * cluster although it is a member of another one. `diverged`: the leader lacks entries that this
+ * node knows to be committed.
  */
-export type FenceCause = 'recovery' | 'duplicate';
+export type FenceCause = 'recovery' | 'duplicate' | 'diverged';
+
+/** The state of the log after the final sync of a clean shutdown. */
+export interface ShutdownMark {
+  readonly lastIndex: number;
+  /** The entries up to this index are known to be committed. */
+  readonly commitIndex: number;
+}
 
 export interface StableState {
   readonly hardState: StoredHardState;
@@ -50,6 +58,8 @@ export interface StableState {
   readonly fence?: FenceCause | undefined;
   /** This node started its cluster alone, from an empty directory, and was never unfenced. */
   readonly bootstrapped?: boolean | undefined;
+  /** Set from a clean shutdown to the next start. Versions before 0.6.0 drop it when they start. */
+  readonly shutdown?: ShutdownMark | undefined;
 }
 
 export type FenceState = Pick<StableState, 'fence' | 'bootstrapped'>;
@@ -79,8 +89,10 @@ const FIRST_VERSION = 2;
 const LINE_PATTERN = /^(HELIOS-STABLE\/([1-9][0-9]{0,5}) (.*) crc=)([0-9a-f]{8})\n$/s;
 
 export function encodeSealed({ counter, state }: SealedState): string {
-  const { hardState, identity, ...rest } = state;
-  const json = JSON.stringify({ counter, ...hardState, ...identity, ...rest });
+  const { hardState, identity, fence, ...rest } = state;
+  // Version 0.5.0 would take an unknown cause for damage, and discard the log.
+  const fenceField = fence === 'diverged' ? { diverged: true } : { fence };
+  const json = JSON.stringify({ counter, ...hardState, ...identity, ...rest, ...fenceField });
   const covered = `HELIOS-STABLE/${DATA_FORMAT} ${json} crc=`;
   return `${covered}${crcOf(covered)}\n`;
 }
@@ -119,11 +131,18 @@ function fromJson(json: string): SealedState | null {
     return null;
   }
   const identity = { clusterId, nodeId, uuid };
-  const { fence, bootstrapped } = fields;
+  const { fence, bootstrapped, diverged, shutdown } = fields;
+  if (shutdown !== undefined && !isShutdownMark(shutdown)) return null;
   if (fence !== undefined && fence !== 'recovery' && fence !== 'duplicate') return null;
   if (bootstrapped !== undefined && typeof bootstrapped !== 'boolean') return null;
   const state = { hardState, identity, incarnation, membership, admitted, rejoining };
-  return { counter, state: { ...state, fence, bootstrapped } };
+  const cause = diverged === true ? 'diverged' : fence;
+  return { counter, state: { ...state, fence: cause, bootstrapped, shutdown } };
+}
+
+function isShutdownMark(value: unknown): value is ShutdownMark {
+  const { lastIndex, commitIndex } = (value ?? {}) as Record<string, unknown>;
+  return isCount(lastIndex) && isCount(commitIndex);
 }
 
 function crcOf(text: string): string {

@@ -26,6 +26,7 @@ import {
   NO_STATE,
   type NodeIdentity,
   type SealedState,
+  type ShutdownMark,
   type StableState,
 } from './stable-state.js';
 import { foreignOwner } from './storage-errors.js';
@@ -45,6 +46,8 @@ export interface StableStore {
   saveAdmitted(): Promise<void>;
   /** Has no effect if the data with this UUID has been set aside in the meantime. */
   saveFence(uuid: string, change: FenceState): Promise<void>;
+  /** Sets or clears the mark. Like saveFence, it applies only to the data with this UUID. */
+  saveShutdown(uuid: string, mark: ShutdownMark | undefined): Promise<void>;
   /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
@@ -67,8 +70,12 @@ export interface StableOptions {
 }
 
 const LEVELDB_KEY = 'state';
-/** A fence applies to the data of one UUID. */
-const UNFENCED: FenceState = { fence: undefined, bootstrapped: undefined };
+/** These fields describe the data of one UUID. */
+const NO_DATA_MARKS: Partial<StableState> = {
+  fence: undefined,
+  bootstrapped: undefined,
+  shutdown: undefined,
+};
 const PLACEHOLDER_SEAL = Buffer.from('missing\n');
 /** 2020-01-01 in Unix ms. Incarnations start at the number of seconds since then. */
 const INCARNATION_EPOCH_MS = 1_577_836_800_000;
@@ -82,7 +89,7 @@ interface StateCopy {
 export async function openStableStore(options: StableOptions): Promise<StableStore> {
   const { disk, directory, space = FAIL_AT_ONCE } = options;
   await disk.makeDirectory(directory);
-  const lock = await disk.lock(`${directory}/raft.lock`);
+  const lock = await space.retry(() => disk.lock(`${directory}/raft.lock`));
   const seal = new SealFile(disk, directory);
   let level: KeyValue | null = null;
   try {
@@ -283,11 +290,15 @@ class SealedStore implements StableStore {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? change : {}));
   }
 
+  saveShutdown(uuid: string, shutdown: ShutdownMark | undefined): Promise<void> {
+    return this.#save(({ identity }) => (identity?.uuid === uuid ? { shutdown } : {}));
+  }
+
   beginRejoin(nodeId: string, uuid: string): Promise<void> {
     return this.#save(({ identity }) => {
       const clusterId = identity?.clusterId ?? '';
-      const fence = identity?.uuid === uuid ? {} : UNFENCED;
-      return { ...fence, identity: { clusterId, nodeId, uuid }, admitted: false, rejoining: true };
+      const marks = identity?.uuid === uuid ? {} : NO_DATA_MARKS;
+      return { ...marks, identity: { clusterId, nodeId, uuid }, admitted: false, rejoining: true };
     });
   }
 
@@ -296,7 +307,7 @@ class SealedStore implements StableStore {
       const nodeId = identity?.nodeId ?? '';
       return {
         ...NO_STATE,
-        ...UNFENCED,
+        ...NO_DATA_MARKS,
         identity: { clusterId: '', nodeId, uuid },
         incarnation,
         rejoining: true,
@@ -307,7 +318,12 @@ class SealedStore implements StableStore {
   rename(nodeId: string): Promise<void> {
     return this.#save(({ identity }) => {
       const uuid = identity?.uuid ?? '';
-      return { identity: { clusterId: '', nodeId, uuid }, membership: null, admitted: false };
+      return {
+        identity: { clusterId: '', nodeId, uuid },
+        membership: null,
+        admitted: false,
+        shutdown: undefined,
+      };
     });
   }
 

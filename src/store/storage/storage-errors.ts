@@ -38,6 +38,15 @@ export class LogCorruptError extends DamageError {
   }
 }
 
+export function truncatedLog(directory: string, found: number, expected: number): DamageError {
+  return new DamageError(
+    'E_LOG_CORRUPT',
+    `the log in ${directory} ends at entry ${found}, but ended at entry ${expected} when this node shut down`,
+    'Acknowledged writes may be missing. Restore a backup, or continue with the remaining data: ' +
+      `helios-cli restore --from ${directory} --data-dir NEW`,
+  );
+}
+
 export function damagedSnapshot(path: string, cause: Error): DamageError {
   return new DamageError('E_RDB', `${path} is damaged: ${cause.message}`, REPLACE, { cause });
 }

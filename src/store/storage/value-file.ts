@@ -23,6 +23,8 @@ export interface ValueFileOptions {
   readonly directory: string;
   /** The file leaves this much space free, which the log needs to record deletions. */
   readonly freeBytesMin: number;
+  /** Called when only that margin is left. True lets the value use it, instead of being dropped. */
+  readonly mayUseMargin?: () => boolean;
   readonly onGrowth?: (bytes: number) => void;
   /** Called before the error is thrown. */
   readonly onReadError?: (error: UnreadableValueError) => void;
@@ -31,6 +33,8 @@ export interface ValueFileOptions {
 /** The free space is measured again after this much growth, or this share of a small file. */
 const GROWTH_STEP_SHARE = 1 / 16;
 const GROWTH_STEP_BYTES = 4 * 2 ** 20;
+/** The log keeps this much space, and the reserve file, even if values must be dropped. */
+const LAST_RESORT_FREE_BYTES = 2 ** 20;
 /** Each of these takes about a millisecond. */
 const TRUNCATE_STEP_BYTES = 4 * 2 ** 20;
 const COMPACT_STEP_BLOCKS = 128;
@@ -178,9 +182,11 @@ export class ValueFile implements ValueStorage {
   }
 
   #reserve(bytes: number): void {
-    const { disk, directory, freeBytesMin } = this.#options;
+    const { disk, directory, freeBytesMin, mayUseMargin } = this.#options;
     if (this.#allowedGrowth < bytes) {
-      const spare = disk.volumeOf(directory).freeBytes - freeBytesMin;
+      const { freeBytes } = disk.volumeOf(directory);
+      const spare = freeBytes - freeBytesMin;
+      if (spare < bytes && mayUseMargin?.() && freeBytes - bytes >= LAST_RESORT_FREE_BYTES) return;
       if (spare < bytes) throw new DiskError('write', directory, new Error('the disk is full'));
       this.#allowedGrowth = Math.min(spare, GROWTH_STEP_BYTES, GROWTH_STEP_SHARE * this.#bytes);
     }

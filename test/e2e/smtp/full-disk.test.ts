@@ -109,12 +109,18 @@ test('with all disks full, new mail gets 452 until delivery has freed space', as
   await expectDelivered('later');
 });
 
-test('a backlog stops growing while one voter still has room for a snapshot', async () => {
+test('a backlog stops growing only when no quorum would keep room for a snapshot', async () => {
   const node = await startWith(RECEIVE_ONLY, [leader]);
   const names = ['a', 'b', 'c'];
   for (const name of names) await accept(node, name, 5.5 * MB);
   await cluster.digests();
-  await inject(cluster.others(leader)[0]!, `free ${FREE_MIN + 18 * MB}`);
+  const [full, low] = cluster.others(leader) as [Daemon, Daemon];
+  await inject(full, `free ${FREE_MIN - MB}`);
+  await eventually('one disk is full', async () =>
+    (await ask(full.port, 'INFO')).includes('helios_disk_full:1'),
+  );
+  await accept(node, 'despite-one-disk');
+  await inject(low, `free ${FREE_MIN + 18 * MB}`);
   await expectRefusal(node);
   await expect(node.service.queue.jobs.enqueue({ payload: 1 })).rejects.toThrow(/MISCONF/);
   await eventually('other keys are written', () => redis.set('other', 'key'));

@@ -48,6 +48,26 @@ describe('the real disk', () => {
 });
 
 describe('the lock file', () => {
+  it('is taken over from a killed process that has not been reaped', async () => {
+    const path = `${makeTempDirectory()}/lock`;
+    // The parent becomes `sleep`, which never waits for its child.
+    const parent = spawn('sh', [
+      '-c',
+      '"$@" & exec sleep 600',
+      'sh',
+      process.execPath,
+      '-e',
+      lockHolderScript(),
+      path,
+    ]);
+    onTestFinished(() => void parent.kill());
+    await once(parent.stdout, 'data');
+    const pid = (await lockHolder(path))!;
+    process.kill(pid, 'SIGKILL');
+    await (await systemDisk.lock(path)).release();
+    expect(() => process.kill(pid, 0)).not.toThrow();
+  });
+
   it('is replaced if its process has ended', async () => {
     const path = `${makeTempDirectory()}/lock`;
     const child = spawn('true');

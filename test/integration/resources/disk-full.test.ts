@@ -55,6 +55,20 @@ async function writeUntilRefused(client: Redis): Promise<{ accepted: number; ref
 }
 
 describe('a single node with a full disk', () => {
+  it('serves a mail backlog that exceeds its memory after a restart', async ({ skip }) => {
+    const disk = smallDisk(200) ?? skip();
+    const daemon = await start(disk, ['-disk-capacity=60mb', '-memory-capacity=12mb']);
+    const part = 'x'.repeat(2 ** 16);
+    const client = connect(daemon.port);
+    for (let i = 0; i < 400; i++) await client.set(`{bodies}:job:${i}:0`, part);
+    disk.fill(20 * 2 ** 20);
+    await daemon.restartAs({});
+    await daemon.prints('Ready to accept connections');
+    expect(await ask(daemon.port, 'SET a 1')).toMatch(/^MISCONF/);
+    expect(await ask(daemon.port, 'GET {bodies}:job:0:0')).toBe(part);
+    expect(await ask(daemon.port, 'DEL {bodies}:job:1:0')).toBe('1');
+  });
+
   it('refuses writes that need space, allows reads, deletes and expiry, and recovers', async ({
     skip,
   }) => {

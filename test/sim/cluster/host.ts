@@ -207,13 +207,13 @@ export class SimHost {
     });
   }
 
-  /** SHUTDOWN SAVE: the node transfers its leadership, takes a last snapshot and ends. */
-  stop(): void {
+  /** SHUTDOWN: the node transfers its leadership, takes a last snapshot if `save`, and exits. */
+  stop(save = true): void {
     const { process } = this;
     if (process === null || process.stopping || !process.ready) return;
     process.stopping = true;
     this.#events.schedule(1, process, () => {
-      process.node.stop(true).then(
+      process.node.stop(save).then(
         () => {
           if (!process.alive) return;
           this.#end(process, false);

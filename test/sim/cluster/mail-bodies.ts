@@ -93,12 +93,26 @@ export class MailBodiesRun extends BaseRun {
     for (let round = 0; round < 40 && !hasDropped(); round++) await this.#add(5);
     expect(hasDropped(), 'values fill the memory, or the space that the log needs');
     if (this.pick(false, true)) {
+      const { lastIndex } = this.#leader!.active!.parts!.core;
+      await this.#until(
+        'a full member stops applying',
+        () => victim.active!.parts!.core.appliedIndex >= lastIndex,
+      );
+      // A restart may use the space below disk_free_min, unless the value file cannot be written.
+      const usesMargin = this.pick(false, true);
+      if (!usesMargin) faultState.scratchWrites = 'ENOSPC';
       victim.crash(this.pick(false, true));
       this.startWithin(victim, 100);
       await this.runFor(5000, () => false);
+      if (usesMargin) {
+        const reply = await this.#connect(victim).ask('DBSIZE');
+        expect(reply.startsWith(':'), 'a member does not serve after a restart on a full disk');
+        return victim.repair();
+      }
       // If replay needs a dropped value, the member waits for disk space.
       if (valuesOf(victim) === undefined) return victim.repair();
       await this.#until('a member does not start on a full disk', hasDropped);
+      faultState.scratchWrites = 'work';
     } else {
       const reply = await this.#connect(victim).ask(`MGET ${[...this.#model.keys()].join(' ')}`);
       expect(reply.startsWith('-LOADING'), 'a member with missing values serves clients');

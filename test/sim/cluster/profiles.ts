@@ -469,6 +469,14 @@ const PROFILES = {
     net: { ...options.net, pieceMax: 0, lateOneIn: 0, timeoutMicros: 60_000_000 },
     disk: { ...options.disk, syncMax: 3000 },
   }),
+  /** A member's log is truncated, or its whole disk is rolled back. */
+  rollback: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: 3,
+    snapshotWrites: 0,
+    segmentBytes: 200_000,
+    disk: { ...options.disk, syncMax: 3000 },
+  }),
   /** A member's value file fails, rots or runs out of space. */
   bodies: (options, rng) => ({
     ...scripted(options, rng),

@@ -9,6 +9,7 @@ import { FaultCoverage } from './fault-coverage.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
+import { LostWritesRun } from './lost-writes.js';
 import { MailBodiesRun } from './mail-bodies.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
@@ -49,6 +50,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
   if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
+  if (profile === 'rollback') return new LostWritesRun(seed, profile, durationMs);
   if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
   if (profile === 'feeds') return new ChangeFeedsRun(seed, durationMs);

@@ -38,7 +38,7 @@ export class Zones implements FeatureClients {
 
   onLog(process: SimProcess, event: string, fields?: LogFields): void {
     if (event.startsWith('Unreachable voter replaced')) this.#checkReplacement(process);
-    if (!event.startsWith('Transferring leadership to a voter')) return;
+    if (!event.startsWith('Transferring leadership to a voter with a higher priority')) return;
     const from = process.host.id;
     const to = String(fields?.member);
     this.#transfers++;

@@ -247,3 +247,20 @@ describe('findings about placement', () => {
     expect(finding?.advice).toContain('addpeer --replica');
   });
 });
+
+it.each([
+  [{ a: '', b: 'c', c: '' }, 'the next failure stops writes'],
+  [{ a: '', b: 'c', c: 'b', d: '', e: '' }, '2 more can fail'],
+  [{ a: '', b: 'c,d', c: '', d: '', e: '' }, '1 more can fail'],
+])('the fault tolerance accounts for the broken links %j', (links, tolerance) => {
+  const members = Object.entries(links).map(([id, peers]) =>
+    member(id, { raft_unreachable_peers: peers }),
+  );
+  const view: StoreView = { members, leader: 'a', term: 1, at: 0 };
+  expect(summary(view)).toContain(tolerance);
+  expect(
+    findingsIn(view)
+      .map(({ what }) => what)
+      .join(),
+  ).toContain('cannot reach c');
+});

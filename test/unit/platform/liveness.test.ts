@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
+import { diskCallCounter, waitForDisk, watchDiskCalls } from '../../../src/platform/disk-wait.js';
 import { Liveness, MainThreadTicks } from '../../../src/platform/liveness.js';
 import type { Connection } from '../../../src/platform/net.js';
 
@@ -24,20 +25,26 @@ function setup() {
       return { cancel: () => {} };
     },
   };
-  const liveness = new Liveness(main, TICK_MS, clock, ({ port }, opened) => {
-    let closed = (): void => {};
-    const connection: Partial<Connection> = {
-      pendingBytes: 0,
-      write: (frame) => sent.push(`${port} ${frame}`) > 0,
-      onData: () => {},
-      onClose: (run) => {
-        closed = () => run(null);
-      },
-      destroy: () => closed(),
-    };
-    dialed.push({ opened, close: () => closed() });
-    return connection as Connection;
-  });
+  const liveness = new Liveness(
+    main,
+    TICK_MS,
+    clock,
+    ({ port }, opened) => {
+      let closed = (): void => {};
+      const connection: Partial<Connection> = {
+        pendingBytes: 0,
+        write: (frame) => sent.push(`${port} ${frame}`) > 0,
+        onData: () => {},
+        onClose: (run) => {
+          closed = () => run(null);
+        },
+        destroy: () => closed(),
+      };
+      dialed.push({ opened, close: () => closed() });
+      return connection as Connection;
+    },
+    watchDiskCalls(diskCallCounter),
+  );
   liveness.order({ frame: Buffer.from('a'), to: [{ host: 'x', port: 1 }] });
   /** Runs `ticks` ticks on the main thread, then one poll of the liveness thread. */
   const tickAndPoll = (ticks: number, delayed = false): string[] => {
@@ -123,3 +130,21 @@ it.each([
     expect(dialed).toHaveLength(dials);
   },
 );
+
+it('reports a blocked disk instead of vouching for the main thread, even in a script', () => {
+  const { main, liveness, dialed, tickAndPoll } = setup();
+  const to = [{ host: 'x', port: 1 }];
+  liveness.order({ frame: Buffer.from('a'), diskFrame: Buffer.from('disk'), to });
+  main.enterScript();
+  tickAndPoll(0);
+  dialed[0]!.opened();
+  // Separate calls show progress.
+  for (let i = 0; i < 3; i++) expect(waitForDisk(() => tickAndPoll(0))).toEqual(['1 a']);
+  waitForDisk(() => {
+    tickAndPoll(0);
+    expect(tickAndPoll(0)).toEqual(['1 disk']);
+    liveness.order({ frame: Buffer.from('a'), to });
+    expect(tickAndPoll(0)).toEqual([]);
+  });
+  expect(tickAndPoll(0)).toEqual(['1 a']);
+});

@@ -97,6 +97,7 @@ export interface OpenedMember extends LoadedState {
   readonly roster: Roster;
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
+  readonly storedCommitIndex: number;
   readonly hardState: BootState<LoggedRecord>['hardState'];
 }
 
@@ -222,7 +223,6 @@ async function openDirectories(
   stable: StableStore,
 ): Promise<OpenedMember & { readonly lostLog: boolean }> {
   const { config, platform, logger } = options;
-  const { disk, clock } = platform;
   const nodeId = config.raftNodeId;
   try {
     await upgradeData(options);
@@ -235,20 +235,7 @@ async function openDirectories(
   const uuid = state.identity?.uuid ?? platform.entropy.uuid();
   await stable.saveIdentity({ clusterId: state.identity?.clusterId ?? '', nodeId, uuid });
   const incarnation = await stable.bumpIncarnation();
-  const storeOptions = {
-    disk,
-    clock,
-    directory: config.dataDir,
-    owner: uuid,
-    used: state.admitted || state.membership !== null,
-    fsync: config.aofFsync,
-    segmentBytesMax: config.logSegmentSize,
-    pieceBytes: options.logPieceBytes,
-    tailBytes: options.logTailBytes,
-    space,
-    historyBytesMax: config.logHistorySize,
-    onFatal: options.fatal,
-  };
+  const storeOptions = logStoreOptions(options, space, state, uuid);
   const roster = parseRoster(state.membership);
   const alone = isAlone(config, state);
   const clusterId = platform.entropy.uuid();
@@ -269,7 +256,9 @@ async function openDirectories(
   }
   const self = { node: originName(nodeId, uuid), incarnation };
   const machine = new Machine(self, luaOf(platform), options.commands, options.level);
-  const valueFile = openValueFile(machine.keyspace, options, space);
+  const { lastIndex } = recovered.store;
+  const isRebuilding = (): boolean => machine.appliedIndex <= lastIndex;
+  const valueFile = openValueFile(machine.keyspace, options, space, isRebuilding);
   let loaded: LoadedState;
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
@@ -280,6 +269,7 @@ async function openDirectories(
   }
   const lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
   if (lostLog && alone) throw soleCopyLostError(config);
+  if (state.shutdown !== undefined) await stable.saveShutdown(uuid, undefined);
   return {
     stable,
     store: recovered.store,
@@ -294,9 +284,41 @@ async function openDirectories(
     members: addressesOf(roster),
     incarnation,
     hardState,
+    storedCommitIndex: storedCommitIndex(recovered, state),
     ...loaded,
     lostLog,
   };
+}
+
+function logStoreOptions(
+  options: OpenOptions,
+  space: DiskSpace,
+  state: StableState,
+  owner: string,
+): LogStoreOptions {
+  const { config, platform } = options;
+  return {
+    disk: platform.disk,
+    clock: platform.clock,
+    directory: config.dataDir,
+    owner,
+    used: state.admitted || state.membership !== null,
+    expectedLastIndex: state.shutdown?.lastIndex,
+    fsync: config.aofFsync,
+    segmentBytesMax: config.logSegmentSize,
+    pieceBytes: options.logPieceBytes,
+    tailBytes: options.logTailBytes,
+    space,
+    historyBytesMax: config.logHistorySize,
+    onFatal: options.fatal,
+  };
+}
+
+/** The highest commit index that the log or a clean shutdown has recorded. */
+function storedCommitIndex({ records, store }: RecoveredLog, { shutdown }: StableState): number {
+  let index = shutdown?.commitIndex ?? 0;
+  for (const { record } of records) index = Math.max(index, record.commitIndex ?? 0);
+  return Math.min(index, store.lastIndex);
 }
 
 async function loadState(

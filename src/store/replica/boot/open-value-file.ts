@@ -29,15 +29,24 @@ export interface ValueMemory {
   readonly memoryBytes: number;
 }
 
+/** `isRebuilding` is true until the member has applied the data that it had on disk. */
 export function openValueFile(
   keyspace: Keyspace,
   { config, platform, valueMemory, fatal }: MemberValueOptions,
   space: Pick<DiskSpace, 'spend'>,
+  isRebuilding: () => boolean = () => false,
 ): ValueFile {
+  let restoredBytesMax = 0;
   const file = new ValueFile({
     disk: platform.disk,
     directory: config.dataDir,
     freeBytesMin: config.diskFreeMin,
+    mayUseMargin: () => {
+      // The file must get back the space that it had before the restart.
+      const { externalBytes, externalValues } = keyspace;
+      if (isRebuilding()) restoredBytesMax = CAPACITY_MARGIN * externalBytes;
+      return externalBytes <= restoredBytesMax && externalValues.bufferedBytes > unusedMemory();
+    },
     onGrowth: (bytes) => space.spend(bytes),
     onReadError: fatal,
   });

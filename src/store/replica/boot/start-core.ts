@@ -78,7 +78,16 @@ export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
       ...limits,
       ...(config.raftLeaseReads ? { lease: leaseConfigOf(config, platform) } : {}),
     },
-    { hardState, snapshot: opened.snapshot ?? initial, applied, entries, admission, firstRoster },
+    {
+      hardState,
+      snapshot: opened.snapshot ?? initial,
+      applied,
+      entries,
+      admission,
+      firstRoster,
+      storedCommitIndex: opened.storedCommitIndex,
+      isSameBody: (a, b) => a.record.seed === b.record.seed,
+    },
     new Rng(platform.entropy.seed48()),
     (kind, index, term, membership) => {
       // The first entry of a log also has the settings that the cluster begins with.

@@ -57,7 +57,7 @@ import { reasonNotToWipe } from './returning-member.js';
 export interface AdministrationParts
   extends OwnOperationsParts,
     RecoveryParts,
-    Pick<OwnPlacementParts, 'profile' | 'isHealthy'> {
+    Pick<OwnPlacementParts, 'profile' | 'isHealthy' | 'hasDiskHandicap'> {
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
 }
@@ -401,7 +401,7 @@ export class Administration {
   async #askToJoin(to: MemberAddress, wipes?: string): Promise<AuthenticatedPeer | string> {
     const { members, net, clock, nodeId, capacities } = this.#parts;
     const check = (node: AuthenticatedPeer): HandshakeRefusal | null =>
-      node.trusted || !net.requiresCredentials ? null : untrusted(node.nodeId, nodeId);
+      node.trusted || !net.requiresCredentials ? null : untrusted(node, nodeId);
     const self = () => ({ ...members.invitation(to), ...(wipes !== undefined && { wipes }) });
     const answer = await askToJoin({ to, self, check, net, clock });
     if (typeof answer === 'string') return answer;

@@ -98,6 +98,13 @@ export class Fence {
       logger.warn('The cluster was recovered without this node', { reason });
       return;
     }
+    if (cause === 'diverged') {
+      logger.warn('Fenced: this node has committed writes that the cluster has lost', {
+        reason,
+        next: 'keep its data directory, and run helios-cli doctor',
+      });
+      return;
+    }
     logger.warn('Fenced: this node started a second cluster', {
       reason,
       next: `helios-cli reset ${nodeId} to rejoin, or helios-cli unfence ${nodeId} to keep this cluster`,

@@ -206,7 +206,7 @@ export class Members {
     const { removed } = this;
     if (removed === this.#wasRemoved) return false;
     this.#wasRemoved = removed;
-    if (removed) {
+    if (removed && this.#parts.fence.cause !== 'diverged') {
       const next = `stop it, or RAFT.RESET ${nodeId} and add it again`;
       logger.error('This node was removed from the cluster and refuses clients', { nodeId, next });
     }

@@ -62,6 +62,12 @@ export class OwnOperations {
           'stop the node and run helios-cli restore on its data directory',
       );
     }
+    if (fence.cause === 'diverged') {
+      return refused(
+        `${nodeId} has committed writes that the cluster has lost. helios-cli doctor explains how ` +
+          'to keep or discard them',
+      );
+    }
     await fence.lift();
     return done(`${nodeId} serves its own cluster again`);
   }

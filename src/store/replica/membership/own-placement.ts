@@ -22,6 +22,8 @@ export interface OwnPlacementParts extends GroupContext {
   readonly profile: MemberProfile;
   /** This node is not full, stalled, quarantined or catching up. */
   readonly isHealthy: () => boolean;
+  /** This node would give leadership away again because of its disk (disk-handover.ts). */
+  readonly hasDiskHandicap: () => boolean;
   readonly askLeader: (words: readonly string[]) => Promise<unknown>;
   readonly notify: (to: string, words: readonly string[]) => void;
 }
@@ -61,7 +63,9 @@ export class OwnPlacement {
       : rosterMember(roster, nodeId)?.spare;
     if (!isCandidate || !links.isUp(core.leader)) return;
     const reached = voters.filter((id) => id === nodeId || links.isUp(id));
-    const isHealthy = this.#parts.isHealthy() && reached.length >= majority(voters.length);
+    const declinesToLead = voters.includes(nodeId) && this.#parts.hasDiskHandicap();
+    const isHealthy =
+      this.#parts.isHealthy() && !declinesToLead && reached.length >= majority(voters.length);
     if (isHealthy === this.#wasHealthy && now < this.#nextReportAt) return;
     this.#wasHealthy = isHealthy;
     this.#nextReportAt = now + HEALTH_REPORT_INTERVAL_MS;

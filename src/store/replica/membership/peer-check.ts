@@ -89,7 +89,7 @@ export class PeerCheck {
     const isStranger = refusal?.cause === 'stranger' && refusal.code === 'again';
     // The node cannot be added without the cluster secret or a trusted certificate.
     if (isStranger && this.#parts.requiresCredentials() && !hello.trusted) {
-      return { ...untrusted(hello.nodeId, nodeId), cause: 'stranger' };
+      return { ...untrusted(hello, nodeId), cause: 'stranger' };
     }
     return refusal;
   }
@@ -167,6 +167,7 @@ export class PeerCheck {
     // Entries that this node lacks may have made the peer a member, or even the leader.
     if (this.#isFellowMember(member, row, committed)) return null;
     if (row !== null && !member.trusted && !this.#holdsMemberKey(member, row)) {
+      if (member.hasExpired) return expiredRefusal(id);
       const seenAt = this.#greetings.get(id)?.address ?? '';
       return unknownKeyRefusal(member, row, seenAt === member.raftAddress ? '' : seenAt);
     }
@@ -209,7 +210,7 @@ export class PeerCheck {
       );
     }
     if (own === '' && this.#parts.requiresCredentials() && !member.trusted)
-      return untrusted(id, this.#parts.nodeId);
+      return untrusted(member, this.#parts.nodeId);
     // This node has no cluster yet, and the peer's cluster lists it as a member. Accept the peer
     // even if it is missing from the configured peer list.
     if (own === '' && member.clusterId !== '' && member.standing === 'admitted') return null;
@@ -298,11 +299,20 @@ function unknownKeyRefusal(
 }
 
 /** Either node may be the misconfigured one, and both show this message. */
-export function untrusted(id: string, here: string): HandshakeRefusal {
+export function untrusted(
+  { nodeId: id, hasExpired }: AuthenticatedPeer,
+  here: string,
+): HandshakeRefusal {
+  if (hasExpired) return expiredRefusal(id);
   return refusalOf(
     `${id} and ${here} do not have the same secret: start the new one with the -cluster-secret ` +
       'of the cluster, or with a certificate from the same CA',
     '',
     'key',
   );
+}
+
+function expiredRefusal(id: string): HandshakeRefusal {
+  const reason = `the member certificate of ${id}, or that of its CA, has expired: renew it`;
+  return refusalOf(reason, '', 'key');
 }

@@ -110,6 +110,7 @@ export class Recovery {
   #ownRefusal(): string | null {
     const { nodeId, core, capacities, fence, machine } = this.#parts;
     if (fence.cause === 'recovery') return `the cluster was already recovered without ${nodeId}`;
+    if (fence.cause === 'diverged') return `${nodeId} is fenced: see helios-cli doctor`;
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
     if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
     if (this.#hasTimelines) return null;

@@ -27,6 +27,7 @@ import { UndoRetention } from './undo-retention.js';
 
 export interface OwnSnapshotParts extends SnapshotParts {
   readonly space: DiskSpace;
+  readonly directory?: { readonly isDeleted: boolean };
   readonly applier: Applier;
   readonly lag: Pick<LagMonitor, 'behind'>;
   readonly due: SnapshotSchedule;
@@ -190,6 +191,8 @@ export class OwnSnapshots {
     if (base.adopting) return Promise.reject(new SupersededError());
     if (base.closed || core.lastIndex === 0) return Promise.reject(new Error(NO_DATA_MESSAGE));
     if (this.#parts.applier.isBlocked) return Promise.reject(new Error('mail bodies are missing'));
+    if (this.#parts.directory?.isDeleted)
+      return Promise.reject(new Error('the data directory was deleted'));
     const { generation } = base;
     const ending = this.#stopping;
     const isObsolete = (): boolean => generation !== base.generation || base.closed;

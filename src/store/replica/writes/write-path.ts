@@ -33,6 +33,7 @@ import { EntryPace } from './entry-pace.js';
 import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
 import { LongLinkPace } from './long-link-pace.js';
+import { OwnDiskPace } from './own-disk-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
 
@@ -68,6 +69,7 @@ export class WritePath {
   readonly #forwarded: ForwardedWrites;
   readonly #pace = new EntryPace();
   readonly #longLinkPace: LongLinkPace;
+  readonly #ownDiskPace: OwnDiskPace;
   #activeExpiry = true;
   /** Index of the last tick entry that `expireNow` appended. */
   #tickIndex = 0;
@@ -96,6 +98,7 @@ export class WritePath {
       },
     });
     this.#forwarded = new ForwardedWrites(parts.nodeId);
+    this.#ownDiskPace = new OwnDiskPace(parts.core);
     this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
@@ -374,7 +377,7 @@ export class WritePath {
   #shouldDelayEntry(now: number): boolean {
     const { membership, commitIndex, lastIndex } = this.#core;
     if (membership.voters.length <= 1) return false;
-    if (this.#machine.appliedIndex < commitIndex) return true;
+    if (this.#ownDiskPace.awaitsApply(now)) return true;
     if (commitIndex < lastIndex || !this.#pace.awaitsMore(this.#sequencer.bytes, now)) return false;
     this.#parts.schedule();
     return true;

@@ -22,7 +22,7 @@ const LOCK_KEY = '{cluster}:lock:';
 const MAIL_QUEUE_KEY = /\{(?:q|bodies)\}:seq$/;
 /** A part of a new body, or the key with which mail nodes test whether the store has room. */
 const NEW_MAIL_KEY = /\{bodies\}:job:|\{q\}:probe$/;
-/** Draining a smaller queue would not relieve a disk, so one member's disk does not stop it. */
+/** Draining a smaller queue would not relieve a disk, so low disk space does not stop it. */
 const MAIL_BACKLOG_BYTES_MIN = 16 * 2 ** 20;
 
 /** The error for a command that needs disk space, or null if it may run. */

@@ -60,6 +60,8 @@ const SAMPLES_PER_SECOND = Math.ceil(1000 / SAMPLE_INTERVAL_MS);
 /** How long a refused client has to read its error before the socket is destroyed. */
 const REFUSAL_LINGER_MS = 1000;
 const TOO_MANY_CLIENTS = new ErrorReply('ERR max number of clients reached');
+/** The share of the descriptor budget that Redis clients may use. */
+const RESP_DESCRIPTOR_SHARE = 0.95;
 
 export class RespServer implements SessionServer {
   readonly clock: Clock;
@@ -168,8 +170,7 @@ export class RespServer implements SessionServer {
   accept(connection: Connection, login: Login | null = null): void {
     this.stats.connectionsReceived++;
     this.slices.noteConnection();
-    const { maxclients } = this.settings.values;
-    if (maxclients > 0 && this.clients.size >= maxclients && !this.#evictAnonymous()) {
+    if (this.clients.size >= this.#clientsMax && !this.#evictAnonymous()) {
       this.#refuse(connection, TOO_MANY_CLIENTS);
       return;
     }
@@ -223,6 +224,15 @@ export class RespServer implements SessionServer {
       return true;
     }
     return false;
+  }
+
+  /** Stays below the descriptor budget, so that a new client can still evict an anonymous one. */
+  get #clientsMax(): number {
+    const budget = this.instruments.process.clientDescriptors?.().budget ?? Infinity;
+    return Math.min(
+      this.settings.values.maxclients || Infinity,
+      Math.ceil(RESP_DESCRIPTOR_SHARE * budget),
+    );
   }
 
   #refuse(connection: Connection, error: ErrorReply): void {

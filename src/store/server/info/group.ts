@@ -135,6 +135,7 @@ export function raftFields(server: Server): InfoField[] {
     ...[...status.refusedBy].map(([id, reason], i): InfoField => {
       return [`raft_refusal${i}`, `id=${id},reason=${reason.replace(/\s+/g, ' ')}`];
     }),
+    ...linkFields(status, server.clock.now()),
     ['raft_clocks_ahead_ms', server.group.machine.clocksAhead],
     ['raft_behind', status.behind ? 1 : 0],
     ['raft_quarantined', status.integrity.quarantine === '' ? 0 : 1],
@@ -153,6 +154,22 @@ export function raftFields(server: Server): InfoField[] {
     ...latencyFields('raft_queue_usec', latencies.queue),
     ...latencyFields('raft_replication_usec', latencies.commit),
     ...latencyFields('raft_apply_usec', latencies.apply),
+  ];
+}
+
+function linkFields({ links }: GroupStatus, now: number): InfoField[] {
+  if (links === undefined) return [];
+  const { unreachable, faults, certificateExpiry: expiry } = links;
+  const fields: InfoField[] = [
+    ['raft_unreachable_peers', unreachable.join(',')],
+    ...faults.map(({ id, fault }, i): InfoField => [`raft_fault${i}`, `id=${id},cause=${fault}`]),
+  ];
+  if (expiry === null) return fields;
+  const daysUntil = (time: number): number => Math.floor((time - now) / 86_400_000);
+  return [
+    ...fields,
+    ['raft_certificate_days_left', daysUntil(expiry.own)],
+    ['raft_ca_days_left', daysUntil(expiry.authority)],
   ];
 }
 
@@ -211,6 +228,9 @@ export function persistenceFields(server: Server): InfoField[] {
     ['helios_disk_low', server.group.isDiskLow ? 1 : 0],
     ['helios_disk_stalled', health.stalled ? 1 : 0],
     ['helios_disk_stalls', health.stalls],
+    ['helios_disk_own_low', health.low ? 1 : 0],
+    ['helios_disk_slow_flush_ms', health.slowFlushMs ?? 0],
+    ['helios_directory_deleted', health.deleted ? 1 : 0],
     ['helios_disk_refusing_growth', health.refusing ? 1 : 0],
     ['helios_disk_free_bytes', Number.isFinite(health.freeBytes) ? health.freeBytes : -1],
     ['log_history_size', disk.historyBytes],

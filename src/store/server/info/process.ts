@@ -77,6 +77,7 @@ export function clientFields(server: Server): InfoField[] {
     ['connected_clients', server.clients.size],
     ['cluster_connections', 0],
     ['maxclients', server.settings.values.maxclients],
+    ...descriptorFields(server),
     ['client_recent_max_input_buffer', input],
     ['client_recent_max_output_buffer', output],
     ['blocked_clients', blocked],
@@ -225,5 +226,14 @@ export function cpuFields(server: Server): InfoField[] {
     ['used_cpu_user', user.toFixed(6)],
     ['used_cpu_sys_children', '0.000000'],
     ['used_cpu_user_children', '0.000000'],
+  ];
+}
+
+function descriptorFields({ instruments }: Server): InfoField[] {
+  const usage = instruments.process.clientDescriptors?.();
+  if (usage === undefined || !Number.isFinite(usage.budget)) return [];
+  return [
+    ['client_descriptors', usage.used],
+    ['client_descriptors_max', usage.budget],
   ];
 }

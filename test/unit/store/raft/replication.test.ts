@@ -265,7 +265,7 @@ describe('a follower', () => {
     const member = new Member('a', ABC, {}, entries(1, 1));
     deliverAppend(member, { ...append(2, 2, 1), commitIndex: 2 });
     member.core.step(append(3, 0, 0, 3));
-    expect(member.core.fault).toBe('');
+    expect(member.core.fault).toContain('lacks committed entry 1');
     const other = new Member('a', ABC, {}, entries(1, 1));
     other.core.step({
       type: 'heartbeat',

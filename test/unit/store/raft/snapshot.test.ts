@@ -182,7 +182,7 @@ describe('a received snapshot', () => {
   it('at a committed index with another term stops the node', () => {
     const member = new Member('a', ABC, {}, entries(1, 1, 2, 2));
     receive(member, 3, 2);
-    expect(receive(member, 2, 3).fault).toContain('snapshot at 2');
+    expect(receive(member, 2, 3).fault).toContain('lacks committed entry 2');
   });
 
   it('from an older leader is refused with the new term', () => {

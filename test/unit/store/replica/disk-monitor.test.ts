@@ -5,10 +5,12 @@ import type { LoggedRecord } from '../../../../src/base/log-entry.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import type { DiskState } from '../../../../src/store/peer/disk-codec.js';
 import type { RaftCore } from '../../../../src/store/raft/core.js';
+import { DiskHandover } from '../../../../src/store/replica/disk-handover.js';
 import { DiskMonitor } from '../../../../src/store/replica/disk-monitor.js';
+import { FlushLatency } from '../../../../src/store/replica/flush-latency.js';
 
 const TICKS = 5;
-const HEALTHY: DiskState = { full: false, stalled: false, low: false };
+const HEALTHY: DiskState = { full: false, stalled: false, low: false, flushMs: 0 };
 const FULL: DiskState = { ...HEALTHY, full: true };
 const STALLED: DiskState = { ...HEALTHY, stalled: true };
 
@@ -30,11 +32,15 @@ function setup(voters = ['a', 'b', 'c']) {
   const space = { full: false, blocked: false };
   const state = { flush: null as number | null, down: new Set<string>() };
   const notified: [string, DiskState][] = [];
+  const store = { flushes: 0, blockedMs: 0 };
   const monitor = new DiskMonitor({
     core: core as unknown as RaftCore<LoggedRecord>,
     space,
     flush: () => state.flush,
     stallTicks: TICKS,
+    latency: new FlushLatency(store, 10),
+    isDeleted: () => false,
+    isFenced: () => false,
     isUp: (id) => !state.down.has(id),
     tellPeer: (to, own) => notified.push([to, own]),
     logger: silentLogger,
@@ -42,7 +48,7 @@ function setup(voters = ['a', 'b', 'c']) {
   const tick = (times: number): void => {
     for (let i = 0; i < times; i++) monitor.tick(1);
   };
-  return { core, space, state, notified, monitor, tick };
+  return { core, store, space, state, notified, monitor, tick };
 }
 
 describe('a flush', () => {
@@ -116,32 +122,21 @@ describe('a flush', () => {
 });
 
 describe('writes that need disk space are refused', () => {
-  it('if this disk or the leader’s is full', () => {
-    const { core, space, monitor, tick } = setup();
-    core.role = 'follower';
-    core.leader = 'b';
+  it.each(['a', 'b'])('not while only the disk of %s is full', (id) => {
+    const { space, monitor, tick } = setup();
+    if (id === 'a') space.full = true;
+    else monitor.onPeer(id, FULL);
     tick(1);
-    expect(monitor.groupFull).toBe(false);
-    monitor.onPeer('b', FULL);
-    expect(monitor.groupFull).toBe(true);
-    core.leader = 'c';
-    tick(1);
-    expect(monitor.groupFull).toBe(false);
-    space.full = true;
-    tick(1);
-    expect(monitor.groupFull).toBe(true);
+    expect([monitor.groupFull, monitor.groupLow]).toEqual([false, false]);
   });
 
-  it('if no quorum has free space, assuming that unreachable members do', () => {
-    const { core, monitor, tick } = setup(['a', 'b', 'c', 'd', 'e']);
-    core.leader = 'e';
-    for (const id of ['b', 'c']) monitor.onPeer(id, FULL);
-    expect(monitor.groupFull).toBe(false);
-    monitor.onPeer('d', FULL);
-    expect(monitor.groupFull).toBe(true);
-    monitor.onLinkDown('d');
+  it.each(['full', 'stalled', 'down'])('if one voter is full and another is %s', (other) => {
+    const { state, monitor, tick } = setup();
+    monitor.onPeer('b', FULL);
+    if (other === 'down') state.down.add('c');
+    else monitor.onPeer('c', other === 'full' ? FULL : STALLED);
     tick(1);
-    expect(monitor.groupFull).toBe(false);
+    expect([monitor.groupFull, monitor.groupLow]).toEqual([true, true]);
   });
 
   it('on members that connect after the disk filled up', () => {
@@ -163,14 +158,57 @@ it('a node that does not know the voters yet does not refuse writes', () => {
 it.each([
   ['a voter with low space', 'b', { ...HEALTHY, low: true }, true],
   ['a full voter', 'b', FULL, true],
-  ['a voter that has stopped writing', 'b', { ...FULL, stalled: true }, false],
   ['a full read replica', 'd', FULL, false],
-])('decides whether %s limits the mail backlog', (_name, id, disk, isLow) => {
-  const { monitor, tick } = setup();
+])('decides whether %s limits the mail backlog while a voter is down', (_name, id, disk, isLow) => {
+  const { state, monitor, tick } = setup();
+  state.down.add('c');
   monitor.onPeer(id, disk);
   tick(1);
   expect(monitor.groupLow).toBe(isLow);
   monitor.onLinkDown(id);
   tick(1);
   expect(monitor.groupLow).toBe(false);
+});
+
+describe('a disk is slow', () => {
+  it.each([
+    ['if a quorum is much faster', [350, 350, 350], [0, 40], 'slow'],
+    ['not if the others are about as slow', [350, 350, 350], [200, 200], null],
+    ['not if only one other disk is fast', [350, 350, 350], [0, 350], null],
+    ['not after a short spike', [350, 350, 1], [0, 0], null],
+    ['not by a few milliseconds', [25, 25, 25], [0, 0], null],
+  ] as const)('%s', (_name, ownMs, [b, c], handicap) => {
+    const { store, monitor, tick } = setup();
+    monitor.onPeer('b', { ...HEALTHY, flushMs: b });
+    monitor.onPeer('c', { ...HEALTHY, flushMs: c });
+    for (const ms of ownMs) {
+      store.flushes++;
+      store.blockedMs += ms;
+      tick(100);
+    }
+    expect(monitor.handicap).toBe(handicap);
+  });
+});
+
+it('a leader that is short of space hands over to a voter that has caught up, with a cool-down', () => {
+  const { core, space, monitor, tick } = setup();
+  const targets: string[] = [];
+  const peers = [
+    { id: 'b', alive: true, state: 'replicate', match: 3 },
+    { id: 'c', alive: true, state: 'replicate', match: 9 },
+  ];
+  const leader = {
+    commitIndex: 9,
+    membershipSettled: true,
+    status: () => ({ peers, transferee: '', membership: core.membership }),
+    transferLeadership: (to: string) => targets.push(to) > 0,
+  } as unknown as RaftCore<LoggedRecord>;
+  const handover = new DiskHandover({ core: leader, logger: silentLogger }, monitor);
+  space.full = true;
+  tick(1);
+  for (let now = 0; now < 10_000; now += 500) handover.poll(now);
+  expect(targets).toEqual(['c']);
+  monitor.onPeer('b', FULL);
+  handover.poll(60_000);
+  expect(targets).toEqual(['c']);
 });

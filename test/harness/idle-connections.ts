@@ -1,0 +1,27 @@
+// Leaks connections, as a buggy client would.
+
+import { createConnection, type Socket } from 'node:net';
+
+export class IdleConnections {
+  /** What each connection had received when the server closed it. */
+  readonly refusals: string[] = [];
+  readonly #sockets: Socket[] = [];
+
+  async open(host: string, port: number, count: number): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const socket = createConnection({ host, port });
+      let received = '';
+      socket.on('error', () => {});
+      socket.on('data', (chunk) => {
+        received += chunk;
+      });
+      socket.on('close', () => this.refusals.push(received));
+      this.#sockets.push(socket);
+      await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve));
+    }
+  }
+
+  close(): void {
+    for (const socket of this.#sockets.splice(0)) socket.destroy();
+  }
+}

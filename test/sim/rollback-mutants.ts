@@ -1,0 +1,34 @@
+// Mutants of the defences against truncated and rolled-back disks (cluster/lost-writes.ts).
+
+import type { Mutant } from './mutant.js';
+
+export const ROLLBACK_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'truncated-log-votes',
+    file: 'store/storage/log-recovery.ts',
+    from: 'lastIndex !== expectedLastIndex',
+    to: 'false',
+    profile: 'rollback',
+  },
+  {
+    name: 'stale-leader-is-followed',
+    file: 'store/raft/follower.ts',
+    from: 'divergedAt !== null',
+    to: 'false',
+    profile: 'rollback',
+  },
+  {
+    name: 'logged-commit-index-is-forgotten',
+    file: 'store/replica/boot/open-member.ts',
+    from: 'record.commitIndex ?? 0',
+    to: '0',
+    profile: 'rollback',
+  },
+  {
+    name: 'shutdown-forgets-commit-index',
+    file: 'store/replica/boot/open-member.ts',
+    from: 'shutdown?.commitIndex ?? 0',
+    to: '0',
+    profile: 'rollback',
+  },
+];
