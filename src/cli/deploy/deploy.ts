@@ -32,6 +32,8 @@ const CONCLUSIONS = {
   [STATUS.rolledBack]: 'The deployment stopped there. Fix the cause, and run it again.',
 };
 
+const UNVERIFIED = 'Started, but not serving clients yet. Deploy again later to verify.';
+
 export async function deploy(
   { terminal }: CliSession,
   directory: DeploymentDirectory,
@@ -76,7 +78,7 @@ export async function deploy(
     directory.commit();
     const result = steps.hasChanged ? 'Deployed' : 'Nothing to change';
     const line = `${result}: verified Helios ${run.release.version} on ${pluralize(verified.length, 'node')}.`;
-    return { lines: [line], data: report() };
+    return { lines: [verified.length > 0 ? line : UNVERIFIED], data: report() };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     const otherwise = steps.hasChanged ? STATUS.unknown : STATUS.failed;
@@ -175,7 +177,7 @@ class DeploySteps {
   async #reportFindings(): Promise<void> {
     const { cluster, folders, warn } = this.#run;
     const view = await cluster.view(null);
-    if (typeof view === 'string') throw new CliError(view);
+    if (typeof view === 'string') return warn(`doctor: ${view}`);
     const namespace = folders
       .find(({ isStore }) => !isStore)
       ?.settings.value(mailSettings.namespace);

@@ -138,8 +138,12 @@ export class Rollout {
       return null;
     }
     if (plan.action === 'reload') return this.#reload(node, plan);
-    const obstacle = plan.action === 'restart' ? await this.#awaitTurn(node) : '';
-    if (obstacle !== '') throw new CliError(`${id}: ${obstacle}`);
+    return plan.action === 'start' ? this.#restart(node, plan) : this.#restartInTurn(node, plan);
+  }
+
+  async #restartInTurn(node: TargetNode, plan: NodePlan): Promise<ChangedNode> {
+    const obstacle = await this.#awaitTurn(node);
+    if (obstacle !== '') throw new CliError(`${node.id}: ${obstacle}`);
     return this.#restart(node, plan);
   }
 
@@ -157,10 +161,10 @@ export class Rollout {
       live = status;
       return status.config.readAt >= changedAt ? '' : 'it has not reloaded';
     });
+    if (TIMEOUT_REASON.test(silence)) throw stillLoadingError(node, silence);
+    // The node was silent before too, so the change that repairs it may need a restart.
     if (silence !== '' && plan.live === null) {
-      throw new CliError(
-        `${id}: ${silence}. If the change needs a restart, stop ${node.service} on its host`,
-      );
+      return this.#restartInTurn(node, { action: 'restart', reason: silence, live: null });
     }
     const failure = silence || live.config.reloadError;
     if (failure !== '') await this.#rollBack(node, `the reload failed: ${failure}`);

@@ -108,7 +108,7 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     await expectApplied();
   });
 
-  it('fault: a node that clients can no longer reach is rolled back', async () => {
+  it('fault: a node that clients can no longer reach is rolled back, or repaired later', async () => {
     const site = siteOf();
     await site.withEdits(async () => {
       await moveMetrics(site);
@@ -116,7 +116,10 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
         'sed -i \'s/listen: ":0"/listen: "127.0.0.1:0"/\' helios-deploy/node-2/etc/atlasd.yaml',
       );
       expect(await site.deploy(4, 'node-2')).toContain('it does not answer');
+      await site.healthy();
+      await site.interruptDeploy('restarting', 'node-2');
     });
+    expect(await site.deploy(0, 'node-2 --timeout 15s')).toMatch(/restarting .*ECONNREFUSED/);
     await site.healthy();
   });
 

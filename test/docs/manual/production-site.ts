@@ -120,8 +120,8 @@ export class ProductionSite {
   }
 
   /** Kills `helios-cli deploy` and its ssh processes once it has printed `step`. */
-  async interruptDeploy(step: string): Promise<void> {
-    await this.run(': >deploy.out; setsid helios-cli deploy >>deploy.out 2>&1 &');
+  async interruptDeploy(step: string, args = ''): Promise<void> {
+    await this.run(`: >deploy.out; setsid helios-cli deploy ${args} >>deploy.out 2>&1 &`);
     await this.run(`until grep -q '${step}' deploy.out || ! kill -0 $!; do sleep 0.05; done`);
     await this.run('cat deploy.out; kill -KILL -- -$! && ! wait $!');
     await this.until('helios-cli set interrupted yes', /^OK/);

@@ -59,6 +59,9 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
       const { status } = await runProgram(['sh', '-c', `command -v ${program}`]);
       if (status !== 0) problems.push(`${program} is missing. Install the package ${source}`);
     }
+    await this.state().catch((error: Error) => {
+      problems.push(`${error.message}. The host must run systemd`);
+    });
     if (this.trial.command[0] !== service) {
       problems.push(
         `the unit would not run the deployed program. Begin ExecStart with ${service}, without a path`,
