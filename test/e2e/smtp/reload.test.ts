@@ -127,7 +127,7 @@ it('reloading an invalid configuration file changes nothing, and logs the reason
   expect(await reload('reload failed')).toMatch(/next_hop\.tls: .*perhaps/);
   writeConfig('relay_domains: [third.test]');
   writeFileSync(cert!, 'no certificate');
-  expect(await reload('reload failed')).toMatch(/smtp\.tls: /);
+  expect(await reload('reload failed')).toContain(`${cert} contains no certificate`);
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   expect(await sendOne(port, { to: ['bob@third.test'] })).toMatch(/^554 /);
   expect(await certificateName()).toBe('second.test');
