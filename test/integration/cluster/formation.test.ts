@@ -37,6 +37,26 @@ it("three members recover from the survivor's data after two lose their disks", 
   expect(await ask(cluster.ports[2]!, 'GET key:19')).toBe('19');
 });
 
+it('the listed members form no second cluster beside a member that was added later', async () => {
+  cluster = await Cluster.prepare(Array(4).fill([1, 2, 3]));
+  const lost = cluster.daemons.slice(0, 3);
+  const survivor = cluster.daemons[3]!;
+  await cluster.startAll();
+  await waitForVoters(survivor, 4);
+  await eventually('a write', async () => (await ask(survivor.port, 'SET kept yes')) === 'OK');
+  await Promise.all(lost.map((daemon) => daemon.kill()));
+  for (const daemon of lost) {
+    rmSync(daemon.dataDir, { recursive: true });
+    await daemon.start();
+    await daemon.prints('Another member has data');
+  }
+  for (const { port } of lost) expect((await raftInfo(port)).raft_leader).toBe('');
+  expect(await raft(survivor, `RECOVER ${survivor.id}`)).toContain('goes on alone');
+  await waitForVoters(survivor, 4);
+  await cluster.ready();
+  expect(await ask(lost[0]!.port, 'GET kept')).toBe('yes');
+});
+
 it('after a recovery, members with the old data accept no writes', async () => {
   cluster = await Cluster.start(3, [], { env: { HELIOS_CLUSTER_SECRET: '' } });
   const [survivor, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];

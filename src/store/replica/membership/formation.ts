@@ -1,6 +1,7 @@
 // Delays a new cluster's first election until every configured member has reported that it is
 // empty. Otherwise two nodes that lost their disks could form a quorum, and start a second cluster
-// beside the node that still has the data.
+// beside the node that still has the data. A member that was added later is not configured, so it
+// delays the election only once it has made contact.
 
 import { nextBackoffMs } from '../../../base/backoff.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
@@ -8,7 +9,7 @@ import type { LogFields, Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { RaftCore } from '../../raft/core.js';
-import { formatAddress, parseMembers } from './member-addresses.js';
+import { formatAddress, parseAddress, parseMembers } from './member-addresses.js';
 import type { LastGreeting, PeerCheck } from './peer-check.js';
 
 export interface FormationParts {
@@ -63,7 +64,9 @@ export class Formation {
   /** Called at each tick. */
   poll(): void {
     const { core, clock } = this.#parts;
-    const missing = this.#clusterExists() ? [] : this.#unconfirmedMembers();
+    const missing = this.#clusterExists()
+      ? []
+      : [...this.#unconfirmedMembers(), ...this.#unlistedSurvivors()];
     const isInvited = clock.monotonic() < this.#invitedUntil;
     const allowed = missing.length === 0 && !isInvited;
     if (allowed !== this.#mayBootstrap) core.mayBootstrap = allowed;
@@ -105,6 +108,11 @@ export class Formation {
     });
   }
 
+  #unlistedSurvivors(): MemberAddress[] {
+    const { unlistedWithData, unlisted } = this.#parts.peerCheck;
+    return [...unlistedWithData].flatMap((id) => parseAddress(id, unlisted.get(id) ?? '') ?? []);
+  }
+
   /** Peer lists that merely overlap could each form a quorum, causing split brain. */
   #hasSamePeerList({ members }: LastGreeting): boolean {
     const theirs = idsOf(parseMembers(members) ?? []);
@@ -114,11 +122,11 @@ export class Formation {
   #waitReason(missing: readonly MemberAddress[]): [why: string, fields: LogFields] {
     const { peerCheck, known } = this.#parts;
     const greeted = missing.flatMap(({ id }) => peerCheck.lastGreeting(id) ?? []);
-    if (greeted.some(hasData)) {
-      const withData = missing.filter(({ id }) => {
-        const greeting = peerCheck.lastGreeting(id);
-        return greeting !== null && hasData(greeting);
-      });
+    const withData = missing.filter(({ id }) => {
+      const greeting = peerCheck.lastGreeting(id);
+      return greeting === null ? peerCheck.unlistedWithData.has(id) : hasData(greeting);
+    });
+    if (withData.length > 0) {
       const next = 'see "Lost or damaged data" in docs/operate/disaster-recovery.md if it does not';
       return [
         'Another member has data: waiting to be added to its cluster',

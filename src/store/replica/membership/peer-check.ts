@@ -65,6 +65,8 @@ export class PeerCheck {
    * outdated, so they are connected like members (Raft paper, section 6).
    */
   readonly unlisted = new Map<string, string>();
+  /** The unlisted peers that are trusted members of a cluster, and so have data. */
+  readonly unlistedWithData = new Set<string>();
   /** Incremented whenever a peer reports a new address. */
   changes = 0;
 
@@ -109,6 +111,7 @@ export class PeerCheck {
     const { raftAddress: address, capacity, diskCapacity } = member;
     const before = this.#greetings.get(id)?.address ?? this.unlisted.get(id);
     if (before !== address) this.changes++;
+    if (member.trusted) this.unlistedWithData.delete(id);
     if (allMembers(this.#parts.membership()).includes(id)) {
       const at = this.#parts.now();
       this.#greetings.set(id, {
@@ -130,6 +133,7 @@ export class PeerCheck {
       const [oldest] = this.unlisted.keys();
       if (this.unlisted.size >= UNLISTED_PEERS_MAX) this.unlisted.delete(oldest!);
       this.unlisted.set(id, address);
+      if (member.trusted && standing === 'admitted') this.unlistedWithData.add(id);
     }
     return refusal;
   }

@@ -22,7 +22,7 @@ function mayForm(
     core,
     known,
     without,
-    peerCheck: { lastGreeting },
+    peerCheck: { lastGreeting, unlistedWithData: new Set() },
     clock: { monotonic: () => 0 },
   } as unknown as FormationParts);
   return core.mayBootstrap;
@@ -53,7 +53,7 @@ it('logs promptly, and only once, that another member has data', () => {
     nodeId: 'a',
     without: [],
     known: ['a', 'b'].map((id) => ({ id, host: id, port: 1 })),
-    peerCheck: { lastGreeting: () => greeting, refusals: new Map() },
+    peerCheck: { lastGreeting: () => greeting, refusals: new Map(), unlistedWithData: new Set() },
     clock: { monotonic: () => now },
     logger: { warn: (event: string) => warnings.push(event.split(':')[0]!) },
   } as unknown as FormationParts);
