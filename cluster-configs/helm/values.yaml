@@ -19,6 +19,8 @@ commonLabels: {}
 auth:
   # A Secret with the keys password and cluster-secret. If empty, the chart generates one, which
   # needs access to the cluster. Always set it with helm template or Argo CD.
+  # The optional key lists-secret encrypts shared mail logins and DKIM keys. Backups do not
+  # contain it, so keep a copy.
   existingSecret: ""
 
 tls:

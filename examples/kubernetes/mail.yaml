@@ -124,6 +124,11 @@ spec:
             - {name: STORE_PASSWORD_FILE, value: /etc/helios/password}
             # Without a token, any client behind a service mesh could start maintenance mode.
             - {name: METRICS_TOKEN_FILE, value: /etc/helios/password}
+            - name: LISTS_SECRET
+              valueFrom:
+                secretKeyRef: {name: "helios", key: lists-secret, optional: true}
+            # For helios-cli in kubectl exec.
+            - {name: HELIOS_PASSWORD_FILE, value: /etc/helios/password}
             # IPv4 and IPv6. The image sets these variables, so the file cannot.
             - {name: SMTP_HOST, value: "::"}
             - {name: METRICS_HOST, value: "::"}

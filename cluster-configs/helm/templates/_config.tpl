@@ -51,3 +51,13 @@ sentinel: {{ . }}
 grpc: {{ toString . | splitList ":" | last }}
 {{- end }}
 {{- end }}
+
+{{/* With TLS, helios-cli cannot use 127.0.0.1, which the certificate does not name. */}}
+{{- define "helios.cliProfile" -}}
+url: valkeys://{{ include "helios.hosts" (list . 0 3) | replace "$(NAMESPACE)" .Release.Namespace }}
+cacert: /etc/helios-tls/ca.crt
+{{- if .Values.tls.authClients }}
+cert: /etc/helios-tls/tls.crt
+key: /etc/helios-tls/tls.key
+{{- end }}
+{{- end }}

@@ -102,3 +102,11 @@ envFrom:
   - secretRef: {name: {{ quote . }}}
 {{- end }}
 {{- end }}
+
+{{- define "helios.cliEnvironment" -}}
+# For helios-cli in kubectl exec.
+- {name: HELIOS_PASSWORD_FILE, value: /etc/helios/password}
+{{- if .Values.tls.existingSecret }}
+- {name: HELIOS_PROFILE, value: /etc/helios-config/cli.yaml}
+{{- end }}
+{{- end }}

@@ -20,6 +20,9 @@ metadata:
 data:
   # Never add loopback to mynetworks: behind a service mesh, that makes an open relay.
   smtp.yaml: | {{- $config | nindent 4 }}
+  {{- if .Values.tls.existingSecret }}
+  cli.yaml: | {{- include "helios.cliProfile" . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -109,6 +112,12 @@ spec:
             # Without a token, any client behind a service mesh could start maintenance mode.
             - {name: METRICS_TOKEN_FILE, value: /etc/helios/password}
             {{- end }}
+            {{- if not (or (($mail.config).lists).secret (($mail.config).lists).secret_file) }}
+            - name: LISTS_SECRET
+              valueFrom:
+                secretKeyRef: {name: {{ include "helios.secretName" . | quote }}, key: lists-secret, optional: true}
+            {{- end }}
+            {{- include "helios.cliEnvironment" . | nindent 12 }}
             # IPv4 and IPv6. The image sets these variables, so the file cannot.
             - {name: SMTP_HOST, value: "::"}
             - {name: METRICS_HOST, value: "::"}

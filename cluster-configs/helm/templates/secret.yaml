@@ -13,6 +13,7 @@ metadata:
     helm.sh/resource-policy: keep
 data:
   password: {{ randAlphaNum 48 | b64enc }}
+  lists-secret: {{ randAlphaNum 48 | b64enc }}
   cluster-secret: {{ randAlphaNum 48 | b64enc }}
 {{- end }}
 {{- end }}

@@ -18,11 +18,7 @@ metadata:
 data:
   atlasd.yaml: | {{- $config | nindent 4 }}
   {{- if .Values.tls.existingSecret }}
-  cli.yaml: |
-    url: valkeys://{{ include "helios.hosts" (list . 0 3) | replace "$(NAMESPACE)" .Release.Namespace }}
-    cacert: /etc/helios-tls/ca.crt
-    cert: /etc/helios-tls/tls.crt
-    key: /etc/helios-tls/tls.key
+  cli.yaml: | {{- include "helios.cliProfile" . | nindent 4 }}
   {{- end }}
 ---
 apiVersion: policy/v1
@@ -126,11 +122,7 @@ spec:
               value: {{ include "helios.peers" (list . 3) | quote }}
             - {name: HELIOS_REQUIREPASS_FILE, value: /etc/helios/password}
             - {name: HELIOS_CLUSTER_SECRET_FILE, value: /etc/helios/cluster-secret}
-            # For helios-cli in kubectl exec.
-            - {name: HELIOS_PASSWORD_FILE, value: /etc/helios/password}
-            {{- if .Values.tls.existingSecret }}
-            - {name: HELIOS_PROFILE, value: /etc/helios-config/cli.yaml}
-            {{- end }}
+            {{- include "helios.cliEnvironment" . | nindent 12 }}
           {{- include "helios.backupEnvironment" . | nindent 10 }}
           ports:
             {{- range $port, $number := include "helios.clientPorts" . | fromYaml }}

@@ -45,6 +45,8 @@ export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
     password,
     tls: { ...tls, servername: names[0]! },
   });
+  const logins = await site.pod('helios-smtp').exec('bin/helios-cli', 'smtp', 'reseal');
+  assert.equal(logins.code, 0, logins.output);
   await writeThroughSentinel(names[0]!, password, tls);
   await load.check('mutual TLS, and a Sentinel client in another namespace');
 

@@ -36,7 +36,8 @@ export class Load {
 
   /** Waits for further writes and mail, checks all writes so far, and reports the step. */
   async check(step: string): Promise<void> {
-    const [writes, messages] = [this.#acknowledged.length, this.#accepted.length];
+    const writes = this.#acknowledged.length;
+    const messages = this.#accepted.length;
     await eventually('writes succeed', () => this.#acknowledged.length > writes);
     await eventually('mail is accepted', () => this.#accepted.length > messages);
     await this.checkWrites();

@@ -83,7 +83,7 @@ export class PodSandbox {
   }
 
   #resolve({ fieldRef, secretKeyRef }: NonNullable<Variable['valueFrom']>): string {
-    if (secretKeyRef !== undefined) return this.#secret(secretKeyRef.name)[secretKeyRef.key]!;
+    if (secretKeyRef !== undefined) return this.#secret(secretKeyRef.name)[secretKeyRef.key] ?? '';
     const { name, namespace = 'default' } = this.#pod.metadata;
     return fieldRef?.fieldPath === 'metadata.name' ? name : namespace;
   }
