@@ -41,10 +41,10 @@ export async function* mailLists({ rounds }: Bench): AsyncGenerator<Figure> {
   ]);
   const usage = await ask(store.port, 'MEMORY USAGE helios:mail:{cluster}:lists:suppressions');
   yield {
-    what: 'memory per suppression',
+    what: 'memory per suppression / 1 KB',
     unit: 'B',
     ours: Number(usage) / SUPPRESSIONS,
-    base: null,
+    base: 1_024,
   };
   yield* nodeCosts(store, key, rounds);
   yield* stalls(store, [['suppressions', 'remove', '--all']]);
