@@ -132,6 +132,38 @@ export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, 
   for (; i < end; i++) to[i + shift] = from[i]!;
 }
 
+/** Like copyPiece, for runs of copies between buffers that are too many to cache views of. */
+export class RunCopier {
+  #from: Buffer | null = null;
+  #to: Buffer | null = null;
+  #views: { readonly source: DataView; readonly target: DataView } | null = null;
+
+  copy(from: Buffer, start: number, end: number, to: Buffer, at: number): void {
+    const length = end - start;
+    if (length < 4 || length > DATA_VIEW_COPY_MAX || !this.#continuesRun(from, to)) {
+      copyBytes(from, start, end, to, at);
+      return;
+    }
+    this.#views ??= {
+      source: new DataView(from.buffer, from.byteOffset, from.length),
+      target: new DataView(to.buffer, to.byteOffset, to.length),
+    };
+    const { source, target } = this.#views;
+    const last = length - 4;
+    for (let i = 0; i < last; i += 4)
+      target.setInt32(at + i, source.getInt32(start + i, true), true);
+    target.setInt32(at + last, source.getInt32(start + last, true), true);
+  }
+
+  #continuesRun(from: Buffer, to: Buffer): boolean {
+    if (from === this.#from && to === this.#to) return true;
+    this.#from = from;
+    this.#to = to;
+    this.#views = null;
+    return false;
+  }
+}
+
 /** Compares two short ranges of one buffer without allocating. */
 export function rangesEqual(bytes: Buffer, one: number, other: number, length: number): boolean {
   const view = viewOf(bytes);

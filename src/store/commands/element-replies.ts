@@ -34,6 +34,13 @@ export function admitElements(
   context.memory.countElementRead(Math.floor(bytes), context.inScript);
 }
 
+/** Like `admitElements`, for one of many strings that a command collects. Returns the string. */
+export function admitText(context: CommandContext, text: string): string {
+  if (context.level >= COMPACT_SIZES_LEVEL)
+    context.memory.countElementRead(text.length, context.inScript);
+  return text;
+}
+
 /**
  * The rows [start, end) as a reply, with the values of a hash but without scores. Returns null if
  * the caller should reply with strings. In both cases the elements have been admitted.

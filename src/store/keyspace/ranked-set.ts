@@ -28,6 +28,23 @@ export class RankedSet extends RowStore {
     super(block);
   }
 
+  /** The members must be distinct. Sorting them first is faster than inserting them in place. */
+  static of(entries: Iterable<readonly [member: string, score: number]>): RankedSet {
+    const members: string[] = [];
+    const scores: number[] = [];
+    for (const [member, score] of entries) {
+      members.push(member);
+      scores.push(score);
+    }
+    const isBefore = (a: number, b: number): boolean =>
+      scores[a] === scores[b] ? members[a]! < members[b]! : scores[a]! < scores[b]!;
+    const order = members.map((_, i) => i).sort((a, b) => (isBefore(a, b) ? -1 : 1));
+    const set = new RankedSet();
+    set.expect(order.length);
+    for (const i of order) set.add(members[i]!, scores[i]!);
+    return set;
+  }
+
   protected get isSmall(): boolean {
     return this.#index === null;
   }

@@ -241,11 +241,22 @@ export class RowBlock {
     this.#writeHeader();
   }
 
-  /** Appends the rows [from, to) of another block. */
+  /** Appends the rows [from, to) of another block. This block must have rows or a capacity. */
   append(source: RowBlock, from: number, to: number): void {
     const hasTags = this.layout === ROW_LAYOUT.taggedNames && source.layout === this.layout;
+    if (source.hasNumbers && !this.hasNumbers) this.#addNumbers();
     const dataBytes = source.#rowStart(to) - source.#rowStart(from);
     this.#reserve(dataBytes + (to - from) * source.#entrySize);
+    const fits = this.#dataBytes + dataBytes <= DATA_BYTES_MAX;
+    if (
+      fits &&
+      this.isSelfContained &&
+      source.isSelfContained &&
+      this.#entrySize === source.#entrySize
+    ) {
+      this.#appendBytes(source, from, to);
+      return;
+    }
     for (let row = from; row < to; row++) {
       const value = this.width === 1 ? '' : source.cell(row, VALUE, valueSpan);
       this.insert(this.rows, source.cell(row, NAME, nameSpan), value, source.number(row));
@@ -274,10 +285,7 @@ export class RowBlock {
 
   /** Removes the rows [from, to). */
   remove(from: number, to: number): void {
-    for (let row = from; row < to; row++) {
-      this.#countCell(this.#cellLength(row, NAME), -1);
-      if (this.width === 2) this.#countCell(this.#cellLength(row, VALUE), -1);
-    }
+    this.#countRows(from, to, -1);
     const end = this.#rowStart(to);
     if (from === 0) putUint16(this.#bytes, this.#top, end);
     else this.#shiftCells(to, end, this.#rowStart(from) - end);
@@ -315,7 +323,7 @@ export class RowBlock {
     copy.id = this.id;
     copy.textBytes = this.textBytes;
     copy.#outside = this.#outside?.slice() ?? null;
-    copy.#reallocate(this.ownsBuffer ? this.#capacity : this.length);
+    copy.#reallocate(this.length + (this.length >> 6));
     return copy;
   }
 
@@ -366,6 +374,36 @@ export class RowBlock {
   #countCell(length: number, sign: 1 | -1): void {
     this.textBytes += (sign * length) | 0;
     this.padding += (sign * (-length & 7)) | 0;
+  }
+
+  #countRows(from: number, to: number, sign: 1 | -1): void {
+    for (let row = from; row < to; row++) {
+      this.#countCell(this.#cellLength(row, NAME), sign);
+      if (this.width === 2) this.#countCell(this.#cellLength(row, VALUE), sign);
+    }
+  }
+
+  /** The fast path of `append`, which copies cells and entries as they are. */
+  #appendBytes(source: RowBlock, from: number, to: number): void {
+    const first = this.rows;
+    const offset = this.#rowStart(first);
+    const oldOffset = source.#rowStart(from);
+    const dataBytes = source.#rowStart(to) - oldOffset;
+    const entrySize = this.#entrySize;
+    this.rows += to - from;
+    const entriesFrom = source.#top - to * entrySize;
+    const entriesTo = this.#top - this.rows * entrySize;
+    moveBytes(
+      source.#bytes,
+      source.#start + oldOffset,
+      dataBytes,
+      this.#bytes,
+      this.#start + offset,
+    );
+    moveBytes(source.#bytes, entriesFrom, (to - from) * entrySize, this.#bytes, entriesTo);
+    this.#addToOffsets(first, offset - oldOffset);
+    this.#countRows(first, this.rows, 1);
+    this.#writeHeader();
   }
 
   /** `stored` is the number of bytes that are reserved for the cell at `offset`. */

@@ -44,7 +44,7 @@ export abstract class RowStore {
     const { blocks } = this;
     const slack = blocks.length === 1 ? 0 : this.#endSlack;
     blocks[0]!.keep(slack);
-    blocks[blocks.length - 1]!.keep(slack);
+    if (blocks.length > 1) blocks[blocks.length - 1]!.keep(slack);
   }
 
   /** Ends the use of a copy, which saves the original from cloning its blocks. */

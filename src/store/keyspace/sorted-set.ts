@@ -32,8 +32,8 @@ export class SortedSetValue extends MutableValue {
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
   ): SortedSetValue {
     const sortedSet = new SortedSetValue(limits);
-    if (encoding === 'skiplist') sortedSet.convertToSkiplist();
-    for (const [member, score] of entries) sortedSet.#members.add(member, score);
+    if (encoding === 'skiplist') sortedSet.#members = RankedSet.of(entries);
+    else for (const [member, score] of entries) sortedSet.#members.add(member, score);
     countEdits(sortedSet.size);
     return sortedSet;
   }

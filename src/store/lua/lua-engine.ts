@@ -108,10 +108,11 @@ export class LuaEngine {
     this.#imageBytes += bytes;
     const share = Math.min(IMAGE_CACHE_SHARE * this.dataBytesMax, IMAGE_CACHE_BYTES_MAX);
     const bytesMax = Math.max(share, IMAGE_CACHE_BYTES_MIN);
-    for (const [oldest, { data, heap }] of this.#memoryImages) {
+    for (const [oldest, evicted] of this.#memoryImages) {
       if (this.#imageBytes <= bytesMax || oldest === name) break;
       this.#memoryImages.delete(oldest);
-      this.#imageBytes -= data.length + heap.length;
+      this.#imageBytes -= evicted.data.length + evicted.heap.length;
+      this.vm.discard(evicted);
     }
   }
 

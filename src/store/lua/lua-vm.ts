@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.js';
 import { copyBytes, putLatin1 } from '../../base/latin1.js';
 import { DEPTH_MAX, meterFuel } from './fuel-metering.js';
 import { type HostFunction, installHostFunctions } from './host-functions.js';
+import { ImageBuffers } from './image-buffers.js';
 import { LUA_GCCOUNT, LUA_TNUMBER, LUA_TSTRING, type LuaExports, TYPE_NAMES } from './lua-api.js';
 import type { LuaMemory } from './lua-memory.js';
 import { instantiate, type LuaInstance } from './wasm-imports.js';
@@ -81,6 +82,7 @@ export class LuaVm {
   #instance: LuaInstance;
   readonly #readOnlyData: Uint8Array;
   #lastImage: Image | null = null;
+  readonly #imageBuffers = new ImageBuffers();
   readonly #dataEnd: number;
   readonly #heapStart: number;
   readonly #stackTop: number;
@@ -137,10 +139,19 @@ export class LuaVm {
   /** Copies the current memory. */
   capture(): Image {
     const end = this.memory.words[this.#breakAddress >>> 2]!;
-    return {
-      data: Uint8Array.prototype.slice.call(this.memory.bytes, DATA_START, this.#dataEnd),
-      heap: Uint8Array.prototype.slice.call(this.memory.bytes, this.#heapStart, end),
-    };
+    const heapBytes = end - this.#heapStart;
+    const dataBytes = this.#dataEnd - DATA_START;
+    const buffer = this.#imageBuffers.take(heapBytes + dataBytes);
+    const heap = new Uint8Array(buffer, 0, heapBytes);
+    const data = new Uint8Array(buffer, heapBytes, dataBytes);
+    heap.set(this.memory.bytes.subarray(this.#heapStart, end));
+    data.set(this.memory.bytes.subarray(DATA_START, this.#dataEnd));
+    return { data, heap };
+  }
+
+  /** Lets a later `capture` overwrite an image that will not be restored again. */
+  discard(image: Image): void {
+    this.#imageBuffers.recycle(image.heap.buffer);
   }
 
   /** Restores the memory from an image and sets the available fuel. */

@@ -55,6 +55,7 @@ export class ScriptEngine extends LuaEngine {
     if (!this.#usesCompactImages || plain.heap.length > COMPACTED_BYTES_MAX) return plain;
     vm.addFuel(COMPILE_FUEL);
     if (!this.reloadCompactly(this.base)) return plain;
+    vm.discard(plain);
     vm.lua.lua_gc(vm.state, LUA_GCCOLLECT, 0);
     return vm.capture();
   }

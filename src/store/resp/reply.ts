@@ -10,7 +10,7 @@
 //
 // A reply never changes: many are shared constants.
 
-import { type ByteSpan, copyBytes, putInteger } from '../../base/latin1.js';
+import { type ByteSpan, putInteger, RunCopier } from '../../base/latin1.js';
 
 export type Reply = string | number | bigint | null | boolean | readonly Reply[] | SpecialReply;
 
@@ -157,6 +157,7 @@ export class TextsReply extends EncodedList {
   readonly #fullChunks: Buffer[] = [];
   #chunk: Buffer;
   #writeOffset = 0;
+  readonly #copier = new RunCopier();
 
   /** The expected number of strings and their total length only size the first buffer. */
   constructor(type: AggregateType = 'array', expectedCount = 0, expectedBytes = CHUNK_BYTES_MIN) {
@@ -178,10 +179,10 @@ export class TextsReply extends EncodedList {
     const chunk = this.#chunk;
     let at = this.#writeOffset;
     chunk[at] = 36;
-    at = putInteger(chunk, at + 1, end - start);
+    at = putLength(chunk, at + 1, end - start);
     chunk[at++] = 13;
     chunk[at++] = 10;
-    copyBytes(bytes, start, end, chunk, at);
+    this.#copier.copy(bytes, start, end, chunk, at);
     at += end - start;
     chunk[at++] = 13;
     chunk[at++] = 10;
@@ -199,6 +200,15 @@ export class TextsReply extends EncodedList {
     this.#chunk = Buffer.allocUnsafeSlow(Math.max(length, needed));
     this.#writeOffset = 0;
   }
+}
+
+/** `putInteger` with a fast path for two digits. */
+function putLength(bytes: Buffer, at: number, length: number): number {
+  if (length < 10 || length > 99) return putInteger(bytes, at, length);
+  const tens = (length / 10) | 0;
+  bytes[at] = 48 + tens;
+  bytes[at + 1] = 48 + length - 10 * tens;
+  return at + 2;
 }
 
 export const OK = new SimpleString('OK');

@@ -33,6 +33,11 @@ const LOADS = [
     pipeline: 100,
     command: () => ['RPUSH', 'list', ...Array<string>(100).fill('x'.repeat(100))],
   },
+  {
+    name: 'session hashes',
+    pipeline: 1000,
+    command: (i: number) => ['HSET', `session:${i}`, 'data', 'x'.repeat(200)],
+  },
   { name: 'a greedy script', pipeline: 1, command: () => ['EVAL', ALLOCATING_SCRIPT, '0'] },
 ];
 

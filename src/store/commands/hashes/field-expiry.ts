@@ -8,6 +8,7 @@ import { int64 } from '../arguments.js';
 import { type ClientTimes, timeAt } from '../client-times.js';
 import { updateOrDelete } from '../collection-arguments.js';
 import { deadline, type TimeUnit } from '../deadlines.js';
+import { readEach } from '../element-replies.js';
 import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Condition, conditionsHold, isCondition } from '../keys/expiry.js';
@@ -187,7 +188,7 @@ function hgetex(context: CommandContext, args: Args): Reply {
   const fields = fieldsAmongOptions(args, 2, { step: 1, badCount: BAD_COUNT, option });
   if (hash === undefined) return fields.map(() => null);
   let changed = false;
-  const values = fields.map((field) => {
+  const readAndChange = (field: string): string | null => {
     const value = hash.get(field) ?? null;
     if (value === null || options.expiry === '') return value;
     if (options.expiry === 'PERSIST') {
@@ -198,7 +199,10 @@ function hgetex(context: CommandContext, args: Args): Reply {
       setExpiry(hash, field, options.at, now);
     }
     return value;
-  });
+  };
+  // A repeated field gives the same result again, unless the command deletes it.
+  const deletes = EXPIRY_OPTIONS.has(options.expiry) && options.at <= now;
+  const values = deletes ? fields.map(readAndChange) : readEach(hash, fields, readAndChange);
   if (!changed) return values;
   if (options.expiry === 'PERSIST') db.update(args[1]!, hash, 'hpersist');
   else if (options.at > now) db.update(args[1]!, hash, 'hexpire');

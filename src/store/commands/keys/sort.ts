@@ -13,7 +13,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
-import { admitElements } from '../element-replies.js';
+import { admitElements, admitText } from '../element-replies.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -121,14 +121,14 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   const value = context.db.lookup(key, context.now);
   countLookups(2);
   if (isField) {
-    return value instanceof HashValue
-      ? (withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2)) ?? null)
-      : null;
+    if (!(value instanceof HashValue)) return null;
+    const text = withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2));
+    return text === undefined ? null : admitText(context, text);
   }
   if (value === undefined) return null;
   if (!isString(value)) return null;
   countCopy(lengthOf(value));
-  return textOf(chargeForRead(context, value));
+  return admitText(context, textOf(chargeForRead(context, value)));
 }
 
 function readSortable(context: CommandContext, key: string): Sortable | null {

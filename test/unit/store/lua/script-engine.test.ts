@@ -232,3 +232,16 @@ describe('a compact image', () => {
     },
   );
 });
+
+it('reuses the memory of evicted scripts, and compiles them again when needed', () => {
+  const runner = new ScriptRunner();
+  const buffers = new Set<ArrayBufferLike>();
+  for (let i = 0; i < 2000; i++) {
+    const script = `return ${i}`;
+    const image = runner.engine.compile(sha1Hex(script), script);
+    if (typeof image === 'string') throw new Error(image);
+    buffers.add(image.heap.buffer);
+  }
+  expect(buffers.size).toBeLessThan(600);
+  for (let i = 1999; i >= 0; i -= 7) expect(runner.run(`return ${i}`).text).toBe(String(i));
+});

@@ -5,6 +5,7 @@ import { COMPACT_SIZES_LEVEL } from '../../../../src/base/feature-levels.js';
 import { Rng } from '../../../../src/base/rng.js';
 import type { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { randomCollectionCommand } from '../../../harness/collection-commands.js';
+import { liveMemory } from '../../../harness/live-memory.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { plain } from '../../../harness/plain-reply.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../storage/store-fixture.js';
@@ -110,6 +111,12 @@ describe('a request that reads more elements than fit into memory', () => {
     expect(member.machine.keyspace.bytes).toBe(bytes);
   });
 
+  it('counts the values that SORT looks up', () => {
+    const member = memberWith(COMPACT_SIZES_LEVEL, 'HSET', (i) => [String(i)]);
+    member.write('RPUSH', 'names', ...Array<string>(50).fill('k'));
+    expect(plain(member.write(...'SORT names ALPHA GET *->1 STORE d'.split(' ')))).toEqual(refused);
+  });
+
   it('counts all commands of a transaction, and is allowed at earlier levels', () => {
     const member = memberWith(COMPACT_SIZES_LEVEL - 1, 'RPUSH', () => []);
     const read = ['LRANGE', 'k', '0', '29'];
@@ -122,4 +129,20 @@ describe('a request that reads more elements than fit into memory', () => {
     expect(lengths()).toEqual([30, refused]);
     expect(lengths()).toEqual([30, refused]);
   });
+});
+
+it.each([
+  ['SADD k', 'SRANDMEMBER k -5000'],
+  ['ZADD k 1', 'ZRANDMEMBER k -5000'],
+  ['HSET k f', 'HRANDFIELD k -5000 WITHVALUES'],
+  ['HSET k f', `HMGET k${' f'.repeat(5000)}`],
+  ['HSET k f', `HGETEX k EX 5 FIELDS 5000${' f'.repeat(5000)}`],
+])('a reply holds a repeated element only once (%#)', (add, read) => {
+  const member = memberAt(COMPACT_SIZES_LEVEL);
+  const element = 'x'.repeat(4000);
+  member.write(...add.split(' '), element);
+  const before = liveMemory().heap;
+  const reply = plain(member.write(...read.split(' '))) as string[];
+  expect(liveMemory().heap - before).toBeLessThan(5 * MB);
+  expect(reply.filter((item) => item === element)).toHaveLength(5000);
 });
