@@ -15,6 +15,7 @@ export class WebhookReceiver {
   readonly requests: { id: string; path: string }[] = [];
   /** The status of the response; null for no response. */
   statusOf: (event: MailEvent) => number | null = () => 200;
+  headers: Record<string, string> = { location: '/moved' };
   readonly #server = createServer(async (request, response) => {
     const body = await text(request).catch(() => null);
     if (body === null) return;
@@ -26,7 +27,7 @@ export class WebhookReceiver {
     this.requests.push({ id, path: request.url! });
     const status = this.statusOf(data);
     if (status === 200) this.events.set(id, data);
-    if (status !== null) response.writeHead(status, { location: '/moved' }).end();
+    if (status !== null) response.writeHead(status, this.headers).end();
   });
 
   static async start(): Promise<WebhookReceiver> {

@@ -57,6 +57,10 @@ function parseAlias(text: string, source: string): AliasRule | InvalidValue {
     return new InvalidValue(`${quoted(name)} has ${what} as its target`);
   }
   const addresses = value.replace(/\([^()]*\)/g, ' ').replace(NAMED_ADDRESS, '$1');
+  // In `Ann Smith ann@example.org`, the first two words are not local users.
+  if (/(?:^|,)\s*[^\s,@]+\s+[^\s,@]+\s+[^\s,]*@/.test(addresses)) {
+    return new InvalidValue(`${quoted(name)} needs commas between its targets, or <> after a name`);
+  }
   const targets: string[] = [];
   for (const word of addresses.split(/[\s,]+/).filter(Boolean)) {
     // Sendmail's `\ann` is the usual way for an alias to list itself.

@@ -28,7 +28,7 @@ export interface HeaderFacts {
 export interface HeaderRules {
   /** Names of fields that are removed, in lower case. */
   readonly removed: ReadonlySet<string>;
-  /** Completes the address in the first From field if it has no domain. */
+  /** Completes the address in From, Sender and Reply-To if it has no domain. */
   readonly authorDomain?: string | undefined;
   /** Edits From, Sender and Reply-To if `authorDomain` is set. HeaderFacts keeps the originals. */
   readonly editAuthor?: (name: string, field: string) => string;
@@ -154,11 +154,11 @@ export class HeaderEditor {
     this.#heldField = null;
     if (field === null) return EMPTY;
     const isWhole = field.length <= AUTHOR_BYTES_MAX;
-    const needsDomain = isWhole && name === 'from' && this.#fromFields.length === 1;
-    if (needsDomain) this.#fromFields[0] = withAuthorDomain(field, authorDomain);
+    const isFirstFrom = name === 'from' && this.#fromFields.length === 1;
+    if (isWhole && isFirstFrom) this.#fromFields[0] = withAuthorDomain(field, authorDomain);
     if (removed.has(name)) return EMPTY;
     const edited = isWhole && editAuthor !== undefined ? editAuthor(name, field) : field;
-    return Buffer.from(needsDomain ? withAuthorDomain(edited, authorDomain) : edited, 'latin1');
+    return Buffer.from(isWhole ? withAuthorDomain(edited, authorDomain) : edited, 'latin1');
   }
 
   #capture(line: Buffer): void {

@@ -37,11 +37,17 @@ export class OutboundRig {
   }
 
   /** Starts `count` nodes. `nextHop` and `queue` are the contents of those YAML sections. */
-  async start(nextHop: string, queue = '', count = 1): Promise<void> {
+  async start(
+    nextHop: string,
+    queue = '',
+    count = 1,
+    more: Record<string, string> = {},
+  ): Promise<void> {
     const yaml = testYaml({
       next_hop: `{ dns: ["${this.dns.address}"], drain_timeout: 0, ${nextHop} }`,
       queue: `{ commit_timeout: 30s, ${queue} }`,
       smtp: '{ hostname: mx.test, drain_timeout: 0 }',
+      ...more,
     });
     const plan = {
       storeUrl: this.storeUrl,

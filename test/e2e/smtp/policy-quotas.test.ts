@@ -85,6 +85,48 @@ function drainQuota(more: Attributes = {}, port = servers.at(-1)!.port): Promise
   return sendRecipients(new PolicyClient(port), newMessage({ policy_context: '', ...more }), 9);
 }
 
+describe('a recipient limit', () => {
+  const atStage = (client: PolicyClient, mail: Attributes, stage: string, count: number) =>
+    client.ask({ ...mail, protocol_state: stage, recipient: '', recipient_count: count });
+
+  it.each(
+    ALGORITHMS.flatMap((algorithm) =>
+      ['DATA', 'END-OF-MESSAGE', 'DATA END-OF-MESSAGE', 'RCPT DATA END-OF-MESSAGE'].map(
+        (stages) => [algorithm, stages],
+      ),
+    ),
+  )('with a %s counts once at %s, each on another instance', async (algorithm, stages) => {
+    const mail = newMessage();
+    for (const stage of stages.split(' ')) {
+      const client = await start(`${QUOTA} algorithm=${algorithm}`);
+      if (stage === 'RCPT') await sendRecipients(client, mail, 2);
+      else expect(await atStage(client, mail, stage, 2)).toBe('DUNNO');
+    }
+    expect(await drainQuota()).toBe(1);
+  });
+
+  it('charges nothing for a message that it refuses at DATA', async () => {
+    const client = await start(`${QUOTA}, name=mail of=messages by=user max=2 per=1h`);
+    const send = (count: number) =>
+      atStage(client, newMessage({ policy_context: '' }), 'DATA', count);
+    expect([await send(2), await send(2), await send(1)]).toEqual([
+      'DUNNO',
+      expect.stringMatching(/^450 /),
+      'DUNNO',
+    ]);
+  });
+
+  it.each(ALGORITHMS)(
+    'with a %s refunds a message that is abandoned after DATA',
+    async (algorithm) => {
+      const client = await start(`${QUOTA} algorithm=${algorithm}`);
+      await atStage(client, newMessage(), 'DATA', 3);
+      expect(await atStage(client, newMessage(), 'DATA', 2)).toBe('DUNNO');
+      expect(await drainQuota()).toBe(1);
+    },
+  );
+});
+
 describe('a quota refund', () => {
   it.each(ALGORITHMS)(
     'credits a %s limit only for the recipients of abandoned messages',

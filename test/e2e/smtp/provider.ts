@@ -35,7 +35,8 @@ const DEFAULT_REPLIES: Readonly<Record<string, string>> = {
 
 export class Provider {
   readonly sessions: Session[] = [];
-  readonly received: { to: string[]; text: string; session: Session; at: number }[] = [];
+  readonly received: { from: string; to: string[]; text: string; session: Session; at: number }[] =
+    [];
   /** The most connections that were open at once. */
   peak = 0;
   script: Script;
@@ -90,6 +91,7 @@ export class Provider {
       return /^[23]/.test(reply);
     };
     await answer('CONNECT');
+    let from = '';
     let to: string[] | null = null;
     let text: string | null = null;
     for await (const line of createInterface({ input: socket, crlfDelay: Infinity })) {
@@ -104,11 +106,20 @@ export class Provider {
         continue;
       }
       const isAccepted = await answer(verb, line);
-      if (isAccepted && verb === 'MAIL') to = [];
+      if (isAccepted && verb === 'MAIL') {
+        from = /<(.*)>/.exec(line)?.[1] ?? '';
+        to = [];
+      }
       if (isAccepted && verb === 'RCPT') to?.push(/<(.*)>/.exec(line)?.[1] ?? '');
       if (isAccepted && verb === '.') {
         session.messages += 1;
-        this.received.push({ to: to ?? [], text: text ?? '', session, at: performance.now() });
+        this.received.push({
+          from,
+          to: to ?? [],
+          text: text ?? '',
+          session,
+          at: performance.now(),
+        });
       }
       if (verb === '.' || verb === 'RSET') to = null;
       text = isAccepted && verb === 'DATA' ? '' : null;

@@ -2,7 +2,8 @@
 // from it, over TLS. rspamd filters. All mail ends at a server that compares it with what was sent.
 //
 // Options: --packages DIR (Debian's packages, which need not be installed), --keep (the logs),
-// --speed (only compares the speed of Helios with that of Postfix).
+// --speed (only compares the speed of Helios with that of Postfix), --differential COUNT
+// (only compares their results for COUNT generated scenarios, starting at --seed).
 
 import { type ChildProcess, execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -19,6 +20,7 @@ import { hasPrograms } from '../../harness/programs.js';
 import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { compareRelays } from './differential.js';
 import { differenceOf, TEST_MESSAGES, type TestMessage, textOf } from './messages.js';
 import { missingPackages, startInRoot } from './private-root.js';
 import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
@@ -43,15 +45,18 @@ const { values: options } = parseArgs({
   options: {
     packages: { type: 'string' },
     keep: { type: 'boolean', default: false },
+    differential: { type: 'string' },
+    seed: { type: 'string', default: '1' },
     speed: { type: 'boolean', default: false },
   },
 });
 const debs = options.packages ?? '';
 
 function reasonToSkip(): string | null {
-  const get = `apt-get download ${PACKAGES.join(' ')}`;
+  const needed = options.differential === undefined ? PACKAGES : ['postfix'];
+  const get = `apt-get download ${needed.join(' ')}`;
   if (debs === '') return `--packages DIR is required; create the directory and run in it: ${get}`;
-  const missing = missingPackages(debs, PACKAGES);
+  const missing = missingPackages(debs, needed);
   if (missing.length > 0) return `${debs} lacks ${missing.join(', ')}; run in it: ${get}`;
   if (process.getuid?.() !== 0) return 'the mail servers require root';
   return hasPrograms('unshare', 'dpkg', 'useradd', 'openssl')
@@ -63,6 +68,14 @@ const skipped = reasonToSkip();
 if (skipped !== null) {
   console.log(`skipped: ${skipped}`);
   process.exit(0);
+}
+
+if (options.differential !== undefined) {
+  const results: boolean[] = [];
+  while (results.length < Number(options.differential)) {
+    results.push(await compareRelays(Number(options.seed) + results.length, debs));
+  }
+  process.exit(results.length > 0 && results.every(Boolean) ? 0 : 1);
 }
 
 const directory = temporaryDirectory();

@@ -41,15 +41,13 @@ const POSTFIX_SERVICES = [
   'retry:error',
 ];
 
-const postfix: RealServer = {
-  name: 'postfix',
-  hasTls: true,
-  plan: ({ host, port, helios, sinkPort, cert, key }) => ({
+/** `settings` are further lines of main.cf. */
+export function postfixPlan(listen: string, settings: string, files: RootPlan['files']): RootPlan {
+  return {
     packages: ['postfix'],
     users: ['postfix', 'postdrop'],
     files: {
-      [CERT]: cert,
-      [KEY]: key,
+      ...files,
       '/etc/postfix/main.cf': `
 compatibility_level = 3.6
 myhostname = postfix.test
@@ -60,22 +58,13 @@ inet_protocols = ipv4
 mynetworks = 127.0.0.0/8
 smtp_dns_support_level = disabled
 smtpd_peername_lookup = no
-smtpd_recipient_restrictions =
-  check_recipient_access inline:{{nobody@postfix.test = 550 5.1.1 no such user}}
-  permit_mynetworks reject
-transport_maps = inline:{
-  { postfix.test = smtp:[127.0.0.1]:${sinkPort} }, { back.test = smtp:[127.0.0.1]:${sinkPort} } }
-relayhost = [127.0.0.1]:${helios}
-smtp_tls_policy_maps = inline:{{[127.0.0.1]:${helios} = encrypt}}
-smtpd_tls_security_level = may
-smtpd_tls_cert_file = ${CERT}
-smtpd_tls_key_file = ${KEY}
+${settings}
 message_size_limit = ${SIZE_MAX}
 mailbox_size_limit = 0
 maillog_file = /dev/stdout
 `,
       '/etc/postfix/master.cf': [
-        `${host}:${port} inet n - n - - smtpd`,
+        `${listen} inet n - n - - smtpd`,
         'postlog unix-dgram n - n - 1 postlogd',
         ...POSTFIX_SERVICES.map((each) => {
           const [name, program = name] = each.split(':');
@@ -92,7 +81,27 @@ maillog_file = /dev/stdout
       'chown postfix /var/lib/postfix',
       'exec postfix start-fg',
     ].join('\n'),
-  }),
+  };
+}
+
+const postfix: RealServer = {
+  name: 'postfix',
+  hasTls: true,
+  plan({ host, port, helios, sinkPort, cert, key }) {
+    const settings = `
+smtpd_recipient_restrictions =
+  check_recipient_access inline:{{nobody@postfix.test = 550 5.1.1 no such user}}
+  permit_mynetworks reject
+transport_maps = inline:{
+  { postfix.test = smtp:[127.0.0.1]:${sinkPort} }, { back.test = smtp:[127.0.0.1]:${sinkPort} } }
+relayhost = [127.0.0.1]:${helios}
+smtp_tls_policy_maps = inline:{{[127.0.0.1]:${helios} = encrypt}}
+smtpd_tls_security_level = may
+smtpd_tls_cert_file = ${CERT}
+smtpd_tls_key_file = ${KEY}
+`;
+    return postfixPlan(`${host}:${port}`, settings, { [CERT]: cert, [KEY]: key });
+  },
 };
 
 const exim: RealServer = {

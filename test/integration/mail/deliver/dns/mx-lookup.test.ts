@@ -64,6 +64,12 @@ describe('MX lookup', () => {
     ]);
   });
 
+  it('keeps an IPv6 address of a host with many IPv4 addresses', async () => {
+    const addresses = Array.from({ length: 5 }, (_, at) => `192.0.2.${10 + at}`);
+    dns.zones['x.test'] = { addresses: [...addresses, '2001:db8::1'] };
+    expect((await find('x.test')).slice(3)).toEqual(['x.test 2001:db8::1']);
+  });
+
   it('does not fill the result with one host if there are others', async () => {
     const addresses = Array.from({ length: 9 }, (_, at) => `192.0.2.${10 + at}`);
     dns.zones['many.test'] = { addresses };
