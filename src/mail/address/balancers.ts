@@ -8,7 +8,7 @@ import { isInNetworks, type Network, parseNetwork } from './networks.js';
 export const UNKNOWN_CLIENT = '0.0.0.0';
 
 export const balancerKind: Kind<string> = kind(
-  'network',
+  'address',
   'an IP address, or a network such as 10.0.1.0/24',
   (text) => {
     const network = parseBalancer(text);

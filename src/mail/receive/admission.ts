@@ -181,15 +181,15 @@ export class ClientAdmission {
     to: string,
     session: object,
     refuseIfFull: () => Promise<SmtpReply | null>,
-    isAlias = false,
+    aliasTargets: readonly string[] | null = null,
   ): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied = relay.refusal(client, user, to);
     if (denied !== null) return denied;
-    const unlisted = isAlias ? null : recipients.unlisted(to);
+    const unlisted = aliasTargets === null ? recipients.unlisted(to) : null;
     if (unlisted !== null) return unlisted;
-    const suppressed = relay.isOwn(client, user) && (await this.#options.suppressions?.refusal(to));
+    const suppressed = relay.isOwn(client, user) && (await this.#suppression(aliasTargets ?? [to]));
     if (suppressed) return suppressed;
     const senderDomain = domainOf(from);
     const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);
@@ -212,6 +212,16 @@ export class ClientAdmission {
     const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
     const refusal = await this.#applyReceipt(await this.#charge(['recipients'], caller));
     return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
+  }
+
+  /** An alias is refused only if all its targets are suppressed. None is dropped silently. */
+  async #suppression(mailboxes: readonly string[]): Promise<SmtpReply | null> {
+    let refusal: SmtpReply | null = null;
+    for (const mailbox of mailboxes) {
+      refusal = (await this.#options.suppressions?.refusal(mailbox)) ?? null;
+      if (refusal === null) break;
+    }
+    return refusal;
   }
 
   /** Retries for a backlogged destination must not use up the sender's quota for other mail. */

@@ -354,7 +354,7 @@ export class SmtpCallbacks {
           isPostmaster ? address.address : full,
           session,
           () => capacity.refuseRecipient(senderOf(session), targets?.[0] ?? full),
-          targets !== null,
+          targets,
         );
     if (refusal !== null) return refusal;
     address.address = full;

@@ -31,7 +31,7 @@ export const deliverySettings = {
     'next_hop.source_address',
     sourceAddresses,
     '',
-    'local address of outgoing SMTP connections, or one for each IP version; empty: chosen by the operating system',
+    'local address of outgoing SMTP connections, or one for each IP version with a space between; empty: chosen by the operating system',
   ),
   nextHopHelo: setting('next_hop.helo', optional(host()), '', 'name in EHLO; empty: smtp.hostname'),
   destinations: setting(

@@ -312,10 +312,10 @@ export interface SharedMailSettings {
     /** Smarthost for mail whose next hop is unreachable or defers it. */
     readonly fallback?: string | undefined;
     /**
-     * Local address of outgoing SMTP connections, or one for each IP version; empty: chosen by the
-     * operating system.
+     * Local address of outgoing SMTP connections, or one for each IP version with a space between;
+     * empty: chosen by the operating system.
      */
-    readonly source_address?: Texts | undefined;
+    readonly source_address?: string | undefined;
     /** Name in EHLO; empty: smtp.hostname. */
     readonly helo?: string | undefined;
     /**

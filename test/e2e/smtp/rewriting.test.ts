@@ -18,6 +18,7 @@ import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, type MessageOptions, queueIdOf, SmtpClient, sendOne } from './client.js';
+import { ListsRig } from './lists-rig.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './node.js';
 import { OutboundRig } from './outbound-rig.js';
 import type { Provider, Script } from './provider.js';
@@ -175,6 +176,15 @@ describe('aliases', () => {
     ]);
   });
 
+  it('are suppressed only if all their targets are', async () => {
+    const lists = await ListsRig.open(urlOf(store));
+    const aliases = ['dead a@far.test', 'team a@far.test b@far.test'];
+    const { smtpPort } = await lists.node({ rewrite: { aliases } });
+    await lists.smtp('suppressions add a@far.test');
+    expect(await sendOne(smtpPort, { to: ['dead'] })).toMatch(/^5.*suppress/i);
+    expect(await sendOne(smtpPort, { to: ['team'] })).toMatch(/^250 /);
+  });
+
   it('yield to a redirect, which also covers bounces', async () => {
     await start({ rewrite: 'redirect_to: qa@far.test, aliases: ["a@far.test a@far.test"]' });
     const redirected = [{ to: ['qa@far.test'] }];
@@ -279,7 +289,7 @@ it.each([
 });
 
 it("connects from the source address of the server's IP version", async () => {
-  await start({ nextHop: 'source_address: ["::1", 127.0.0.3]' });
+  await start({ nextHop: 'source_address: "::1 127.0.0.3"' });
   expect(await relay({})).toMatchObject([{ session: { client: '127.0.0.3' } }]);
 });
 
@@ -294,7 +304,8 @@ it('shows the delivery of a message that was deleted meanwhile, under its Punyco
   await sendOne(rig.nodes[0]!.smtpPort, { to: [to] });
   const found = await eventually(
     'the history has the delivery',
-    async () => (await rig.queue.history.search({ to, outcomes: ['delivered'] }, 1)).messages[0] ?? null,
+    async () =>
+      (await rig.queue.history.search({ to, outcomes: ['delivered'] }, 1)).messages[0] ?? null,
   );
   expect(found.recipients[0]!.events.map(({ type }) => type)).toEqual([
     'accepted',

@@ -112,9 +112,9 @@ it.each(FAULTS.flatMap((fault) => SEEDS.map((seed) => [fault, seed] as const)))(
     await submit([...backlog, ...others.slice(0, OTHER_MAIL / 2)]);
     await admin.resume();
     await eventually('the fault occurs', async () => {
- if (counts.failures === 0) await submit(backlog.slice(0, 10));
- return counts.failures > 0;
-});
+      if (counts.failures === 0) await submit(backlog.slice(0, 10));
+      return counts.failures > 0;
+    });
     await submit(others.slice(OTHER_MAIL / 2));
     const isOther = (to: unknown): boolean => others.some((mail) => mail.to === to);
     const deferred = () => rig.events('deferred').filter(({ to }) => isOther(to));

@@ -35,16 +35,16 @@ const addresses = words(
   ),
 );
 
-export const sourceAddresses: Kind<readonly string[]> = {
-  ...addresses,
-  expected: 'an IP address, or one for each IP version',
-  parse(text) {
+export const sourceAddresses: Kind<readonly string[]> = kind(
+  'address',
+  'an IP address, or one for each IP version, separated by a space',
+  (text) => {
     const found = addresses.parse(text);
     if (found instanceof InvalidValue || new Set(found.map(isIP)).size === found.length)
       return found;
     return new InvalidValue('has two addresses of one IP version');
   },
-};
+);
 
 const ROUTE_OPTIONS = { source_address: sourceAddresses, helo: host(), fallback: nextHopName };
 const DOMAIN_HELP = 'a leading dot matches subdomains';

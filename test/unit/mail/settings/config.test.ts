@@ -213,7 +213,7 @@ next_hop:
     ['smtp: { mynetworks: [example.org] }', /"example\.org" is not a network; expected networks/],
     ['smtp: { proxy_from: [0.0.0.0/0] }', /would let every host impersonate any client/],
     ['smtp: { proxy_from: ["::ffff:0:0/96"] }', /would let every host impersonate any client/],
-    ['next_hop: { source_address: [192.0.2.1, 192.0.2.2] }', /two addresses of one IP version/],
+    ['next_hop: { source_address: 192.0.2.1 192.0.2.2 }', /two addresses of one IP version/],
     ['rewrite: { remove_headers: [Received] }', /Received must stay.*rewrite\.hide_client/],
     ['rewrite: { set_headers: ["X-Site: Köln"] }', /X-Site is not printable ASCII/],
     ['rewrite: { redirect_to: qa }', /"qa" is not an address; expected an address with a domain/],
