@@ -407,7 +407,7 @@ function checkDiskLatency(info: InfoFields): CheckResult {
   const advice =
     'Look for other programs that write to it (iostat -x 1), and for errors in the kernel log.';
   const flushMs = numberIn(info, 'helios_disk_slow_flush_ms');
-  if (!stalled && flushMs > 0) {
+  if (!stalled && !isSlow && flushMs > 0) {
     return [
       'warning',
       `its disk is slow: a flush takes ${flushMs} ms, far longer than on the other voters`,

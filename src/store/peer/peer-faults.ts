@@ -46,7 +46,7 @@ export class PeerFaults {
    * Otherwise the two would keep replacing each other's connections.
    */
   checkClone(hello: Hello, dialer: Dialer | undefined): HandshakeRefusal | null {
-    if (!dialer?.up || dialer.peer === null) return null;
+    if (!dialer?.up || dialer.peer === null || hello.runId === undefined) return null;
     const { nodeId, uuid, key, runId } = dialer.peer;
     if (hello.uuid !== uuid || hello.key !== key || hello.runId === runId) return null;
     const contestedAt = this.#contestedAt.get(dialer.peer) ?? this.#clock.monotonic();

@@ -45,7 +45,7 @@ export const MEMBER_FAULTS: readonly MemberFault[] = [
   { name: 'hanging-syncs', diagnosis: /its disk is stalled/, apply: injected('stall', 'flow') },
   {
     name: 'slow-disk',
-    diagnosis: /its disk is slow: a flush/,
+    diagnosis: /its disk is slow/,
     apply: injected('slow 350', 'slow 0'),
   },
   { name: 'full-disk', diagnosis: /its disk is full/, apply: injected('full', 'room') },
