@@ -7,7 +7,7 @@ import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
-import { at, cli } from './run-cli.js';
+import { at, cli } from '../cli/run-cli.js';
 
 const KEYS = Array.from({ length: 60 }, (_, n) => `key:${n}`);
 
