@@ -86,7 +86,7 @@ const CLUSTER_SCENARIOS: Record<string, (leader: Daemon, follower: Daemon) => Pr
     );
     await injectFault(follower, 'flow');
   },
-  async 'disks are full'(leader) {
+  async 'no quorum has disk space'(leader) {
     for (const node of cluster.daemons) await injectFault(node, 'full');
     tryWrite(leader);
     await expectProblem(leader, 'writes are stalled', 'its disk is full');
