@@ -8,7 +8,7 @@ import { isInTier, startsProcesses } from './test/tiers.js';
 
 /** The longest files are started first, so that no core is idle while the other finishes them. */
 const LONG =
-  /\/(?:e2e\/(?:dashboard(?:-tasks)?|web-nodes)|cluster\/formation|sim\/cluster|upgrade\/rolling)\.test\.ts$/;
+  /\/(?:e2e\/(?:dashboard(?:-tasks)?|web-nodes)|manual\/production|cluster\/formation|sim\/cluster|upgrade\/rolling)\.test\.ts$/;
 /** Then the others that start processes; the many short ones fill the end. */
 const WITH_PROCESSES = /\/test\/(?:docs|e2e|integration|releases|sim|tools)\//;
 
