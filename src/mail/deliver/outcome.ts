@@ -50,6 +50,8 @@ export function outcomeOf(
   const held = result.refused.filter(
     (one) => mayHold && one.isFromSmarthost && refusalCause(one) === 'sender',
   );
+  // Under a low rate limit, no attempt would ever reach all transactions of a long recipient list.
+  if (held.length > 0) held.unshift(...result.refused.filter((one) => one.isUntried));
   const refused = result.refused.filter((one) => !held.includes(one));
   const outcome = scheduledOutcome(settings, message, attempt, { ...result, refused }, random);
   if (held.length === 0) return outcome;

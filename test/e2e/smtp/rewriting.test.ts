@@ -242,6 +242,15 @@ describe('queue.hold_refused', () => {
     ]);
   });
 
+  it('also holds the recipients that a rate limit has kept waiting', async () => {
+    const nextHop = 'limits: [{ mx: 127.0.0.1, rate: 1, recipients_per_message: 1 }]';
+    await start({ queue: 'hold_refused: true', nextHop, script: refusing('MAIL', QUOTA) });
+    expect(await relay({ to: ['a@far.test', 'b@far.test'] })).toEqual([]);
+    expect((await rig.queue.list({}, 9)).messages).toMatchObject([
+      { state: 'hold', to: ['b@far.test', 'a@far.test'] },
+    ]);
+  });
+
   it('leaves inbound mail to bounce, without its text', async () => {
     await start({ queue: 'hold_refused: true', script: refusing('MAIL', QUOTA) });
     expect(await relay({ to: ['ann@corp.test'] }, OUTSIDER)).toMatchObject([

@@ -69,7 +69,7 @@ maillog_file = /dev/stdout
         ...POSTFIX_SERVICES.map((each) => {
           const [name, program = name] = each.split(':');
           const isPublic = name === 'cleanup' || name === 'qmgr';
-          const most = name === 'qmgr' || name === 'tlsmgr' ? 1 : 0;
+          const most = name === 'qmgr' || name === 'tlsmgr' || name === 'scache' ? 1 : 0;
           return `${name} unix ${isPublic ? 'n' : '-'} - n - ${most} ${program}`;
         }),
         '',

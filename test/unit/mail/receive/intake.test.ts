@@ -24,7 +24,8 @@ it.each([
     queue,
     clock: systemClock,
     log: silentLogger,
-    rewriter: new SenderRewriter([], 'x.test', false),
+    rewriter: new SenderRewriter([], { hostname: 'x.test', defaultDomain: 'x.test' }),
+    header: config,
     dkim: new DkimKeys([]),
     filter: new Rspamd(config, silentLogger),
     defaultDomain: 'x.test',
@@ -38,6 +39,7 @@ it.each([
     helo: 'h',
     user: '',
     protocol: 'ESMTP',
+    givenSender: 'a@x.test',
     isOwn: false,
     refuseAuthors: () => null,
   };
