@@ -302,6 +302,7 @@ describe('a sending domain', () => {
     };
     const { checks } = await check();
     expect(checks.map(({ status }) => status)).toEqual(Array(6).fill('missing'));
+    expect(checks[0]!.detail).toContain('key file of n1, n2, n3');
     for (const { publish } of checks) {
       const [, name = '', type, value = ''] = /^(\S+)\. (\w+) "?(.*)[".]$/.exec(publish)!;
       zones[name] = type === 'TXT' ? { txt: value } : { ptr: [value] };

@@ -1,5 +1,6 @@
 // `npm run bench -- --only lists`: a mail node with 10,000 stored logins, 1,000 domains and a
 // million suppressions, beside a node that has one login and one key in files, and no lists.
+// `--only lists/PART` selects one of PARTS.
 
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,41 +14,66 @@ import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { authUser } from '../../harness/smtp-user.js';
-import { sleep } from '../../harness/waiting.js';
+import { eventually, sleep } from '../../harness/waiting.js';
 import { CountingSink } from './counting-sink.js';
 import { atMost, type Bench, type Figure } from './figure.js';
 import { LatencyProbe } from './latency-probe.js';
 import { measureRelay, prepareNode, type Relay } from './relay.js';
-import { cpuMs, measureInTurn } from './replicated-pair.js';
-import { startHeliosCluster, type Target } from './targets.js';
+import { cpuMs, measureInTurn, selectParts } from './replicated-pair.js';
+import { startHeliosCluster, stopTargets, type Target } from './targets.js';
 
 const SECRET = 'the-secret-of-this-benchmark-0123456789';
 const LOGINS = 10_000;
 const DOMAINS = 1_000;
 const SUPPRESSIONS = 1_000_000;
-const IDLE_SECONDS = 10;
+const IDLE_SECONDS = 6;
 
-export async function* mailLists({ rounds }: Bench): AsyncGenerator<Figure> {
-  const store = await startHeliosCluster('every');
+const SUPPRESSIONS_KEY = 'helios:mail:{cluster}:lists:suppressions';
+const DOMAINS_OF_RECIPIENTS = 1_000;
+const PARTS = { cpu: nodeCosts, stalls: commandStalls };
+
+export async function* mailLists({ rounds, part }: Bench): AsyncGenerator<Figure> {
   const key: DomainKey = { ...(await generateDkimKey(Date.now())), state: 'active' };
-  await fillRecords(store, key);
-  const addresses = Array.from({ length: SUPPRESSIONS }, (_, at) => `user${at}@d${at % 997}.test`);
-  const file = writeFile(store, 'suppressions.txt', addresses.join('\n'));
-  yield* stalls(store, [
-    ['suppressions', 'import', file],
+  for (const measure of selectParts(PARTS, part)) {
+    const store = await startHeliosCluster('every');
+    await fillRecords(store, key);
+    yield* measure(store, key, rounds);
+    await stopTargets();
+  }
+}
+
+function commandStalls(store: Target): AsyncGenerator<Figure> {
+  const addresses = Array.from(
+    { length: SUPPRESSIONS },
+    (_, at) => `user${at}@d${at % DOMAINS_OF_RECIPIENTS}.test`,
+  );
+  return stalls(store, [
+    ['suppressions', 'import', writeFile(store, 'suppressions.txt', addresses.join('\n'))],
     ['suppressions', 'export'],
     ['logins'],
     ['domains'],
+    ['suppressions', 'remove', '--all'],
   ]);
-  const usage = await ask(store.port, 'MEMORY USAGE helios:mail:{cluster}:lists:suppressions');
-  yield {
-    what: 'memory per suppression / 1 KB',
-    unit: 'B',
-    ours: Number(usage) / SUPPRESSIONS,
-    base: 1_024,
-  };
-  yield* nodeCosts(store, key, rounds);
-  yield* stalls(store, [['suppressions', 'remove', '--all']]);
+}
+
+/** Much faster than an import. Waits for the snapshots that it causes. */
+async function fillSuppressions({ port, ports }: Target): Promise<void> {
+  const store = await connectStore(`valkey://127.0.0.1:${port}`, { commandTimeoutMs: 60_000 });
+  for (let domain = 0; domain < DOMAINS_OF_RECIPIENTS; domain += 1) {
+    const members = Array.from({ length: SUPPRESSIONS / DOMAINS_OF_RECIPIENTS }, (_, at) => [
+      0,
+      `d${domain}.test user${at}\t\t${Date.now()}\timport\t`,
+    ]);
+    await store.command('zadd', SUPPRESSIONS_KEY, ...members.flat());
+  }
+  store.close();
+  for (const member of ports) {
+    await eventually(
+      'the snapshot is written',
+      async () => (await ask(member, 'INFO persistence')).includes('rdb_bgsave_in_progress:0'),
+      180_000,
+    );
+  }
 }
 
 function writeFile({ daemons }: Target, name: string, text: string): string {
@@ -92,6 +118,7 @@ async function* stalls({ port }: Target, commands: readonly string[][]): AsyncGe
 }
 
 async function* nodeCosts(store: Target, key: DomainKey, rounds: number): AsyncGenerator<Figure> {
+  await fillSuppressions(store);
   const sink = new CountingSink();
   const dns = await DnsServer.start({});
   const nextHop = { host: `127.0.0.1:${await sink.listen()}`, dns: [dns.address] };

@@ -83,11 +83,21 @@ export class DomainChecker {
       return [note('DKIM', domain, 'missing', 'there is no key; "smtp domains add" creates one')];
     const distinct = new Map(keys.map((key) => [key.domain + key.selector + key.publicKey, key]));
     return [
-      ...[...distinct.values()].map((key) => checkDkim(this.#resolver, key.domain, key)),
+      ...[...distinct.values()].map((key) => this.#checkKey(key)),
       ...unsigned.map((id) =>
         note('DKIM', id, 'missing', 'this node has no key; check its lists.secret and dkim.keys'),
       ),
     ];
+  }
+
+  /** Names the nodes that report a key file, so that the operator knows whose key to publish. */
+  async #checkKey(key: PublicDkimKey & { domain: string }): Promise<DnsCheck> {
+    const check = await checkDkim(this.#resolver, key.domain, key);
+    const holders = this.#nodes
+      .filter(({ profile }) => profile?.keys.some(({ publicKey }) => publicKey === key.publicKey))
+      .map(({ id }) => id);
+    if (holders.length === 0) return check;
+    return { ...check, detail: `${check.detail} (key file of ${holders.join(', ')})`.trim() };
   }
 
   /** As on a node, files take precedence, and a parent's keys sign for a domain that has none. */

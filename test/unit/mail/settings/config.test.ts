@@ -180,6 +180,11 @@ next_hop:
       'smtp: { recipient_domains: [] }',
       /recipient_domains: is empty, which let everybody send .*; expected smtp\.relay_domains/,
     ],
+    ['lists: { secret: s3cret }', /lists\.secret.*is too short; expected at least 32/],
+    [
+      `lists: { secret: ${'x'.repeat(32)} }\nsmtp: { ports: [587] }`,
+      /lists\.secret: logins need TLS/,
+    ],
     ['smtp: { tls: { cert: c.pem } }', /smtp\.tls\.cert: is set without smtp\.tls\.key/],
     [
       'smtp: { auth: { users: [s3cret] } }',
