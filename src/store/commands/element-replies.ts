@@ -14,7 +14,7 @@ import type { CommandContext } from './spec.js';
 const COPIED_ELEMENTS_MIN = 17;
 const COPIED_ROW_BYTES_MAX = 512;
 /** Up to this many repeated elements take little memory even as separate strings. */
-const UNSHARED_READS_MAX = 1024;
+export const UNSHARED_READS_MAX = 1024;
 
 const cellSpan = newSpan();
 

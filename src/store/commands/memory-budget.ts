@@ -1,10 +1,11 @@
 // Enforces the memory limits of a log entry on each of its writes. Every decision depends only on
 // the entry and on Keyspace.bytes, so all members refuse or stop the same command.
 
+import { BOUNDED_REPLIES_LEVEL } from '../../base/feature-levels.js';
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
-import { ErrorReply } from '../resp/reply.js';
+import { EncodedList, ErrorReply, ItemsReply, type Reply } from '../resp/reply.js';
 import { OUT_OF_MEMORY } from './errors.js';
 
 /**
@@ -24,6 +25,9 @@ const UNLIMITED = Number.POSITIVE_INFINITY;
 const READ_TOO_LARGE = new ErrorReply(
   'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
 );
+const REPLY_DROPPED = new ErrorReply(
+  'ERR the command was executed, but the replies of its transaction do not fit into memory',
+);
 const TOO_MANY_ELEMENTS = new ErrorReply(
   'OOM the request reads more elements than fit into memory; read fewer at a time',
 );
@@ -37,6 +41,7 @@ export class MemoryBudget {
   #externalBytesRead = 0;
   #elementBytesRead = 0;
   #callElementBytes = 0;
+  #replyBytes = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -48,6 +53,7 @@ export class MemoryBudget {
     this.#bytesAtStart = this.#keyspace.bytes;
     this.#externalBytesRead = 0;
     this.#elementBytesRead = 0;
+    this.#replyBytes = 0;
     this.#reserveBytes = RESERVE_BYTES;
     return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
   }
@@ -56,12 +62,25 @@ export class MemoryBudget {
   beginRead(): void {
     this.#externalBytesRead = 0;
     this.#elementBytesRead = 0;
+    this.#replyBytes = 0;
   }
 
   /** The disk holds more than fits into memory, so one request may read only a part of it. */
   countExternalRead(bytes: number): void {
     this.#externalBytesRead += bytes;
     if (this.#externalBytesRead > this.scriptCopyBytesMax) throw READ_TOO_LARGE;
+  }
+
+  /**
+   * A transaction holds all its replies, and each can be a new copy of the same value. Returns an
+   * error in place of a reply that does not fit.
+   */
+  holdReply(reply: Reply, level: number): Reply {
+    if (this.limits === null || level < BOUNDED_REPLIES_LEVEL) return reply;
+    const bytes = this.#replyBytes + textBytesOf(reply);
+    if (bytes > this.limits.hard + OVERDRAFT_BYTES) return REPLY_DROPPED;
+    this.#replyBytes = bytes;
+    return reply;
   }
 
   /** Starts a redis.call. Unlike a transaction, a script holds only one reply at a time. */
@@ -123,4 +142,15 @@ export class MemoryBudget {
   #limitWithReserve(limit: number): number {
     return Math.max(limit, this.#bytesAtStart) + this.#reserveBytes;
   }
+}
+
+/** The length of the strings in a reply. */
+function textBytesOf(reply: Reply): number {
+  if (typeof reply === 'string') return reply.length;
+  if (reply instanceof EncodedList)
+    return reply.encoded.reduce((sum, { length }) => sum + length, 0);
+  const items = reply instanceof ItemsReply ? reply.items : reply;
+  let bytes = 0;
+  if (Array.isArray(items)) for (const item of items) bytes += textBytesOf(item);
+  return bytes;
 }

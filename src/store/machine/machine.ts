@@ -338,7 +338,8 @@ export class Machine {
     context.begin(Math.max(this.time, goneBy), shown, seed, db);
     context.clocksAhead = this.clocksAhead;
     if (!this.#isInReadTransaction) context.memory.beginRead();
-    return this.#execute(command, context, args);
+    const reply = this.#execute(command, context, args);
+    return this.#isInReadTransaction ? context.memory.holdReply(reply, this.level) : reply;
   }
 
   /** Runs the reads of one transaction, whose scripts share a budget. */
@@ -518,7 +519,10 @@ export class Machine {
     const reader = this.#reader;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
       if (isSelect(args)) replies.push(OK);
-      else if (runs) replies.push(this.#applyCommand(args, true));
+      else if (runs)
+        replies.push(
+          this.#writeContext.memory.holdReply(this.#applyCommand(args, true), this.level),
+        );
     }
     return replies;
   }

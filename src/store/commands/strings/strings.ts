@@ -10,6 +10,7 @@ import { int64, integer } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
 import { asCommand, asExpiry, asValues } from '../effects.js';
+import { UNSHARED_READS_MAX } from '../element-replies.js';
 import { STRING_TOO_LONG, SYNTAX, WRONG_TYPE, wrongArity } from '../errors.js';
 import { countedKeys, type KeyUse, key, keysFrom } from '../key-specifications.js';
 import { noPermission } from '../permissions.js';
@@ -158,10 +159,14 @@ function getex(context: CommandContext, args: Args): Reply {
 
 function mget(context: CommandContext, args: Args): Reply {
   const values: (string | null)[] = [];
+  // Each lookup makes a new string, so a million repeats of one key could fill the heap.
+  const known = args.length > UNSHARED_READS_MAX ? new Map<string, string | null>() : null;
   for (let i = 1; i < args.length; i++) {
     const value = context.db.lookup(args[i]!, context.now);
     const isFound = value !== undefined && isString(value);
-    values.push(isFound ? textOf(chargeForRead(context, value)) : null);
+    const text = isFound ? textOf(chargeForRead(context, value)) : null;
+    if (known?.has(args[i]!) === false) known.set(args[i]!, text);
+    values.push(known?.get(args[i]!) ?? text);
   }
   return values;
 }

@@ -1,0 +1,54 @@
+// A small request that reads one value very often must not fill the heap with copies of it.
+
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, test } from 'vitest';
+import { encodeTransaction } from '../../../../src/store/machine/payload.js';
+import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
+import { encodeCommand } from '../../../../src/store/resp/request.js';
+import { InternalWrite } from '../../../../src/store/server/internal-write.js';
+import { FakeGroup } from '../server/fake-group.js';
+
+const MB = 2 ** 20;
+const VALUE = 'x'.repeat(10_000);
+const REPEATS = 20_000;
+
+function apply(group: FakeGroup, command: string[] | Buffer) {
+  const replies: Reply[] = [];
+  group.write(new InternalWrite(command, 0, 0, (reply) => replies.push(reply)));
+  group.commit();
+  group.applyNext();
+  return replies[0] as Reply[];
+}
+
+test.each([
+  ['SET k', 'GET k'],
+  ['HSET k f', 'HMGET k f'],
+  ['RPUSH k', 'LINDEX k 0'],
+])('after %s, a transaction drops the replies of %s that do not fit', (write, read) => {
+  const group = new FakeGroup(false);
+  group.memoryLimits = { refuseAbove: MB, hard: MB };
+  apply(group, [...write.split(' '), VALUE]);
+  const reads = new Array(REPEATS).fill(encodeCommand(read.split(' ')));
+  const transaction = encodeTransaction(null, null, [...reads, encodeCommand(['INCR', 'n'])]);
+  for (const round of [1, 2]) {
+    const replies = apply(group, transaction);
+    expect([String(replies[0]), replies.at(-1)]).toEqual([VALUE, round]);
+    const kept = replies.filter((reply) => !(reply instanceof ErrorReply));
+    expect(kept.length * VALUE.length).toBeLessThan(50 * MB);
+  }
+});
+
+test('MGET holds a repeated value once', () => {
+  setFlagsFromString('--expose-gc');
+  const heapUsed = () => {
+    runInNewContext('gc()');
+    return process.memoryUsage().heapUsed;
+  };
+  const group = new FakeGroup(false);
+  apply(group, ['SET', 'k', VALUE]);
+  const before = heapUsed();
+  const values = apply(group, ['MGET', 'missing', ...new Array(REPEATS).fill('k')]);
+  expect(heapUsed() - before).toBeLessThan(50 * MB);
+  expect([values.length, values[0], values.at(-1)]).toEqual([REPEATS + 1, null, VALUE]);
+});
