@@ -46,7 +46,7 @@ const SECTIONS = {
       'runs the randomized tests for much longer',
       tests(
         'HELIOS_TEST_SCALE=20',
-        '--testTimeout=3600000 fuzz damage compat/ connection/order sim/raft subscribers smtp/proxy-kill smtp/maintenance mail/proxy',
+        '--testTimeout=3600000 fuzz damage compat/ connection/order sim/raft subscribers smtp/proxy-kill smtp/maintenance mail/proxy manual/upgrade',
       ),
     ],
   ],

@@ -10,9 +10,12 @@ import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
-import { WITH_SLOW } from '../../harness/scale.js';
+import { SCALE, WITH_SLOW } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { Sandbox, sandboxUnavailableReason } from './sandbox.js';
+
+/** `npm run tool -- long` covers the releases in between. test/releases opens the data of all. */
+const TESTED_RELEASES = SCALE > 1 ? RELEASES : [RELEASES[0]!, RELEASES.at(-1)!];
 
 const skipReason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 const directory = temporaryDirectory();
@@ -29,7 +32,7 @@ function commandsFor(node: number): string[] {
 }
 
 describe.skipIf(skipReason !== null || !WITH_SLOW)('the upgrade guide', () => {
-  it.each(RELEASES)('upgrades %s to the current version', async (release) => {
+  it.each(TESTED_RELEASES)('upgrades %s to the current version', async (release) => {
     const home = join(directory, release);
     mkdirSync(home);
     const installed = installPackage(home);

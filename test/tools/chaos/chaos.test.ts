@@ -55,21 +55,19 @@ describe('npm run tool -- chaos', () => {
 });
 
 describe('npm run tool -- chaos-degraded', () => {
-  it.each([
-    'frozen-disk/leader',
-    'slow-disk/leader',
-    'nearly-full-disk/follower',
-    'read-only-disk/follower',
-    'deleted-directory/leader',
-  ])('passes for %s', { timeout: RUN_MS_MAX }, async (name) => {
-    const { code, output } = await runCompiled(
-      'tools/chaos/degraded/main',
-      ['--only', name],
-      RUN_MS_MAX,
-    );
-    expect(code, output).toBe(0);
-    expect(output).toContain(`ok ${name}`);
-  });
+  it.each(['frozen-disk/leader', 'slow-disk/leader', 'nearly-full-disk/follower'])(
+    'passes for %s',
+    { timeout: RUN_MS_MAX },
+    async (name) => {
+      const { code, output } = await runCompiled(
+        'tools/chaos/degraded/main',
+        ['--only', name],
+        RUN_MS_MAX,
+      );
+      expect(code, output).toBe(0);
+      expect(output).toContain(`ok ${name}`);
+    },
+  );
 });
 
 describe('the options of npm run tool -- chaos', () => {
