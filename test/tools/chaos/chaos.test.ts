@@ -55,7 +55,7 @@ describe('npm run tool -- chaos', () => {
 });
 
 describe('npm run tool -- chaos-degraded', () => {
-  it.each(['frozen-disk/leader', 'slow-disk/leader', 'nearly-full-disk/follower'])(
+  it.each(['frozen-disk/leader', 'read-only-disk/follower', 'nearly-full-disk/follower'])(
     'passes for %s',
     { timeout: RUN_MS_MAX },
     async (name) => {
