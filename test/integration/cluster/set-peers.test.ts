@@ -87,16 +87,16 @@ it('removes nobody while a remaining member is down', async () => {
 
 it('never wipes the data of another cluster', async () => {
   const nodes = await startThree([]);
-  const [first, , , stranger] = nodes;
-  await stranger.start();
-  await eventually('a write', async () => (await ask(stranger.port, 'SET own 1')) === 'OK');
+  const [first, , , outsider] = nodes;
+  await outsider.start();
+  await eventually('a write', async () => (await ask(outsider.port, 'SET own 1')) === 'OK');
   expect((await setPeers(first, nodes, '--timeout=2s')).error).toContain('has data of its own');
-  const forced = await raft(first, `ADDPEER node-4 127.0.0.1:${stranger.raftPort} RESET`);
+  const forced = await raft(first, `ADDPEER node-4 127.0.0.1:${outsider.raftPort} RESET`);
   expect(forced).toContain('has data of its own');
-  const hosts = `127.0.0.1:${stranger.port},127.0.0.1:${first.port}`;
+  const hosts = `127.0.0.1:${outsider.port},127.0.0.1:${first.port}`;
   const mixed = await cli(['--host', hosts, 'setpeers', peerList(nodes), '--timeout=2s']);
   expect(mixed.error).toContain('the nodes belong to different clusters');
-  expect(await ask(stranger.port, 'GET own')).toBe('1');
+  expect(await ask(outsider.port, 'GET own')).toBe('1');
 });
 
 it('never wipes a member that a recovery left behind', async () => {
