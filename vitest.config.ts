@@ -1,9 +1,9 @@
-import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
+import { readdirSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import './scripts/embed-lua.mjs';
+import { createRunDirectory } from './test/harness/run-directory.mjs';
 import { isInTier, startsProcesses } from './test/tiers.js';
 
 /** The longest files are started first, so that no core is idle while the other finishes them. */
@@ -30,26 +30,7 @@ function dataDirectory(): string {
   }
 }
 
-/** Holds all temporary files of this run, so that tests cannot leave any behind. */
-function createRunDirectory(): string {
-  // The name is short, because the path of a Unix socket is limited to about 100 bytes.
-  const directory = mkdtempSync(join(dataDirectory(), 'helios-'));
-  // Some tests start programs as other users.
-  chmodSync(directory, 0o1777);
-  process.once('exit', (code) => {
-    try {
-      // A failed chaos run marks its logs and data as evidence.
-      const isEvidence = (name: string) => existsSync(join(directory, name, 'keep'));
-      if (code !== 0 && readdirSync(directory).some(isEvidence)) return;
-      rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-    } catch (error) {
-      console.warn(`Cannot remove ${directory}: ${error}`);
-    }
-  });
-  return directory;
-}
-
-const runDirectory = createRunDirectory();
+const runDirectory = createRunDirectory(dataDirectory());
 const retries = process.env.CI === 'true' && process.env.HELIOS_TEST_RETRY !== 'no' ? 1 : 0;
 const tier = process.env.HELIOS_TEST_SLOW === 'yes' ? undefined : process.env.HELIOS_TEST_TIER;
 // test/tools/clients has its own configuration and packages.

@@ -5,7 +5,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   cpSync,
-  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -24,8 +23,7 @@ import { openStableStore } from '../../../src/store/storage/stable-store.js';
 import { SCALE } from '../../harness/scale.js';
 
 const OPENER = fileURLToPath(new URL('open-stable.mjs', import.meta.url));
-/** In memory if possible, since a thousand opens cause as many syncs. */
-const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'helios-stable-'));
+const root = mkdtempSync(join(tmpdir(), 'helios-stable-'));
 const image = join(root, 'image');
 const VOTE = { term: 41, vote: 'node-3' };
 /** Number of evenly spaced offsets to corrupt in each file. */

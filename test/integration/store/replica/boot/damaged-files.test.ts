@@ -32,8 +32,7 @@ import {
 } from '../../../../unit/store/replica/boot/file-regions.js';
 import { NodeGroup } from '../in-process-nodes.js';
 
-/** Uses a RAM disk if available, because each of the thousand opens causes an fsync. */
-const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'helios-damage-'));
+const root = mkdtempSync(join(tmpdir(), 'helios-damage-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 type NodeKind = 'member' | 'alone';

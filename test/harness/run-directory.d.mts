@@ -1,0 +1,1 @@
+export function createRunDirectory(parent: string): string;
