@@ -100,14 +100,15 @@ const SECTIONS = {
     ['bench-dashboard', 'time until a new leader shows', program('tools/bench/dashboard-leader')],
   ],
   'Releases and documentation': [
+    ['release-check', 'runs every check that a release needs', program('tools/release-check/main')],
     ['releases', 'builds the released versions', program('releases/upgrade/build-releases')],
     ['upgrade', 'upgrades a cluster of each release', program('releases/upgrade/main')],
     ['interfaces', 'lists the public interfaces of a build', program('releases/interfaces/main')],
     ['guides', "checks the claims of other systems' guides", program('docs/guides/main')],
     [
-      'manual',
-      'runs all commands of the manual, including installations',
-      tests('HELIOS_TEST_SLOW=yes HELIOS_TEST_MANUAL=all', 'test/docs/manual'),
+      'package',
+      'packs and installs Helios as the manual says',
+      tests('HELIOS_TEST_MANUAL=all', 'test/docs/manual/installation'),
     ],
     ['picture', "takes the manual's dashboard screenshot", program('tools/picture/main')],
     ['compile', 'compiles these tools into dist/programs', COMPILE],

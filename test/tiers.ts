@@ -26,6 +26,7 @@ const STANDARD = [
   ...COMPONENTS,
   'tools/chaos/check/',
   'tools/ci/',
+  'tools/release-check/',
   'compat/',
   'docs/guides/changes.',
   'e2e/smtp/policy.',

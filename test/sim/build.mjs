@@ -17,6 +17,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -39,7 +40,11 @@ const KEPT_MAX = 160;
  */
 export function build(name, patches) {
   const target = join(CACHE, `${name}-${fingerprint(patches)}`);
-  if (existsSync(target)) return target;
+  if (existsSync(target)) {
+    // Keeps removeOld away from the unpatched build, which every mutant uses.
+    utimesSync(target, new Date(), new Date());
+    return target;
+  }
   mkdirSync(CACHE, { recursive: true });
   const work = mkdtempSync(join(CACHE, 'making-'));
   try {

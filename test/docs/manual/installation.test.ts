@@ -1,5 +1,5 @@
 // Installs Helios as README.md and docs/start/installation.md say. It needs the registry and takes
-// minutes, so only `npm run tool -- manual` runs it.
+// minutes, so only `npm run tool -- package` runs it.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';

@@ -9,7 +9,7 @@ const ALLOWED: readonly (readonly [test: RegExp, reason: string])[] = [
   [/^e2e\/smtp\/proxy-kill\./, 'a long run: npm run tool -- long'],
   [
     /^docs\/manual\/installation\./,
-    'installs from the registry for minutes: npm run tool -- manual',
+    'installs from the registry for minutes: npm run tool -- package',
   ],
   [
     /^(?:docs\/manual\/postconf|e2e\/smtp\/real-postfix)\./,

@@ -30,7 +30,7 @@ it.each<[Result['status'][], boolean]>([
 it('a listed skip passes and is printed with its reason', () => {
   expect(verdictOf([OTHER, result('skipped', 'docs/manual/installation.test.ts')], [])).toEqual({
     isPassed: true,
-    lines: [expect.stringContaining('npm run tool -- manual'), '1 passed, 0 failed, 1 skipped'],
+    lines: [expect.stringContaining('npm run tool -- package'), '1 passed, 0 failed, 1 skipped'],
   });
 });
 

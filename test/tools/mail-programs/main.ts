@@ -22,21 +22,12 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { compareRelays } from './differential.js';
 import { differenceOf, TEST_MESSAGES, type TestMessage, textOf } from './messages.js';
+import { PACKAGES } from './packages.js';
 import { missingPackages, startInRoot } from './private-root.js';
-import { filterProblem, RSPAMD_PACKAGES, rspamdPlan } from './rspamd.js';
+import { filterProblem, rspamdPlan } from './rspamd.js';
 import { REAL_SERVERS } from './servers.js';
 import { compare } from './speed.js';
 
-const PACKAGES = [
-  'postfix',
-  'exim4-base',
-  'exim4-daemon-light',
-  'libidn12',
-  'opensmtpd',
-  'swaks',
-  'libnet-ssleay-perl',
-  ...RSPAMD_PACKAGES,
-];
 const ARRIVAL_MS = 120_000;
 /** Recipients per transaction that every server must accept (RFC 5321 section 4.5.3.1.8). */
 const RECIPIENTS_MAX = 100;
