@@ -154,6 +154,7 @@ export class NodeLifecycle {
         this.#server?.flushOutputs();
       },
       onGap: () => this.#server?.noteGap(),
+      acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,
       onReturn: (absentMs) => {
         this.#server?.noteReturn(absentMs);
         this.#blockedClients?.cancelOverdue();

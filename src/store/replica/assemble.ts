@@ -84,6 +84,7 @@ export interface AssemblyOptions {
   readonly onTurnEnd: () => void;
   readonly onGap: () => void;
   readonly onReturn: (absentMs: number) => void;
+  readonly acceptedConnections: () => number;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -200,6 +201,7 @@ function makeReadWritePath(
     time,
     clocks,
     onReturn: options.onReturn,
+    acceptedConnections: options.acceptedConnections,
   });
   machine.on('longScript', () => writes.absence.noteLongScript());
   const reads = new Reads((id) => core.readIndex(id));

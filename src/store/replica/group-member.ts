@@ -65,6 +65,8 @@ export interface GroupMemberOptions {
   readonly onGap: () => void;
   /** Called when this node is back in a cluster that has continued without it. */
   readonly onReturn: (absentMs: number) => void;
+  /** The number of client connections that this node has accepted. */
+  readonly acceptedConnections: () => number;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;
   readonly reloadBackoff: ReloadBackoff;

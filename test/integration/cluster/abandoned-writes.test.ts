@@ -40,7 +40,7 @@ test.each(['leader', 'follower'])(
     frozen.pause();
     await sleep(200);
     // Clients reconnect after a timeout. Those connections wait in the listener's backlog.
-    for (let i = 0; i < 100; i++) leaving.push(new RawClient(frozen.port));
+    for (let i = 0; i < 480; i++) leaving.push(new RawClient(frozen.port));
     for (const [i, client] of leaving.entries()) {
       client.lines(i % 2 === 0 ? 'SET order pending' : 'BRPOP jobs 0').socket.end();
     }

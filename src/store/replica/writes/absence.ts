@@ -2,6 +2,8 @@
 // written newer values through other members, while their old commands still wait here. After an
 // absence, the member therefore holds its writes until it has read which connections have ended.
 
+import type { Clock } from '../../../platform/clock.js';
+
 export interface AbsenceParts {
   readonly core: {
     readonly role: string;
@@ -9,6 +11,9 @@ export interface AbsenceParts {
     readonly leader: string;
     readonly isAlone: boolean;
   };
+  readonly clock: Pick<Clock, 'monotonic' | 'endOfTurn'>;
+  /** The number of client connections that this node has accepted. */
+  readonly acceptedConnections: () => number;
   /** Schedules a turn. */
   readonly schedule: () => void;
   /**
@@ -22,16 +27,20 @@ export interface AbsenceParts {
 const ABSENCE_MS_MIN = 800;
 /** A resumed member learns of a new term within this time, or loses contact with its leader. */
 const NEW_TERM_MS_MAX = 5000;
-/** Node accepts one connection per turn, and a listener's backlog holds 511. */
-const READING_TURNS = 520;
-/** If turns are slow, writes are released after this time. Closed sockets still need some turns. */
+/** Node accepts one connection per event-loop iteration, and a listener's backlog holds 511. */
+const READING_ITERATIONS = 520;
+/** If iterations are slow, the reading ends after this time, as soon as the backlog is empty. */
 const READING_MS_MAX = 500;
-const READING_TURNS_MIN = 4;
+/** The last accepted connection needs this many iterations to show that it has ended. */
+const SETTLING_ITERATIONS = 4;
 
 interface InputReading {
   readonly startedAt: number;
   readonly reportsReturn: boolean;
-  turns: number;
+  iterations: number;
+  /** The last iteration that accepted a connection. */
+  acceptedIn: number;
+  isComplete: boolean;
 }
 
 export class Absence {
@@ -63,7 +72,10 @@ export class Absence {
   turn(now: number, writeTimeoutMs: number): void {
     if (this.#parts.core.leader !== '') this.#noteContact(now, writeTimeoutMs);
     this.#ranLongScript = false;
-    if (this.#reading !== null) this.#continueReading(this.#reading, now);
+    const reading = this.#reading;
+    if (reading === null || !reading.isComplete) return;
+    this.#reading = null;
+    if (reading.reportsReturn) this.#parts.onReturn(this.#absentMs);
   }
 
   #noteContact(now: number, writeTimeoutMs: number): void {
@@ -88,16 +100,28 @@ export class Absence {
   #read(now: number, reportsReturn: boolean): void {
     // Repeated short stalls must not hold the writes indefinitely.
     if (this.#reading !== null && !reportsReturn) return;
-    this.#reading = { startedAt: now, reportsReturn, turns: 0 };
+    this.#reading = {
+      startedAt: now,
+      reportsReturn,
+      iterations: 0,
+      acceptedIn: 0,
+      isComplete: false,
+    };
+    this.#awaitIteration(this.#reading);
   }
 
-  #continueReading(reading: InputReading, now: number): void {
-    const isSlow = now - reading.startedAt > READING_MS_MAX;
-    if (++reading.turns < (isSlow ? READING_TURNS_MIN : READING_TURNS)) {
-      this.#parts.schedule();
-      return;
-    }
-    this.#reading = null;
-    if (reading.reportsReturn) this.#parts.onReturn(this.#absentMs);
+  /** Counts iterations rather than turns, because each completed disk write adds a turn. */
+  #awaitIteration(reading: InputReading): void {
+    const { clock, acceptedConnections, schedule } = this.#parts;
+    const accepted = acceptedConnections();
+    clock.endOfTurn(() => {
+      reading.iterations++;
+      if (acceptedConnections() !== accepted) reading.acceptedIn = reading.iterations;
+      const isSlow = clock.monotonic() - reading.startedAt > READING_MS_MAX;
+      const isSettled = reading.iterations - reading.acceptedIn >= SETTLING_ITERATIONS;
+      reading.isComplete = reading.iterations >= READING_ITERATIONS || (isSlow && isSettled);
+      if (!reading.isComplete && reading === this.#reading) this.#awaitIteration(reading);
+      schedule();
+    });
   }
 }

@@ -46,6 +46,8 @@ export interface WritePathParts extends GroupContext {
   readonly clocks: VoterClocks;
   /** Called when this node is back in a cluster that has continued without it (absence.ts). */
   readonly onReturn: (absentMs: number) => void;
+  /** The number of client connections that this node has accepted. */
+  readonly acceptedConnections: () => number;
 }
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
@@ -91,6 +93,8 @@ export class WritePath {
     this.timer = new CommitTimer(parts.clock);
     this.absence = new Absence({
       core: parts.core,
+      clock: parts.clock,
+      acceptedConnections: parts.acceptedConnections,
       schedule: parts.schedule,
       onReturn: (absentMs) => {
         parts.onReturn(absentMs);

@@ -32,6 +32,7 @@ function memberIn(directory: string): GroupMember {
     checkPorts: () => Promise.resolve(),
     onGap: () => {},
     onReturn: () => {},
+    acceptedConnections: () => 0,
     restart: fail,
     fatal: fail,
   });

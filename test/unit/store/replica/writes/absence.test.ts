@@ -6,6 +6,31 @@ import { Absence } from '../../../../../src/store/replica/writes/absence.js';
 const WRITE_TIMEOUT_MS = 10_000;
 const FOLLOWER = { role: 'follower', isAlone: false, newTerm: false, script: false };
 
+/** A member whose event loop accepts one connection of its backlog per iteration. */
+function startMember(role = 'follower', isAlone = false) {
+  const core = { role, isAlone, term: 1, leader: 'a' };
+  const returns: number[] = [];
+  const immediates: (() => void)[] = [];
+  const listener = { backlog: 0, accepted: 0 };
+  let now = 50_000;
+  const absence = new Absence({
+    core,
+    clock: { monotonic: () => now, endOfTurn: (run) => immediates.push(run) },
+    acceptedConnections: () => listener.accepted,
+    schedule: () => {},
+    onReturn: (ms) => returns.push(ms),
+  });
+  const iterate = (ms: number, turns = 1) => {
+    now += ms;
+    if (listener.accepted < listener.backlog) listener.accepted++;
+    for (const run of immediates.splice(0)) run();
+    for (let turn = 0; turn < turns; turn++) absence.turn(now, WRITE_TIMEOUT_MS);
+    return absence.holdsWrites;
+  };
+  iterate(0);
+  return { core, absence, returns, listener, iterate };
+}
+
 test.each([
   ['an ordinary failover', 300, { ...FOLLOWER, newTerm: true }, []],
   ['a freeze with a failover', 1500, { ...FOLLOWER, newTerm: true }, [1500]],
@@ -15,24 +40,35 @@ test.each([
   ['a stall of a leader that keeps leading', 11_000, { ...FOLLOWER, role: 'leader' }, []],
   ['a freeze of a single node', 11_000, { ...FOLLOWER, isAlone: true, newTerm: true }, []],
 ])('returns reported after %s', (_name, gapMs, { role, isAlone, newTerm, script }, expected) => {
-  const core = { role, isAlone, term: 1, leader: 'a' };
-  const returns: number[] = [];
-  const absence = new Absence({ core, schedule: () => {}, onReturn: (ms) => returns.push(ms) });
-  absence.turn(50_000, WRITE_TIMEOUT_MS);
+  const { core, absence, returns, iterate } = startMember(role, isAlone);
   if (script) absence.noteLongScript();
-  absence.turn(50_000 + gapMs, WRITE_TIMEOUT_MS);
+  iterate(gapMs);
   if (newTerm) core.term++;
-  for (let ms = 0; ms < 1000; ms++) absence.turn(50_000 + gapMs + ms, WRITE_TIMEOUT_MS);
+  for (let ms = 0; ms < 1000; ms++) iterate(1);
   expect(returns).toEqual(expected);
   expect(absence.holdsWrites).toBe(false);
 });
 
+test.each([
+  ['slow iterations', 20, 1],
+  ['several turns per iteration', 0.1, 8],
+])('the whole backlog is accepted before writes are released, with %s', (_name, ms, turns) => {
+  const { listener, returns, iterate } = startMember();
+  listener.backlog = 511;
+  iterate(11_000);
+  while (returns.length === 0) iterate(ms, turns);
+  expect(listener.accepted).toBe(511);
+});
+
+test('a steady stream of new connections does not hold the writes', () => {
+  const { listener, iterate } = startMember();
+  listener.backlog = Number.POSITIVE_INFINITY;
+  expect(iterate(11_000)).toBe(true);
+  expect(Array.from({ length: 600 }, () => iterate(1)).at(-1)).toBe(false);
+});
+
 test('a follower whose every turn is slow still releases its writes', () => {
-  const core = { role: 'follower', isAlone: false, term: 1, leader: 'a' };
-  const absence = new Absence({ core, schedule: () => {}, onReturn: () => {} });
-  const holds = Array.from({ length: 6 }, (_, turn) => {
-    absence.turn(1000 * turn, WRITE_TIMEOUT_MS);
-    return absence.holdsWrites;
-  });
-  expect(holds).toEqual([false, true, true, true, false, true]);
+  const { iterate } = startMember();
+  const holds = Array.from({ length: 6 }, () => iterate(1000));
+  expect(holds).toEqual([true, true, true, true, false, true]);
 });
