@@ -63,6 +63,8 @@ const ARCH_NAMES: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aa
 /** Up to this heap size, a full GC takes only tens of milliseconds. */
 export const SMALL_HEAP_BYTES = 64 * 2 ** 20;
 const LAST_RESORT_GC = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
+/** Older versions may run only a minor GC with those options. */
+const HAS_LAST_RESORT_GC = Number.parseInt(process.versions.node, 10) >= 24;
 
 export const systemProcess: ProcessInfo = {
   pid: process.pid,
@@ -86,9 +88,10 @@ export const systemProcess: ProcessInfo = {
   clientDescriptors,
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
-    globalThis.gc();
+    const isSmall = (): boolean => process.memoryUsage().heapUsed < SMALL_HEAP_BYTES;
+    if (!HAS_LAST_RESORT_GC || !isSmall()) globalThis.gc();
     // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
-    if (process.memoryUsage().heapUsed < SMALL_HEAP_BYTES) globalThis.gc(LAST_RESORT_GC);
+    if (isSmall()) globalThis.gc(LAST_RESORT_GC);
     return true;
   },
   collectOnce: () => void globalThis.gc?.(),

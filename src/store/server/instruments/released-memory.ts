@@ -25,6 +25,8 @@ const IDLE_CHECKS_MAX = 300;
  * its pause, and the node allocates enough for V8 to collect by itself.
  */
 const IDLE_REQUESTS_MAX = 5;
+/** An idle collection costs as much as ten idle seconds, so it must free this much. */
+const IDLE_GAIN_BYTES_MIN = 12 * 2 ** 20;
 /** Maximum live heap for a forced collection, which blocks for about 1 ms per MB. */
 const LIVE_HEAP_MAX = 128 * 2 ** 20;
 /**
@@ -53,6 +55,8 @@ export class ReleasedMemory {
   #idleChecksNeeded = IDLE_CHECKS_MIN;
   /** Busy checks since the last idle collection. */
   #busyChecks = 0;
+  /** Resident memory and data size after the last forced collection, in bytes. */
+  #collected = { rss: 0, bytes: 0 };
   /** Initially null, because an earlier server in this process may have changed the V8 flag. */
   #keepsCode: boolean | null = null;
 
@@ -88,7 +92,15 @@ export class ReleasedMemory {
     const isTime =
       this.#idleChecks === this.#idleChecksNeeded ||
       this.#idleChecks === this.#idleChecksNeeded + IDLE_CHECKS_MIN;
-    if (isTime && !isServing && this.#process.memory().heapUsed < SMALL_HEAP_BYTES) this.#collect();
+    if (isTime && !isServing && this.#isWorthCollecting(bytes)) this.#collect(bytes);
+  }
+
+  /** The possible gain is the process's growth, the deleted data, or the heap's unused space. */
+  #isWorthCollecting(bytes: number): boolean {
+    const { rss, heapUsed, heapTotal } = this.#process.memory();
+    const garbage = rss - this.#collected.rss + Math.max(0, this.#collected.bytes - bytes);
+    const gain = Math.max(garbage, heapTotal - heapUsed);
+    return heapUsed < SMALL_HEAP_BYTES && gain >= IDLE_GAIN_BYTES_MIN;
   }
 
   /**
@@ -103,9 +115,10 @@ export class ReleasedMemory {
   }
 
   /** Collects garbage without counting the CPU time as activity. */
-  #collect(): void {
+  #collect(bytes: number): void {
     const before = this.#cpuSeconds();
     this.#process.collectGarbage();
+    this.#collected = { rss: this.#process.memory().rss, bytes };
     this.#lastCpuSeconds += this.#cpuSeconds() - before;
   }
 
@@ -135,7 +148,7 @@ export class ReleasedMemory {
     }
     const isShortPause = this.#idleChecks < Math.min(this.#busyChecks, IDLE_CHECKS_MIN);
     if (isShortPause && used < needed + BUSY_GARBAGE_MAX) return;
-    this.#collect();
+    this.#collect(bytes);
     this.#gcBackoff *= 2;
     this.#checksUntilGc = this.#gcBackoff;
   }

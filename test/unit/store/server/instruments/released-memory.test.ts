@@ -67,7 +67,7 @@ function idleCollections(
   let user = 0;
   const released = new ReleasedMemory({
     cpu: () => ({ user, system: 0 }),
-    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 0, external: 0 }),
+    memory: () => ({ used: heapUsed, rss: 0, heapUsed, heapTotal: 2 * heapUsed, external: 0 }),
     collectGarbage: () => {
       user += 0.2;
       return found.push(check) > 0;
@@ -84,6 +84,28 @@ it('garbage is collected twice when a small process is quiet after work', () => 
   const works = (check: number): boolean => check < 5 || check === 500;
   expect(idleCollections(works)).toEqual([10, 16, 506, 512]);
   expect(idleCollections(works, 500 * MB)).toEqual([]);
+});
+
+it('an idle collection is skipped unless the process has grown or data was deleted', () => {
+  let collected = 0;
+  let user = 0;
+  let rss = 100 * MB;
+  const released = new ReleasedMemory({
+    cpu: () => ({ user, system: 0 }),
+    memory: () => ({ used: 25 * MB, rss, heapUsed: 25 * MB, heapTotal: 27 * MB, external: 0 }),
+    collectGarbage: () => ++collected > 0,
+  });
+  const collectionsAfterWork = (growth: number, data: number): number => {
+    collected = 0;
+    user += 1;
+    rss += growth * MB;
+    for (let check = 0; check < 400; check++) released.check(data * MB);
+    return collected;
+  };
+  expect(collectionsAfterWork(30, 20)).toBe(1);
+  expect(collectionsAfterWork(8, 20)).toBe(0);
+  expect(collectionsAfterWork(8, 20)).toBe(1);
+  expect(collectionsAfterWork(0, 1)).toBe(1);
 });
 
 it('a node with light traffic skips the idle collections', () => {
