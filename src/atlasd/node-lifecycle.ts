@@ -146,12 +146,12 @@ export class NodeLifecycle {
       commands: allCommands,
       profile: this.#profile,
       checkPorts: () => this.#checkGatewayPort(),
-      onTurnStart: () => this.#server?.arrivals.run(),
+      onTurnStart: () => this.#server?.beginGroupTurn(),
       onTurnEnd: () => {
         this.#memoryPolicy?.check();
         this.#blockedClients?.serve();
         this.#server?.topology.endTurn();
-        this.#server?.flushOutputs();
+        this.#server?.endGroupTurn();
       },
       onGap: () => this.#server?.noteGap(),
       acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,

@@ -29,6 +29,7 @@ export interface Clock {
 
 /** Node's maximum timer delay. A longer delay overflows and fires after 1 ms. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
+const RESOLVED = Promise.resolve();
 
 function suspendedMs(): number {
   try {
@@ -78,6 +79,7 @@ export const systemClock: Clock = {
     setImmediate(run);
   },
   soon(run) {
-    queueMicrotask(run);
+    // queueMicrotask would allocate an AsyncResource.
+    void RESOLVED.then(run);
   },
 };

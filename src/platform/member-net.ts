@@ -80,6 +80,7 @@ class MemberConnection extends SocketConnection {
   }
 
   override writev(buffers: readonly Uint8Array[]): boolean {
+    if (buffers.length === 1 && buffers[0]!.length <= CHUNK_BYTES) return this.write(buffers[0]!);
     let group: Uint8Array[] = [];
     let bytes = 0;
     for (const buffer of buffers) {

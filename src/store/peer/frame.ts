@@ -105,7 +105,7 @@ export class FrameDecoder {
         const fault = this.#validateLength(length);
         if (fault !== null) return fault;
         if (chunk.length - at - 4 >= length) {
-          this.#deliver(chunk.subarray(at + 4, at + 4 + length));
+          this.#onFrame(chunk[at + 4]!, chunk.subarray(at + 5, at + 4 + length));
           at += 4 + length;
           continue;
         }
@@ -142,12 +142,8 @@ export class FrameDecoder {
     this.#partialFilled += take;
     if (this.#partialFilled === partial.length) {
       this.#partialFrame = null;
-      this.#deliver(partial);
+      this.#onFrame(partial[0]!, partial.subarray(1));
     }
     return at + take;
-  }
-
-  #deliver(frame: Buffer): void {
-    this.#onFrame(frame[0]!, frame.subarray(1));
   }
 }

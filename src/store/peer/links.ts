@@ -30,6 +30,7 @@ import {
   type MemberIdentity,
   unknownHost,
 } from './handshake.js';
+import { LinkOutbox } from './link-outbox.js';
 import { decodeLiveness } from './liveness-codec.js';
 import { LivenessSender } from './liveness-sender.js';
 import { type PeerFault, PeerFaults } from './peer-faults.js';
@@ -44,7 +45,7 @@ import {
   type OutgoingBatch,
   type ProposeNack,
 } from './proposal-codec.js';
-import { decodeRaft, type EntryDecoder, encodeRaft, type PeerMessage } from './raft-codec.js';
+import { decodeRaft, type EntryDecoder, type PeerMessage } from './raft-codec.js';
 import { hostOf, PeerRefusals } from './refusals.js';
 import { decodeSubscribers, type SubscriberUpdate } from './subscribers-codec.js';
 
@@ -130,7 +131,8 @@ export class PeerLinks {
   /** The last identity that each member sent. */
   readonly #identities = new Map<string, AuthenticatedPeer>();
   /** Frames to each member in this turn, written at once by flush(). */
-  readonly #outbox = new Map<string, Buffer[]>();
+  readonly #outbox = new Map<string, LinkOutbox>();
+  #hasFrames = false;
   #hasUrgentFrames = false;
   readonly #liveness: LivenessSender;
   readonly #faults: PeerFaults;
@@ -255,8 +257,7 @@ export class PeerLinks {
 
   /** Queues a Raft message for this turn. */
   send(message: PeerMessage): void {
-    const isNotice = message.type === 'heartbeat' && message.readRound === 0;
-    this.#enqueue(message.to, encodeRaft(message), isNotice);
+    if (this.#outboxOf(message.to).addMessage(message)) this.#hasUrgentFrames = true;
   }
 
   /** True if anything other than commit notifications is queued. */
@@ -295,12 +296,13 @@ export class PeerLinks {
 
   /** Writes the queued frames, with one system call for each member. */
   flush(): void {
+    if (!this.#hasFrames) return;
+    this.#hasFrames = false;
     this.#hasUrgentFrames = false;
-    if (this.#outbox.size === 0) return;
-    for (const [id, frames] of this.#outbox) {
-      if (frames.length === 0) continue;
+    for (const [id, outbox] of this.#outbox) {
+      const frames = outbox.take();
+      if (frames === null) continue;
       const sent = this.#dialers.get(id)?.send(frames) ?? false;
-      this.#outbox.set(id, []);
       if (!sent) this.#options.events.onUnreachable(id);
     }
   }
@@ -336,11 +338,17 @@ export class PeerLinks {
     await this.#acceptor.close();
   }
 
-  #enqueue(to: string, frames: Buffer[], isNotice = false): void {
-    if (!isNotice) this.#hasUrgentFrames = true;
-    const queue = this.#outbox.get(to);
-    if (queue === undefined) this.#outbox.set(to, frames);
-    else for (const frame of frames) queue.push(frame);
+  #enqueue(to: string, frames: Buffer[]): void {
+    this.#hasUrgentFrames = true;
+    this.#outboxOf(to).addFrames(frames);
+  }
+
+  /** The caller must add to the outbox. */
+  #outboxOf(to: string): LinkOutbox {
+    this.#hasFrames = true;
+    let outbox = this.#outbox.get(to);
+    if (outbox === undefined) this.#outbox.set(to, (outbox = new LinkOutbox()));
+    return outbox;
   }
 
   #dial(member: MemberAddress): Dialer {

@@ -49,6 +49,8 @@ export interface PeerPortParts {
   readonly leaveCluster: (reason: string) => void;
 }
 
+const SMALL_ENTRY_BYTES = 4096;
+
 export class PeerPort implements LinkEvents {
   /** Set while this node waits for an invitation. */
   contact: Contact | null = null;
@@ -73,11 +75,13 @@ export class PeerPort implements LinkEvents {
     replica.timers.catchUp();
     replica.updateLeaseClock();
     core.step(message);
+    if (message.type === 'readIndex') running.writes.noticePace.expedite();
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;
     if (isForReads || isKeepAlive) replica.flushImmediately();
-    else replica.schedule();
+    else if (isBulky(message)) replica.schedule();
+    else replica.scheduleEarly();
   }
 
   onProposal(from: string, proposal: ForwardedBatch): void {
@@ -265,4 +269,11 @@ export class PeerPort implements LinkEvents {
       awaits: (id) => ownCluster.awaits(id),
     };
   }
+}
+
+/** True for an append that more appends are likely to follow. They should share one disk write. */
+function isBulky(message: PeerMessage): boolean {
+  if (message.type !== 'append') return false;
+  const { entries } = message;
+  return entries.length !== 1 || entries[0]!.size > SMALL_ENTRY_BYTES;
 }

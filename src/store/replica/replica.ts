@@ -3,6 +3,7 @@
 // new writes, requests a read index, executes each Ready, applies committed entries, flushes
 // replies, and runs pending reads speculatively. A turn never blocks; completed disk or network I/O
 // starts the next turn. Only messages that another member's reads wait for are sent between turns.
+// While requests arrive one at a time, a turn runs right after its input (turn-pace.ts).
 
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
@@ -37,6 +38,7 @@ import type { ServedSnapshots } from './snapshots/served-snapshots.js';
 import type { StateTransfer } from './snapshots/state-transfer.js';
 import { FIRST_PROBE_ID, type Staleness } from './staleness.js';
 import type { SubscriberCounts } from './subscriber-counts.js';
+import { TurnPace } from './turn-pace.js';
 import type { ValueMaintenance } from './value-maintenance.js';
 import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
@@ -109,6 +111,11 @@ export class Replica {
   readonly #writes: WritePath;
   readonly #reads: Reads;
   readonly #readPace = new ReadPace();
+  readonly #turnPace = new TurnPace();
+  readonly #onTurn = (): void => {
+    this.#turnScheduled = false;
+    this.#runTurn();
+  };
   readonly #transfer: StateTransfer;
   #turnScheduled = false;
   #inTurn = false;
@@ -167,7 +174,26 @@ export class Replica {
   schedule(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
-    this.#clock.endOfTurn(() => this.#runTurn());
+    this.#clock.endOfTurn(this.#onTurn);
+  }
+
+  /** Schedules a turn for a client's read or write. Call it before queuing the request. */
+  scheduleRequest(): void {
+    const reads = this.#reads;
+    this.#turnPace.noteRequest(
+      this.#writes.proposals.bytes > 0 || reads.waiting > 0 || reads.isPending,
+    );
+    // A sole voter may answer without I/O, so early turns could starve the event loop.
+    if (this.#core.membership.voters.length > 1) this.scheduleEarly();
+    else this.schedule();
+  }
+
+  /** Like `schedule`, but does not wait for other sockets' input if none is likely. */
+  scheduleEarly(): void {
+    if (this.#turnScheduled) return;
+    this.#turnScheduled = true;
+    if (this.#turnPace.isSerial && !this.#inTurn) this.#clock.soon(this.#onTurn);
+    else this.#clock.endOfTurn(this.#onTurn);
   }
 
   /**
@@ -203,10 +229,13 @@ export class Replica {
   }
 
   #runTurn(): void {
+    // A turn that a disk completion runs leaves the scheduled turn in place.
+    const isAnotherScheduled = this.#turnScheduled;
+    this.#turnScheduled = true;
     this.timers.catchUp();
     if (this.timers.stopped) return;
     this.#parts.onTurnStart();
-    this.#turnScheduled = false;
+    this.#turnScheduled = isAnotherScheduled;
     this.#inTurn = true;
     try {
       const now = this.#clock.monotonic();
@@ -224,7 +253,7 @@ export class Replica {
       this.#parts.backpressure.release();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      if (this.#links.hasUrgentFrames || !this.#writes.holdsNotices) this.#links.flush();
+      if (!this.#holdsNotices(now)) this.#links.flush();
       this.#members.updateLinks();
       this.#applyCommitted();
       this.#inTurn = false;
@@ -235,6 +264,15 @@ export class Replica {
     } catch (error) {
       this.#parts.fatal(error);
     }
+  }
+
+  /** True if at most commit notifications are queued, and they can wait for the next entry. */
+  #holdsNotices(now: number): boolean {
+    const expectsEntry =
+      this.#turnPace.isSerial &&
+      !this.#parts.subscribers.hasRemote &&
+      this.#writes.expectsEntry(now);
+    return !this.#links.hasUrgentFrames && (expectsEntry || this.#writes.holdsNotices);
   }
 
   /** Executes each Ready until the core has none left. */
@@ -323,7 +361,14 @@ export class Replica {
     this.#writes.applied(applied);
     this.#reads.applied(applied);
     this.#snapshotIfDue();
-    this.schedule();
+    if (applied > before + 1 || !this.#canAwaitTick) this.schedule();
+  }
+
+  /** True if the work that follows an applied entry is not urgent, and a tick is due soon. */
+  get #canAwaitTick(): boolean {
+    if (this.timers.asleep || !this.#turnPace.isSerial) return false;
+    if (this.#writes.hasQueued || this.#links.hasUrgentFrames) return false;
+    return !this.#parts.lag.unsure && !this.#parts.backpressure.isHolding;
   }
 
   /** A snapshot would crash a node without a directory, and change the files of a diverged one. */

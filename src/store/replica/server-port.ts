@@ -156,8 +156,8 @@ export class ServerPort implements Group {
   }
 
   write(write: PendingWrite): void {
+    this.#replica.scheduleRequest();
     this.#writes.add(write);
-    this.#replica.schedule();
   }
 
   read(read: PendingRead): void {
@@ -169,8 +169,8 @@ export class ServerPort implements Group {
       });
       return;
     }
+    this.#replica.scheduleRequest();
     this.#reads.add(read);
-    this.#replica.schedule();
   }
 
   get #readRefusal(): ErrorReply | null {

@@ -60,6 +60,14 @@ export class SubscriberCounts implements RemoteSubscribers {
     return sum;
   }
 
+  /** True if any other member has a subscriber. */
+  get hasRemote(): boolean {
+    for (const { channels, patterns, shardChannels } of this.#countsByMember.values()) {
+      if (channels.size + patterns.size + shardChannels.size > 0) return true;
+    }
+    return false;
+  }
+
   countMatching(channel: string): number {
     let sum = 0;
     for (const { patterns } of this.#countsByMember.values()) {

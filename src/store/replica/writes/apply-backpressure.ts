@@ -26,6 +26,10 @@ export class ApplyBackpressure {
     this.#unappliedBytesMax = unappliedBytesMax;
   }
 
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
   /** Sends a message of the core. Responses to appends may be delayed, but stay in order. */
   send(message: Message<LoggedRecord>): void {
     if (message.type === 'appendResponse' && (this.#held.length > 0 || this.#mustWait(message))) {

@@ -35,7 +35,12 @@ export class EntryPace {
    * follower, and lets followers apply entries while they sync the next.
    */
   get commitsMayWait(): boolean {
-    return this.#cheapStreak > IN_FLIGHT_MAX + 1 && this.#writesPerEntry >= BATCHING_THRESHOLD;
+    return this.areEntriesCheap && this.#writesPerEntry >= BATCHING_THRESHOLD;
+  }
+
+  /** True if the latest entries have only cheap writes from the leader's clients. */
+  get areEntriesCheap(): boolean {
+    return this.#cheapStreak > IN_FLIGHT_MAX + 1;
   }
 
   /** Records the size of a new entry. */

@@ -33,6 +33,7 @@ import { EntryPace } from './entry-pace.js';
 import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
 import { LongLinkPace } from './long-link-pace.js';
+import { NoticePace } from './notice-pace.js';
 import { OwnDiskPace } from './own-disk-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
@@ -57,6 +58,7 @@ export class WritePath {
   readonly proposals = new Proposals();
   readonly timer: CommitTimer;
   readonly absence: Absence;
+  readonly noticePace: NoticePace;
   /** The out-of-memory flag for new entries. */
   outOfMemory = false;
   /** The memory limits for new entries. */
@@ -101,6 +103,7 @@ export class WritePath {
         this.proposals.abandonEnded();
       },
     });
+    this.noticePace = new NoticePace(parts.clock, parts.schedule);
     this.#forwarded = new ForwardedWrites(parts.nodeId);
     this.#ownDiskPace = new OwnDiskPace(parts.core);
     this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
@@ -184,8 +187,21 @@ export class WritePath {
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
       this.#pace.made(writes, content.bytes);
       this.#longLinkPace.made(content.bytes, now);
+      this.noticePace.made(now);
       this.timer.appended(entry.index);
     }
+  }
+
+  /** Leader: true if an entry should follow soon enough to replace the commit notifications. */
+  expectsEntry(now: number): boolean {
+    const { role, commitIndex, lastIndex, isAlone } = this.#core;
+    if (role !== 'leader' || isAlone || commitIndex < lastIndex) return false;
+    return this.#pace.areEntriesCheap && this.noticePace.holds(now);
+  }
+
+  /** True if writes wait to be forwarded or appended. */
+  get hasQueued(): boolean {
+    return this.proposals.queued > 0 || this.#sequencer.bytes > 0;
   }
 
   /** Leader: appends an entry without writes. Returns its index, or 0 if it cannot be appended. */
@@ -323,6 +339,7 @@ export class WritePath {
   }
 
   stop(): void {
+    this.noticePace.stop();
     this.#longLinkPace.stop();
     this.#expiryTicker.stop();
   }

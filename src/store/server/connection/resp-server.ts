@@ -117,6 +117,7 @@ export class RespServer implements SessionServer {
   #sessionsToFlush: Session[] = [];
   #sessionsToWake: Session[] = [];
   #turnScheduled = false;
+  #inGroupTurn = false;
   readonly #endTurn = (): void => {
     this.#turnScheduled = false;
     this.flushOutputs();
@@ -298,12 +299,24 @@ export class RespServer implements SessionServer {
 
   needsFlush(session: Session): void {
     this.#sessionsToFlush.push(session);
-    this.#scheduleTurn();
+    if (!this.#inGroupTurn) this.#scheduleTurn();
   }
 
   wake(session: Session): void {
     this.#sessionsToWake.push(session);
-    this.#scheduleTurn();
+    if (!this.#inGroupTurn) this.#scheduleTurn();
+  }
+
+  /** A turn of the Raft group begins. Its end writes the replies, so they need no turn here. */
+  beginGroupTurn(): void {
+    this.#inGroupTurn = true;
+    this.arrivals.run();
+  }
+
+  endGroupTurn(): void {
+    this.flushOutputs();
+    this.#inGroupTurn = false;
+    if (this.#sessionsToWake.length + this.#sessionsToFlush.length > 0) this.#scheduleTurn();
   }
 
   /** Runs deferred input and writes the replies. It also runs automatically after each turn. */
