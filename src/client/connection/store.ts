@@ -20,6 +20,7 @@ import {
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
+import { SlowNodeFailover } from './slow-node-failover.js';
 import {
   type StoreClient,
   type StoreClientOptions,
@@ -62,6 +63,7 @@ export class Store implements JobStore {
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
   readonly #zonePreference: ZonePreference | null = null;
+  readonly #slowNodeFailover: SlowNodeFailover;
   readonly #gate = new CommandGate();
   #loginCheck: LoginCheck | null = null;
   #client: StoreClient;
@@ -88,6 +90,9 @@ export class Store implements JobStore {
     this.#downSince = clock.monotonic();
     this.#clients = clients;
     this.#client = this.#attachListeners(cluster ? clients.cluster(new Map()) : clients.single());
+    const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
+      this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
+    this.#slowNodeFailover = new SlowNodeFailover({ clients, clock, log, move });
     if (zone === '') return;
     this.#zonePreference = new ZonePreference({
       zone,
@@ -95,7 +100,7 @@ export class Store implements JobStore {
       clock,
       log,
       current: () => this.#client,
-      move: (from, to) => this.#gate.whenIdle(() => this.#trySwitchClient(from, to)),
+      move,
     });
   }
 
@@ -175,14 +180,16 @@ export class Store implements JobStore {
       if (!this.#isUp)
         throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
       const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
-      const reply = await (this.#zonePreference === null ? attempt() : this.#gate.run(attempt));
+      const reply = await this.#gate.run(attempt);
       failed = false;
       return reply;
     } catch (error) {
       if (isTemporary(error)) this.#zonePreference?.fallBack();
       throw classifyError(name, error);
     } finally {
-      this.#options.observe(name, this.#clock.monotonic() - started, failed);
+      const ms = this.#clock.monotonic() - started;
+      this.#options.observe(name, ms, failed);
+      this.#slowNodeFailover.noteCommand(this.#client, ms);
     }
   }
 
@@ -299,6 +306,7 @@ export class Store implements JobStore {
     this.#isClosed = true;
     this.#loginCheck?.cancel();
     this.#zonePreference?.close();
+    this.#slowNodeFailover.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Pending waits have timers that would keep the process alive.

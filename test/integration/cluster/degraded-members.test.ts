@@ -3,6 +3,7 @@
 import { cpSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { certificate } from '../../harness/certificates.js';
 import { allocateNodes, Cluster } from '../../harness/cluster.js';
 import { Daemon, memberFlags, startAlone } from '../../harness/daemon.js';
@@ -161,4 +162,30 @@ it('equally slow disks keep the leader, and a priority does not return leadershi
   await Promise.all(cluster.others(preferred).map((daemon) => injectFault(daemon, 'slow 0')));
   await writeUntilLeads(false);
   await expectNoElection();
+});
+
+it('a follower with a slow disk is not ready, and clients with other addresses leave it', async () => {
+  const flags = () => ['-raft-election-timeout=2s'];
+  const cluster = await started(Cluster.prepare(THREE_PEERS, flags, { command: FAULT_DAEMON }));
+  const [slow, healthy] = cluster.others(await cluster.leader()) as [Daemon, Daemon];
+  const store = await connectStore(`valkey://127.0.0.1:${slow.port},127.0.0.1:${healthy.port}`);
+  onTestFinished(() => store.close());
+  const isConnectedTo = async ({ port }: Daemon) =>
+    String(await store.command('info', 'server')).includes(`tcp_port:${port}\r`);
+  expect(await isConnectedTo(slow)).toBe(true);
+
+  await injectFault(slow, 'slow 300');
+  await eventually('the client moves', async () => {
+    await store.command('incr', 'n');
+    return isConnectedTo(healthy);
+  });
+  await eventually('the node serves, but is not ready', async () => {
+    expect(await ask(slow.port, 'SET order 1')).toBe('OK');
+    return /^CLUSTERDOWN The disk .* much slower/.test(await ask(slow.port, 'RAFT.READY'));
+  });
+
+  await healthy.kill();
+  await eventually('the quorum needs the slow node', async () => {
+    return (await ask(slow.port, 'RAFT.READY')) === 'OK';
+  });
 });

@@ -14,6 +14,13 @@ const NOT_READABLE = new ErrorReply(
 
 const LOADING = new ErrorReply('LOADING This node is loading its data or catching up');
 
+/** With slower flushes, clients are better off on another node, although moving interrupts them. */
+const FLUSH_MS_MAX = 200;
+
+const SLOW_DISK = new ErrorReply(
+  'CLUSTERDOWN The disk of this node is much slower than those of a quorum. Connect to another node',
+);
+
 export class Readiness {
   /** True from start-up until the first successful check; see connection/loading.ts. */
   loading = false;
@@ -41,7 +48,8 @@ export class Readiness {
 
   /** Null if it accepts writes and answers linearizable reads; otherwise the reason. */
   check(): Promise<ErrorReply | null> {
-    return this.loading ? Promise.resolve(this.#group.refusal() ?? LOADING) : this.#checkReady();
+    if (this.loading) return Promise.resolve(this.#group.refusal() ?? LOADING);
+    return this.#hasSlowDisk ? Promise.resolve(SLOW_DISK) : this.#checkReady();
   }
 
   /** Runs a check, and ends the loading state if it succeeds. */
@@ -50,6 +58,11 @@ export class Readiness {
     this.loading = false;
     this.onLoaded();
     return true;
+  }
+
+  /** Such a node still serves the clients that have no other address. */
+  get #hasSlowDisk(): boolean {
+    return !this.#group.leads && (this.#group.status().disk.slowFlushMs ?? 0) > FLUSH_MS_MAX;
   }
 
   #checkReady(): Promise<ErrorReply | null> {
