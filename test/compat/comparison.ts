@@ -134,7 +134,7 @@ export class Comparison {
   async difference(commands: readonly Command[], options: CompareOptions): Promise<string | null> {
     if (!options.keep) await this.reset();
     await this.#speak(options.protocol ?? 3);
-    const found = await this.#run(commands, options);
+    const found = await this.#run(options.frozen ? withPersist(commands) : commands, options);
     if (found !== null) return found === DIVERGED ? null : found;
     const readers = [['select', '0'], ['keys', '*'], ...this.#readers()];
     const left = await this.#run(readers, { ...options, frozen: false });
@@ -222,4 +222,10 @@ function orderOf(args: Command, options: CompareOptions): Order {
 
 function formatCommands(commands: readonly Command[]): string {
   return commands.map((args) => args.map((arg) => JSON.stringify(arg)).join(' ')).join('\n');
+}
+
+/** Compares and removes the TTLs at the end, because keys would expire once the clock runs again. */
+function withPersist(commands: readonly Command[]): Command[] {
+  const keys = [...new Set(commands.flatMap((args) => args.slice(1, 3)))];
+  return [...commands, ...keys.map((key) => ['pttl', key]), ...keys.map((key) => ['persist', key])];
 }
