@@ -173,5 +173,7 @@ export const SEALED_LISTS_LEVEL = 6;
 export const COMPACT_SIZES_LEVEL = 6;
 /** Members report slow, blocked and failed disks, but only to peers that support this level. */
 export const DISK_HEALTH_LEVEL = 6;
+/** A leader sends its term history, but only to peers that support this level. */
+export const TERM_HISTORY_LEVEL = 6;
 /** A transaction drops the replies that do not fit into memory. */
 export const BOUNDED_REPLIES_LEVEL = 6;

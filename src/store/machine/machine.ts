@@ -20,6 +20,7 @@ import {
   WATCH_HISTORY_LIMIT_LEVEL,
 } from '../../base/feature-levels.js';
 import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
+import { type TermHistory, withTerm } from '../../base/term-history.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
 import { execAbort, IMPORT_IN_PROGRESS, OUT_OF_MEMORY, wrongArity } from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
@@ -74,6 +75,7 @@ export interface MachineState {
   readonly index: number;
   readonly term: number;
   readonly time: number;
+  readonly termHistory?: TermHistory;
   /** JSON values, by the name of their snapshot field. */
   readonly parts: Readonly<Record<string, unknown>>;
 }
@@ -124,6 +126,8 @@ export class Machine {
   clocksAhead = 0;
   appliedIndex = 0;
   appliedTerm = 0;
+  /** Members may know more or less of it, so no result or digest depends on it. */
+  termHistory: TermHistory = [];
   /** The feature level of the cluster: commands above it cannot be used yet. */
   level = BASE_LEVEL;
   readonly users: Users;
@@ -386,11 +390,11 @@ export class Machine {
   }
 
   dumpState(): MachineState {
-    const { appliedIndex: index, appliedTerm: term, time } = this;
+    const { appliedIndex: index, appliedTerm: term, time, termHistory } = this;
     const parts = Object.fromEntries(
       this.#partsAt(this.level).map((part) => [fieldOf(part), part.dump(index)]),
     );
-    return { index, term, time, parts };
+    return { index, term, time, termHistory, parts };
   }
 
   /** Loads the parts of a snapshot whose keys are already in the keyspace. */
@@ -398,6 +402,7 @@ export class Machine {
     this.appliedIndex = state.index;
     this.appliedTerm = state.term;
     this.time = state.time;
+    this.termHistory = state.termHistory ?? [];
     for (const part of this.#parts) part.load(state.parts[fieldOf(part)]);
   }
 
@@ -454,6 +459,7 @@ export class Machine {
 
   #beginEntry(record: LogRecord): void {
     assert(record.index === this.appliedIndex + 1, 'entries are applied in order, once');
+    if (record.term !== this.appliedTerm) this.termHistory = withTerm(this.termHistory, record);
     this.appliedIndex = record.index;
     this.appliedTerm = record.term;
     this.time = Math.max(this.time, record.time);

@@ -39,6 +39,8 @@ export const FrameKind = {
   /** See proposal-codec.ts. Only from PROPOSAL_EXPIRY_LEVEL on. */
   proposeExpiring: 24,
   proposalExpired: 25,
+  /** See history-codec.ts. Only for members that support TERM_HISTORY_LEVEL. */
+  termHistory: 26,
 } as const;
 
 export type FrameKindCode = (typeof FrameKind)[keyof typeof FrameKind];

@@ -2,6 +2,8 @@
 // that it opens and receives on those that it accepts. Messages to an unreachable member are
 // dropped and reported.
 
+import { TERM_HISTORY_LEVEL } from '../../base/feature-levels.js';
+import type { TermHistory } from '../../base/term-history.js';
 import type { Clock } from '../../platform/clock.js';
 import type { MessageType } from '../raft/messages.js';
 import { type AcceptedLink, Acceptor } from './acceptor.js';
@@ -30,6 +32,7 @@ import {
   type MemberIdentity,
   unknownHost,
 } from './handshake.js';
+import { decodeTermHistory, encodeTermHistory } from './history-codec.js';
 import { LinkOutbox } from './link-outbox.js';
 import { decodeLiveness } from './liveness-codec.js';
 import { LivenessSender } from './liveness-sender.js';
@@ -64,6 +67,7 @@ export interface LinkEvents {
   /** A quarantined member needs a snapshot at `index` or later. */
   onSnapshotWanted(from: string, index: number): void;
   onDiskState(from: string, state: DiskState): void;
+  onTermHistory(from: string, history: TermHistory): void;
   onSubscribers(from: string, note: SubscriberUpdate): void;
   onClockProbe(from: string, askedAt: number): void;
   onClockAnswer(from: string, answer: ClockAnswer): void;
@@ -119,6 +123,7 @@ const KINDS_FROM_UNKNOWN: ReadonlySet<number> = new Set([
   FrameKind.proposeNack,
   FrameKind.adminResponse,
   FrameKind.subscribers,
+  FrameKind.termHistory,
 ]);
 
 /** A member that has just started or joined connects within this time. */
@@ -287,6 +292,12 @@ export class PeerLinks {
 
   sendSnapshotWanted(to: string, index: number): void {
     this.#enqueue(to, [encodeSnapshotWanted(index)]);
+  }
+
+  sendTermHistory(to: string, history: TermHistory): void {
+    const dialer = this.#dialers.get(to);
+    const isSupported = dialer?.up && (dialer.peer?.level ?? 0) >= TERM_HISTORY_LEVEL;
+    if (isSupported) this.#enqueue(to, [encodeTermHistory(history)]);
   }
 
   sendDiskState(to: string, state: DiskState): void {
@@ -462,6 +473,10 @@ export class PeerLinks {
           if (state.failure !== undefined) this.#faults.noteFailure(from, state.failure);
           events.onDiskState(from, state);
         });
+      case FrameKind.termHistory:
+        return deliverDecoded(decodeTermHistory(body), (terms) =>
+          events.onTermHistory(from, terms),
+        );
       case FrameKind.subscribers:
         return deliverDecoded(decodeSubscribers(body), (note) => events.onSubscribers(from, note));
       case FrameKind.clockProbe:

@@ -4,6 +4,8 @@
 
 import { assert } from '../../base/assert.js';
 import type { Rng } from '../../base/rng.js';
+import type { TermHistory } from '../../base/term-history.js';
+import { compareHistory } from './divergence.js';
 import { campaign, onCandidateDurable, startElection } from './election.js';
 import { accept } from './follower.js';
 import { checkHandlers, dispatch } from './handlers.js';
@@ -185,6 +187,11 @@ export class RaftCore<B> {
   /** Handles a message from a peer. Never throws because of its content. */
   step(message: Message<B>): void {
     if (this.#state.fault === '') dispatch(this.#state, message);
+  }
+
+  /** Reports a fault if the leader's history lacks entries that this node knows to be committed. */
+  compareHistory(leader: string, leaderHistory: TermHistory, ownHistory: TermHistory): void {
+    if (this.#state.fault === '') compareHistory(this.#state, leader, leaderHistory, ownHistory);
   }
 
   /**

@@ -2,6 +2,7 @@
 // they have synced. A voter whose disk was rolled back cannot notice that, and may elect a stale
 // leader. The follower that notices may have the only copy of those entries, so it must not follow.
 
+import { type TermHistory, termStartAt } from '../../base/term-history.js';
 import type { Append } from './messages.js';
 import { forgetLeader } from './roles.js';
 import type { RaftState } from './state.js';
@@ -26,6 +27,24 @@ export function contradictsCommitted<B>(state: RaftState<B>, index: number, term
   if (index > Math.max(state.commitIndex, state.storedCommitIndex)) return false;
   // Terms never decrease, so the base bounds the terms of compacted entries.
   return index < log.baseIndex ? term > log.termAt(log.baseIndex) : term !== log.termAt(index);
+}
+
+/** Stops this node if its last committed entry is not part of the leader's history. */
+export function compareHistory<B>(
+  state: RaftState<B>,
+  leader: string,
+  leaderHistory: TermHistory,
+  ownHistory: TermHistory,
+): void {
+  // A deposed leader may lack entries that were committed in later terms.
+  if ((leaderHistory.at(-1)?.term ?? 0) < state.term) return;
+  if (state.role === 'leader' || state.pendingSnapshot !== null) return;
+  const index = Math.min(Math.max(state.commitIndex, state.storedCommitIndex), state.log.lastIndex);
+  const theirs = termStartAt(leaderHistory, index);
+  if (theirs === undefined) return;
+  const own = termStartAt(ownHistory, index);
+  const hadOtherLeader = own !== undefined && own.seed !== theirs.seed;
+  if (theirs.term !== state.log.termAt(index) || hadOtherLeader) stopDiverged(state, leader, index);
 }
 
 /** Stops this node with its log unchanged. */

@@ -342,11 +342,13 @@ export class GroupMember {
     const { store, stable, uuid, storedCommitIndex } = this.#openedMember!;
     const { parts } = this;
     if (parts !== null && (parts.durable.oldest !== null || parts.directory.isDeleted)) return;
-    const { lastIndex } = store;
+    const { lastIndex, lastTerm } = store;
     const commitIndex = Math.max(storedCommitIndex, parts?.core.applicableIndex ?? 0);
-    await stable.saveShutdown(uuid, { lastIndex, commitIndex }).catch((error: unknown) => {
-      this.#options.logger.warn('Failed to record the clean shutdown', { error: String(error) });
-    });
+    await stable
+      .saveShutdown(uuid, { lastIndex, lastTerm, commitIndex })
+      .catch((error: unknown) => {
+        this.#options.logger.warn('Failed to record the clean shutdown', { error: String(error) });
+      });
   }
 
   /** Fails writes that are waiting for disk space, because they would block the shutdown. */

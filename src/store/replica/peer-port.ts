@@ -2,6 +2,7 @@
 // that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
 
 import { ZONES_LEVEL } from '../../base/feature-levels.js';
+import type { TermHistory } from '../../base/term-history.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
 import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
@@ -21,6 +22,7 @@ import type { SubscriberUpdate } from '../peer/subscribers-codec.js';
 import { allMembers } from '../raft/membership.js';
 import type { GroupParts } from './assemble.js';
 import type { Contact } from './boot/contact.js';
+import { announceHistory, checkHistory } from './history-check.js';
 import type { Fence } from './membership/fence.js';
 import {
   answerJoin,
@@ -113,6 +115,13 @@ export class PeerPort implements LinkEvents {
     this.running?.diskMonitor.onPeer(from, state);
   }
 
+  onTermHistory(from: string, history: TermHistory): void {
+    const { running } = this;
+    if (running === null || this.#mustKeepFiles) return;
+    checkHistory(running, from, history);
+    running.replica.schedule();
+  }
+
   onSubscribers(from: string, note: SubscriberUpdate): void {
     this.running?.subscribers.onPeer(from, note);
   }
@@ -156,6 +165,7 @@ export class PeerPort implements LinkEvents {
     this.#parts.peerCheck.refusals.delete(nodeId);
     if (running === null) return;
     running.members.stopping.delete(nodeId);
+    announceHistory(running, [nodeId]);
     running.integrity.onLinkUp(nodeId);
     running.diskMonitor.onLinkUp(nodeId);
     running.subscribers.onLinkUp(nodeId);

@@ -11,6 +11,7 @@ import type { Clock } from '../../platform/clock.js';
 import type { Machine } from '../machine/machine.js';
 import type { PeerLinks } from '../peer/links.js';
 import type { RaftCore } from '../raft/core.js';
+import { allMembers } from '../raft/membership.js';
 import type { Ready } from '../raft/ready.js';
 import type { RoleChange } from '../raft/types.js';
 import type { StableStore } from '../storage/stable-store.js';
@@ -21,6 +22,7 @@ import type { DiskHandover } from './disk-handover.js';
 import type { DiskMonitor } from './disk-monitor.js';
 import { lostLogError } from './errors.js';
 import type { GroupContext } from './group-context.js';
+import { announceHistory } from './history-check.js';
 import type { LagMonitor } from './lag-monitor.js';
 import type { Administration } from './membership/administration.js';
 import type { Fence } from './membership/fence.js';
@@ -310,6 +312,7 @@ export class Replica {
     if (change.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     // Update the liveness thread now, because a long command may block the next tick.
     this.#links.tick(change.term, change.leader);
+    announceHistory(this.#parts, allMembers(this.#core.membership));
     this.#parts.clocks.poll();
     this.#writes.roleChanged();
     this.schedule();
@@ -320,8 +323,8 @@ export class Replica {
     const nothing = hardState === null && entries.length === 0 && afterDurable.length === 0;
     if (nothing && !admitted) return;
     const { time, durable, stable, fatal } = this.#parts;
-    const records = entries.map(({ index, kind, body }) => {
-      return { index, bytes: body.bytes, endsSegment: kind === 'checkpoint' };
+    const records = entries.map(({ index, term, kind, body }) => {
+      return { index, term, bytes: body.bytes, endsSegment: kind === 'checkpoint' };
     });
     for (const entry of entries) {
       time.note(entry.body.record.time);

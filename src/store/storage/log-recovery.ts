@@ -88,6 +88,7 @@ async function createLog(
     history: [],
     file,
     lastIndex: 0,
+    lastTerm: 0,
     lock,
   };
   const store = new LogStore(options, state);
@@ -126,11 +127,8 @@ async function recoverLog(
     options.tailBytes,
   );
   await refuseUnlisted(options, aof, manifest);
-  const { expectedLastIndex = lastIndex } = options;
-  // A truncated file can also make the log longer, by reviving entries that were overwritten.
-  if (lastIndex !== expectedLastIndex) {
-    throw truncatedLog(options.directory, lastIndex, expectedLastIndex);
-  }
+  const lastTerm = records.at(-1)?.record.term ?? 0;
+  checkEnd(options, lastIndex, lastTerm);
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
@@ -138,8 +136,28 @@ async function recoverLog(
   const file = await openLastSegment(options, aof, segments, history, manifest, cut);
   await removeLeftovers(options, aof, manifest);
   const baseSeq = manifest.base?.seq ?? 0;
-  const state = { aofDirectory: aof, snapshot, baseSeq, segments, history, file, lastIndex, lock };
+  const state = {
+    aofDirectory: aof,
+    snapshot,
+    baseSeq,
+    segments,
+    history,
+    file,
+    lastIndex,
+    lastTerm,
+    lock,
+  };
   return { store: new LogStore(options, state), snapshot, readPrefix, records, cut };
+}
+
+function checkEnd({ directory, expectedEnd }: LogStoreOptions, index: number, term: number): void {
+  if (expectedEnd === undefined) return;
+  const { lastIndex, lastTerm } = expectedEnd;
+  if (index !== lastIndex) throw truncatedLog(directory, `${index}`, `${lastIndex}`);
+  // Truncation revives overwritten entries, which may end at the same index.
+  if (term !== 0 && term < lastTerm) {
+    throw truncatedLog(directory, `${index} of term ${term}`, `${index} of term ${lastTerm}`);
+  }
 }
 
 /**

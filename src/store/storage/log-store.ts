@@ -32,7 +32,7 @@ export interface LogStoreOptions {
   /** This node already had data here; default false. */
   readonly used?: boolean;
   /** Where the log ended at a clean shutdown. A log that ends elsewhere is damaged. */
-  readonly expectedLastIndex?: number | undefined;
+  readonly expectedEnd?: { readonly lastIndex: number; readonly lastTerm: number } | undefined;
   readonly fsync: FsyncPolicy;
   /** A new segment begins when the current one exceeds this size. Default SEGMENT_BYTES_MAX. */
   readonly segmentBytesMax?: number;
@@ -62,6 +62,7 @@ export interface SnapshotFile extends SnapshotPosition {
 
 export interface AppendItem {
   readonly index: number;
+  readonly term?: number;
   readonly bytes: Uint8Array;
   /** A new segment begins after the append that contains this record. */
   readonly endsSegment?: boolean;
@@ -87,6 +88,7 @@ export interface LogState {
   readonly history: readonly SegmentState[];
   readonly file: DiskFile;
   readonly lastIndex: number;
+  readonly lastTerm: number;
   readonly lock: { release(): Promise<void> };
 }
 
@@ -109,6 +111,7 @@ export class LogStore {
   #snapshot: SnapshotFile | null;
   #baseSeq: number;
   #lastIndex: number;
+  #lastTerm: number;
   /** The segment being written. Later ones in the list wait for their barrier. */
   #currentSeq: number;
   #tempFileCount = 0;
@@ -131,6 +134,7 @@ export class LogStore {
     this.#snapshot = state.snapshot;
     this.#baseSeq = state.baseSeq;
     this.#lastIndex = state.lastIndex;
+    this.#lastTerm = state.lastTerm;
     this.#currentSeq = state.segments.at(-1)!.seq;
     this.#lastCreatedSeq = this.#currentSeq;
     this.#lastManifestSeq = this.#currentSeq;
@@ -152,6 +156,11 @@ export class LogStore {
   /** Index of the last record appended (durable or not); the snapshot's when the log is empty. */
   get lastIndex(): number {
     return this.#lastIndex;
+  }
+
+  /** The term at `lastIndex`; 0 if it is unknown. */
+  get lastTerm(): number {
+    return this.#lastTerm;
   }
 
   /** Size of all segments except the history. */
@@ -218,12 +227,13 @@ export class LogStore {
     const before = segment.bytes;
     let ends = false;
     for (let i = 0; i < items.length; i++) {
-      const { index, bytes, endsSegment } = items[i]!;
+      const { index, term = 0, bytes, endsSegment } = items[i]!;
       if (endsSegment === true) ends = true;
       const floor = this.#snapshot === null ? 0 : this.#snapshot.index;
       const follows = index <= this.#lastIndex + 1 && index > floor;
       assert(i === 0 ? follows : index === this.#lastIndex + 1, 'records are appended in order');
       this.#lastIndex = index;
+      this.#lastTerm = term;
       segment.firstIndex ||= index;
       if (index > segment.maxIndex) segment.maxIndex = index;
       if (segment.minIndex === 0 || index < segment.minIndex) segment.minIndex = index;
@@ -282,6 +292,7 @@ export class LogStore {
   async reset(position: SnapshotPosition, sink: SnapshotSink): Promise<void> {
     await Promise.all([this.rotate(), this.#fatalOnError(() => this.#renameToBase(sink))]);
     this.#lastIndex = position.index;
+    this.#lastTerm = position.term;
     await this.#commitBase(position, sink, false);
   }
 
@@ -403,6 +414,7 @@ export class LogStore {
       }
       this.#segments = this.#segments.filter(isKept);
       this.#baseSeq++;
+      if (position.index >= this.#lastIndex) this.#lastTerm = position.term;
       this.#lastIndex = Math.max(this.#lastIndex, position.index);
     });
     const path = `${this.#directory}/${baseName(this.#baseSeq)}`;

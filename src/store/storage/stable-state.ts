@@ -35,6 +35,7 @@ export type FenceCause = 'recovery' | 'duplicate' | 'diverged';
 /** The state of the log after the final sync of a clean shutdown. */
 export interface ShutdownMark {
   readonly lastIndex: number;
+  readonly lastTerm: number;
   /** The entries up to this index are known to be committed. */
   readonly commitIndex: number;
 }
@@ -141,8 +142,8 @@ function fromJson(json: string): SealedState | null {
 }
 
 function isShutdownMark(value: unknown): value is ShutdownMark {
-  const { lastIndex, commitIndex } = (value ?? {}) as Record<string, unknown>;
-  return isCount(lastIndex) && isCount(commitIndex);
+  const { lastIndex, lastTerm, commitIndex } = (value ?? {}) as Record<string, unknown>;
+  return isCount(lastIndex) && isCount(lastTerm) && isCount(commitIndex);
 }
 
 function crcOf(text: string): string {

@@ -38,7 +38,7 @@ export class LogCorruptError extends DamageError {
   }
 }
 
-export function truncatedLog(directory: string, found: number, expected: number): DamageError {
+export function truncatedLog(directory: string, found: string, expected: string): DamageError {
   return new DamageError(
     'E_LOG_CORRUPT',
     `the log in ${directory} ends at entry ${found}, but ended at entry ${expected} when this node shut down`,

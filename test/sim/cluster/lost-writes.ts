@@ -39,9 +39,11 @@ export class LostWritesRun extends BaseRun {
       await this.runFor(2000, () => false);
       const intact = this.pick(...this.#hosts);
       const [damaged, behind] = this.#hosts.filter((host) => host !== intact) as [SimHost, SimHost];
+      // If `behind` leads, this image lacks the next term, which can then have a second leader.
+      const earlyImage = imageOf(damaged);
       await this.#stop(behind);
       if (this.pick(false, true)) await this.#truncateLog({ intact, damaged, behind });
-      else await this.#rollBackDisk({ intact, damaged, behind });
+      else await this.#rollBackDisk({ intact, damaged, behind }, earlyImage);
     });
     if (failure !== '') this.fail(failure);
   }
@@ -68,9 +70,9 @@ export class LostWritesRun extends BaseRun {
     await this.#expectEverywhere('orders', '10');
   }
 
-  async #rollBackDisk({ intact, damaged, behind }: Roles): Promise<void> {
+  async #rollBackDisk({ intact, damaged, behind }: Roles, earlyImage: DiskImage): Promise<void> {
     await this.#increment(intact, 'before', 1);
-    const image = imageOf(damaged);
+    const image = this.pick(earlyImage, imageOf(damaged));
     const isClean = this.pick(false, true);
     // After a crash, only a later entry shows that an entry was committed.
     await this.#increment(intact, 'orders', isClean ? this.pick(1, 10) : 10);
@@ -83,6 +85,7 @@ export class LostWritesRun extends BaseRun {
     this.count('fault disk rolled back');
     await this.#start(damaged, behind);
     await this.#increment(behind, 'after', this.pick(0, 3, 20));
+    if (this.pick(false, true)) await this.#compactAndReelect(damaged, behind);
 
     // A start removes what a crash left behind, so the files are compared from then on.
     partitionHosts(this.net, [intact], [damaged, behind]);
@@ -101,6 +104,13 @@ export class LostWritesRun extends BaseRun {
     await this.#start(intact);
     await this.#increment(intact, 'orders', 1);
     await this.#expectEverywhere('orders', '1');
+  }
+
+  /** Afterwards, the leader's appends no longer cover the point where the logs diverge. */
+  async #compactAndReelect(...hosts: readonly SimHost[]): Promise<void> {
+    for (const host of hosts) await this.#connect(host).ask('SAVE');
+    for (const host of hosts) await this.#stop(host);
+    await this.#start(...hosts);
   }
 
   async #expectFenced(host: SimHost): Promise<void> {

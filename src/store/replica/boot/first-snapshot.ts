@@ -38,7 +38,7 @@ export async function writeFirstSnapshot(
   machine.appliedTerm = Math.max(machine.appliedTerm, 1);
   machine.time = Math.max(machine.time, now);
   machine.deleteExpired(Number.MAX_SAFE_INTEGER);
-  const { parts, ...position } = machine.dumpState();
+  const { parts, termHistory: _, ...position } = machine.dumpState();
   const members = [{ id, uuid: store.owner, key: '', address: '', promote: true }];
   const roster = { ...NO_ROSTER, clusterId, members, level: machine.level };
   const meta = { ...position, membership: membershipOf([id], [], roster) };

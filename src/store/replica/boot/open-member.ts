@@ -303,7 +303,7 @@ function logStoreOptions(
     directory: config.dataDir,
     owner,
     used: state.admitted || state.membership !== null,
-    expectedLastIndex: state.shutdown?.lastIndex,
+    expectedEnd: state.shutdown,
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,

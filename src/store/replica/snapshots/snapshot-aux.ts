@@ -3,6 +3,7 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import { BASE_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
+import { isTermHistory } from '../../../base/term-history.js';
 import type { Digest } from '../../keyspace/digest.js';
 import type { Machine, MachineState } from '../../machine/machine.js';
 import { isPartField, mustBeKnown } from '../../machine/parts.js';
@@ -16,6 +17,8 @@ import type { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 
 /** The AUX field with the feature level, which determines what other fields must exist. */
 const LEVEL_KEY = 'helios-part-level';
+/** An optional field, which versions before 0.6.0 skip. */
+const TERMS_KEY = 'helios-terms';
 
 export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
   const aux = new Map<string, AuxValue>([
@@ -29,6 +32,7 @@ export function auxOf(meta: SnapshotMeta, state: MachineState): AuxFields {
     ['helios-time', String(state.time)],
     ['helios-membership', JSON.stringify(meta.membership)],
   ]);
+  if (state.termHistory?.length) aux.set(TERMS_KEY, JSON.stringify(state.termHistory));
   for (const [field, part] of Object.entries(state.parts)) {
     const isList = field === SCRIPTS || field === FUNCTIONS;
     aux.set(field, isList ? (part as readonly string[]) : JSON.stringify(part));
@@ -58,7 +62,9 @@ export function parseAux(
   if (missing !== undefined) throw partsMismatchError(what, missing, 'missing');
   const parts = fields.map((field) => [field, jsonField(aux, field)]);
   const { index, term } = meta;
-  return { meta, state: { index, term, time, parts: Object.fromEntries(parts) } };
+  const terms = aux.has(TERMS_KEY) ? jsonField(aux, TERMS_KEY) : null;
+  const termHistory = isTermHistory(terms) ? terms : [];
+  return { meta, state: { index, term, time, termHistory, parts: Object.fromEntries(parts) } };
 }
 
 /** Throws as parseAux does. */

@@ -74,3 +74,18 @@ it('a follower refuses a read index below its stored commit index', () => {
   expect(core.takeReady()!.reads).toEqual([{ id: 1, index: -1 }]);
   expect(core.hasDiverged).toBe(true);
 });
+
+const start = (index: number, term: number, seed = term) => ({ index, term, seed });
+
+it.each([
+  ['a later term at a committed index', [start(3, 2), start(7, 3)], true],
+  ['an earlier term at a committed index', [start(1, 1), start(20, 3)], true],
+  ['another leader of the same term', [start(3, 2, 99), start(20, 3)], true],
+  ['a later term at an uncommitted index', [start(3, 2), start(8, 3)], false],
+  ['only terms after the committed entries', [start(20, 3)], false],
+  ['an outdated term', [start(1, 1)], false],
+])('a follower checks a leader whose history has %s', (_name, history, hasDiverged) => {
+  const core = restartedFollower();
+  core.compareHistory('a', history, [start(1, 1), start(3, 2)]);
+  expect(core.hasDiverged).toBe(hasDiverged);
+});

@@ -34,6 +34,20 @@ function scan(bytes: Buffer, isLast = true): { indexes: number[]; end: number } 
 
 const firstN = (n: number): number[] => Array.from({ length: n }, (_, i) => i + 1);
 
+it('a truncation that revives overwritten entries up to the same index is damage', async () => {
+  const directory = temporaryDirectory();
+  const { store } = await openLogStore(storeOptions(directory));
+  await append(store, ...items(1, RECORDS));
+  await append(store, item(RECORDS, 2));
+  await store.close();
+  const options = storeOptions(directory, { expectedEnd: store });
+  await (await openLogStore(options)).store.close();
+  writeFileSync(`${directory}/appendonlydir/appendonly.aof.1.incr.aof`, LOG);
+  await expect(openLogStore(options)).rejects.toThrow(
+    '5 of term 1, but ended at entry 5 of term 2',
+  );
+});
+
 describe('a torn write in the last segment', () => {
   it('at any byte keeps the records before it', () => {
     for (let length = HEADER.length; length <= LOG.length; length++) {

@@ -47,6 +47,7 @@ export function command(...words: string[]): string {
 
 export interface Item {
   readonly index: number;
+  readonly term?: number;
   readonly bytes: Buffer;
 }
 
@@ -67,7 +68,7 @@ export function item(index: number, term = 1, value = `v${index}`, commitIndex?:
     runs,
     payload,
   };
-  return { index, bytes: encodeRecord(record, [payload]) };
+  return { index, term, bytes: encodeRecord(record, [payload]) };
 }
 
 export function items(from: number, to: number, term = 1): Item[] {
