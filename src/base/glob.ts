@@ -5,6 +5,8 @@
 // stars matches nothing. After a mismatch only the last star is extended, since extending earlier
 // ones cannot help. So matching takes O(pattern * text) time and no recursion.
 
+import { type ByteSpan, latin1 } from './latin1.js';
+
 const STAR = 42;
 const QUESTION = 63;
 const OPEN_BRACKET = 91;
@@ -42,6 +44,54 @@ export function globMatches(pattern: string, text: string, ignoreCase = false): 
       t = ++starText;
     }
   }
+}
+
+/** A pattern for many texts. Those that consist of literals and stars need no interpreter. */
+export class GlobPattern {
+  readonly source: string;
+  /** The literal start of every match. */
+  readonly #prefix: string;
+  /** The literals between the stars; null if `globMatches` has to decide. */
+  readonly #infixes: readonly string[] | null = null;
+  readonly #suffix: string = '';
+
+  constructor(source: string) {
+    this.source = source;
+    const special = source.search(/[*?[\\]/);
+    this.#prefix = special < 0 ? source : source.slice(0, special);
+    if (special < 0 || source.length > STARS_MAX || /[?[\\]/.test(source)) return;
+    const literals = source.split('*');
+    this.#infixes = literals.slice(1, -1);
+    this.#suffix = literals.at(-1)!;
+  }
+
+  matches(text: string | ByteSpan): boolean {
+    const length = typeof text === 'string' ? text.length : text.end - text.start;
+    if (length === 0) return this.source === '';
+    let at = this.#prefix.length;
+    const end = length - this.#suffix.length;
+    if (at > end || !hasLiteral(text, end, this.#suffix) || !hasLiteral(text, 0, this.#prefix))
+      return false;
+    if (this.#infixes === null) {
+      const whole = typeof text === 'string' ? text : latin1(text.bytes, text.start, text.end);
+      return globMatches(this.source, whole);
+    }
+    for (const infix of this.#infixes) {
+      while (at + infix.length <= end && !hasLiteral(text, at, infix)) at++;
+      at += infix.length;
+    }
+    return at <= end;
+  }
+}
+
+/** The literal must fit into the text at that offset. */
+function hasLiteral(text: string | ByteSpan, at: number, literal: string): boolean {
+  for (let i = 0; i < literal.length; i++) {
+    const byte =
+      typeof text === 'string' ? text.charCodeAt(at + i) : text.bytes[text.start + at + i];
+    if (byte !== literal.charCodeAt(i)) return false;
+  }
+  return true;
 }
 
 function skipStars(pattern: string, at: number): number {

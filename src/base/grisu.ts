@@ -59,7 +59,8 @@ function multiplyHigh(a: bigint, b: bigint): bigint {
   return (a * b + (1n << 63n)) >> 64n;
 }
 
-const POWERS_OF_TEN = [
+/** The powers of ten that a double holds exactly. */
+export const POWERS_OF_TEN = [
   1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17,
   1e18, 1e19, 1e20, 1e21, 1e22,
 ];
@@ -77,14 +78,34 @@ function fastPathDigits(value: number): Digits | null {
   const digits = text[0]! + text.slice(2, split);
   const places = digits.length - 1 - Number(text.slice(split + 1));
   if (digits.length > FAST_DIGITS_MAX || places <= 0 || places >= POWERS_OF_TEN.length) return null;
-  scratchView.setFloat64(0, value);
-  const top = scratchView.getUint32(0);
-  const isPower = (top & 0xfffff) === 0 && scratchView.getUint32(4) === 0;
-  if (isPower) return null;
+  return isWellInside(value, Number(digits), places) ? { digits, power: -places } : null;
+}
+
+/**
+ * The number of decimal places that Grisu2 gives a positive fraction, found without making a
+ * string. Returns 0 if there are more than `placesMax`, or if only a search can tell.
+ */
+export function shortDecimalPlaces(value: number, placesMax: number): number {
+  for (let places = 1; places <= placesMax; places++) {
+    const scale = POWERS_OF_TEN[places]!;
+    const digits = Math.round(value * scale);
+    if (digits >= POWERS_OF_TEN[FAST_DIGITS_MAX]!) return 0;
+    if (digits / scale === value) return isWellInside(value, digits, places) ? places : 0;
+  }
+  return 0;
+}
+
+/** Whether digits / 10^places is far from the edges of the interval that rounds to `value`. */
+function isWellInside(value: number, digits: number, places: number): boolean {
   const scale = POWERS_OF_TEN[places]!;
-  const border = 0.49 * 2 ** ((top >>> 20) - EXPONENT_BIAS) * scale;
-  const error = Math.abs(productError(value, scale, Number(digits)));
-  return error < border ? { digits, power: -places } : null;
+  const error = Math.abs(productError(value, scale, digits));
+  if (error === 0) return true;
+  // Clearing the fraction leaves the power of two at or below the value.
+  scratchView.setFloat64(0, value);
+  scratchView.setUint32(0, scratchView.getUint32(0) & 0x7ff00000);
+  scratchView.setUint32(4, 0);
+  const power = scratchView.getFloat64(0);
+  return value !== power && error < 0.49 * power * Number.EPSILON * scale;
 }
 
 /** Computes a * b - near exactly (Dekker's product). `near` must be very close to a * b. */

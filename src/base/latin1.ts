@@ -71,6 +71,14 @@ export function putLatin1(bytes: Buffer, at: number, text: string): void {
 const LOW_DIGITS = 9;
 const LOW_LIMIT = 10 ** LOW_DIGITS;
 
+/** The length of a safe integer in decimal. */
+export function integerLength(value: number): number {
+  const size = Math.abs(value);
+  let length = value < 0 ? 2 : 1;
+  for (let bound = 10; size >= bound; bound *= 10) length++;
+  return length;
+}
+
 /** Writes an int64 in decimal, which takes up to 20 bytes. Returns the end offset. */
 export function putInteger(bytes: Buffer, at: number, value: number | bigint): number {
   if (typeof value === 'bigint') return at + bytes.latin1Write(String(value), at);
@@ -83,8 +91,8 @@ export function putInteger(bytes: Buffer, at: number, value: number | bigint): n
   return putDigits(bytes, middle, (size - high * LOW_LIMIT) | 0, LOW_DIGITS);
 }
 
-/** Writes a value below LOW_LIMIT, padded with zeros to `width` digits. */
-function putDigits(bytes: Buffer, at: number, value: number, width: number): number {
+/** Writes a value below 10^9, padded with zeros to `width` digits. */
+export function putDigits(bytes: Buffer, at: number, value: number, width: number): number {
   let count = 1;
   for (let bound = 10; value >= bound; bound *= 10) count++;
   const end = at + Math.max(count, width);
@@ -106,7 +114,8 @@ export function copyBytes(from: Buffer, start: number, end: number, to: Buffer, 
 
 const dataViewCache = new WeakMap<Buffer, DataView>();
 
-function viewOf(bytes: Buffer): DataView {
+/** A cached view. Use it only for a few long-lived buffers. */
+export function viewOf(bytes: Buffer): DataView {
   let view = dataViewCache.get(bytes);
   if (view === undefined) {
     view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -130,38 +139,6 @@ export function copyPiece(from: Buffer, start: number, end: number, to: Buffer, 
   let i = start;
   for (; i + 4 <= end; i += 4) target.setInt32(i + shift, source.getInt32(i));
   for (; i < end; i++) to[i + shift] = from[i]!;
-}
-
-/** Like copyPiece, for runs of copies between buffers that are too many to cache views of. */
-export class RunCopier {
-  #from: Buffer | null = null;
-  #to: Buffer | null = null;
-  #views: { readonly source: DataView; readonly target: DataView } | null = null;
-
-  copy(from: Buffer, start: number, end: number, to: Buffer, at: number): void {
-    const length = end - start;
-    if (length < 4 || length > DATA_VIEW_COPY_MAX || !this.#continuesRun(from, to)) {
-      copyBytes(from, start, end, to, at);
-      return;
-    }
-    this.#views ??= {
-      source: new DataView(from.buffer, from.byteOffset, from.length),
-      target: new DataView(to.buffer, to.byteOffset, to.length),
-    };
-    const { source, target } = this.#views;
-    const last = length - 4;
-    for (let i = 0; i < last; i += 4)
-      target.setInt32(at + i, source.getInt32(start + i, true), true);
-    target.setInt32(at + last, source.getInt32(start + last, true), true);
-  }
-
-  #continuesRun(from: Buffer, to: Buffer): boolean {
-    if (from === this.#from && to === this.#to) return true;
-    this.#from = from;
-    this.#to = to;
-    this.#views = null;
-    return false;
-  }
 }
 
 /** Compares two short ranges of one buffer without allocating. */

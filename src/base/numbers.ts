@@ -1,7 +1,8 @@
 // Conversion between text and numbers with the rules of Redis: no spaces, leading zeros or plus
 // signs in integers. An int64 is a number if it is a safe integer, otherwise a bigint.
 
-import { grisuDigits } from './grisu.js';
+import { grisuDigits, POWERS_OF_TEN, shortDecimalPlaces } from './grisu.js';
+import { latin1, putDigits, putInteger, putLatin1 } from './latin1.js';
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
@@ -59,8 +60,8 @@ const INFINITY = /^([+-]?)inf(?:inity)?$/i;
 
 /** Parses the whole text like strtod. Null for invalid text, NaN, overflow and underflow. */
 export function parseDouble(text: string): number | null {
-  const integer = parseSafeInteger(text);
-  if (integer !== null) return integer;
+  const short = parseShortDecimal(text);
+  if (short !== null) return short;
   if (DECIMAL.test(text)) {
     const value = Number(text);
     if (Number.isFinite(value) && (value !== 0 || !/^[+-]?[0.]*[1-9]/.test(text))) return value;
@@ -69,6 +70,27 @@ export function parseDouble(text: string): number | null {
   const infinity = INFINITY.exec(text);
   if (infinity !== null) return infinity[1] === '-' ? -Infinity : Infinity;
   return HEXADECIMAL.test(text) ? parseHexadecimal(text) : null;
+}
+
+/**
+ * Parses digits with an optional minus sign and point, if they form a safe integer without the
+ * point. Both operands of the division are then exact, so it rounds as strtod does.
+ */
+function parseShortDecimal(text: string): number | null {
+  const { length } = text;
+  if (length === 0 || length >= POWERS_OF_TEN.length) return null;
+  const start = length > 1 && text.charCodeAt(0) === 45 ? 1 : 0;
+  let digits = 0;
+  let point = -1;
+  for (let at = start; at < length; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= 48 && code <= 57) digits = 10 * digits + (code - 48);
+    else if (code === 46 && point < 0 && at > start) point = at;
+    else return null;
+  }
+  if (digits > Number.MAX_SAFE_INTEGER) return null;
+  const size = point < 0 ? digits : digits / POWERS_OF_TEN[length - 1 - point]!;
+  return start === 0 ? size : -size;
 }
 
 function parseHexadecimal(text: string): number | null {
@@ -91,7 +113,37 @@ export function formatDouble(value: number): string {
   if (value === -Infinity) return '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return integerDigits(value);
-  return formatShortest(value);
+  const end = putShortFraction(fractionBytes, value);
+  return end > 0 ? latin1(fractionBytes, 0, end) : formatShortest(value);
+}
+
+/** Room for any result of formatDouble. */
+export const DOUBLE_BYTES_MAX = 32;
+/** With more decimal places, Redis may use scientific notation. */
+const PLAIN_PLACES_MAX = 6;
+const fractionBytes = Buffer.allocUnsafeSlow(DOUBLE_BYTES_MAX);
+
+/** Writes the text of formatDouble to the start of `bytes`, and returns its length. */
+export function putDouble(bytes: Buffer, value: number): number {
+  if (Number.isSafeInteger(value) && value !== 0) return putInteger(bytes, 0, value);
+  const end = putShortFraction(bytes, value);
+  if (end > 0) return end;
+  const text = formatDouble(value);
+  putLatin1(bytes, 0, text);
+  return text.length;
+}
+
+/** Like putDouble, for a fraction with few digits. Returns 0 for any other value. */
+function putShortFraction(bytes: Buffer, value: number): number {
+  const size = Math.abs(value);
+  const whole = Math.floor(size);
+  const places = whole === size ? 0 : shortDecimalPlaces(size, PLAIN_PLACES_MAX);
+  if (places === 0) return 0;
+  if (value < 0) bytes[0] = 45;
+  const point = putInteger(bytes, value < 0 ? 1 : 0, whole);
+  bytes[point] = 46;
+  const scale = POWERS_OF_TEN[places]!;
+  return putDigits(bytes, point + 1, (Math.round(size * scale) - whole * scale) | 0, places);
 }
 
 /** Like formatDouble, but may print large integers as `1e+18`, which DEBUG DIGEST requires. */

@@ -81,7 +81,7 @@ function toPlainValue(reply: Reply): PlainValue {
   return reply as number | null;
 }
 
-function decodeList({ encoded }: EncodedList): PlainValue[] {
+function decodeList({ wire }: EncodedList): PlainValue[] {
   const items: PlainValue[] = [];
   const parser = new RedisParser({
     returnReply: (item: PlainValue) => items.push(item),
@@ -89,6 +89,6 @@ function decodeList({ encoded }: EncodedList): PlainValue[] {
       throw error;
     },
   });
-  parser.execute(Buffer.concat(encoded));
+  parser.execute(Buffer.concat(wire.toBuffers()));
   return items;
 }

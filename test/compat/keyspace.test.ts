@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { plain } from '../harness/plain-reply.js';
 import { HAS_REDIS, HAS_REDIS_7_2, IS_REDIS_7 } from '../harness/redis-server.js';
 import { Comparison } from './comparison.js';
 import { command, key, someOf, text, writesOfEveryType } from './generators.js';
@@ -210,7 +211,7 @@ describe.skipIf(!HAS_REDIS)('keys against redis-server', () => {
     let cursor = '0';
     let step = 0;
     do {
-      const reply = subject.execute(['scan', cursor, 'count', '7']) as [string, string[]];
+      const reply = plain(subject.execute(['scan', cursor, 'count', '7'])) as [string, string[]];
       cursor = reply[0];
       for (const name of reply[1]) seen.add(name);
       subject.execute(['del', `goes:${step}`]);

@@ -59,7 +59,7 @@ function plainReply(reply: Reply): unknown {
   return reply;
 }
 
-function decoded({ count, encoded }: EncodedList): unknown {
+function decoded({ count, wire }: EncodedList): unknown {
   let decoded: unknown;
   const fail = (error: Error): never => {
     throw error;
@@ -72,13 +72,13 @@ function decoded({ count, encoded }: EncodedList): unknown {
     returnError: fail,
     returnFatalError: fail,
   });
-  parser.execute(Buffer.concat([Buffer.from(`*${count}\r\n`), ...encoded]));
+  parser.execute(Buffer.concat([Buffer.from(`*${count}\r\n`), ...wire.toBuffers()]));
   return decoded;
 }
 
-type Encoded = Buffer | number | readonly Encoded[];
+type Encoded = Buffer | number | null | readonly Encoded[];
 
 function latin1Of(reply: Encoded): unknown {
   if (Buffer.isBuffer(reply)) return reply.latin1Slice();
-  return typeof reply === 'number' ? reply : reply.map(latin1Of);
+  return reply === null || typeof reply === 'number' ? reply : reply.map(latin1Of);
 }

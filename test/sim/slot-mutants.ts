@@ -143,8 +143,8 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'keys-of-others-are-shown',
     file: 'store/keyspace/database.ts',
-    from: 'if (this.#keyspace.isElsewhere?.(table.keyAt(slot)!)) continue;',
-    to: '',
+    from: 'this.#keyspace.isElsewhere?.(this.#table.keyAt(slot)!) !== true',
+    to: 'true',
     profile,
   },
   {

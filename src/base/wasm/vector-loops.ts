@@ -1,5 +1,5 @@
 // Builds WebAssembly modules of SIMD loops from expressions. Each loop walks over the start of a
-// 64 KB memory, one 16-byte vector per iteration.
+// 64 KB memory, one block of 16-byte vectors per iteration.
 
 import { KIND, moduleOf, name, SECTION, section, u32, vector } from './encoding.js';
 import { FUNCTION_TYPE, I32, NO_RESULT, OP, V128, VECTOR_OP } from './instructions.js';
@@ -9,12 +9,12 @@ export const VECTOR_BYTES = 16;
 /** The instructions of an expression or a statement. */
 export type WasmCode = readonly number[];
 
-/** Runs for the vectors that begin before `end`, and at least once. Returns the total. */
+/** Runs for the blocks that begin before `end`, and at least once. Returns the total. */
 export type VectorLoop = (end: number, operand?: number) => number;
 
 /** The two parameters, then the local variables. */
 const LOCAL = { end: 0, operand: 1, at: 2, total: 3, saved: 4 } as const;
-/** The address of the current vector. */
+/** The address of the current block. */
 export const AT: WasmCode = [OP.localGet, LOCAL.at];
 export const OPERAND: WasmCode = [OP.localGet, LOCAL.operand];
 /** The vector that was last passed to `save`. */
@@ -51,16 +51,25 @@ export function save(value: WasmCode): WasmCode {
   return [...value, OP.localSet, LOCAL.saved];
 }
 
+/** Combines the values with a binary instruction. */
+export function fold(opcode: number | WasmCode, values: readonly WasmCode[]): WasmCode {
+  return values.reduce((all, value) => op(opcode, all, value));
+}
+
 export function addToTotal(value: WasmCode): WasmCode {
   return [...op(OP.add, [OP.localGet, LOCAL.total], value), OP.localSet, LOCAL.total];
 }
 
-function loopFunction(statements: readonly WasmCode[]): WasmCode {
+function loopFunction(statements: readonly WasmCode[], blockVectors: number): WasmCode {
   const body = [
     vector([I32, I32, V128].map((type) => [1, type])),
     [OP.loop, NO_RESULT],
     ...statements,
-    [...op(OP.add, AT, small(VECTOR_BYTES)), OP.localTee, LOCAL.at],
+    [
+      ...op(OP.add, AT, op(OP.multiply, small(VECTOR_BYTES), small(blockVectors))),
+      OP.localTee,
+      LOCAL.at,
+    ],
     [OP.localGet, LOCAL.end, OP.lessThan, OP.branchIf, 0],
     [OP.end, OP.localGet, LOCAL.total, OP.end],
   ].flat();
@@ -73,6 +82,7 @@ function loopFunction(statements: readonly WasmCode[]): WasmCode {
  */
 export function compileLoops<Name extends string>(
   loops: Readonly<Record<Name, readonly WasmCode[]>>,
+  blockVectors = 1,
 ): Readonly<Record<Name, VectorLoop>> & { readonly memory: Buffer } {
   const names = Object.keys(loops) as Name[];
   const onePage = [0, 1];
@@ -82,7 +92,7 @@ export function compileLoops<Name extends string>(
     section(SECTION.functions, vector(names.map(() => [0]))),
     section(SECTION.memories, vector([onePage])),
     section(SECTION.exports, vector([...functions, [...name('memory'), KIND.memory, 0]])),
-    section(SECTION.code, vector(names.map((each) => loopFunction(loops[each])))),
+    section(SECTION.code, vector(names.map((each) => loopFunction(loops[each], blockVectors)))),
   ]);
   const { exports } = new WebAssembly.Instance(module, {});
   const memory = Buffer.from((exports.memory as WebAssembly.Memory).buffer);

@@ -165,7 +165,7 @@ function* streamCommands(key: string, stream: StreamValue): Generator<Args> {
   const deleted = ['MAXDELETEDID', formatId(stream.maxDeletedId)];
   yield ['XSETID', key, formatId(stream.lastId), ...added, ...deleted];
   for (const group of stream.groups) {
-    const entryOf = stream.getInOrder();
+    const entryOf = stream.locateInOrder();
     for (const at of group.pending) {
       const id = group.pending.idAt(at);
       if (entryOf(id) === undefined) continue;
@@ -183,7 +183,7 @@ function copyWithoutEntries(stream: StreamValue): StreamValue {
   for (const group of stream.groups) {
     const copy = empty.addGroup(group.name, group.lastId, group.entriesRead);
     for (const { name, seenAt } of group.consumers) copy.addConsumer(name, seenAt);
-    const entryOf = stream.getInOrder();
+    const entryOf = stream.locateInOrder();
     for (const at of group.pending) {
       const id = group.pending.idAt(at);
       if (entryOf(id) !== undefined) continue;

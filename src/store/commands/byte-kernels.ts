@@ -7,6 +7,7 @@ import {
   addToTotal,
   compileLoops,
   constantVector,
+  fold,
   load64,
   loadVector,
   OPERAND,
@@ -30,9 +31,14 @@ const SECOND = WINDOW_BYTES;
 /** Below this length, copying into a window costs more than it saves. */
 const VECTORIZED_BYTES_MIN = 128;
 const SIX_BITS = 63;
+/** The vectors of one iteration. With a single one, the loop would cost more than its body. */
+const VECTOR_OFFSETS = Array.from({ length: 8 }, (_, index) => index * VECTOR_BYTES);
+const BLOCK_BYTES = VECTOR_OFFSETS.length * VECTOR_BYTES;
 
 function combineWindows(opcode: WasmCode): readonly WasmCode[] {
-  return [storeVector(FIRST, op(opcode, loadVector(FIRST), loadVector(SECOND)))];
+  return VECTOR_OFFSETS.map((at) =>
+    storeVector(FIRST + at, op(opcode, loadVector(FIRST + at), loadVector(SECOND + at))),
+  );
 }
 
 /** Spreads 12 bytes of the second window over 16, and keeps the larger bytes in the first. */
@@ -43,29 +49,30 @@ function mergeSixBitValues(): readonly WasmCode[] {
     const mask = constantVector((index) => (index % 4 === byte ? SIX_BITS : 0));
     return op(VECTOR_OP.and, op(VECTOR_OP.shiftLeft32, SAVED, small(2 * byte)), mask);
   });
-  const unpacked = values.reduce((all, value) => op(VECTOR_OP.or, all, value));
-  return [
-    save(op(VECTOR_OP.swizzle, loadVector(SECOND, packedAt), threeBytesPerLane)),
-    storeVector(FIRST, op(VECTOR_OP.maxBytes, loadVector(FIRST), unpacked)),
-  ];
+  const unpacked = fold(VECTOR_OP.or, values);
+  return VECTOR_OFFSETS.flatMap((at) => [
+    save(op(VECTOR_OP.swizzle, loadVector(SECOND + (3 * at) / 4, packedAt), threeBytesPerLane)),
+    storeVector(FIRST + at, op(VECTOR_OP.maxBytes, loadVector(FIRST + at), unpacked)),
+  ]);
 }
 
 function compileKernels() {
-  const equalsOperand = op(
-    VECTOR_OP.equalBytes,
-    loadVector(FIRST),
-    op(VECTOR_OP.splatByte, OPERAND),
+  const ones = VECTOR_OFFSETS.flatMap((at) => [at, at + 8]).map((at) =>
+    op(OP.wrap64, op(OP.countOnes64, load64(FIRST + at))),
   );
-  return compileLoops({
-    countOnes: [0, 8].map((offset) =>
-      addToTotal(op(OP.wrap64, op(OP.countOnes64, load64(offset)))),
-    ),
-    countEqual: [addToTotal(op(OP.countOnes, op(VECTOR_OP.bitmask, equalsOperand)))],
+  const equalBytes = VECTOR_OFFSETS.map((at) => {
+    const equal = op(VECTOR_OP.equalBytes, loadVector(FIRST + at), SAVED);
+    return op(OP.countOnes, op(VECTOR_OP.bitmask, equal));
+  });
+  const loops = {
+    countOnes: [addToTotal(fold(OP.add, ones))],
+    countEqual: [save(op(VECTOR_OP.splatByte, OPERAND)), addToTotal(fold(OP.add, equalBytes))],
     and: combineWindows(VECTOR_OP.and),
     or: combineWindows(VECTOR_OP.or),
     xor: combineWindows(VECTOR_OP.xor),
     mergeSixBitValues: mergeSixBitValues(),
-  });
+  };
+  return compileLoops(loops, VECTOR_OFFSETS.length);
 }
 
 /** Undefined until the first long input; null if the loops cannot be compiled. */
@@ -111,8 +118,8 @@ export function countOnes(source: ByteSource, start: number, end: number): numbe
   const kernels = kernelsFor(end - start);
   let count = 0;
   let at = start;
-  while (kernels !== null && end - at >= VECTOR_BYTES) {
-    const bytes = Math.min(WINDOW_BYTES, end - at) & -VECTOR_BYTES;
+  while (kernels !== null && end - at >= BLOCK_BYTES) {
+    const bytes = Math.min(WINDOW_BYTES, end - at) & -BLOCK_BYTES;
     copySource(source, at, at + bytes, kernels.memory, FIRST);
     count += kernels.countOnes(bytes);
     at += bytes;
@@ -162,7 +169,7 @@ export function mergeSixBitArray(values: Uint8Array, source: ByteSource, start: 
   kernels.memory.copy(values, 0, FIRST, values.length);
 }
 
-/** How often each value below 64 occurs. `values` has whole vectors, and at most 16,384 bytes. */
+/** How often each value below 64 occurs. `values` has whole blocks, and at most 16,384 bytes. */
 export function histogramOf(values: Uint8Array): readonly number[] {
   const counts = new Array<number>(SIX_BITS + 1).fill(0);
   const kernels = kernelsFor(values.length);

@@ -2,21 +2,49 @@
 // strings, whose memory is limited.
 
 import { COMPACT_SIZES_LEVEL } from '../../base/feature-levels.js';
+import { DOUBLE_BYTES_MAX, putDouble } from '../../base/numbers.js';
 import { newSpan } from '../keyspace/cell.js';
 import { Listpack } from '../keyspace/listpack.js';
-import { NAME, VALUE } from '../keyspace/row-block.js';
+import { NAME, type RowBlock, VALUE } from '../keyspace/row-block.js';
+import type { RowStore, RowVisitor } from '../keyspace/row-store.js';
 import type { PackableValue } from '../keyspace/value.js';
-import { type AggregateType, TextsReply } from '../resp/reply.js';
+import { type AggregateType, EncodedList } from '../resp/reply.js';
 import { REPEATS_MAX } from './collection-arguments.js';
 import type { CommandContext } from './spec.js';
 
-/** For fewer elements, or longer ones, strings are as fast. */
-const COPIED_ELEMENTS_MIN = 17;
-const COPIED_ROW_BYTES_MAX = 512;
+/** For fewer elements, strings are as fast. */
+const COPIED_ELEMENTS_MIN = 4;
+const SCRIPT_COPIED_ELEMENTS_MIN = 16;
+/** A script needs a second copy of the reply, so it reads larger collections as strings. */
+const SCRIPT_COPIED_BYTES_MAX = 8 * 2 ** 20;
 /** Up to this many repeated elements take little memory even as separate strings. */
 export const UNSHARED_READS_MAX = 1024;
 
 const cellSpan = newSpan();
+const scoreBytes = Buffer.allocUnsafeSlow(DOUBLE_BYTES_MAX);
+
+/** What a reply shows of each row. */
+export interface RowSelection {
+  readonly type: AggregateType;
+  readonly names: boolean;
+  /** The values of a hash, or the scores of a sorted set. */
+  readonly values: boolean;
+}
+
+export const SELECTIONS = {
+  names: { type: 'array', names: true, values: false },
+  values: { type: 'array', names: false, values: true },
+  pairs: { type: 'array', names: true, values: true },
+  map: { type: 'map', names: true, values: true },
+  set: { type: 'set', names: true, values: false },
+  scores: { type: 'scores', names: true, values: true },
+} as const satisfies Record<string, RowSelection>;
+
+/** The rows [start, end). */
+interface CopiedRows {
+  readonly start: number;
+  readonly end: number;
+}
 
 /**
  * Call before reading `count` elements at once, and before any change. As strings they can take
@@ -42,46 +70,97 @@ export function admitText(context: CommandContext, text: string): string {
 }
 
 /**
- * The rows [start, end) as a reply, with the values of a hash but without scores. Returns null if
- * the caller should reply with strings. In both cases the elements have been admitted.
+ * A range of rows as a reply. Returns null if the caller should reply with strings. In both cases
+ * the elements have been admitted.
  */
 export function copiedRange(
   context: CommandContext,
   value: PackableValue,
-  { start, end }: { readonly start: number; readonly end: number },
-  type: AggregateType = 'array',
-): TextsReply | null {
-  const { rows } = value;
-  const count = end - start;
+  range: CopiedRows,
+  selection: RowSelection = SELECTIONS.names,
+  isReverse = false,
+): EncodedList | null {
+  const count = range.end - range.start;
   admitElements(context, value, count);
-  if (rows === null || context.inScript || count < COPIED_ELEMENTS_MIN) return null;
-  const rowBytes = Math.ceil(rows.textBytes / rows.size);
-  if (rowBytes > COPIED_ROW_BYTES_MAX) return null;
-  const hasValues = value.type === 'hash';
-  const reply = new TextsReply(type, hasValues ? 2 * count : count, count * rowBytes);
-  rows.visit(start, end, (block, from, to) => {
-    for (let row = from; row < to; row++) {
-      reply.addCell(block.cell(row, NAME, cellSpan));
-      if (hasValues) reply.addCell(block.cell(row, VALUE, cellSpan));
-    }
-  });
-  return reply;
+  if (!isWorthCopying(context, value, count)) return null;
+  const { packed } = value;
+  if (packed === null) return copyRows(value.rows!, range, selection, isReverse);
+  if (!(packed instanceof Listpack)) return null;
+  const width = value.type === 'hash' || value.type === 'zset' ? 2 : 1;
+  return copyPacked(packed, width, range, selection, isReverse);
 }
 
 /** Like `copiedRange`, for a whole hash or set. */
 export function copiedElements(
   context: CommandContext,
   value: Extract<PackableValue, { type: 'hash' | 'set' }>,
-): TextsReply | null {
-  const { packed } = value;
-  const type = value.type === 'hash' ? 'map' : 'set';
-  if (packed === null) return copiedRange(context, value, { start: 0, end: value.size }, type);
-  if (!(packed instanceof Listpack) || context.inScript || value.size < COPIED_ELEMENTS_MIN)
-    return null;
-  const reply = new TextsReply(type, packed.count, packed.length);
-  for (let at = packed.first; at < packed.end; at = packed.next(at)) {
-    packed.span(at, cellSpan);
-    reply.addCell(cellSpan);
+  selection: RowSelection = value.type === 'hash' ? SELECTIONS.map : SELECTIONS.set,
+): EncodedList | null {
+  return copiedRange(context, value, { start: 0, end: value.size }, selection);
+}
+
+function isWorthCopying(
+  { inScript }: CommandContext,
+  value: PackableValue,
+  count: number,
+): boolean {
+  if (!inScript) return count >= COPIED_ELEMENTS_MIN;
+  return count >= SCRIPT_COPIED_ELEMENTS_MIN && value.bytes <= SCRIPT_COPIED_BYTES_MAX;
+}
+
+function copyRows(
+  rows: RowStore,
+  { start, end }: CopiedRows,
+  selection: RowSelection,
+  isReverse: boolean,
+): EncodedList {
+  const reply = new EncodedList(selection.type);
+  const parts: Parameters<RowVisitor>[] = [];
+  rows.visit(start, end, (block, from, to) => parts.push([block, from, to]));
+  if (isReverse) parts.reverse();
+  for (const [block, from, to] of parts) {
+    if (isReverse) copyBlock(reply, block, to - 1, from - 1, selection);
+    else copyBlock(reply, block, from, to, selection);
+  }
+  return reply;
+}
+
+/** Adds the rows from `first` up or down to `end`, which is excluded. */
+function copyBlock(
+  reply: EncodedList,
+  block: RowBlock,
+  first: number,
+  end: number,
+  { type, names, values }: RowSelection,
+): void {
+  const step = first < end ? 1 : -1;
+  const hasScores = type === 'scores';
+  for (let row = first; row !== end; row += step) {
+    if (names) reply.addCell(block.cell(row, NAME, cellSpan));
+    if (hasScores)
+      reply.addElement().writeBulkBytes(scoreBytes, 0, putDouble(scoreBytes, block.number(row)));
+    else if (values) reply.addCell(block.cell(row, VALUE, cellSpan));
+  }
+}
+
+/** A listpack has `width` entries per row, and stores scores as the text that replies need. */
+function copyPacked(
+  pack: Listpack,
+  width: 1 | 2,
+  { start, end }: CopiedRows,
+  { type, names, values }: RowSelection,
+  isReverse: boolean,
+): EncodedList {
+  const reply = new EncodedList(type);
+  // `seek` counts work, which is the same in both directions.
+  let at = pack.seek(width * start);
+  if (isReverse) at = pack.skip(at, width * (end - start - 1));
+  for (let left = end - start; left > 0; left--) {
+    const second = pack.next(at);
+    if (names) reply.addCell(pack.span(at, cellSpan));
+    if (values) reply.addCell(pack.span(second, cellSpan));
+    if (!isReverse) at = width === 1 ? second : pack.next(second);
+    else if (left > 1) at = pack.previous(width === 1 ? at : pack.previous(at));
   }
   return reply;
 }

@@ -7,7 +7,8 @@
 // edits do not change.
 
 import { SCAN_NAMES_ONLY_LEVEL } from '../../base/feature-levels.js';
-import { globMatches } from '../../base/glob.js';
+import { GlobPattern } from '../../base/glob.js';
+import { cellLength, type RowCell } from '../keyspace/cell.js';
 import { countBytes } from '../keyspace/work.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
 import { argument, integer } from './arguments.js';
@@ -18,7 +19,7 @@ const DEFAULT_COUNT = 10;
 export const EMPTY_SCAN: Reply = ['0', []];
 
 export interface ElementScan {
-  readonly pattern: string | null;
+  readonly pattern: GlobPattern | null;
   readonly count: number;
   /** NOVALUES or NOSCORES: the names only. */
   readonly namesOnly: boolean;
@@ -32,7 +33,7 @@ const NAMES_ONLY_OPTIONS = new Map([
 
 /** Parses the options from args[3] on. `level` is the cluster's feature level. */
 export function scanOptions(args: readonly string[], level: number): ElementScan {
-  let pattern: string | null = null;
+  let pattern: GlobPattern | null = null;
   let count = DEFAULT_COUNT;
   let namesOnly = false;
   for (let i = 3; i < args.length; i += 2) {
@@ -49,7 +50,7 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
     if (word !== 'match' && word !== 'count') throw SYNTAX;
     const text = argument(args, i + 1);
     if (word === 'match') {
-      pattern = text === '*' ? null : text;
+      pattern = parsePattern(text);
     } else {
       count = integer(text);
       if (count < 1) throw SYNTAX;
@@ -59,13 +60,19 @@ export function scanOptions(args: readonly string[], level: number): ElementScan
 }
 
 export function matchesScanPattern(scan: ElementScan, element: string): boolean {
-  return scan.pattern === null || matches(scan.pattern, element);
+  return matches(scan.pattern, element);
+}
+
+/** Returns null for the pattern that matches everything. */
+export function parsePattern(text: string): GlobPattern | null {
+  return text === '*' ? null : new GlobPattern(text);
 }
 
 /** Matches a glob pattern and charges the cost to the work counter. */
-export function matches(pattern: string, text: string): boolean {
-  countBytes(16 + (pattern.length * text.length) / 8);
-  return globMatches(pattern, text);
+export function matches(pattern: GlobPattern | null, text: RowCell): boolean {
+  if (pattern === null) return true;
+  countBytes(16 + (pattern.source.length * cellLength(text)) / 8);
+  return pattern.matches(text);
 }
 
 /** Returns the range of positions that this call scans. `from` is the next cursor. */

@@ -147,8 +147,7 @@ export class MemoryBudget {
 /** The length of the strings in a reply. */
 function textBytesOf(reply: Reply): number {
   if (typeof reply === 'string') return reply.length;
-  if (reply instanceof EncodedList)
-    return reply.encoded.reduce((sum, { length }) => sum + length, 0);
+  if (reply instanceof EncodedList) return reply.wire.length;
   const items = reply instanceof ItemsReply ? reply.items : reply;
   let bytes = 0;
   if (Array.isArray(items)) for (const item of items) bytes += textBytesOf(item);

@@ -2,6 +2,7 @@
 // commands that only read, `edit*` for those that change the value in place.
 
 import { COMPACT_SIZES_LEVEL, EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
+import { newSpan } from '../keyspace/cell.js';
 import { ExternalString } from '../keyspace/external-string.js';
 import { HashValue } from '../keyspace/hash.js';
 import { ListValue } from '../keyspace/list.js';
@@ -48,9 +49,29 @@ export function readString(context: CommandContext, key: string): string | undef
   return value === undefined ? undefined : textOf(value);
 }
 
-/** The value as it is stored, for commands that read bytes (GETBIT, GETRANGE) or numbers. */
-export function readStringValue(context: CommandContext, key: string): StringValue | undefined {
-  return expectString(context, context.db.lookup(key, context.now));
+/** A Buffer is a view of a text in its key's record, and is valid until any key changes. */
+export type StoredString = StringValue | Buffer;
+
+/** A shorter text is cheaper to copy than to view. */
+const VIEWED_BYTES_MIN = 256;
+const textSpan = newSpan();
+
+function storedStringAt(context: CommandContext, slot: number): StoredString | undefined {
+  if (slot < 0) return undefined;
+  const { table } = context.db;
+  if (table.readText(slot, textSpan) && textSpan.end - textSpan.start >= VIEWED_BYTES_MIN) {
+    return textSpan.bytes.subarray(textSpan.start, textSpan.end);
+  }
+  return expectString(context, table.valueAt(slot));
+}
+
+/** The value without a copy, for commands that read a part of it (GETBIT, GETRANGE). */
+export function readStoredString(context: CommandContext, key: string): StoredString | undefined {
+  return storedStringAt(context, context.db.slotForRead(key, context.now));
+}
+
+export function editStoredString(context: CommandContext, key: string): StoredString | undefined {
+  return storedStringAt(context, context.db.slotForWrite(key, context.now));
 }
 
 export function editString(context: CommandContext, key: string): StringValue | undefined {
@@ -123,7 +144,7 @@ export function editStream(context: CommandContext, key: string): StreamValue | 
   return expectClass(context.db.lookupWrite(key, context.now), StreamValue);
 }
 
-export function lengthOf(value: StringValue): number {
+export function lengthOf(value: StoredString): number {
   return typeof value === 'object' ? value.length : textOf(value).length;
 }
 
@@ -134,7 +155,8 @@ export function editRaw(value: StringValue | undefined): RawString {
 }
 
 /** Returns the bytes without converting them, valid until the next edit. It counts as a copy. */
-export function bytesOf(value: StringValue): Buffer | string {
+export function bytesOf(value: StoredString): Buffer | string {
   countCopy(lengthOf(value));
+  if (Buffer.isBuffer(value)) return value;
   return value instanceof RawString ? value.view() : textOf(value);
 }

@@ -7,15 +7,15 @@
 import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
 import type { Rng } from '../../base/rng.js';
+import { newSpan } from './cell.js';
 import { DataSize } from './data-size.js';
 import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName, FeedObserver } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
 import type { ExternalValues } from './external-values.js';
 import type { HashValue } from './hash.js';
-import { type ByteKind, KeyTable, type Renumbering, type StoredKey } from './key-table.js';
+import { type ByteKind, KeyTable, type Renumbering } from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
-import { KIND } from './record-pages.js';
 import type { Value } from './value.js';
 import { countReads } from './work.js';
 
@@ -97,14 +97,20 @@ export class Database {
 
   /** The value for a read command. Counts a hit or miss and updates the access stamp. */
   lookup(key: string, now: number): Value | undefined {
+    const slot = this.slotForRead(key, now);
+    return slot < 0 ? undefined : this.#table.valueAt(slot);
+  }
+
+  /** Like `lookup`, but returns the slot, or -1. */
+  slotForRead(key: string, now: number): number {
     const slot = this.#liveSlot(key, now);
     if (slot < 0) {
       this.#recordMiss(key);
-      return undefined;
+    } else {
+      this.#keyspace.stats.hits++;
+      this.#keyspace.noteAccess(this.#table, slot);
     }
-    this.#keyspace.stats.hits++;
-    this.#keyspace.noteAccess(this.#table, slot);
-    return this.#table.valueAt(slot);
+    return slot;
   }
 
   /** The value, without changing counters or the access stamp (TYPE, TTL, OBJECT). */
@@ -136,13 +142,13 @@ export class Database {
    * the current value.
    */
   lookupWrite(key: string, now: number): Value | undefined {
-    const slot = this.#slotForWrite(key, now);
+    const slot = this.slotForWrite(key, now);
     return slot < 0 ? undefined : this.#table.valueAt(slot);
   }
 
   /** Like `lookupWrite`, but returns only whether the key exists. */
   hasForWrite(key: string, now: number): boolean {
-    return this.#slotForWrite(key, now) >= 0;
+    return this.slotForWrite(key, now) >= 0;
   }
 
   /** Sets a key to a value with a new expiry (ms since 1970; 0 for none). */
@@ -289,7 +295,7 @@ export class Database {
   expireForFeeds(key: string): void {
     const { feeds } = this.#keyspace;
     if (feeds === null || this.#nextKeyDeadline() > feeds.now) return;
-    if (feeds.covers(this.index, key) && !this.isPinned(key)) this.#slotForWrite(key, feeds.now);
+    if (feeds.covers(this.index, key) && !this.isPinned(key)) this.slotForWrite(key, feeds.now);
   }
 
   /**
@@ -324,14 +330,9 @@ export class Database {
   /** Calls `visit` with the bytes of each key that has not expired, in slot order. */
   visitKeys(now: number, visit: (key: ByteSpan) => void): void {
     const table = this.#table;
-    const none = { bytes: Buffer.alloc(0), start: 0, end: 0 };
-    const stored: StoredKey = { kind: KIND.text, key: none, value: { ...none } };
+    const key = newSpan();
     for (let slot = 0; slot < table.slotCount; slot++) {
-      const at = table.expireAt(slot);
-      if (!table.isUsed(slot) || this.#isExpired(at, now)) continue;
-      if (this.#keyspace.isElsewhere?.(table.keyAt(slot)!)) continue;
-      table.read(slot, stored);
-      visit(stored.key);
+      if (table.readKey(slot, key) && this.isLive(slot, now)) visit(key);
     }
   }
 
@@ -393,7 +394,8 @@ export class Database {
     return true;
   }
 
-  #slotForWrite(key: string, now: number): number {
+  /** Like `lookupWrite`, but returns the slot, or -1. */
+  slotForWrite(key: string, now: number): number {
     const slot = this.#table.find(key);
     if (slot < 0) return -1;
     const at = this.#table.expireAt(slot);
@@ -414,12 +416,15 @@ export class Database {
     return this.#isExpired(at, now) ? -1 : slot;
   }
 
+  /** False if the key of a used slot has expired or belongs to another shard. */
+  isLive(slot: number, now: number): boolean {
+    if (this.#isExpired(this.#table.expireAt(slot), now)) return false;
+    return this.#keyspace.isElsewhere?.(this.#table.keyAt(slot)!) !== true;
+  }
+
   /** The key in a slot, unless it has expired or belongs to another shard. */
   liveKeyAt(slot: number, now: number): string | undefined {
-    const at = this.#table.expireAt(slot);
-    const key = this.#isExpired(at, now) ? undefined : this.#table.keyAt(slot);
-    const { isElsewhere } = this.#keyspace;
-    return isElsewhere !== null && key !== undefined && isElsewhere(key) ? undefined : key;
+    return this.#table.isUsed(slot) && this.isLive(slot, now) ? this.#table.keyAt(slot) : undefined;
   }
 
   #isExpired(at: number, now: number): boolean {

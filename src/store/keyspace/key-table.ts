@@ -8,7 +8,14 @@
 // The table itself decides which strings are external, so every way of storing a key agrees.
 
 import { assert } from '../../base/assert.js';
-import { type ByteSpan, copyBytes, copyPiece, latin1, putLatin1 } from '../../base/latin1.js';
+import {
+  type ByteSpan,
+  copyBytes,
+  copyPiece,
+  latin1,
+  putInteger,
+  putLatin1,
+} from '../../base/latin1.js';
 import { canonicalOrder } from './canonical-order.js';
 import { Column } from './column.js';
 import { DataSize } from './data-size.js';
@@ -225,6 +232,29 @@ export class KeyTable implements RecordOwner {
     const { bytes, words } = this.#records.pageOf(position);
     const start = 4 * keyWordOf(position);
     return latin1(bytes, start, start + (words[wordOffset(position) + 1]! >>> 3));
+  }
+
+  /** Points `span` at the key of a slot. Returns false if the slot is free. */
+  readKey(slot: number, span: ByteSpan): boolean {
+    const position = this.#slots.get(2 * slot);
+    if (position === 0) return false;
+    const { bytes, words } = this.#records.pageOf(position);
+    span.bytes = bytes;
+    span.start = 4 * keyWordOf(position);
+    span.end = span.start + (words[wordOffset(position) + 1]! >>> 3);
+    return true;
+  }
+
+  /** Points `span` at the value of a used slot. Returns false unless that is an inline text. */
+  readText(slot: number, span: ByteSpan): boolean {
+    const position = this.#slots.get(2 * slot);
+    const { bytes, words } = this.#records.pageOf(position);
+    const head = words[wordOffset(position) + 1]!;
+    if ((head & 7) !== KIND.text) return false;
+    span.bytes = bytes;
+    span.start = 4 * keyWordOf(position) + (head >>> 3);
+    span.end = span.start + words[wordOffset(position) + 2]!;
+    return true;
   }
 
   valueAt(slot: number): Value | undefined {
@@ -534,7 +564,8 @@ export class KeyTable implements RecordOwner {
     } else {
       words[word + 2] = length;
       if (kind === KIND.raw) (value as RawString).copyTo(bytes, at);
-      else putLatin1(bytes, at, String(value));
+      else if (typeof value === 'number') putInteger(bytes, at, value);
+      else putLatin1(bytes, at, value as string);
     }
     this.#addBytes(length);
   }

@@ -59,6 +59,14 @@ export class Listpack extends PackedBytes {
     return at + entryBytesAt(this.bytes, this.start + at);
   }
 
+  /** The offset `count` entries after `at`. */
+  skip(at: number, count: number): number {
+    const { bytes, start } = this;
+    let from = start + at;
+    for (let left = count; left > 0; left--) from += entryBytesAt(bytes, from);
+    return from - start;
+  }
+
   previous(at: number): number {
     const { bytes, start } = this;
     let byte = bytes[start + at - 1]!;
@@ -81,9 +89,7 @@ export class Listpack extends PackedBytes {
       for (let left = count - position; left > 0; left--) at = this.previous(at);
       return at;
     }
-    at = this.first;
-    for (let left = position; left > 0; left--) at = this.next(at);
-    return at;
+    return this.skip(this.first, position);
   }
 
   text(at: number): string {
@@ -98,7 +104,7 @@ export class Listpack extends PackedBytes {
   }
 
   /** Points `span` at an entry's text. Integers use a scratch buffer that the next call reuses. */
-  span(at: number, span: ByteSpan): void {
+  span(at: number, span: ByteSpan): ByteSpan {
     const { bytes } = this;
     const from = this.start + at;
     const head = headerBytesAt(bytes, from);
@@ -111,6 +117,7 @@ export class Listpack extends PackedBytes {
       span.start = from + head;
       span.end = span.start + textLength(bytes, from);
     }
+    return span;
   }
 
   /** Returns an entry as a number, or NaN if it is not numeric. */
@@ -130,10 +137,14 @@ export class Listpack extends PackedBytes {
     encode(text);
     const { bytes, start } = this;
     const first = scratch.bytes[0]!;
+    // Names often share a prefix, so the last byte of the data is tested before the others.
+    const probe = scratch.size - 2;
+    const probeByte = scratch.bytes[probe]!;
     let from = start + at;
     let read = 0;
     for (let byte = bytes[from]!; byte !== TERMINATOR; byte = bytes[from]!) {
-      if (byte === first && equalsScratch(bytes, from)) return from - start;
+      if (byte === first && bytes[from + probe] === probeByte && equalsScratch(bytes, from))
+        return from - start;
       from += entryBytesAt(bytes, from);
       if (step === 2) from += entryBytesAt(bytes, from);
       read++;

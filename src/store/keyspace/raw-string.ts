@@ -72,7 +72,8 @@ export class RawString extends MutableValue {
 
   /** The bytes without a copy. Valid until the next edit; may be changed in place. */
   view(): Buffer {
-    return this.#buffer.subarray(0, this.#length);
+    const buffer = this.#buffer;
+    return buffer.length === this.#length ? buffer : buffer.subarray(0, this.#length);
   }
 
   copyTo(target: Buffer, at: number): void {

@@ -6,6 +6,8 @@
 // field-value pairs, and its element count. Fields are omitted if they equal the node's. A deleted
 // entry stays until the whole node is removed. Entry offsets are valid until the next change.
 
+import type { ByteSpan } from '../../base/latin1.js';
+import { cellText, newSpan } from './cell.js';
 import { Listpack } from './listpack.js';
 import { addUint64, differenceTo, type StreamId, type Uint64 } from './stream-id.js';
 
@@ -14,10 +16,19 @@ export const DELETED = 1;
 export const SAME_FIELDS = 2;
 /** Elements of an entry besides fields, values and the number of fields. */
 const FIXED_ELEMENTS = 3;
+/** Elements of a node before its fields. */
+const HEADER_COUNTS = 3;
 /** Maximum encoding overhead of one element. */
 const ELEMENT_OVERHEAD = 11;
 /** A node's buffer doubles up to this size. Then its growth falls towards a half. */
 const DOUBLED_BYTES_MAX = 512;
+
+const itemSpan = newSpan();
+
+/** Receives an entry's fields and values. A span is valid only during the call. */
+export interface ItemWriter {
+  writeBulk(item: ByteSpan): void;
+}
 
 export class StreamNode {
   /** The id of the first entry added, even if that entry was deleted. */
@@ -32,7 +43,7 @@ export class StreamNode {
     this.id = id;
     this.pack = pack;
     let at = pack.next(pack.next(pack.first));
-    this.#fieldCount = Number(pack.integer(at));
+    this.#fieldCount = this.#countAt(at);
     for (let left = this.#fieldCount + 2; left > 0; left--) at = pack.next(at);
     this.#firstEntryOffset = at;
   }
@@ -50,11 +61,11 @@ export class StreamNode {
   }
 
   get live(): number {
-    return Number(this.pack.integer(this.pack.first));
+    return this.#countAt(this.pack.first);
   }
 
   get deleted(): number {
-    return Number(this.pack.integer(this.pack.next(this.pack.first)));
+    return this.#countAt(this.pack.next(this.pack.first));
   }
 
   /** Where the first entry begins, or `end`. */
@@ -68,21 +79,16 @@ export class StreamNode {
 
   after(at: number): number {
     const { pack } = this;
-    let next = pack.next(pack.next(pack.next(at)));
-    let elements = this.#fieldCount;
-    if (!this.#hasSameFields(at)) {
-      elements = 2 * Number(pack.integer(next));
-      next = pack.next(next);
-    }
-    for (; elements >= 0; elements--) next = pack.next(next);
-    return next;
+    if (this.#hasSameFields(at)) return pack.skip(at, FIXED_ELEMENTS + this.#fieldCount + 1);
+    const countAt = pack.skip(at, FIXED_ELEMENTS);
+    return pack.skip(countAt, 2 * this.#countAt(countAt) + 2);
   }
 
   /** Returns the offset of the preceding entry, which must exist. */
   before(at: number): number {
     const { pack } = this;
     let start = pack.previous(at);
-    for (let left = Number(pack.integer(start)); left > 0; left--) start = pack.previous(start);
+    for (let left = this.#countAt(start); left > 0; left--) start = pack.previous(start);
     return start;
   }
 
@@ -97,29 +103,39 @@ export class StreamNode {
   }
 
   isDeleted(at: number): boolean {
-    return (Number(this.pack.integer(at)) & DELETED) !== 0;
+    return (this.#countAt(at) & DELETED) !== 0;
   }
 
   /** Returns alternating fields and values. */
   itemsAt(at: number): string[] {
-    const { pack } = this;
     const items: string[] = [];
-    let next = pack.next(pack.next(pack.next(at)));
+    this.writeItems(at, { writeBulk: (item) => items.push(cellText(item)) });
+    return items;
+  }
+
+  /** The number of an entry's fields and values. */
+  itemCountAt(at: number): number {
+    if (this.#hasSameFields(at)) return 2 * this.#fieldCount;
+    return 2 * this.#countAt(this.pack.skip(at, FIXED_ELEMENTS));
+  }
+
+  writeItems(at: number, writer: ItemWriter): void {
+    const { pack } = this;
+    let next = pack.skip(at, FIXED_ELEMENTS);
     if (this.#hasSameFields(at)) {
-      let field = pack.next(pack.next(pack.next(pack.first)));
+      let field = pack.skip(pack.first, HEADER_COUNTS);
       for (let left = this.#fieldCount; left > 0; left--) {
-        items.push(pack.text(field), pack.text(next));
+        writer.writeBulk(pack.span(field, itemSpan));
+        writer.writeBulk(pack.span(next, itemSpan));
         field = pack.next(field);
         next = pack.next(next);
       }
-      return items;
+      return;
     }
-    const elements = 2 * Number(pack.integer(next));
-    for (let left = elements; left > 0; left--) {
+    for (let left = 2 * this.#countAt(next); left > 0; left--) {
       next = pack.next(next);
-      items.push(pack.text(next));
+      writer.writeBulk(pack.span(next, itemSpan));
     }
-    return items;
   }
 
   /** Returns the offset of the first entry, deleted or not, at or after this id; else `end`. */
@@ -158,7 +174,7 @@ export class StreamNode {
 
   /** Marks an entry as deleted. Call `countDeleted` afterwards. */
   mark(at: number): void {
-    this.pack.replaceInteger(at, Number(this.pack.integer(at)) | DELETED);
+    this.pack.replaceInteger(at, this.#countAt(at) | DELETED);
   }
 
   /** Completes the deletion of marked entries. Offsets change. */
@@ -180,14 +196,20 @@ export class StreamNode {
     this.#firstEntryOffset += pack.length - before;
   }
 
+  /** Reads a count or flags. */
+  #countAt(at: number): number {
+    const value = this.pack.integer(at);
+    return typeof value === 'number' ? value : Number(value);
+  }
+
   #hasSameFields(at: number): boolean {
-    return (Number(this.pack.integer(at)) & SAME_FIELDS) !== 0;
+    return (this.#countAt(at) & SAME_FIELDS) !== 0;
   }
 
   #matchesNodeFields(args: readonly string[], from: number): boolean {
     const { pack } = this;
     if ((args.length - from) / 2 !== this.#fieldCount) return false;
-    let at = pack.next(pack.next(pack.next(pack.first)));
+    let at = pack.skip(pack.first, HEADER_COUNTS);
     for (let i = from; i < args.length; i += 2) {
       if (!pack.hasText(at, args[i]!)) return false;
       at = pack.next(at);

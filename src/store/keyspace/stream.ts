@@ -20,7 +20,7 @@ const NODE_SEEK_COST = 100;
 const RESERVED_NODES_MIN = 8;
 
 /** An entry's location, valid until the next change. */
-interface EntryLocation {
+export interface EntryLocation {
   readonly number: number;
   readonly node: StreamNode;
   readonly at: number;
@@ -153,15 +153,24 @@ export class StreamValue extends MutableValue {
   }
 
   /** Calls `take` with the entries that `read` would return. */
-  visit({ start, end, limit, isReverse }: EntryRange, take: (entry: StreamEntry) => void): void {
+  visit(range: EntryRange, take: (entry: StreamEntry) => void): void {
+    this.locateRange(range, (id, { node, at }) => take({ id, items: node.itemsAt(at) }));
+  }
+
+  /** Like `visit`, without reading the fields and values. */
+  locateRange(
+    { start, end, limit, isReverse }: EntryRange,
+    take: (id: StreamId, location: EntryLocation) => void,
+  ): void {
+    // An open end is not compared, because comparing with a bigint is slow.
+    const hasEnd = end !== ID_MAX;
     let entries = 0;
     let elements = 0;
-    for (const { node, at } of isReverse ? this.#entriesBackFrom(end) : this.#entriesFrom(start)) {
-      const id = node.idAt(at);
-      if (isReverse ? isBefore(id, start) : isBefore(end, id)) break;
-      const items = node.itemsAt(at);
-      elements += items.length;
-      take({ id, items });
+    for (const location of isReverse ? this.#entriesBackFrom(end) : this.#entriesFrom(start)) {
+      const id = location.node.idAt(location.at);
+      if (isReverse ? isBefore(id, start) : hasEnd && isBefore(end, id)) break;
+      elements += location.node.itemCountAt(location.at);
+      take(id, location);
       if (++entries >= limit) break;
     }
     countReads(NODE_SEEK_COST + 4 * entries + elements);
@@ -171,24 +180,18 @@ export class StreamValue extends MutableValue {
     yield* this.read(ID_MIN, ID_MAX);
   }
 
-  /** The items of an entry; undefined if it does not exist. */
-  get(id: StreamId): string[] | undefined {
-    const location = this.#find(id);
-    return location?.node.itemsAt(location.at);
-  }
-
-  /** Returns a faster `get` for ascending ids only. It is valid until the stream changes. */
-  getInOrder(): (id: StreamId) => string[] | undefined {
+  /** Returns a faster `locate` for ascending ids only. It is valid until the stream changes. */
+  locateInOrder(): (id: StreamId) => EntryLocation | undefined {
     let last: EntryLocation | undefined;
     return (id) => {
-      const location = this.#find(id, last);
+      const location = this.locate(id, last);
       last = location ?? last;
-      return location?.node.itemsAt(location.at);
+      return location;
     };
   }
 
   has(id: StreamId): boolean {
-    return this.#find(id) !== undefined;
+    return this.locate(id) !== undefined;
   }
 
   /** The id of the last entry that is not deleted; ID_MIN if there is none. */
@@ -201,7 +204,7 @@ export class StreamValue extends MutableValue {
   delete(ids: readonly StreamId[]): number {
     let deleted = 0;
     for (const id of ids) {
-      const location = this.#find(id);
+      const location = this.locate(id);
       if (location === undefined) continue;
       this.#delete(location);
       if (isBefore(this.maxDeletedId, id)) this.maxDeletedId = id;
@@ -216,20 +219,20 @@ export class StreamValue extends MutableValue {
     const { length, first, approximate, limit } = trimming;
     const before = this.#size;
     let nodes = 0;
-    for (const [number, node] of this.#nodes.entries()) {
+    for (const node of this.#nodes) {
       const { live } = node;
       if (length !== null && this.#size <= length) break;
       if (before - this.#size + live > limit) break;
       const isWhole = length === null ? isBefore(node.lastId, first) : this.#size - live >= length;
       if (!isWhole) {
-        if (!approximate) this.#trimNode(this.#writableNode(number), trimming);
+        if (!approximate) this.#trimNode(this.#writableNode(nodes), trimming);
         break;
       }
       this.#size -= live;
       this.#entryBytes -= NODE_BYTES + node.pack.length;
       nodes++;
     }
-    this.#nodes.splice(0, nodes);
+    if (nodes > 0) this.#nodes.splice(0, nodes);
     countReads(nodes);
     if (this.#size < before) this.findFirst();
     return before - this.#size;
@@ -371,7 +374,7 @@ export class StreamValue extends MutableValue {
   }
 
   /** `before` is a search hint: the location of an entry at or before `id`. */
-  #find(id: StreamId, before?: EntryLocation): EntryLocation | undefined {
+  locate(id: StreamId, before?: EntryLocation): EntryLocation | undefined {
     countReads(NODE_SEEK_COST);
     const number = this.#nodeIndexOf(id);
     const node = this.#nodes[number];

@@ -3,6 +3,7 @@
 // string edited in place a RawString, and a mail body an ExternalString.
 
 import { assertNever } from '../../base/assert.js';
+import { integerLength } from '../../base/latin1.js';
 import { ChunkedList } from './chunked-list.js';
 import type { ExternalString } from './external-string.js';
 import { FieldTable } from './field-table.js';
@@ -71,7 +72,7 @@ export function legacySurplusOf(value: Value): number {
 /** Estimated size without the key. Inside `apply`, use `Keyspace.bytesOf`. */
 export function valueBytes(value: Value): number {
   if (typeof value === 'string') return value.length;
-  return typeof value === 'number' ? String(value).length : value.bytes;
+  return typeof value === 'number' ? integerLength(value) : value.bytes;
 }
 
 /** How a collection is marked in its record. */

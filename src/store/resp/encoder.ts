@@ -2,6 +2,7 @@
 // a latin1 string: the caller joins the replies of a turn and writes them to the socket at once.
 // Throws only a RangeError, when the text would exceed V8's longest string.
 
+import { STRING_BYTES_MAX } from '../../base/latin1.js';
 import { formatDouble } from '../../base/numbers.js';
 import {
   AttributedReply,
@@ -23,6 +24,7 @@ import {
   type SpecialReply,
   VerbatimReply,
 } from './reply.js';
+import { visitBulks, WIRE_CHUNK_BYTES, WireBuffer } from './wire-buffer.js';
 
 export type Protocol = 2 | 3;
 
@@ -33,13 +35,8 @@ export type Protocol = 2 | 3;
 const CONCAT_ITEMS_MAX = 16;
 /** Lists with at least this many elements are encoded as buffers instead of one string. */
 const LONG_LIST_ITEMS = 10_000;
-/** Size of the scratch buffer for encoding long lists. */
-const SCRATCH_BYTES = 64 * 1024;
-const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-/** Longer elements bypass the scratch buffer. */
-const SCRATCH_ITEM_BYTES_MAX = 4096;
-/** Shorter texts are copied in JavaScript, since a call into C++ costs more. */
-const JS_COPY_LENGTH_MAX = 48;
+
+const COMMA = 44;
 
 const CACHED_HEADERS = 1024;
 const BULK_HEADERS: readonly string[] = precomputeHeaders('$');
@@ -57,6 +54,9 @@ export function encodeReply(reply: Reply, protocol: Protocol): string {
   if (reply === null) return protocol === 2 ? '$-1\r\n' : '_\r\n';
   if (typeof reply === 'object') {
     if (reply === OK) return '+OK\r\n';
+    if (reply instanceof EncodedList) {
+      return headerOf(reply, protocol) + elementsOf(reply, protocol).toText();
+    }
     if (reply instanceof SimpleString) return `+${reply.text}\r\n`;
     if (reply instanceof ErrorReply) return encodeError(reply.text);
     if (isArray(reply)) return encodeList('*', ARRAY_HEADERS, reply, protocol);
@@ -113,15 +113,37 @@ function encodeSpecial(reply: SpecialReply, protocol: Protocol): string {
   }
   if (reply instanceof AttributedReply) return encodeAttributed(reply, protocol);
   if (reply instanceof SeveralReplies) return encodeItems(reply.replies, protocol);
-  if (reply instanceof EncodedList) {
-    return headerOf(reply, protocol) + reply.encoded.map((part) => part.latin1Slice()).join('');
-  }
   return encodeReply(reply, protocol);
 }
 
 function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
-  if (protocol === 2 || type === 'array') return `*${count}\r\n`;
-  return type === 'map' ? `%${count >> 1}\r\n` : `~${count}\r\n`;
+  if (protocol === 3) {
+    if (type === 'map') return `%${count >> 1}\r\n`;
+    if (type === 'set') return `~${count}\r\n`;
+    if (type === 'scores') return `*${count >> 1}\r\n`;
+  }
+  return count < CACHED_HEADERS ? ARRAY_HEADERS[count]! : `*${count}\r\n`;
+}
+
+function elementsOf(list: EncodedList, protocol: Protocol): WireBuffer {
+  const differs = protocol === 3 && (list.type === 'scores' || list.type === 'nullable');
+  return differs ? convertToResp3(list) : list.wire;
+}
+
+/** Re-encodes a flat list of bulk strings with RESP3's nulls, doubles and nested pairs. */
+function convertToResp3({ type, wire }: EncodedList): WireBuffer {
+  const converted = new WireBuffer();
+  visitBulks(Buffer.from(wire.toText(), 'latin1'), (bulk, index) => {
+    if (bulk === null) {
+      converted.writeRaw('_\r\n');
+    } else if (type === 'scores' && index % 2 === 1) {
+      converted.writeLine(COMMA, bulk);
+    } else {
+      if (type === 'scores') converted.writeArrayHeader(2);
+      converted.writeBulk(bulk);
+    }
+  });
+  return converted;
 }
 
 function encodeDouble({ value, text }: DoubleReply, protocol: Protocol): string {
@@ -172,15 +194,7 @@ function encodeItems(items: readonly Reply[], protocol: Protocol): string {
     for (let i = 0; i < count; i++) text += encodeReply(items[i]!, protocol);
     return text;
   }
-  return encodeMany(items, protocol);
-}
-
-function encodeMany(items: readonly Reply[], protocol: Protocol): string {
-  const parts: string[] = [];
-  writeItems(items, protocol, (part) => {
-    parts.push(typeof part === 'string' ? part : part.latin1Slice());
-  });
-  return parts.join('');
+  return writeItems(items, protocol).toText();
 }
 
 /**
@@ -189,73 +203,23 @@ function encodeMany(items: readonly Reply[], protocol: Protocol): string {
  */
 export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | null {
   if (reply instanceof EncodedList) {
-    if (reply.count < LONG_LIST_ITEMS) return null;
-    return [Buffer.from(headerOf(reply, protocol)), ...reply.encoded];
+    const { length } = reply.wire;
+    if (length < WIRE_CHUNK_BYTES) return null;
+    // A few references to one huge string must not become that many copies.
+    if (length > STRING_BYTES_MAX && reply.count < LONG_LIST_ITEMS) return null;
+    return [Buffer.from(headerOf(reply, protocol)), ...elementsOf(reply, protocol).toBuffers()];
   }
   // In RESP2 these are flat lists too.
   const items = reply instanceof ItemsReply && protocol === 2 ? reply.items : reply;
   if (!Array.isArray(items) || items.length < LONG_LIST_ITEMS) return null;
-  const parts: Buffer[] = [Buffer.from(`*${items.length}\r\n`)];
-  writeItems(items, protocol, (part) => {
-    parts.push(typeof part === 'string' ? Buffer.from(part, 'latin1') : Buffer.from(part));
-  });
-  return parts;
+  return [Buffer.from(`*${items.length}\r\n`), ...writeItems(items, protocol).toBuffers()];
 }
 
-/**
- * Passes each encoded part to `take`; a Buffer is valid only during the call. The scratch buffer is
- * flushed before a nested list, which may need it too.
- */
-function writeItems(
-  items: readonly Reply[],
-  protocol: Protocol,
-  take: (part: string | Buffer) => void,
-): void {
-  let at = 0;
-  for (let i = 0; i < items.length; i++) {
-    const item = items[i]!;
-    const isCopied = fitsScratch(item);
-    if (at > 0 && (!isCopied || at > SCRATCH_BYTES - SCRATCH_ITEM_BYTES_MAX - 16)) {
-      take(scratch.subarray(0, at));
-      at = 0;
-    }
-    if (!isCopied) {
-      take(encodeReply(item, protocol));
-    } else if (typeof item === 'string') {
-      at = putText(item, putBulkHeader(item.length, at));
-      scratch[at++] = 13;
-      scratch[at++] = 10;
-    } else {
-      at = putText(encodeReply(item, protocol), at);
-    }
+function writeItems(items: readonly Reply[], protocol: Protocol): WireBuffer {
+  const wire = new WireBuffer();
+  for (const item of items) {
+    if (typeof item === 'string') wire.writeBulk(item);
+    else wire.writeRaw(encodeReply(item, protocol));
   }
-  take(scratch.subarray(0, at));
-}
-
-/** True for a scalar reply that is short enough to copy into the scratch buffer. */
-function fitsScratch(item: Reply): boolean {
-  if (typeof item === 'string') return item.length <= SCRATCH_ITEM_BYTES_MAX;
-  if (typeof item !== 'object' || item === null) return true;
-  // The reply to EXEC may contain a million simple strings.
-  return item instanceof SimpleString && item.text.length <= SCRATCH_ITEM_BYTES_MAX;
-}
-
-/** Returns where the header ends. */
-function putBulkHeader(length: number, at: number): number {
-  if (length > 99) return putText(BULK_HEADERS[length] ?? `$${length}\r\n`, at);
-  let end = at;
-  scratch[end++] = 36;
-  if (length > 9) scratch[end++] = 48 + Math.floor(length / 10);
-  scratch[end++] = 48 + (length % 10);
-  scratch[end++] = 13;
-  scratch[end++] = 10;
-  return end;
-}
-
-/** Returns where the text ends. */
-function putText(text: string, at: number): number {
-  const length = text.length;
-  if (length > JS_COPY_LENGTH_MAX) return at + scratch.latin1Write(text, at);
-  for (let i = 0; i < length; i++) scratch[at + i] = text.charCodeAt(i);
-  return at + length;
+  return wire;
 }

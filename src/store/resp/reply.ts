@@ -10,7 +10,8 @@
 //
 // A reply never changes: many are shared constants.
 
-import { type ByteSpan, putInteger, RunCopier } from '../../base/latin1.js';
+import type { ByteSpan } from '../../base/latin1.js';
+import { NIL_BULK, WireBuffer } from './wire-buffer.js';
 
 export type Reply = string | number | bigint | null | boolean | readonly Reply[] | SpecialReply;
 
@@ -131,84 +132,41 @@ export class SeveralReplies {
   }
 }
 
-const BULK_OVERHEAD_BYTES = 16;
-/** The same for a string of up to 999 bytes. */
-const SHORT_BULK_OVERHEAD_BYTES = 8;
-const CHUNK_BYTES_MIN = 512;
-const CHUNK_BYTES_MAX = 256 * 1024;
-
-/** The RESP3 type of a list. In RESP2 all are flat arrays. */
-export type AggregateType = 'array' | 'map' | 'set';
-
-/** An array of pre-encoded elements, whose encoding is the same in RESP2 and RESP3. */
-export abstract class EncodedList {
-  type: AggregateType = 'array';
-  /** Number of elements. */
-  count = 0;
-  /** The elements in wire format. */
-  abstract get encoded(): readonly Buffer[];
-}
+/**
+ * The RESP3 form of a list, which in RESP2 is always an array. `scores` alternates members and
+ * doubles, like a PairsReply. `nullable` is an array of strings and nulls.
+ */
+export type AggregateType = 'array' | 'map' | 'set' | 'scores' | 'nullable';
 
 /**
- * An array of bulk strings copied directly from buffers. For large replies this is several times
- * faster than creating JavaScript strings.
+ * A list whose elements are encoded as RESP2 while they are added. Copying stored bytes is several
+ * times faster than creating a string for each element. Scripts accept only a list of strings.
  */
-export class TextsReply extends EncodedList {
-  readonly #fullChunks: Buffer[] = [];
-  #chunk: Buffer;
-  #writeOffset = 0;
-  readonly #copier = new RunCopier();
+export class EncodedList {
+  type: AggregateType;
+  /** Number of elements. */
+  count = 0;
+  readonly wire = new WireBuffer();
 
-  /** The expected number of strings and their total length only size the first buffer. */
-  constructor(type: AggregateType = 'array', expectedCount = 0, expectedBytes = CHUNK_BYTES_MIN) {
-    super();
+  constructor(type: AggregateType = 'array') {
     this.type = type;
-    const bytes = expectedBytes + expectedCount * SHORT_BULK_OVERHEAD_BYTES + BULK_OVERHEAD_BYTES;
-    this.#chunk = Buffer.allocUnsafe(Math.min(bytes, CHUNK_BYTES_MAX));
+  }
+
+  /** The caller writes exactly one element to the returned buffer. */
+  addElement(): WireBuffer {
+    this.count++;
+    return this.wire;
   }
 
   addCell(cell: string | ByteSpan): void {
-    if (typeof cell === 'string') this.add(Buffer.from(cell, 'latin1'), 0, cell.length);
-    else this.add(cell.bytes, cell.start, cell.end);
+    this.addElement().writeBulk(cell);
   }
 
-  /** Adds the bytes [start, end). */
-  add(bytes: Buffer, start: number, end: number): void {
-    const needed = end - start + BULK_OVERHEAD_BYTES;
-    if (this.#writeOffset + needed > this.#chunk.length) this.#startChunk(needed);
-    const chunk = this.#chunk;
-    let at = this.#writeOffset;
-    chunk[at] = 36;
-    at = putLength(chunk, at + 1, end - start);
-    chunk[at++] = 13;
-    chunk[at++] = 10;
-    this.#copier.copy(bytes, start, end, chunk, at);
-    at += end - start;
-    chunk[at++] = 13;
-    chunk[at++] = 10;
-    this.#writeOffset = at;
-    this.count++;
+  /** Only for an array of strings. */
+  addNull(): void {
+    this.type = 'nullable';
+    this.addElement().writeRaw(NIL_BULK);
   }
-
-  get encoded(): readonly Buffer[] {
-    return [...this.#fullChunks, this.#chunk.subarray(0, this.#writeOffset)];
-  }
-
-  #startChunk(needed: number): void {
-    this.#fullChunks.push(this.#chunk.subarray(0, this.#writeOffset));
-    const length = Math.min(CHUNK_BYTES_MAX, 2 * this.#chunk.length);
-    this.#chunk = Buffer.allocUnsafeSlow(Math.max(length, needed));
-    this.#writeOffset = 0;
-  }
-}
-
-/** `putInteger` with a fast path for two digits. */
-function putLength(bytes: Buffer, at: number, length: number): number {
-  if (length < 10 || length > 99) return putInteger(bytes, at, length);
-  const tens = (length / 10) | 0;
-  bytes[at] = 48 + tens;
-  bytes[at + 1] = 48 + length - 10 * tens;
-  return at + 2;
 }
 
 export const OK = new SimpleString('OK');

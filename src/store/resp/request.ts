@@ -15,95 +15,73 @@ export interface RequestView {
 const STAR = 42;
 const DOLLAR = 36;
 const CR = 13;
-const SHA1_DIGITS = 40;
+/** Limits on the arguments that are compared with those of the previous command. */
+const SHARED_ARGUMENTS_MAX = 32;
+const SHARED_BYTES_MAX = 64;
 
 /** Reads the command at `offset` of a payload of well-formed commands. */
 export function nextCommand(payload: Buffer, offset: number): RequestView {
-  assert(payload[offset] === STAR, 'a command starts with *');
-  let at = offset + 1;
-  let count = 0;
-  for (let c = payload[at]!; c !== CR; c = payload[++at]!) count = count * 10 + (c - 48);
-  assert(count > 0 && count <= payload.length, 'a command has arguments');
-  const args: string[] = new Array(count);
-  return { args, end: readArguments(payload, at + 2, args, 0) };
-}
-
-/** Fills `args` starting at index `first`, and returns the offset of the next command. */
-function readArguments(payload: Buffer, offset: number, args: string[], first: number): number {
-  let at = offset;
-  for (let i = first; i < args.length; i++) {
-    assert(payload[at] === DOLLAR, 'an argument starts with $');
-    at++;
-    let length = 0;
-    for (let c = payload[at]!; c !== CR; c = payload[++at]!) length = length * 10 + (c - 48);
-    at += 2;
-    assert(at + length + 2 <= payload.length, 'an argument lies within the payload');
-    args[i] = latin1(payload, at, at + length);
-    at += length + 2;
-  }
-  return at;
+  const reader = new CommandReader(payload);
+  reader.at = offset;
+  return { args: reader.next(), end: reader.at };
 }
 
 /**
- * Reads the commands of one payload. Adjacent commands often have the same prefix: argument count,
- * name and script SHA1. They then share its strings, which also speeds up lookups.
+ * Reads the commands of one payload. Adjacent commands often repeat arguments: the name, a script's
+ * SHA1, a key, fields and options. They then share those strings, which also speeds up lookups.
  */
 export class CommandReader {
   readonly payload: Buffer;
   /** The offset of the next command. */
   at = 0;
-  readonly #view: DataView;
-  /** The last fully parsed command, whose prefix later commands may reuse. */
-  #cachedArgs: readonly string[] = [];
-  #prefixArgs = 0;
-  #prefixStart = 0;
-  #prefixBytes = 0;
+  #previous: readonly string[] = [];
+  /** The offsets of the previous command's arguments. */
+  readonly #starts: number[] = [];
 
-  constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
-    this.payload = Buffer.from(buffer, byteOffset, byteLength);
-    this.#view = new DataView(buffer, byteOffset, byteLength);
+  constructor(bytes: Uint8Array) {
+    this.payload = Buffer.isBuffer(bytes)
+      ? bytes
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  next(): readonly string[] {
-    if (!this.#hasSamePrefix()) return this.#parseAndCache();
-    const model = this.#cachedArgs;
-    const args: string[] = new Array(model.length);
-    for (let i = 0; i < this.#prefixArgs; i++) args[i] = model[i]!;
-    this.at = readArguments(this.payload, this.at + this.#prefixBytes, args, this.#prefixArgs);
-    return args;
-  }
-
-  #hasSamePrefix(): boolean {
-    const { at } = this;
-    const view = this.#view;
-    const start = this.#prefixStart;
-    const last = this.#prefixBytes - 4;
-    if (last < 0 || at + last + 4 > this.payload.length) return false;
-    for (let i = 0; i < last; i += 4) {
-      if (view.getInt32(at + i, true) !== view.getInt32(start + i, true)) return false;
+  next(): string[] {
+    const { payload } = this;
+    let { at } = this;
+    assert(payload[at] === STAR, 'a command starts with *');
+    let count = 0;
+    for (let c = payload[++at]!; c !== CR; c = payload[++at]!) count = count * 10 + (c - 48);
+    assert(count > 0 && count <= payload.length, 'a command has arguments');
+    at += 2;
+    const args: string[] = new Array(count);
+    for (let i = 0; i < count; i++) {
+      assert(payload[at] === DOLLAR, 'an argument starts with $');
+      let length = 0;
+      for (let c = payload[++at]!; c !== CR; c = payload[++at]!) length = length * 10 + (c - 48);
+      at += 2;
+      assert(at + length + 2 <= payload.length, 'an argument lies within the payload');
+      args[i] = this.#repeats(i, at, length)
+        ? this.#previous[i]!
+        : latin1(payload, at, at + length);
+      if (i < SHARED_ARGUMENTS_MAX) this.#starts[i] = at;
+      at += length + 2;
     }
-    return view.getInt32(at + last, true) === view.getInt32(start + last, true);
-  }
-
-  #parseAndCache(): readonly string[] {
-    const { payload, at } = this;
-    const { args, end } = nextCommand(payload, at);
-    const count = args.length > 1 && args[1]!.length === SHA1_DIGITS ? 2 : 1;
-    let headEnd = afterLine(payload, at);
-    for (let i = 0; i < count; i++) headEnd = afterLine(payload, headEnd) + args[i]!.length + 2;
-    this.#cachedArgs = args;
-    this.#prefixArgs = count;
-    this.#prefixStart = at;
-    this.#prefixBytes = headEnd - at;
-    this.at = end;
+    this.#previous = args;
+    this.at = at;
     return args;
   }
-}
 
-function afterLine(payload: Buffer, start: number): number {
-  let at = start;
-  while (payload[at] !== CR) at++;
-  return at + 2;
+  /** Whether the bytes at `start` equal argument `i` of the previous command. */
+  #repeats(i: number, start: number, length: number): boolean {
+    const previous = this.#previous;
+    if (i >= previous.length || i >= SHARED_ARGUMENTS_MAX) return false;
+    if (length > SHARED_BYTES_MAX || length !== previous[i]!.length) return false;
+    const { payload } = this;
+    const other = this.#starts[i]!;
+    // Keys tend to differ at their end.
+    let left = length - 1;
+    while (left >= 0 && payload[start + left] === payload[other + left]) left--;
+    return left < 0;
+  }
 }
 
 /** Encodes a command as a RESP array of bulk strings. */

@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { releaseDirectory } from '../../harness/releases.js';
 
@@ -35,12 +36,16 @@ export const CALL_AND_FLUSH_WORK = `local reply = redis.pcall(unpack(ARGV)); ${F
 export function createComparer(release: ScriptingRelease, level: number) {
   const members = [releasedMember(release), new LoneMachine()];
   for (const member of members) member.raise(level);
+  const encoders = [releasedModule(release, 'resp/encoder.js').encodeReply, encodeReply];
   return (...args: string[]) => {
-    const [expected, actual] = members.map((member) => {
+    const [expected, actual] = members.map((member, i) => {
       const before = member.machine.work;
-      return { reply: member.write(...args), work: member.machine.work - before };
+      const reply = member.write(...args);
+      const texts = [2, 3].map((protocol) => encoders[i](reply, protocol));
+      return { reply, texts, work: member.machine.work - before };
     });
-    expect(actual, args.join(' ').replace(FLUSH_WORK, '')).toEqual(expected);
+    const command = args.join(' ').replace(FLUSH_WORK, '');
+    expect([actual!.texts, actual!.work], command).toEqual([expected!.texts, expected!.work]);
     return actual!;
   };
 }

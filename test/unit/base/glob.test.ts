@@ -2,7 +2,8 @@
 // Redis.
 
 import { describe, expect, it } from 'vitest';
-import { globMatches } from '../../../src/base/glob.js';
+import { GlobPattern, globMatches } from '../../../src/base/glob.js';
+import { Rng } from '../../../src/base/rng.js';
 
 const CASES: readonly [pattern: string, text: string, matches: boolean][] = [
   ['*', 'anything', true],
@@ -47,4 +48,20 @@ describe('globMatches', () => {
     expect(globMatches(`${'*?'.repeat(500)}b`, 'a'.repeat(20_000))).toBe(false);
     expect(globMatches('a*'.repeat(1002), 'a'.repeat(2000))).toBe(false);
   });
+});
+
+it('GlobPattern agrees with globMatches, for strings and for bytes', () => {
+  const rng = new Rng(1);
+  const word = (letters: string): string =>
+    Array.from({ length: rng.below(7) }, () => letters[rng.below(letters.length)]).join('');
+  for (let i = 0; i < 10_000; i++) {
+    const pattern = new GlobPattern(word(i % 2 === 0 ? 'a\xff*' : 'aa\xff**?[]\\'));
+    const text = word('a\xff');
+    const span = { bytes: Buffer.from(`a${text}a`, 'latin1'), start: 1, end: 1 + text.length };
+    const expected = globMatches(pattern.source, text);
+    expect([pattern.matches(text), pattern.matches(span)], `${pattern.source} ${text}`).toEqual([
+      expected,
+      expected,
+    ]);
+  }
 });

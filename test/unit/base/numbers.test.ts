@@ -4,12 +4,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   addInt64,
+  DOUBLE_BYTES_MAX,
   formatDouble,
   formatShortest,
   parseDouble,
   parseInt64,
   parseSafeInteger,
+  putDouble,
 } from '../../../src/base/numbers.js';
+import { Rng } from '../../../src/base/rng.js';
 
 describe('integers', () => {
   it('are parsed from every int64 in canonical form', () => {
@@ -92,4 +95,18 @@ describe('doubles', () => {
     expect(parseDouble('0x20000000000001')).toBe(2 ** 53);
     expect(parseDouble('+Infinity')).toBe(Number.POSITIVE_INFINITY);
   });
+});
+
+it('parses and prints short decimals as the general algorithms do', () => {
+  const rng = new Rng(1);
+  const bytes = Buffer.alloc(DOUBLE_BYTES_MAX);
+  const digits = (most: number): string =>
+    Array.from({ length: 1 + rng.below(most) }, () => rng.below(10)).join('');
+  for (let i = 0; i < 10_000; i++) {
+    const text = `${i % 2 === 0 ? '' : '-'}${digits(12)}.${digits(8)}`;
+    const value = Number(text);
+    const printed = formatShortest(value);
+    const written = bytes.toString('latin1', 0, putDouble(bytes, value));
+    expect([parseDouble(text), formatDouble(value), written]).toEqual([value, printed, printed]);
+  }
 });

@@ -19,7 +19,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   'store/settings': 'base platform config',
   // The codecs of DUMP and of migrated values only handle bytes.
   'store/commands': `base store/keyspace store/lua store/resp/reply store/resp/rows-reply
-    store/storage/rdb/dump`,
+    store/resp/wire-buffer store/storage/rdb/dump`,
   'store/machine': `base store/commands store/keyspace store/lua store/resp/reply store/resp/request
     store/settings/cluster-settings config/problem store/storage/rdb/migrated-value`,
   'store/storage': 'base platform',

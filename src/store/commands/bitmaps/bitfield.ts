@@ -1,15 +1,21 @@
-// BITFIELD: integers of 1 to 64 bits at any bit position of a string. Values are bigints, since a
-// double cannot hold 64 bits. All arguments are checked before anything is changed.
+// BITFIELD: integers of 1 to 64 bits at any bit position of a string. Wide fields and overflows use
+// bigints, since a double cannot hold 64 bits. All arguments are checked before any change.
 
 import { toNumberIfSafe } from '../../../base/numbers.js';
-import type { StringValue } from '../../keyspace/value.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { type ByteSource, byteOf } from '../byte-kernels.js';
 import { SYNTAX } from '../errors.js';
 import { type KeyUse, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { bytesOf, editRaw, editString, lengthOf, readStringValue } from '../typed-lookup.js';
+import {
+  bytesOf,
+  editRaw,
+  editString,
+  lengthOf,
+  readStoredString,
+  type StoredString,
+} from '../typed-lookup.js';
 import { bitOffset } from './bits.js';
 
 type OverflowMode = 'wrap' | 'sat' | 'fail';
@@ -26,12 +32,13 @@ interface FieldOperation {
   readonly signed: boolean;
   readonly bits: number;
   readonly offset: number;
-  readonly amount: bigint;
+  readonly amount: number | bigint;
   readonly overflow: OverflowMode;
 }
 
-/** Argument count of each action, including its name. */
-const ACTION_ARITY = { get: 3, set: 4, incrby: 4 } as const;
+/** A field of up to this width spans five bytes at most, and is computed with numbers. */
+const NARROW_BITS_MAX = 32;
+const POWERS_OF_TWO = Array.from({ length: NARROW_BITS_MAX + 1 }, (_, bits) => 2 ** bits);
 
 /** The largest unsigned value of each width. */
 const UNSIGNED_MAX = Array.from({ length: 64 }, (_, bits) => 2n ** BigInt(bits) - 1n);
@@ -48,12 +55,13 @@ function parseOperations(args: Args): FieldOperation[] {
       continue;
     }
     if (word !== 'get' && word !== 'set' && word !== 'incrby') throw SYNTAX;
-    if (at + ACTION_ARITY[word] > args.length) throw SYNTAX;
+    const arity = word === 'get' ? 3 : 4;
+    if (at + arity > args.length) throw SYNTAX;
     const { signed, bits } = parseType(args[at + 1]!);
     const offset = bitOffset(args[at + 2]!, bits);
-    const amount = word === 'get' ? 0n : BigInt(int64(args[at + 3]!));
+    const amount = word === 'get' ? 0 : int64(args[at + 3]!);
     steps.push({ action: word, signed, bits, offset, amount, overflow });
-    at += ACTION_ARITY[word];
+    at += arity;
   }
   return steps;
 }
@@ -64,31 +72,53 @@ function parseOverflow(text: string): OverflowMode {
   return word;
 }
 
-function parseType(text: string): { signed: boolean; bits: number } {
+type FieldType = Pick<FieldOperation, 'signed' | 'bits'>;
+
+const FIELD_TYPES = new Map<string, FieldType>();
+for (let bits = 1; bits <= 64; bits++) {
+  FIELD_TYPES.set(`i${bits}`, { signed: true, bits });
+  if (bits < 64) FIELD_TYPES.set(`u${bits}`, { signed: false, bits });
+}
+
+function parseType(text: string): FieldType {
   // Redis reads a C string here: it ends at a NUL.
-  const match = /^([iu])([1-9][0-9]?)(?:\0|$)/.exec(text);
-  const signed = match?.[1] === 'i';
-  const bits = Number(match?.[2] ?? 0);
-  if (bits < 1 || bits > (signed ? 64 : 63)) throw BAD_TYPE;
-  return { signed, bits };
+  const type = FIELD_TYPES.get(text) ?? FIELD_TYPES.get(text.split('\0', 1)[0]!);
+  if (type === undefined) throw BAD_TYPE;
+  return type;
 }
 
 /** Reads a field; bytes beyond the end are zero. */
-function readField(bytes: ByteSource, step: FieldOperation): bigint {
+function readField(bytes: ByteSource, step: FieldOperation): number | bigint {
   const from = Math.floor(step.offset / 8);
   const to = Math.floor((step.offset + step.bits - 1) / 8);
   const shift = 8 * (to + 1) - step.offset - step.bits;
+  if (step.bits <= NARROW_BITS_MAX) {
+    let covering = 0;
+    for (let i = from; i <= to; i++) covering = 256 * covering + byteOf(bytes, i);
+    const unused = 32 - step.bits;
+    const aligned = Math.floor(covering / (1 << shift)) << unused;
+    return step.signed ? aligned >> unused : aligned >>> unused;
+  }
   let value = BigInt(byteOf(bytes, from));
   for (let i = from + 1; i <= to; i++) value = (value << 8n) | BigInt(byteOf(bytes, i));
   if (shift > 0) value >>= BigInt(shift);
-  return step.signed ? BigInt.asIntN(step.bits, value) : BigInt.asUintN(step.bits, value);
+  return toNumberIfSafe(
+    step.signed ? BigInt.asIntN(step.bits, value) : BigInt.asUintN(step.bits, value),
+  );
 }
 
 /** Writes a field, which must fit within `bytes`. */
-function writeField(bytes: Uint8Array, { offset, bits }: FieldOperation, value: bigint): void {
-  const lowBits = Math.min(bits, 32);
-  writeBits(bytes, offset + bits, lowBits, Number(BigInt.asUintN(32, value)));
-  if (bits > 32) writeBits(bytes, offset + bits - 32, bits - 32, Number(value >> 32n));
+function writeField(
+  bytes: Uint8Array,
+  { offset, bits }: FieldOperation,
+  value: number | bigint,
+): void {
+  if (bits <= NARROW_BITS_MAX) {
+    writeBits(bytes, offset + bits, bits, Number(value));
+    return;
+  }
+  writeBits(bytes, offset + bits, 32, Number(BigInt.asUintN(32, BigInt(value))));
+  writeBits(bytes, offset + bits - 32, bits - 32, Number(BigInt(value) >> 32n));
 }
 
 /** Writes the lowest `count` of a word's 32 bits, so that they end before the position `end`. */
@@ -102,6 +132,19 @@ function writeBits(bytes: Uint8Array, end: number, count: number, word: number):
     bytes[at] = (bytes[at]! & ~mask) | (((word >>> done) << shift) & mask);
     done += width;
   }
+}
+
+/** The field's value after SET or INCRBY; null if it must keep the old one. */
+function nextValue(step: FieldOperation, old: number | bigint): number | bigint | null {
+  const { amount, bits, signed } = step;
+  const base = step.action === 'set' ? 0 : old;
+  if (bits <= NARROW_BITS_MAX && typeof base === 'number' && typeof amount === 'number') {
+    const sum = base + amount;
+    const bound = POWERS_OF_TWO[signed ? bits - 1 : bits]!;
+    if (sum < bound && sum >= (signed ? -bound : 0)) return sum;
+  }
+  const next = applyOverflow(step, BigInt(base) + BigInt(amount));
+  return next === null ? null : toNumberIfSafe(next);
 }
 
 /**
@@ -125,9 +168,9 @@ function underflowsFar(step: FieldOperation, value: bigint, max: bigint): boolea
   );
 }
 
-function runRead(value: StringValue | undefined, steps: readonly FieldOperation[]): Reply {
+function runRead(value: StoredString | undefined, steps: readonly FieldOperation[]): Reply {
   const bytes = bytesOf(value ?? '');
-  return steps.map((step) => toNumberIfSafe(readField(bytes, step)));
+  return steps.map((step) => readField(bytes, step));
 }
 
 function runWrite(context: CommandContext, key: string, steps: readonly FieldOperation[]): Reply {
@@ -145,15 +188,15 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
   for (const step of steps) {
     const old = readField(bytes, step);
     if (step.action === 'get') {
-      replies.push(toNumberIfSafe(old));
+      replies.push(old);
       continue;
     }
-    const next = applyOverflow(step, step.action === 'set' ? step.amount : old + step.amount);
+    const next = nextValue(step, old);
     if (next !== null && next !== old) {
       writeField(bytes, step, next);
       changed = true;
     }
-    replies.push(next === null ? null : toNumberIfSafe(step.action === 'set' ? old : next));
+    replies.push(next !== null && step.action === 'set' ? old : next);
   }
   if (changed) context.db.update(key, raw, 'setbit');
   return replies;
@@ -162,13 +205,13 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
 function bitfield(context: CommandContext, args: Args): Reply {
   const steps = parseOperations(args);
   if (steps.some((step) => step.action !== 'get')) return runWrite(context, args[1]!, steps);
-  return runRead(readStringValue(context, args[1]!), steps);
+  return runRead(readStoredString(context, args[1]!), steps);
 }
 
 function bitfieldRo(context: CommandContext, args: Args): Reply {
   const steps = parseOperations(args);
   if (steps.some((step) => step.action !== 'get')) throw ONLY_GET_ALLOWED;
-  return runRead(readStringValue(context, args[1]!), steps);
+  return runRead(readStoredString(context, args[1]!), steps);
 }
 
 /** With GET only, the key is not changed; OVERFLOW alone changes nothing. */

@@ -3,11 +3,16 @@
 
 import { BITCOUNT_START_LEVEL } from '../../../base/feature-levels.js';
 import { RawString } from '../../keyspace/raw-string.js';
-import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
-import { type BitOperation, type ByteSource, combineInto, copySource } from '../byte-kernels.js';
+import {
+  type BitOperation,
+  type ByteSource,
+  byteOf,
+  combineInto,
+  copySource,
+} from '../byte-kernels.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
@@ -17,7 +22,8 @@ import {
   editRaw,
   editString,
   lengthOf,
-  readStringValue,
+  readStoredString,
+  type StoredString,
   textOf,
 } from '../typed-lookup.js';
 import { bitfieldCommands } from './bitfield.js';
@@ -29,15 +35,14 @@ const BITOP_NOT_NEEDS_ONE_KEY = new ErrorReply(
   'ERR BITOP NOT must be called with a single source key.',
 );
 
-function byteAt(value: StringValue, at: number): number {
+function byteAt(value: StoredString, at: number): number {
   if (value instanceof RawString) return value.byteAt(at);
-  const text = textOf(value);
-  return at < text.length ? text.charCodeAt(at) : 0;
+  return byteOf(Buffer.isBuffer(value) ? value : textOf(value), at);
 }
 
 function getbit(context: CommandContext, args: Args): Reply {
   const offset = bitOffset(args[2]!);
-  const value = readStringValue(context, args[1]!);
+  const value = readStoredString(context, args[1]!);
   if (value === undefined) return 0;
   return (byteAt(value, Math.floor(offset / 8)) >> (7 - (offset % 8))) & 1;
 }
@@ -77,7 +82,7 @@ function resolveIndex(position: number, length: number): number {
 function bitcount(context: CommandContext, args: Args): Reply {
   const onlyStart =
     args.length === 3 && context.level >= BITCOUNT_START_LEVEL ? integer(args[2]!) : null;
-  const value = readStringValue(context, args[1]!);
+  const value = readStoredString(context, args[1]!);
   if (value === undefined) return 0;
   const bytes = bytesOf(value);
   if (args.length === 2) return countBits(bytes, 0, 8 * bytes.length - 1);
@@ -94,7 +99,7 @@ function bitcount(context: CommandContext, args: Args): Reply {
 function bitpos(context: CommandContext, args: Args): Reply {
   const bit = integer(args[2]!);
   if (bit !== 0 && bit !== 1) throw BIT_NOT_BINARY;
-  const value = readStringValue(context, args[1]!);
+  const value = readStoredString(context, args[1]!);
   if (value === undefined) return bit === 1 ? -1 : 0;
   const bytes = bytesOf(value);
   if (args.length > 6) throw SYNTAX;
@@ -118,7 +123,7 @@ function bitop(context: CommandContext, args: Args): Reply {
   if (name === 'not' && args.length !== 4) throw BITOP_NOT_NEEDS_ONE_KEY;
   const sources: ByteSource[] = [];
   for (let i = 3; i < args.length; i++) {
-    sources.push(bytesOf(readStringValue(context, args[i]!) ?? ''));
+    sources.push(bytesOf(readStoredString(context, args[i]!) ?? ''));
   }
   const result = combineBytes(sources, name);
   return store(context, args[2]!, new RawString(result), 'set');

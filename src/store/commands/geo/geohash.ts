@@ -72,8 +72,8 @@ export function decodeScore(score: number): GeoPoint {
   const isPlain = score >= 0 && score < 2 ** 53;
   const bits = isPlain ? Math.trunc(score) : Number(BigInt.asUintN(53, castToUint64(score)));
   const high = isPlain ? Math.floor(bits / 2 ** 32) : Number(castToUint64(score) >> 32n);
-  const row = gatherBits(high) * 65_536 + gatherBits(bits % 2 ** 32);
-  const column = gatherBits(high >>> 1) * 65_536 + gatherBits((bits % 2 ** 32) >>> 1);
+  const row = gatherBits(high) * 65_536 + gatherBits(bits >>> 0);
+  const column = gatherBits(high >>> 1) * 65_536 + gatherBits(bits >>> 1);
   return { longitude: cellCentre(column, LONGITUDE_MAX), latitude: cellCentre(row, LATITUDE_MAX) };
 }
 
@@ -113,15 +113,40 @@ export interface Area {
   readonly height: number | null;
 }
 
-/** Distance in metres from the area's centre to the point; null if the point is outside. */
-export function distanceWithin({ centre, width, height }: Area, point: GeoPoint): number | null {
+/** A generous bound for the difference between `estimateDistance` and `distance`. */
+export const ESTIMATE_ERROR_METRES = 0.001;
+
+/** Uses Math's functions, which are fast but may round differently on another machine. */
+function estimateDistance(a: GeoPoint, b: GeoPoint): number {
+  const u = Math.sin(((b.latitude - a.latitude) * RADIANS) / 2);
+  const v = Math.sin(((b.longitude - a.longitude) * RADIANS) / 2);
+  const haversine = u * u + Math.cos(a.latitude * RADIANS) * Math.cos(b.latitude * RADIANS) * v * v;
+  // The arc sine magnifies rounding errors towards the antipode.
+  return haversine > 0.5 ? distance(a, b) : 2 * EARTH_RADIUS * Math.asin(Math.sqrt(haversine));
+}
+
+/** Whether the exact distance exceeds `limit`. */
+function isFarther(a: GeoPoint, b: GeoPoint, estimate: number, limit: number): boolean {
+  return (Math.abs(estimate - limit) > ESTIMATE_ERROR_METRES ? estimate : distance(a, b)) > limit;
+}
+
+/** Estimates the distance to the centre. Null if the point is outside, which is decided exactly. */
+export function estimateWithin({ centre, width, height }: Area, point: GeoPoint): number | null {
+  const northward = latitudeDistance(point.latitude, centre.latitude);
   if (height === null) {
-    const found = distance(centre, point);
-    return found > width ? null : found;
+    // Only a point near the antipode can have the distance NaN, which counts as inside.
+    if (
+      northward > width + ESTIMATE_ERROR_METRES &&
+      Math.abs(point.longitude - centre.longitude) < 90
+    )
+      return null;
+    const estimate = estimateDistance(centre, point);
+    return isFarther(centre, point, estimate, width) ? null : estimate;
   }
-  if (latitudeDistance(point.latitude, centre.latitude) > height / 2) return null;
-  const across = distance(point, { longitude: centre.longitude, latitude: point.latitude });
-  return across > width / 2 ? null : distance(centre, point);
+  if (northward > height / 2) return null;
+  const beside = { longitude: centre.longitude, latitude: point.latitude };
+  if (isFarther(point, beside, estimateDistance(point, beside), width / 2)) return null;
+  return estimateDistance(centre, point);
 }
 
 /** A cell of the grid with 2^step rows and columns. */

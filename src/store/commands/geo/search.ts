@@ -2,17 +2,16 @@
 
 import { GEO_LEVEL } from '../../../base/feature-levels.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
-import { countLookups } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
-import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
 import { coordinates, parseBox, parsePoint, parseRadius, type Size } from './arguments.js';
-import { type Area, decodeScore, distanceWithin, type GeoPoint, rangesFor } from './geohash.js';
+import { type Area, decodeScore, type GeoPoint } from './geohash.js';
+import { findMatches, type GeoMatch } from './matches.js';
 
 const MEMBER_NOT_FOUND = new ErrorReply('ERR could not decode requested zset member');
 const COUNT_NOT_POSITIVE = new ErrorReply('ERR COUNT must be > 0');
@@ -40,13 +39,6 @@ interface Search {
   count: number;
   destination: string | null;
   savesDistance: boolean;
-}
-
-interface Match {
-  readonly member: string;
-  readonly score: number;
-  readonly point: GeoPoint;
-  readonly distance: number;
 }
 
 function memberPoint(set: SortedSetValue, member: string): GeoPoint {
@@ -188,61 +180,24 @@ function validateSearch(
   if (any && count === 0) throw ANY_NEEDS_COUNT;
 }
 
-/** Returns the members in an area. A positive `limit` stops the search after that many. */
-function membersIn(
-  context: CommandContext,
-  set: SortedSetValue,
-  area: Area,
-  limit: number,
-): Match[] {
-  const found: Match[] = [];
-  for (const [from, to] of rangesFor(area)) {
-    const members: string[] = [];
-    const scores: number[] = [];
-    const start = set.firstAtLeast(from);
-    const end = set.firstAtLeast(to);
-    admitElements(context, set, end - start);
-    set.collect(start, end, members, scores);
-    countLookups(members.length);
-    for (let i = 0; i < members.length; i++) {
-      if (limit > 0 && found.length >= limit) return found;
-      const point = decodeScore(scores[i]!);
-      const distance = distanceWithin(area, point);
-      if (distance === null) continue;
-      found.push({ member: members[i]!, score: scores[i]!, point, distance });
-    }
-  }
-  return found;
-}
-
 function searchCommand(form: SearchVariant): Run {
   return (context, args) => {
     const set = readSortedSet(context, args[form.keyAt]!);
     const search = parseSearch(args, form, set);
-    const { destination, count, order } = search;
-    const found = set === undefined ? [] : findMatches(context, set, search);
-    if (order !== '') {
-      const sign = order === 'asc' ? 1 : -1;
-      found.sort((a, b) => sign * (a.distance - b.distance));
-    }
-    if (count > 0 && found.length > count) found.length = count;
+    const { destination } = search;
+    const found = set === undefined ? [] : findMatches(context, set, areaOf(search), search);
     if (destination === null) return found.map((each) => matchReply(each, search));
     return storeMatches(context, destination, found, search, form);
   };
 }
 
-function findMatches(
-  context: CommandContext,
-  set: SortedSetValue,
-  { centre, size, any, count }: Search,
-): Match[] {
+function areaOf({ centre, size }: Search): Area {
   const { width, height, unit } = size!;
-  const area = { centre: centre!, width: width * unit, height: height && height * unit };
-  return membersIn(context, set, area, any ? count : 0);
+  return { centre: centre!, width: width * unit, height: height && height * unit };
 }
 
 function matchReply(
-  { member, score, point, distance }: Match,
+  { member, score, point, distance }: GeoMatch,
   { with: facts, size }: Search,
 ): Reply {
   if (facts.size === 0) return member;
@@ -257,7 +212,7 @@ function matchReply(
 function storeMatches(
   context: CommandContext,
   destination: string,
-  found: readonly Match[],
+  found: readonly GeoMatch[],
   { savesDistance, size }: Search,
   { centre }: SearchVariant,
 ): Reply {

@@ -6,7 +6,13 @@ import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, MapReply, OK, PairsReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
 import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
-import { admitElements, copiedElements, copiedRange, readEach } from '../element-replies.js';
+import {
+  admitElements,
+  copiedElements,
+  copiedRange,
+  readEach,
+  SELECTIONS,
+} from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -72,14 +78,14 @@ function hgetall(context: CommandContext, args: Args): Reply {
 
 function hkeys(context: CommandContext, args: Args): Reply {
   const hash = readHash(context, args[1]!);
-  admitElements(context, hash);
-  return hash?.fields() ?? [];
+  if (hash === undefined) return [];
+  return copiedElements(context, hash, SELECTIONS.names) ?? hash.fields();
 }
 
 function hvals(context: CommandContext, args: Args): Reply {
   const hash = readHash(context, args[1]!);
-  admitElements(context, hash);
-  return hash?.values() ?? [];
+  if (hash === undefined) return [];
+  return copiedElements(context, hash, SELECTIONS.values) ?? hash.values();
 }
 
 function hdel(context: CommandContext, args: Args): Reply {
@@ -166,8 +172,9 @@ function hscan(context: CommandContext, args: Args): Reply {
     return ['0', items];
   }
   const { from, to } = scanWindow(cursor, hash.size, scan);
-  if (scan.pattern === null && !scan.namesOnly && hash.volatileSize === 0) {
-    const copied = copiedRange(context, hash, { start: from, end: to });
+  if (scan.pattern === null && hash.volatileSize === 0) {
+    const selection = scan.namesOnly ? SELECTIONS.names : SELECTIONS.pairs;
+    const copied = copiedRange(context, hash, { start: from, end: to }, selection);
     if (copied !== null) return [String(from), copied];
   } else {
     admitElements(context, hash, to - from);

@@ -9,7 +9,7 @@ import { ErrorReply, OK, type Reply, SimpleString } from '../../resp/reply.js';
 import { printable } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { bytesOf, editString, readStringValue } from '../typed-lookup.js';
+import { bytesOf, editStoredString, readStoredString } from '../typed-lookup.js';
 import { estimateCardinality, REGISTER_COUNT, Registers } from './registers.js';
 
 const NOT_SPARSE = new ErrorReply('ERR HLL encoding is not sparse');
@@ -19,22 +19,23 @@ const TEST_FAILED = new ErrorReply('ERR TESTFAILED dense/sparse disagree');
 const mergedRegisters = new Uint8Array(REGISTER_COUNT);
 
 function readSketch(context: CommandContext, key: string): Registers | null {
-  const value = readStringValue(context, key);
+  const value = readStoredString(context, key);
   return value === undefined ? null : new Registers(bytesOf(value));
 }
 
-/** Changes to the returned sketch take effect with `saveSketch`. */
+/** Call `saveSketch` after changing the returned sketch. */
 function editSketch(context: CommandContext, key: string): Registers | null {
-  const value = editString(context, key);
+  const value = editStoredString(context, key);
   if (value === undefined) return null;
-  if (!(value instanceof RawString)) return new Registers(bytesOf(value));
+  if (!(value instanceof RawString)) return new Registers(bytesOf(value), Buffer.isBuffer(value));
   // A member that loaded a snapshot has a plain string here, and must count the same work.
   if (context.level >= SKETCH_WORK_LEVEL) countCopy(value.length);
   return new Registers(value.view());
 }
 
 function saveSketch(context: CommandContext, key: string, registers: Registers): void {
-  context.db.update(key, registers.bytes.latin1Slice(), 'pfadd');
+  if (registers.editsInPlace) context.keyspace.changed(context.db.index, key, 'pfadd');
+  else context.db.update(key, registers.bytes.latin1Slice(), 'pfadd');
 }
 
 function pfadd(context: CommandContext, args: Args): Reply {
@@ -75,7 +76,8 @@ function pfcount(context: CommandContext, args: Args): Reply {
   const cached = registers.cachedCount;
   if (cached !== null) return toNumberIfSafe(BigInt.asIntN(64, cached));
   countBytes(4 * REGISTER_COUNT);
-  return estimateCardinality(registers.values());
+  registers.mergeInto(mergedRegisters.fill(0));
+  return estimateCardinality(mergedRegisters);
 }
 
 function pfmerge(context: CommandContext, args: Args): Reply {

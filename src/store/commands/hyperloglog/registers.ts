@@ -53,12 +53,19 @@ export class Registers {
   #resumeRegister = 0;
   #lastRaisedRegister = -1;
 
-  /** Never changes `stored`. Throws unless it has the header of a HyperLogLog. */
-  constructor(stored: ByteSource = emptySketch()) {
+  /** True for a writable dense sketch, whose edits cannot fail or change its length. */
+  readonly editsInPlace: boolean = false;
+
+  /** Throws unless `stored` has the header of a HyperLogLog. */
+  constructor(stored: ByteSource = emptySketch(), isWritable = false) {
     this.#source = stored;
     const form = byteOf(stored, ENCODING_OFFSET);
     const isSketch = stored.length >= HEADER_BYTES && hasMagic(stored) && form <= SPARSE;
     if (!isSketch || (form === DENSE && stored.length !== DENSE_BYTES)) throw NOT_HYPERLOGLOG;
+    if (isWritable && form === DENSE && typeof stored !== 'string') {
+      this.editsInPlace = true;
+      this.#bytes = stored;
+    }
   }
 
   /** An editable copy. It is made on demand, since most additions change no dense register. */

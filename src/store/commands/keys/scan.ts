@@ -5,12 +5,14 @@
 // all members, so they see the keys sorted, and SCAN returns all of them at once.
 
 import { BULK_WORK_LEVEL, KEY_LAYOUT_LEVEL } from '../../../base/feature-levels.js';
-import { latin1 } from '../../../base/latin1.js';
+import type { GlobPattern } from '../../../base/glob.js';
+import { parseSafeInteger } from '../../../base/numbers.js';
+import { cellText, newSpan, type RowCell } from '../../keyspace/cell.js';
 import { type TypeName, typeName } from '../../keyspace/value.js';
 import { countCopy, countReads, countSort } from '../../keyspace/work.js';
-import { ErrorReply, type Reply, TextsReply } from '../../resp/reply.js';
+import { EncodedList, ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
-import { matches } from '../element-scan.js';
+import { matches, parsePattern } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 
@@ -26,7 +28,7 @@ const READS_PER_SCANNED_KEY = 12;
 
 interface ScanFilter {
   /** Null matches every key. */
-  pattern: string | null;
+  pattern: GlobPattern | null;
   /** Null for every type; an unknown one matches nothing. */
   type: string | null;
   count: number;
@@ -40,8 +42,7 @@ function parseFilter(args: Args): ScanFilter {
       filter.count = integer(argument(args, ++i));
       if (filter.count < 1) throw SYNTAX;
     } else if (word === 'match') {
-      const pattern = argument(args, ++i);
-      filter.pattern = pattern === '*' ? null : pattern;
+      filter.pattern = parsePattern(argument(args, ++i));
     } else if (word === 'type') {
       filter.type = argument(args, ++i).toLowerCase();
     } else {
@@ -53,6 +54,8 @@ function parseFilter(args: Args): ScanFilter {
 
 /** The cursor of SCAN, HSCAN, SSCAN and ZSCAN, parsed like strtoul in C. */
 export function parseCursor(text: string): number {
+  const canonical = parseSafeInteger(text);
+  if (canonical !== null && canonical >= 0) return canonical;
   if (text === '') return 0;
   if (!/^[+-]?[0-9]+$/.test(text)) throw INVALID_CURSOR;
   const value = BigInt(text.replace('+', ''));
@@ -61,10 +64,10 @@ export function parseCursor(text: string): number {
   return Number(BigInt.asUintN(64, value));
 }
 
-function matchesFilter(context: CommandContext, filter: ScanFilter, key: string): boolean {
-  if (filter.pattern !== null && !matches(filter.pattern, key)) return false;
+function matchesFilter(context: CommandContext, filter: ScanFilter, key: RowCell): boolean {
+  if (!matches(filter.pattern, key)) return false;
   if (filter.type === null) return true;
-  const value = context.db.peek(key, context.now);
+  const value = context.db.peek(cellText(key), context.now);
   return value !== undefined && typeName(value) === (filter.type as TypeName);
 }
 
@@ -80,17 +83,19 @@ function scan(context: CommandContext, args: Args): Reply {
   const first = Math.max(0, cursor - base);
   // Free slots count too, so that each call does bounded work.
   const last = Math.min(table.slotCount, first + 10 * filter.count);
-  const keys: string[] = [];
+  const keys: string[] | EncodedList = context.inScript ? [] : new EncodedList();
+  const key = newSpan();
   let sampled = 0;
   let bytes = 0;
   let slot = first;
   for (; slot < last && sampled < filter.count; slot++) {
-    if (!table.isUsed(slot)) continue;
+    if (!table.readKey(slot, key)) continue;
     sampled++;
-    const key = db.liveKeyAt(slot, now);
-    if (key === undefined) continue;
-    bytes += key.length;
-    if (matchesFilter(context, filter, key)) keys.push(key);
+    if (!db.isLive(slot, now)) continue;
+    bytes += key.end - key.start;
+    if (!matchesFilter(context, filter, key)) continue;
+    if (Array.isArray(keys)) keys.push(cellText(key));
+    else keys.addCell(key);
   }
   if (context.inScript) {
     countReads(slot - first + READS_PER_SCANNED_KEY * sampled);
@@ -118,16 +123,15 @@ function sortByBytes(keys: string[]): string[] {
 const READS_PER_KEY = 40;
 
 function keys(context: CommandContext, args: Args): Reply {
-  const pattern = args[1]!;
-  const isFound = (key: string): boolean => pattern === '*' || matches(pattern, key);
+  const pattern = parsePattern(args[1]!);
   if (context.inScript) {
     const all = [...context.db.unorderedKeys(context.now)];
     if (context.level >= BULK_WORK_LEVEL) countReads(READS_PER_KEY * all.length);
-    return sortByBytes(all.filter(isFound));
+    return sortByBytes(all.filter((key) => matches(pattern, key)));
   }
-  const found = new TextsReply();
-  context.db.visitKeys(context.now, ({ bytes, start, end }) => {
-    if (pattern === '*' || isFound(latin1(bytes, start, end))) found.add(bytes, start, end);
+  const found = new EncodedList();
+  context.db.visitKeys(context.now, (key) => {
+    if (matches(pattern, key)) found.addCell(key);
   });
   return found;
 }

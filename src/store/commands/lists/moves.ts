@@ -14,8 +14,10 @@ export type ListEnd = 'left' | 'right';
 
 function parseListEnd(text: string): ListEnd {
   const word = text.toLowerCase();
-  if (word !== 'left' && word !== 'right') throw SYNTAX;
-  return word;
+  // Literals are faster property keys than a computed string.
+  if (word === 'left') return 'left';
+  if (word === 'right') return 'right';
+  throw SYNTAX;
 }
 
 export const PUSH_EVENTS = { left: 'lpush', right: 'rpush' } as const;

@@ -2,13 +2,15 @@
 // The work costs fuel, so that a table that contains itself ends in an error.
 
 import { ARRAY_REPLY_LEVEL } from '../../../base/feature-levels.js';
-import { formatDouble } from '../../../base/numbers.js';
+import { formatDouble, parseDouble } from '../../../base/numbers.js';
+import { cellText } from '../../keyspace/cell.js';
 import { LUA_TBOOLEAN, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE } from '../../lua/lua-api.js';
 import type { LuaVm } from '../../lua/lua-vm.js';
 import {
   AttributedReply,
   BigNumberReply,
   DoubleReply,
+  EncodedList,
   EntriesReply,
   ErrorReply,
   MapReply,
@@ -20,6 +22,7 @@ import {
   SimpleString,
   VerbatimReply,
 } from '../../resp/reply.js';
+import { visitBulks } from '../../resp/wire-buffer.js';
 
 export type RespVersion = 2 | 3;
 
@@ -85,8 +88,36 @@ function pushReplyObject(
   if (reply instanceof SimpleString) pushTagged(vm, state, 'ok', reply.text);
   else if (reply instanceof ErrorReply) pushError(vm, state, reply.text, true);
   else if (reply instanceof AttributedReply) pushReply(vm, state, reply.reply, resp);
+  else if (reply instanceof EncodedList) pushEncoded(vm, state, reply, resp);
   else if (resp === 2) pushAsResp2(vm, state, reply);
   else pushAsResp3(vm, state, reply);
+}
+
+/** Makes the same calls and charges as for the list's elements as strings. */
+function pushEncoded(vm: LuaVm, state: number, list: EncodedList, resp: RespVersion): void {
+  const parts = list.wire.toBuffers();
+  const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+  if (resp === 3 && list.type !== 'array') {
+    pushAsResp3(vm, state, decodeAggregate(list, bytes));
+    return;
+  }
+  vm.ensureStack(state, 4);
+  vm.lua.lua_createtable(state, list.count, 0);
+  visitBulks(bytes, (bulk, index) => {
+    vm.charge(FUEL_PER_VALUE);
+    vm.pushBytes(state, bytes, bulk!.start, bulk!.end);
+    vm.lua.lua_rawseti(state, -2, index + 1);
+  });
+}
+
+function decodeAggregate({ type }: EncodedList, bytes: Buffer): MapReply | SetReply | PairsReply {
+  const items: Reply[] = [];
+  visitBulks(bytes, (bulk, index) => {
+    const text = cellText(bulk!);
+    items.push(type === 'scores' && index % 2 === 1 ? new DoubleReply(parseDouble(text)!) : text);
+  });
+  if (type === 'scores') return new PairsReply(items);
+  return type === 'map' ? new MapReply(items) : new SetReply(items);
 }
 
 function pushAsResp2(vm: LuaVm, state: number, reply: object): void {

@@ -13,7 +13,7 @@ import {
   updateOrDelete,
 } from '../collection-arguments.js';
 import { withReply } from '../effects.js';
-import { admitElements, copiedElements, readEach } from '../element-replies.js';
+import { admitElements, copiedElements, copiedRange, readEach } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -163,7 +163,12 @@ function sscan(context: CommandContext, args: Args): Reply {
   if (set.packed !== null)
     return ['0', set.toArray().filter((each) => matchesScanPattern(scan, each))];
   const { from, to } = scanWindow(cursor, set.size, scan);
-  admitElements(context, set, to - from);
+  if (scan.pattern === null) {
+    const copied = copiedRange(context, set, { start: from, end: to });
+    if (copied !== null) return [String(from), copied];
+  } else {
+    admitElements(context, set, to - from);
+  }
   const members: string[] = [];
   for (let i = from; i < to; i++) {
     const member = set.at(i);

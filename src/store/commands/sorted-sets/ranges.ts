@@ -5,7 +5,7 @@ import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { indexRange, store, updateOrDelete } from '../collection-arguments.js';
-import { admitElements, copiedRange } from '../element-replies.js';
+import { admitElements, copiedRange, SELECTIONS } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
@@ -113,12 +113,9 @@ function readRange(form: RangeVariant): Run {
     const sortedSet = readSortedSet(context, args[form.keyAt]!);
     if (sortedSet === undefined) return [];
     const { start, end } = request.find(sortedSet);
-    if (request.reverse || request.withScores) {
-      admitElements(context, sortedSet, end - start);
-    } else {
-      const copied = copiedRange(context, sortedSet, { start, end });
-      if (copied !== null) return copied;
-    }
+    const selection = request.withScores ? SELECTIONS.scores : SELECTIONS.names;
+    const copied = copiedRange(context, sortedSet, { start, end }, selection, request.reverse);
+    if (copied !== null) return copied;
     const members: string[] = [];
     const scores: number[] = [];
     sortedSet.collect(start, end, members, scores);

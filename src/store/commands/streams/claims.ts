@@ -1,11 +1,10 @@
 // XPENDING, XCLAIM and XAUTOCLAIM: inspecting pending entries and reassigning them.
 
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
-import type { StreamEntry } from '../../keyspace/stream.js';
 import { formatId, ID_MIN, isBefore, type StreamId } from '../../keyspace/stream-id.js';
 import { countEdits, countLookups, countReads } from '../../keyspace/work.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
-import { newRows, type Row } from '../../resp/rows-reply.js';
+import { newRows } from '../../resp/rows-reply.js';
 import { argument, counter, int64, integer } from '../arguments.js';
 import { atLeastOne } from '../collection-arguments.js';
 import { printable, SYNTAX } from '../errors.js';
@@ -15,7 +14,7 @@ import { editStream, readStream } from '../typed-lookup.js';
 import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xautoclaimEffects, xclaimEffects } from './effects.js';
-import { entryRow } from './streams.js';
+import { pushEntry } from './entry-rows.js';
 
 const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 
@@ -107,19 +106,18 @@ interface ClaimOptions {
   justId: boolean;
 }
 
-/** Assigns a pending entry to a consumer, and returns its row of the reply. */
+/** Assigns a pending entry to a consumer. */
 function claim(
   group: ConsumerGroup,
   position: number,
   consumer: Consumer,
-  { id, items }: StreamEntry,
+  id: StreamId,
   { deliveredAt, deliveries, justId }: ClaimOptions,
-): Row {
+): void {
   group.reassign(position, id, consumer);
   const more = justId ? 0 : 1;
   group.setDelivery(position, deliveredAt, deliveries ?? group.deliveriesAt(position) + more);
   consumer.activeAt = consumer.seenAt;
-  return justId ? formatId(id) : entryRow({ id, items });
 }
 
 interface XclaimOptions extends ClaimOptions {
@@ -182,20 +180,24 @@ function xclaim(context: CommandContext, args: Args): Reply {
   const options = xclaimOptions(args, now);
   if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
-  const claimed: Reply[] = [];
+  const claimed = newRows(context.inScript);
   for (const id of options.ids) {
-    const items = stream.get(id);
+    const location = stream.locate(id);
     let position = group.pending.find(id);
-    if (items === undefined) {
+    if (location === undefined) {
       group.release(id);
-    } else if (position < 0) {
+      continue;
+    }
+    if (position < 0) {
       if (!options.force) continue;
       position = group.assign(id, consumer);
       group.setDelivery(position, now, 1);
-      claimed.push(claim(group, position, consumer, { id, items }, options));
-    } else if (idle === 0 || now - group.deliveredAt(position) >= idle) {
-      claimed.push(claim(group, position, consumer, { id, items }, options));
+    } else if (idle !== 0 && now - group.deliveredAt(position) < idle) {
+      continue;
     }
+    claim(group, position, consumer, id, options);
+    if (options.justId) claimed.push(formatId(id));
+    else pushEntry(claimed, id, location);
   }
   countEdits(options.ids.length);
   context.db.amend(args[1]!, stream);
@@ -217,23 +219,24 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
   const deleted: string[] = [];
-  const itemsOf = stream.getInOrder();
+  const locate = stream.locateInOrder();
   const { pending } = group;
   let at = pending.seek(start);
   let attempts = 0;
   for (; at < pending.end && attempts < count * SCAN_FACTOR; attempts++) {
     if (claimed.length + deleted.length >= count) break;
     const id = pending.idAt(at);
-    const items = itemsOf(id);
-    if (items === undefined) {
+    const location = locate(id);
+    if (location === undefined) {
       group.release(id);
       deleted.push(formatId(id));
       at = pending.seek(id);
       continue;
     }
     if (idle === 0 || now - group.deliveredAt(at) >= idle) {
-      const options = { deliveredAt: now, deliveries: null, justId };
-      claimed.push(claim(group, at, consumer, { id, items }, options));
+      claim(group, at, consumer, id, { deliveredAt: now, deliveries: null, justId });
+      if (justId) claimed.push(formatId(id));
+      else pushEntry(claimed, id, location);
     }
     at = pending.next(at);
   }

@@ -7,6 +7,7 @@ import { formatId, ID_MIN, isBefore, isSameId, type StreamId } from '../../keysp
 import { ItemsReply, type Reply } from '../../resp/reply.js';
 import type { Change, CommandContext, Effects, Propagate } from '../spec.js';
 import { intervalStart, parseId } from './arguments.js';
+import { DeliveredRows } from './entry-rows.js';
 import { parseRead } from './read-options.js';
 import type { ReferencePolicy } from './references.js';
 import { trimOptions } from './trimming.js';
@@ -79,12 +80,16 @@ export const xreadgroupEffects: Effects = (change, propagate) => {
   for (const key of keys) {
     const group = peekStream(context, key)?.group(name!);
     if (group === undefined) continue;
-    const entries = (found.get(key) ?? []) as readonly (readonly [string, Reply])[];
-    const ids = noAck ? [] : entries.map(([id]) => parseId(id)!);
-    propagatePending(key, group, consumer, ids, propagate);
-    if (entries.length > 0) propagateProgress(key, group, propagate);
+    const ids = idsOfEntries(found.get(key) ?? []);
+    propagatePending(key, group, consumer, noAck ? [] : ids, propagate);
+    if (ids.length > 0) propagateProgress(key, group, propagate);
   }
 };
+
+function idsOfEntries(rows: Reply): readonly StreamId[] {
+  if (rows instanceof DeliveredRows) return rows.ids;
+  return (rows as readonly (readonly [string, Reply])[]).map(([id]) => parseId(id)!);
+}
 
 export const xclaimEffects: Effects = ({ context, args }, propagate) => {
   const group = peekStream(context, args[1]!)?.group(args[2]!);

@@ -15,7 +15,7 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readStream } from '../typed-lookup.js';
 import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
-import { entryRow } from './streams.js';
+import { entryRow, rowsInRange } from './entry-rows.js';
 
 /** The default COUNT of XINFO STREAM FULL. */
 const DEFAULT_COUNT = 10;
@@ -121,9 +121,8 @@ interface FullOptions {
 }
 
 function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
-  const entries = newRows(options.inScript);
   const range = { start: ID_MIN, end: ID_MAX, limit: options.count, isReverse: false };
-  found.visit(range, (entry) => entries.push(entryRow(entry)));
+  const entries = rowsInRange(found, range, options.inScript);
   return [
     'entries',
     entries,

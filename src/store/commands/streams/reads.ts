@@ -24,8 +24,8 @@ import { editStream, readStream } from '../typed-lookup.js';
 import { streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xreadgroupEffects } from './effects.js';
+import { DeliveredRows, pushEntry, rowsInRange } from './entry-rows.js';
 import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
-import { entryRow } from './streams.js';
 import { waitsForEntries, waitsForNew } from './waits.js';
 
 const NEW_ENTRIES_ID_IN_XREAD = new ErrorReply(
@@ -49,7 +49,8 @@ function xread(context: CommandContext, args: Args): Reply {
   const found: Reply[] = [];
   for (const { key, stream, after } of reads) {
     if (stream === undefined || !isBefore(after, stream.lastEntryId)) continue;
-    found.push([key, stream.read(idAfter(after)!, ID_MAX, count).map(entryRow)]);
+    const range = { start: idAfter(after)!, end: ID_MAX, limit: count, isReverse: false };
+    found.push([key, rowsInRange(stream, range, context.inScript)]);
   }
   return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
 }
@@ -85,7 +86,7 @@ function xreadgroup(context: CommandContext, args: Args): Reply {
   for (const read of reads) {
     const consumer = ensureConsumer(context, read.key, read.group, request.consumer);
     const entries = isSameId(read.after, ID_MAX)
-      ? deliverNew(read, consumer, request, context.now)
+      ? deliverNew(read, consumer, request, context)
       : redeliverPending(read, consumer, request.count, context.now);
     if (entries !== null) found.push([read.key, entries]);
     context.db.amend(read.key, read.stream);
@@ -109,18 +110,24 @@ function deliverNew(
   { stream, group }: GroupRead,
   consumer: Consumer,
   { count, noAck }: StreamReadRequest,
-  now: number,
-): Reply[] | null {
+  { now, inScript }: CommandContext,
+): Reply {
   if (!isBefore(group.lastId, stream.lastEntryId)) return null;
-  const entries = stream.read(idAfter(group.lastId)!, ID_MAX, count);
-  for (const { id } of entries) {
+  const ids: StreamId[] = [];
+  const rows = inScript ? [] : new DeliveredRows(ids);
+  const range = { start: idAfter(group.lastId)!, end: ID_MAX, limit: count, isReverse: false };
+  stream.locateRange(range, (id, location) => {
+    ids.push(id);
+    pushEntry(rows, id, location);
+  });
+  for (const id of ids) {
     advance(group, stream, id);
     if (noAck) continue;
     group.setDelivery(group.assign(id, consumer), now, 1);
     consumer.activeAt = now;
   }
-  if (!noAck) countEdits(entries.length);
-  return entries.map(entryRow);
+  if (!noAck) countEdits(ids.length);
+  return rows;
 }
 
 function redeliverPending(
@@ -130,11 +137,12 @@ function redeliverPending(
   now: number,
 ): Reply[] {
   const entries: Reply[] = [];
-  const itemsOf = stream.getInOrder();
+  const locate = stream.locateInOrder();
   const first = pending.seek(idAfter(after)!);
   for (let at = first; at < pending.end && entries.length < count; at = pending.next(at)) {
     const id = pending.idAt(at);
-    const items = itemsOf(id);
+    const location = locate(id);
+    const items = location?.node.itemsAt(location.at);
     entries.push([formatId(id), items ?? NULL_ARRAY]);
     if (items === undefined) continue;
     const place = group.pending.find(id);

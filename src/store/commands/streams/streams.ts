@@ -1,6 +1,6 @@
 // Stream commands without consumer groups. A stream keeps existing when it has no entries left.
 
-import type { StreamEntry, Trimming } from '../../keyspace/stream.js';
+import type { Trimming } from '../../keyspace/stream.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import {
   formatId,
@@ -14,7 +14,6 @@ import {
   type Uint64,
 } from '../../keyspace/stream-id.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../resp/reply.js';
-import { newRows, type Row } from '../../resp/rows-reply.js';
 import { argument, counter, integer } from '../arguments.js';
 import { NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
@@ -29,6 +28,7 @@ import {
   streamIds,
 } from './arguments.js';
 import { trimmedIds, xaddEffects, xtrimEffects } from './effects.js';
+import { rowsInRange } from './entry-rows.js';
 import { type ReferencePolicy, trimByPolicy } from './references.js';
 import { trimmingOf, trimOptions } from './trimming.js';
 
@@ -56,10 +56,6 @@ const ENTRIES_ADDED_BELOW_LENGTH = new ErrorReply(
 
 /** Maximum total size of an entry's fields and values. */
 const ENTRY_BYTES_MAX = 2 ** 30;
-
-export function entryRow({ id, items }: StreamEntry): Row {
-  return [formatId(id), items];
-}
 
 /** XADD's id argument. Null parts are generated, as requested by `*` or `ms-*`. */
 interface RequestedId {
@@ -137,9 +133,7 @@ function rangeCommand(isReverse: boolean): Run {
     const stream = readStream(context, args[1]!);
     if (stream === undefined) return [];
     if (count <= 0) return NULL_ARRAY;
-    const rows = newRows(context.inScript);
-    stream.visit({ start, end, limit: count, isReverse }, (entry) => rows.push(entryRow(entry)));
-    return rows;
+    return rowsInRange(stream, { start, end, limit: count, isReverse }, context.inScript);
   };
 }
 

@@ -45,6 +45,13 @@ export const GETEX_OPTIONS: ReadonlySet<string> = new Set([
   'persist',
 ]);
 
+/** The unit of EX or PX, the most common options; null for any other word. */
+export function relativeExpiryUnit(text: string): TimeUnit | null {
+  const word = text.toLowerCase();
+  if (word === 'ex') return 1000;
+  return word === 'px' ? 1 : null;
+}
+
 /** Parses args[from] and what follows. Throws SYNTAX if an option is unknown or excluded. */
 export function parseOptions(
   words: ReadonlySet<string>,

@@ -3,9 +3,10 @@
 
 import { IFEQ_LEVEL, MSETEX_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/feature-levels.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { newSpan } from '../../keyspace/cell.js';
 import { RawString } from '../../keyspace/raw-string.js';
-import { isString } from '../../keyspace/value.js';
-import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
+import { isString, type Value } from '../../keyspace/value.js';
+import { EncodedList, ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int64, integer } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
 import { futureDeadline } from '../deadlines.js';
@@ -20,8 +21,8 @@ import {
   editRaw,
   editString,
   lengthOf,
+  readStoredString,
   readString,
-  readStringValue,
   textOf,
 } from '../typed-lookup.js';
 import { counterCommands } from './counters.js';
@@ -31,6 +32,7 @@ import {
   MSETEX_OPTIONS,
   optionDeadline,
   parseOptions,
+  relativeExpiryUnit,
   setOptions,
 } from './set-options.js';
 import { throttleCommand } from './throttle.js';
@@ -41,6 +43,8 @@ const BAD_NUMKEYS = new ErrorReply('ERR invalid numkeys value or out of range');
 const NOT_A_STRING = new ErrorReply('ERR Key should be of string type if conditions are specified');
 const BAD_CONDITION = new ErrorReply('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
 
+const textSpan = newSpan();
+
 function get(context: CommandContext, args: Args): Reply {
   return readString(context, args[1]!) ?? null;
 }
@@ -49,6 +53,11 @@ function set(context: CommandContext, args: Args): Reply {
   const key = args[1]!;
   if (args.length === 3) {
     context.db.set(key, args[2]!);
+    return OK;
+  }
+  const unit = args.length === 5 ? relativeExpiryUnit(args[3]!) : null;
+  if (unit !== null) {
+    setWithExpiry(context, key, args[2]!, futureDeadline('set', args[4]!, unit, context.now));
     return OK;
   }
   const options = parseOptions(setOptions(context.level), args, 3);
@@ -158,13 +167,32 @@ function getex(context: CommandContext, args: Args): Reply {
 }
 
 function mget(context: CommandContext, args: Args): Reply {
+  if (context.inScript || args.length > UNSHARED_READS_MAX) return mgetStrings(context, args);
+  const { db, now } = context;
+  const reply = new EncodedList();
+  for (let i = 1; i < args.length; i++) {
+    const slot = db.slotForRead(args[i]!, now);
+    if (slot >= 0 && db.table.readText(slot, textSpan)) {
+      reply.addCell(textSpan);
+      continue;
+    }
+    const text = slot < 0 ? null : textOrNull(context, db.table.valueAt(slot));
+    if (text === null) reply.addNull();
+    else reply.addCell(text);
+  }
+  return reply;
+}
+
+function textOrNull(context: CommandContext, value: Value | undefined): string | null {
+  return value !== undefined && isString(value) ? textOf(chargeForRead(context, value)) : null;
+}
+
+function mgetStrings(context: CommandContext, args: Args): Reply {
   const values: (string | null)[] = [];
   // Each lookup makes a new string, so a million repeats of one key could fill the heap.
   const known = args.length > UNSHARED_READS_MAX ? new Map<string, string | null>() : null;
   for (let i = 1; i < args.length; i++) {
-    const value = context.db.lookup(args[i]!, context.now);
-    const isFound = value !== undefined && isString(value);
-    const text = isFound ? textOf(chargeForRead(context, value)) : null;
+    const text = textOrNull(context, context.db.lookup(args[i]!, context.now));
     if (known?.has(args[i]!) === false) known.set(args[i]!, text);
     values.push(known?.get(args[i]!) ?? text);
   }
@@ -230,8 +258,11 @@ function append(context: CommandContext, args: Args): Reply {
   return raw.length;
 }
 
-function strlen(context: CommandContext, args: Args): Reply {
-  const value = context.db.lookup(args[1]!, context.now) ?? '';
+function strlen({ db, now }: CommandContext, args: Args): Reply {
+  const slot = db.slotForRead(args[1]!, now);
+  if (slot < 0) return 0;
+  if (db.table.readText(slot, textSpan)) return textSpan.end - textSpan.start;
+  const value = db.table.valueAt(slot)!;
   if (!isString(value)) throw WRONG_TYPE;
   return lengthOf(value);
 }
@@ -239,13 +270,14 @@ function strlen(context: CommandContext, args: Args): Reply {
 function getrange(context: CommandContext, args: Args): Reply {
   let start = integer(args[2]!);
   let end = integer(args[3]!);
-  const value = readStringValue(context, args[1]!);
+  const value = readStoredString(context, args[1]!);
   if (value === undefined || (start < 0 && end < 0 && start > end)) return '';
   const length = lengthOf(value);
   if (start < 0) start = Math.max(0, length + start);
   if (end < 0) end = Math.max(0, length + end);
   end = Math.min(end, length - 1);
   if (start > end) return '';
+  if (Buffer.isBuffer(value)) return value.latin1Slice(start, end + 1);
   if (value instanceof RawString) return value.slice(start, end + 1);
   return textOf(value).slice(start, end + 1);
 }

@@ -13,6 +13,7 @@ import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { work } from '../../../../src/store/keyspace/work.js';
 import { ErrorReply, type Reply, SetReply } from '../../../../src/store/resp/reply.js';
+import { plain } from '../../../harness/plain-reply.js';
 import { spanOf } from '../../../harness/span.js';
 
 const commands = new Map(
@@ -117,7 +118,7 @@ describe.each(FAMILIES)('a $name', ({ fill, add, remove, scan, width }) => {
     let cursor = '0';
     let calls = 0;
     do {
-      const [next, items] = run(scan, 'k', cursor, 'count', '7') as [string, string[]];
+      const [next, items] = plain(run(scan, 'k', cursor, 'count', '7')) as [string, string[]];
       for (let i = 0; i < items.length; i += width) seen.add(items[i]!);
       cursor = next;
       calls++;

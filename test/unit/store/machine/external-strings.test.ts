@@ -185,10 +185,10 @@ describe('limits', () => {
     member.machine.limitReads(member.memoryLimits!);
     const mget = ['MGET', ...Array<string>(1000).fill(`${KEY}0`)];
     const read = () => member.read(...mget);
-    const secondIsRefused = [expect.any(Array), { text: expect.stringMatching(/^OOM /) }];
+    const secondIsRefused = [{ count: 1000 }, { text: expect.stringMatching(/^OOM /) }];
     expect(member.transaction([mget, mget])).toMatchObject(secondIsRefused);
     expect(member.machine.readTogether(() => [read(), read()])).toMatchObject(secondIsRefused);
-    expect([read(), read(), member.write(...mget)].every(Array.isArray)).toBe(true);
+    expect([read(), read(), member.write(...mget)]).toMatchObject(Array(3).fill({ count: 1000 }));
   });
 });
 

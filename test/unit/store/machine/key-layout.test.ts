@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { textHash } from '../../../../src/store/keyspace/text-hash.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
+import { plain } from '../../../harness/plain-reply.js';
 
 const COLLIDING = ['costarring', 'liquid'];
 const KEYS = [...COLLIDING, ...Array.from({ length: 300 }, (_, i) => `key:${i}`)];
@@ -60,7 +61,7 @@ describe('the upgrade to feature level 5', () => {
 
   it('does not make a scan in progress miss keys', () => {
     const member = memberWith(KEYS);
-    const [cursor, first] = member.read('scan', '0', 'count', '100') as Page;
+    const [cursor, first] = plain(member.read('scan', '0', 'count', '100')) as Page;
     member.raise(5);
     expect(new Set([first, ...pagesFrom(member, cursor)].flat())).toEqual(new Set(KEYS));
   });

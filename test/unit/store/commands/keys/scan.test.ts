@@ -6,6 +6,7 @@ import { Rng } from '../../../../../src/base/rng.js';
 import { parseCursor } from '../../../../../src/store/commands/keys/scan.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { Subject } from '../../../../compat/subject.js';
+import { plain } from '../../../../harness/plain-reply.js';
 
 /** Inserts the keys in the given order, which determines their table slots. */
 function subjectWith(keys: readonly string[]): Subject {
@@ -56,20 +57,20 @@ describe('SCAN', () => {
     for (let i = 0; i < 900; i++) subject.execute(['del', `k${i}`]);
     const [cursor, keys] = subject.execute(['scan', '0', 'count', '5']) as [string, string[]];
     expect(cursor).toBe('1000000050');
-    expect(keys).toEqual([]);
+    expect(plain(keys)).toEqual([]);
     const [next, found] = subject.execute(['scan', '1000000900', 'count', '5']) as [
       string,
       string[],
     ];
     expect(next).toBe('1000000905');
-    expect(found).toHaveLength(5);
+    expect(plain(found)).toHaveLength(5);
   });
 
   it('finishes when the cursor is beyond the last table slot', () => {
     const subject = new Subject();
     subject.execute(['set', 'a', '']);
     for (const cursor of ['1000000007', '-1', '18446744073709551615']) {
-      expect(subject.execute(['scan', cursor])).toEqual(['0', []]);
+      expect(plain(subject.execute(['scan', cursor]))).toEqual(['0', []]);
     }
   });
 });

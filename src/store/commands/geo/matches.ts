@@ -1,0 +1,106 @@
+// Finds the members of a sorted set in an area. An exact distance takes several times as long as
+// an estimate, so estimates first rule out the members that cannot be in the result.
+
+import { NAME } from '../../keyspace/row-block.js';
+import type { SortedSetValue } from '../../keyspace/sorted-set.js';
+import { countLookups } from '../../keyspace/work.js';
+import { admitElements } from '../element-replies.js';
+import type { CommandContext } from '../spec.js';
+import {
+  type Area,
+  decodeScore,
+  distance,
+  ESTIMATE_ERROR_METRES,
+  estimateWithin,
+  type GeoPoint,
+  rangesFor,
+} from './geohash.js';
+
+export interface GeoMatch {
+  readonly member: string;
+  readonly score: number;
+  readonly point: GeoPoint;
+  /** In metres. It is an estimate until `findMatches` returns. */
+  distance: number;
+}
+
+export interface MatchSelection {
+  /** Stops the search after `count` matches. */
+  readonly any: boolean;
+  readonly order: '' | 'asc' | 'desc';
+  /** 0 means unlimited. */
+  readonly count: number;
+}
+
+export function findMatches(
+  context: CommandContext,
+  set: SortedSetValue,
+  area: Area,
+  { any, order, count }: MatchSelection,
+): GeoMatch[] {
+  const sign = order === 'desc' ? -1 : 1;
+  const limit = count > 0 ? count : Number.POSITIVE_INFINITY;
+  let found = membersIn(context, set, area, any ? limit : Number.POSITIVE_INFINITY);
+  if (found.length > limit) found = contenders(found, limit, sign);
+  for (const match of found) match.distance = distance(area.centre, match.point);
+  if (order !== '') found.sort((a, b) => sign * (a.distance - b.distance));
+  return found.slice(0, limit);
+}
+
+/** The matches that may be among the first `count` when they are sorted by exact distance. */
+function contenders(found: GeoMatch[], count: number, sign: 1 | -1): GeoMatch[] {
+  const keys = new Float64Array(found.length);
+  for (let i = 0; i < found.length; i++) keys[i] = sign * found[i]!.distance;
+  keys.sort();
+  // The distance to an antipode can be NaN, and the sorted order then depends on every match.
+  if (Number.isNaN(keys.at(-1))) return found;
+  const bound = keys[count - 1]! + 2 * ESTIMATE_ERROR_METRES;
+  return found.filter((match) => sign * match.distance <= bound);
+}
+
+function membersIn(
+  context: CommandContext,
+  set: SortedSetValue,
+  area: Area,
+  limit: number,
+): GeoMatch[] {
+  const found: GeoMatch[] = [];
+  for (const [from, to] of rangesFor(area)) {
+    const start = set.firstAtLeast(from);
+    const end = set.firstAtLeast(to);
+    admitElements(context, set, end - start);
+    countLookups(Math.max(0, end - start));
+    let isCutShort = false;
+    visitScores(set, start, end, (score, index, memberAt) => {
+      isCutShort = found.length >= limit;
+      if (isCutShort) return;
+      const point = decodeScore(score);
+      const estimate = estimateWithin(area, point);
+      if (estimate !== null)
+        found.push({ member: memberAt(index), score, point, distance: estimate });
+    });
+    if (isCutShort) break;
+  }
+  return found;
+}
+
+/** Visits the ranks [start, end). A table's member becomes a string only on demand. */
+function visitScores(
+  set: SortedSetValue,
+  start: number,
+  end: number,
+  visit: (score: number, index: number, memberAt: (index: number) => string) => void,
+): void {
+  if (set.rows !== null) {
+    set.rows.visit(start, end, (block, from, to) => {
+      const memberAt = (row: number): string => block.text(row, NAME);
+      for (let row = from; row < to; row++) visit(block.number(row), row, memberAt);
+    });
+    return;
+  }
+  const members: string[] = [];
+  const scores: number[] = [];
+  set.collect(start, end, members, scores);
+  const memberAt = (index: number): string => members[index]!;
+  for (let i = 0; i < scores.length; i++) visit(scores[i]!, i, memberAt);
+}
