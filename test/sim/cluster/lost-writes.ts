@@ -37,19 +37,19 @@ export class LostWritesRun extends BaseRun {
       await this.#start(...this.#hosts);
       await this.#increment(this.#hosts[0]!, 'before', 3);
       await this.runFor(2000, () => false);
-      const intact = this.pick(...this.#hosts);
-      const [damaged, behind] = this.#hosts.filter((host) => host !== intact) as [SimHost, SimHost];
-      // If `behind` leads, this image lacks the next term, which can then have a second leader.
-      const earlyImage = imageOf(damaged);
-      await this.#stop(behind);
+      const behind = this.pick(this.#hosts.find(leads)!, ...this.#hosts);
+      const others = this.#hosts.filter((host) => host !== behind);
+      const intact = this.pick(...others);
+      const damaged = others.find((host) => host !== intact)!;
       if (this.pick(false, true)) await this.#truncateLog({ intact, damaged, behind });
-      else await this.#rollBackDisk({ intact, damaged, behind }, earlyImage);
+      else await this.#rollBackDisk({ intact, damaged, behind });
     });
     if (failure !== '') this.fail(failure);
   }
 
   async #truncateLog({ intact, damaged, behind }: Roles): Promise<void> {
     this.expectedErrors.add('Data is damaged: set aside, rejoining as a learner');
+    await this.#stop(behind);
     const before = logOf(damaged);
     await this.#increment(damaged, 'orders', 10);
     await this.#stop(damaged);
@@ -70,7 +70,10 @@ export class LostWritesRun extends BaseRun {
     await this.#expectEverywhere('orders', '10');
   }
 
-  async #rollBackDisk({ intact, damaged, behind }: Roles, earlyImage: DiskImage): Promise<void> {
+  async #rollBackDisk({ intact, damaged, behind }: Roles): Promise<void> {
+    // If `behind` leads, this image lacks the next term, which can then have a second leader.
+    const earlyImage = imageOf(damaged);
+    behind.crash(true);
     await this.#increment(intact, 'before', 1);
     const image = this.pick(earlyImage, imageOf(damaged));
     const isClean = this.pick(false, true);
