@@ -66,8 +66,9 @@ export class LoneMachine {
   }
 
   /** Starts a snapshot. The returned function completes it. */
-  beginSnapshot(): () => { file: Buffer; digest: string } {
-    const aux = auxOf(this.snapshotMeta, this.machine.dumpState());
+  beginSnapshot(omittedField = ''): () => { file: Buffer; digest: string } {
+    const aux = new Map(auxOf(this.snapshotMeta, this.machine.dumpState()));
+    aux.delete(omittedField);
     const writer = new SnapshotWriter(this.machine.keyspace, aux);
     writer.step(80);
     return () => {

@@ -57,7 +57,8 @@ class VersionPair {
     const aux = this.#code.auxOf(snapshotMeta, machine.dumpState());
     const writer = new this.#code.SnapshotWriter(machine.keyspace, aux);
     while (!writer.step(1000));
-    const finish = this.current.beginSnapshot();
+    // Version 0.5.0 does not record the history of terms.
+    const finish = this.current.beginSnapshot('helios-terms');
     change();
     const { file, digest } = finish();
     expect(digest).toBe(this.#code.withState(writer, aux));
