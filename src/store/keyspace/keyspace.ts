@@ -122,6 +122,13 @@ export class Keyspace implements DatabaseOwner {
     return this.databases.reduce((sum, database) => sum + database.size, 0);
   }
 
+  /** The slots of deleted keys. They take memory until new keys of their database reuse them. */
+  get freeSlotCount(): number {
+    let count = 0;
+    for (const { table } of this.databases) count += table.slotCount - table.size;
+    return count;
+  }
+
   /** Whether a database has reached its limit of 28 GB for keys and inline values. */
   get isFull(): boolean {
     return this.databases.some(({ table }) => table.isFull);

@@ -2,17 +2,27 @@
 
 import type { Server } from '../server.js';
 
+/** What a deleted key leaves in the columns of its table and in the expiry queue. */
+const FREE_SLOT_BYTES = 24;
+/** Free slots up to this share of the hard limit fit into the memory beside the data. */
+const UNCOUNTED_SLOTS_SHARE = 1 / 8;
+/** New keys reuse free slots, so some room must remain for them. */
+const ROOM_SHARE_MIN = 1 / 16;
+
 /** The memory that this process may use, in bytes. */
 export function processMemoryLimit({ settings, instruments }: Server): number {
   return settings.values.memoryLimit || instruments.process.totalMemory;
 }
 
-/** The lower of maxmemory and the hard limit, in the bytes of Keyspace.bytes. */
+/** The lower of maxmemory and the hard limit less free key slots, in Keyspace.bytes. */
 export function effectiveMaxmemory({
   settings,
   group,
 }: Pick<Server, 'settings' | 'group'>): number {
   const { maxmemory } = settings.values;
   const { hardLimit } = group.capacities;
-  return maxmemory === 0 ? hardLimit : Math.min(maxmemory, hardLimit);
+  const slotBytes = FREE_SLOT_BYTES * group.machine.keyspace.freeSlotCount;
+  const counted = Math.max(0, slotBytes - UNCOUNTED_SLOTS_SHARE * hardLimit);
+  const room = Math.floor(Math.max(hardLimit - counted, ROOM_SHARE_MIN * hardLimit));
+  return maxmemory === 0 ? room : Math.min(maxmemory, room);
 }
