@@ -7,6 +7,11 @@ export interface Shareable<C> {
   clone(): C;
 }
 
+/** Adds up the memory that old versions of changed data take. */
+export interface CopyMeter {
+  count(bytes: number): void;
+}
+
 /** Returns the same chunks for another holder. */
 export function share<C extends Shareable<C>>(chunks: readonly C[]): C[] {
   for (const chunk of chunks) chunk.sharers++;

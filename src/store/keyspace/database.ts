@@ -21,6 +21,8 @@ import { countReads } from './work.js';
 
 /** Called before each change to a slot, so that the snapshot writer can save the old value. */
 export interface ChangeObserver {
+  /** The memory that the old values take. */
+  readonly savedBytes: number;
   beforeChange(table: KeyTable, slot: number): void;
   /** A new key was inserted. It is not part of the snapshot. */
   afterInsert(table: KeyTable, slot: number): void;

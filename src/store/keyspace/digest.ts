@@ -323,7 +323,7 @@ function* forEachYielding<T>(items: Iterable<T>, absorbItem: (item: T) => void):
 }
 
 function* forEachRow(rows: RowStore, absorbRow: (block: RowBlock, row: number) => void): Steps {
-  for (const block of rows.blocks) {
+  for (const block of rows.readBlocks()) {
     for (let row = 0; row < block.rows; row++) {
       absorbRow(block, row);
       lengthSinceYield += ELEMENT_OVERHEAD;

@@ -71,8 +71,16 @@ export function storeSurplus(bytes: Buffer, start: number, surplus: number): voi
   putUint16(bytes, start + SURPLUS_AT, surplus);
 }
 
+export interface EditObserver {
+  /** From `row` on, `removed` rows are about to be replaced by `added` others. */
+  beforeEdit(row: number, removed: number, added: number): void;
+  /** The block is about to move into a record, where its edits cannot be observed. */
+  detach(): void;
+}
+
 export class RowBlock {
   sharers = 0;
+  observer: EditObserver | null = null;
   /** Identifies the block and its clones in the index of a sorted set. */
   id = 0;
   /** Cells per row. */
@@ -152,6 +160,11 @@ export class RowBlock {
     return latin1(this.#bytes, this.#start + start, this.#start + end);
   }
 
+  /** The total length of a row's cells. */
+  rowLength(row: number): number {
+    return this.#cellLength(row, NAME) + (this.width === 2 ? this.#cellLength(row, VALUE) : 0);
+  }
+
   number(row: number): number {
     if (!this.hasNumbers) return 0;
     const bytes = this.#bytes;
@@ -221,6 +234,7 @@ export class RowBlock {
 
   /** Inserts a row before `row`. The cells must not be spans of this block. */
   insert(row: number, name: RowCell, value: RowCell = '', number = 0): void {
+    this.observer?.beforeEdit(row, 0, 1);
     const dataBytes = this.#dataBytes;
     const nameBytes = storedLength(name, dataBytes);
     const valueBytes = storedLength(value, dataBytes + nameBytes);
@@ -237,7 +251,7 @@ export class RowBlock {
       this.#writeCell(2 * row + VALUE, value, start + nameBytes, valueBytes);
     }
     this.#writeCell(this.width * row, name, start, nameBytes);
-    this.setNumber(row, number);
+    this.#writeNumber(row, number);
     this.#writeHeader();
   }
 
@@ -266,12 +280,18 @@ export class RowBlock {
 
   /** The cell must not be a span of this block. */
   replace(row: number, column: RowColumn, cell: RowCell): void {
+    this.observer?.beforeEdit(row, 1, 1);
     this.#replaceCell(row, column, cell);
     if (this.#outside !== null) this.#reviewOutside(this.#outside);
     this.#writeHeader();
   }
 
   setNumber(row: number, number: number): void {
+    this.observer?.beforeEdit(row, 1, 1);
+    this.#writeNumber(row, number);
+  }
+
+  #writeNumber(row: number, number: number): void {
     if (!this.hasNumbers) {
       if (Object.is(number, 0)) return;
       this.#addNumbers();
@@ -285,6 +305,7 @@ export class RowBlock {
 
   /** Removes the rows [from, to). */
   remove(from: number, to: number): void {
+    this.observer?.beforeEdit(from, to - from, 0);
     this.#countRows(from, to, -1);
     const end = this.#rowStart(to);
     if (from === 0) putUint16(this.#bytes, this.#top, end);
@@ -301,6 +322,7 @@ export class RowBlock {
   /** Moves the block into a record. */
   store(target: Buffer, at: number, room: number): void {
     if (target === this.#bytes && at === this.#start && room === this.#capacity) return;
+    this.observer?.detach();
     this.#moveTo(target, at, room, 0);
     this.#storage = 'borrowed';
   }
@@ -386,6 +408,7 @@ export class RowBlock {
   /** The fast path of `append`, which copies cells and entries as they are. */
   #appendBytes(source: RowBlock, from: number, to: number): void {
     const first = this.rows;
+    this.observer?.beforeEdit(first, 0, to - from);
     const offset = this.#rowStart(first);
     const oldOffset = source.#rowStart(from);
     const dataBytes = source.#rowStart(to) - oldOffset;

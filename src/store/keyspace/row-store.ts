@@ -2,7 +2,8 @@
 // copy-on-write. Subclasses decide which row goes into which block. No result depends on that.
 // Invariants: a block is empty, or lacks a buffer of its own, only if it is the only block.
 
-import { copyOnWrite, share, unshare } from './copy-on-write.js';
+import { BlockHistory } from './block-history.js';
+import { type CopyMeter, copyOnWrite, share, unshare } from './copy-on-write.js';
 import { NAME, RowBlock } from './row-block.js';
 
 /** Receives the rows [from, to) of a block. It must not change the collection. */
@@ -21,6 +22,8 @@ export abstract class RowStore {
   padding = 0;
   /** In row order. Only subclasses may change the blocks, between `beginEdit` and `endEdit`. */
   blocks: RowBlock[];
+  /** They replace the blocks in a snapshot's view. */
+  #histories: BlockHistory[] | null = null;
 
   constructor(block: RowBlock) {
     this.blocks = [block];
@@ -50,11 +53,29 @@ export abstract class RowStore {
   /** Ends the use of a copy, which saves the original from cloning its blocks. */
   release(): void {
     unshare(this.blocks);
+    for (const history of this.#histories ?? []) history.release();
+    this.#histories = null;
+  }
+
+  /** For a frozen view: the original logs its edits from now on, instead of cloning its blocks. */
+  useUndoLogs(meter: CopyMeter): void {
+    this.#histories = this.blocks.map((block) => new BlockHistory(block, meter));
+    this.blocks = [];
+  }
+
+  /** The blocks in order, also of a view with undo logs. Each is valid until the next is read. */
+  readBlocks(): Iterable<RowBlock> {
+    return this.#histories === null ? this.blocks : openEach(this.#histories);
+  }
+
+  /** Random access to a view with undo logs. The view holds the block until `release`. */
+  protected openBlock(number: number): RowBlock {
+    return this.#histories![number]!.hold();
   }
 
   /** The rows must not change during the iteration. */
   *names(): IterableIterator<string> {
-    for (const block of this.blocks) {
+    for (const block of this.readBlocks()) {
       for (let row = 0; row < block.rows; row++) yield block.text(row, NAME);
     }
   }
@@ -162,5 +183,16 @@ export abstract class RowStore {
     this.size -= block.rows;
     this.textBytes -= block.textBytes;
     this.padding -= block.padding;
+  }
+}
+
+function* openEach(histories: readonly BlockHistory[]): IterableIterator<RowBlock> {
+  for (const history of histories) {
+    const block = history.open();
+    try {
+      yield block;
+    } finally {
+      unshare([block]);
+    }
   }
 }

@@ -102,7 +102,8 @@ export class RowTable extends RowStore implements KeyHolder {
   }
 
   protected blockAt(position: number): RowBlock {
-    return this.blocks[position >>> this.#rowBits]!;
+    const number = position >>> this.#rowBits;
+    return this.blocks[number] ?? this.openBlock(number);
   }
 
   protected rowAt(position: number): number {

@@ -3,7 +3,7 @@
 // are part of the state: they are saved, loaded and copied as they are.
 
 import { ConsumerGroup, type SizeEstimate } from './consumer-group.js';
-import { copyOnWrite, share } from './copy-on-write.js';
+import { type CopyMeter, copyOnWrite, share } from './copy-on-write.js';
 import { MutableValue } from './memory.js';
 import { NameMap } from './name-map.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
@@ -65,6 +65,8 @@ export class StreamValue extends MutableValue {
   added = 0;
   /** For the stream of a change feed, the fixed size that its entries count as; otherwise 0. */
   reservedBytes = 0;
+  /** Set while a snapshot shares the nodes. */
+  copyMeter: CopyMeter | null = null;
   readonly #limits: Readonly<PackingLimits>;
   readonly #memory: SizeEstimate = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
@@ -322,6 +324,8 @@ export class StreamValue extends MutableValue {
   }
 
   #writableNode(number: number): StreamNode {
+    const { sharers, pack } = this.#nodes[number]!;
+    if (sharers > 0) this.copyMeter?.count(pack.length);
     return copyOnWrite(this.#nodes, number);
   }
 

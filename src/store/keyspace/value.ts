@@ -59,11 +59,6 @@ export function frozenView(value: LargeValue): LargeValue {
   return value.freeze() as LargeValue;
 }
 
-/** Ends the use of a frozen view. This is optional, and saves the value from cloning its chunks. */
-export function releaseView(view: LargeValue): void {
-  if (view.type !== 'stream') view.rows!.release();
-}
-
 /** What the value counts for beyond `valueBytes` below COMPACT_SIZES_LEVEL. */
 export function legacySurplusOf(value: Value): number {
   return isString(value) ? 0 : value.legacySurplus;

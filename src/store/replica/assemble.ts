@@ -387,6 +387,7 @@ function makeSnapshots(
   const base = new SnapshotBase(opened.snapshot);
   const shared = { ...context, integrity, base };
   const due = new SnapshotSchedule(policy, clock, machine, store, capacities, opened.snapshotMark);
+  applier.capacity = capacities.own;
   const own = new OwnSnapshots({
     ...shared,
     directory,

@@ -11,6 +11,10 @@ import type { EntryApplier } from './entry-applier.js';
 /** Bytes of entries taken from the core at a time. */
 const FETCH_BYTES = 4 * 2 ** 20;
 const SLICE_MS = 8;
+/** The data and a snapshot's old values may together take this multiple of the node's capacity. */
+const CAPACITY_SHARE_MAX = 5 / 4;
+/** The old values may always take this much. */
+const SAVED_BYTES_MIN = 64 * 2 ** 20;
 const NO_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} };
 
 export class Applier {
@@ -23,6 +27,8 @@ export class Applier {
   #replayEnd = 0;
   /** Called after a checkpoint is applied and before the next entry is. */
   onCheckpoint: (index: number) => void = () => {};
+  /** The amount of data that fits into this node's memory. */
+  capacity = Number.POSITIVE_INFINITY;
 
   constructor(
     core: RaftCore<LoggedRecord>,
@@ -60,6 +66,7 @@ export class Applier {
     assert(!this.#core.quarantined, 'nothing is applied to quarantined data');
     const deadline = this.#clock.monotonic() + SLICE_MS;
     while (machine.appliedIndex < this.#core.commitIndex && !this.isBlocked) {
+      if (this.#waitsForSnapshot) return false;
       const entries = this.#core.entriesFrom(machine.appliedIndex + 1, FETCH_BYTES);
       // Committed, but not durable here yet: the completed write starts the next turn.
       if (entries.length === 0) return true;
@@ -68,11 +75,21 @@ export class Applier {
         this.#entries.apply(entry.body, entry.index > this.#replayEnd ? this.#sink : NO_RESULTS);
         assert(machine.appliedIndex === entry.index, 'an entry and its record have the same index');
         if (entry.kind === 'checkpoint') this.onCheckpoint(entry.index);
-        if (this.#clock.monotonic() > deadline || this.isBlocked) break;
+        if (this.#clock.monotonic() > deadline || this.isBlocked || this.#waitsForSnapshot) break;
       }
       this.#core.applied(machine.appliedIndex);
       if (this.#clock.monotonic() > deadline) break;
     }
     return machine.appliedIndex >= this.#core.commitIndex;
+  }
+
+  /**
+   * Backpressure slows only this node's own clients. If the writes of other nodes outrun its
+   * snapshot, they wait in the log until the snapshot has freed memory.
+   */
+  get #waitsForSnapshot(): boolean {
+    const { keyspace } = this.#machine;
+    const saved = keyspace.observer?.savedBytes ?? 0;
+    return saved > SAVED_BYTES_MIN && keyspace.bytes + saved > CAPACITY_SHARE_MAX * this.capacity;
   }
 }

@@ -36,7 +36,7 @@ export function* writeRows(
   write: (block: RowBlock, row: number) => void,
 ): Steps {
   let end = out.bytes + YIELD_AFTER_BYTES;
-  for (const block of rows.blocks) {
+  for (const block of rows.readBlocks()) {
     for (let row = 0; row < block.rows; row++) {
       write(block, row);
       if (out.bytes < end) continue;

@@ -18,7 +18,8 @@ import { ExternalString } from '../../keyspace/external-string.js';
 import type { KeyTable, Renumbering, StoredKey } from '../../keyspace/key-table.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { KIND } from '../../keyspace/record-pages.js';
-import { frozenView, isLarge, type LargeValue, releaseView } from '../../keyspace/value.js';
+import { SnapshotView } from '../../keyspace/snapshot-view.js';
+import { isLarge } from '../../keyspace/value.js';
 import { Crc32 } from './crc32.js';
 import { Crc64 } from './crc64.js';
 import {
@@ -40,7 +41,7 @@ import { writeKey, writeLarge, writeLibrary, writeText, writeValue } from './val
 /** A large or external value as it was when the snapshot started, with its key. */
 interface FrozenKey {
   readonly key: ByteSpan;
-  readonly value: LargeValue | ExternalString;
+  readonly value: SnapshotView | ExternalString;
   readonly expireAt: number;
 }
 
@@ -96,6 +97,13 @@ export class SnapshotWriter implements ChangeObserver {
   #readyChunks: Buffer[] = [];
   #scanIndex = 0;
   #savedBytes = 0;
+  readonly #copyMeter = {
+    count: (bytes: number): void => {
+      this.#savedBytes += bytes;
+    },
+  };
+  /** The large value that is being written. */
+  #currentView: SnapshotView | null = null;
   #done = false;
 
   /**
@@ -218,13 +226,15 @@ export class SnapshotWriter implements ChangeObserver {
     if (this.#done) return;
     this.#done = true;
     this.#keyspace.observer = null;
+    this.#currentView?.release();
     for (const walk of this.#scansByTable.values()) this.#endScan(walk);
   }
 
   #endScan({ table, saved }: TableScan): void {
     for (const contents of saved.values()) {
-      const value = externalIn(contents);
-      if (value !== null) this.#keyspace.externalValues.release(value);
+      if (Buffer.isBuffer(contents)) continue;
+      if (contents.value instanceof SnapshotView) contents.value.release();
+      else this.#keyspace.externalValues.release(contents.value);
     }
     saved.clear();
     table.release();
@@ -314,6 +324,7 @@ export class SnapshotWriter implements ChangeObserver {
       if (saved !== undefined) this.#keyspace.externalValues.release(large.value);
       this.#writeExternal(walk.db, large, large.value.view());
     } else {
+      this.#currentView = large.value;
       this.#pendingWrite = this.#writeFrozen(walk.db, large, large.value);
     }
     return 1;
@@ -337,15 +348,18 @@ export class SnapshotWriter implements ChangeObserver {
     const { bytes, start, end } = stored.key;
     const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
     this.layoutDigest.addSlot(db, slot, key);
-    const frozen = value instanceof ExternalString ? value : frozenView(value);
+    const frozen =
+      value instanceof ExternalString ? value : new SnapshotView(value, this.#copyMeter);
     return { key, value: frozen, expireAt: table.expireAt(current) };
   }
 
-  *#writeFrozen(db: number, { key, expireAt }: FrozenKey, value: LargeValue): Steps {
+  *#writeFrozen(db: number, { key, expireAt }: FrozenKey, view: SnapshotView): Steps {
+    const { value } = view;
     writeKey(this.#out, key, value, expireAt);
     yield* writeLarge(this.#out, value);
     yield* this.#digest.addLarge(db, key, value, expireAt);
-    releaseView(value);
+    view.release();
+    this.#currentView = null;
   }
 
   #resume(steps: Steps): number {

@@ -194,7 +194,7 @@ function* nodeSizes(list: RowStore): Steps<number[]> {
   const sizes: number[] = [];
   let count = 0;
   let bytes = 0;
-  for (const block of list.blocks) {
+  for (const block of list.readBlocks()) {
     for (let row = 0; row < block.rows; row++) {
       const size = cellLength(block.cell(row, NAME, entrySpan)) + 11;
       if (count > 0 && (bytes + size > NODE_BYTES || size > NODE_BYTES)) {
