@@ -175,5 +175,5 @@ export const COMPACT_SIZES_LEVEL = 6;
 export const DISK_HEALTH_LEVEL = 6;
 /** A leader sends its term history, but only to peers that support this level. */
 export const TERM_HISTORY_LEVEL = 6;
-/** A transaction drops the replies that do not fit into memory. */
+/** Every member survives a transaction whose replies do not fit into memory. */
 export const BOUNDED_REPLIES_LEVEL = 6;

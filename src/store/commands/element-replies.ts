@@ -55,18 +55,21 @@ export function admitElements(
   value: PackableValue | undefined,
   count = Number.POSITIVE_INFINITY,
 ): void {
-  if (value === undefined || count <= 1 || context.level < COMPACT_SIZES_LEVEL) return;
+  if (value === undefined || count <= 1 || !limitsElements(context)) return;
   const size = value.rows?.size ?? 0;
   if (size === 0) return;
   const bytes = (value.bytes + value.legacySurplus) * Math.min(1, count / size);
   context.memory.countElementRead(Math.floor(bytes), context.inScript);
 }
 
-/** Like `admitElements`, for one of many strings that a command collects. Returns the string. */
-export function admitText(context: CommandContext, text: string): string {
-  if (context.level >= COMPACT_SIZES_LEVEL)
-    context.memory.countElementRead(text.length, context.inScript);
-  return text;
+/** Like `admitElements`, for other memory that a command collects. */
+export function admitBytes(context: CommandContext, bytes: number): void {
+  if (limitsElements(context)) context.memory.countElementRead(bytes, context.inScript);
+}
+
+/** False where `apply` must behave as in version 0.5.0, which refuses no read for its size. */
+export function limitsElements({ level, memory }: CommandContext): boolean {
+  return level >= COMPACT_SIZES_LEVEL || memory.isLocal;
 }
 
 /**

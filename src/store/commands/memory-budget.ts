@@ -1,7 +1,6 @@
 // Enforces the memory limits of a log entry on each of its writes. Every decision depends only on
 // the entry and on Keyspace.bytes, so all members refuse or stop the same command.
 
-import { BOUNDED_REPLIES_LEVEL } from '../../base/feature-levels.js';
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
@@ -21,6 +20,8 @@ const SCRIPT_COPY_BYTES_MIN = 64 * 2 ** 20;
 const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
 /** The first key of the queue and coordination scripts of all versions. */
 const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|settings|lock))$/;
+/** The heap that an item of a reply takes besides its characters. */
+const REPLY_ITEM_BYTES = 24;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 const READ_TOO_LARGE = new ErrorReply(
   'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
@@ -32,7 +33,18 @@ const TOO_MANY_ELEMENTS = new ErrorReply(
   'OOM the request reads more elements than fit into memory; read fewer at a time',
 );
 
+/** The most that the replies of one request may take. */
+export function replyBytesMax(hardLimit: number): number {
+  return hardLimit + OVERDRAFT_BYTES;
+}
+
+export function isOversizedReply(reply: Reply): boolean {
+  return reply === REPLY_DROPPED || reply === TOO_MANY_ELEMENTS;
+}
+
 export class MemoryBudget {
+  /** True for reads outside `apply`, whose limits need no feature level. */
+  isLocal = false;
   /** Null if there are no limits, as in entries below MEMORY_LIMITS_LEVEL. */
   limits: MemoryLimits | null = null;
   readonly #keyspace: Keyspace;
@@ -49,11 +61,11 @@ export class MemoryBudget {
 
   /** Starts a command, script or transaction. Returns true if there is no room for another key. */
   beginWrite(): boolean {
+    this.#replyBytes = 0;
     if (this.limits === null) return false;
     this.#bytesAtStart = this.#keyspace.bytes;
     this.#externalBytesRead = 0;
     this.#elementBytesRead = 0;
-    this.#replyBytes = 0;
     this.#reserveBytes = RESERVE_BYTES;
     return this.#bytesAtStart + KEY_BYTES > this.limits.refuseAbove;
   }
@@ -73,12 +85,14 @@ export class MemoryBudget {
 
   /**
    * A transaction holds all its replies, and each can be a new copy of the same value. Returns an
-   * error in place of a reply that does not fit.
+   * error in place of a reply that does not fit. No state depends on that, so it needs no feature
+   * level. `fallback` serves for entries without limits.
    */
-  holdReply(reply: Reply, level: number): Reply {
-    if (this.limits === null || level < BOUNDED_REPLIES_LEVEL) return reply;
+  holdReply(reply: Reply, fallback: MemoryLimits | null = null): Reply {
+    const limits = this.limits ?? fallback;
+    if (limits === null) return reply;
     const bytes = this.#replyBytes + textBytesOf(reply);
-    if (bytes > this.limits.hard + OVERDRAFT_BYTES) return REPLY_DROPPED;
+    if (bytes > replyBytesMax(limits.hard)) return REPLY_DROPPED;
     this.#replyBytes = bytes;
     return reply;
   }
@@ -92,7 +106,7 @@ export class MemoryBudget {
   countElementRead(bytes: number, inScript: boolean): void {
     if (this.limits === null) return;
     const held = this.#elementBytesRead + (inScript ? this.#callElementBytes : 0);
-    if (held + bytes > this.limits.hard + OVERDRAFT_BYTES) throw TOO_MANY_ELEMENTS;
+    if (held + bytes > replyBytesMax(this.limits.hard)) throw TOO_MANY_ELEMENTS;
     if (inScript) this.#callElementBytes += bytes;
     else this.#elementBytesRead += bytes;
   }
@@ -144,12 +158,12 @@ export class MemoryBudget {
   }
 }
 
-/** The length of the strings in a reply. */
+/** The memory that the strings of a reply take. */
 function textBytesOf(reply: Reply): number {
   if (typeof reply === 'string') return reply.length;
   if (reply instanceof EncodedList) return reply.wire.length;
   const items = reply instanceof ItemsReply ? reply.items : reply;
   let bytes = 0;
-  if (Array.isArray(items)) for (const item of items) bytes += textBytesOf(item);
+  if (Array.isArray(items)) for (const item of items) bytes += REPLY_ITEM_BYTES + textBytesOf(item);
   return bytes;
 }

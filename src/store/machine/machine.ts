@@ -229,6 +229,7 @@ export class Machine {
   }
 
   #connectContexts(): void {
+    this.#readContext.memory.isLocal = true;
     this.#writeContext.publish = (channel, message, toShard) => {
       let receivers = 0;
       for (const listener of this.#listeners.publish)
@@ -343,7 +344,7 @@ export class Machine {
     context.clocksAhead = this.clocksAhead;
     if (!this.#isInReadTransaction) context.memory.beginRead();
     const reply = this.#execute(command, context, args);
-    return this.#isInReadTransaction ? context.memory.holdReply(reply, this.level) : reply;
+    return this.#isInReadTransaction ? context.memory.holdReply(reply) : reply;
   }
 
   /** Runs the reads of one transaction, whose scripts share a budget. */
@@ -525,12 +526,15 @@ export class Machine {
     const reader = this.#reader;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
       if (isSelect(args)) replies.push(OK);
-      else if (runs)
-        replies.push(
-          this.#writeContext.memory.holdReply(this.#applyCommand(args, true), this.level),
-        );
+      else if (runs) replies.push(this.#holdReply(this.#applyCommand(args, true)));
     }
     return replies;
+  }
+
+  /** Only the origin of a transaction needs its replies. */
+  #holdReply(reply: Reply): Reply {
+    if (this.appliesForeign) return null;
+    return this.#writeContext.memory.holdReply(reply, this.#readContext.memory.limits);
   }
 
   #transactionError(): ErrorReply | null {

@@ -13,7 +13,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
-import { admitElements, admitText } from '../element-replies.js';
+import { admitBytes, admitElements, limitsElements } from '../element-replies.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -22,6 +22,12 @@ import { chargeForRead, lengthOf, textOf, withoutExpiredFields } from '../typed-
 type Sortable = ListValue | SetValue | SortedSetValue;
 
 const SCORE_NOT_DOUBLE = new ErrorReply("ERR One or more scores can't be converted into double");
+
+/** The heap that a pattern's result takes besides its characters. */
+const RESULT_BYTES = 24;
+/** Longer values are stored as strings, so reading them makes no copy. */
+const SHARED_TEXT_BYTES_MAX = 16_383;
+const SHARED_TEXTS_MAX = 2 ** 22;
 
 interface SortOptions {
   descending: boolean;
@@ -34,6 +40,8 @@ interface SortOptions {
   keepOrder: boolean;
   store: string | null;
   get: string[];
+  /** Where results cannot be refused for their size, equal ones share a string. */
+  readonly sharedTexts: Map<string, string> | null;
 }
 
 /** BY and GET read data-dependent keys, so they need access to all keys and a single slot. */
@@ -76,6 +84,7 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): S
     keepOrder: false,
     store: null,
     get: [],
+    sharedTexts: limitsElements(context) ? null : new Map(),
   };
   for (let i = 2; i < args.length; i++) {
     const word = args[i]!.toLowerCase();
@@ -122,13 +131,27 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   countLookups(2);
   if (isField) {
     if (!(value instanceof HashValue)) return null;
-    const text = withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2));
-    return text === undefined ? null : admitText(context, text);
+    return withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2)) ?? null;
   }
   if (value === undefined) return null;
   if (!isString(value)) return null;
   countCopy(lengthOf(value));
-  return admitText(context, textOf(chargeForRead(context, value)));
+  return textOf(chargeForRead(context, value));
+}
+
+/** Like `lookUpPattern`, and bounds the memory of all results. */
+function collectPattern(
+  context: CommandContext,
+  pattern: string,
+  element: string,
+  { sharedTexts }: SortOptions,
+): string | null {
+  const text = lookUpPattern(context, pattern, element);
+  admitBytes(context, RESULT_BYTES + (text?.length ?? 0));
+  if (text === null || sharedTexts === null || text.length > SHARED_TEXT_BYTES_MAX) return text;
+  const shared = sharedTexts.get(text);
+  if (shared === undefined && sharedTexts.size < SHARED_TEXTS_MAX) sharedTexts.set(text, text);
+  return shared ?? text;
 }
 
 function readSortable(context: CommandContext, key: string): Sortable | null {
@@ -161,7 +184,8 @@ interface SortItem {
 }
 
 function toSortItem(context: CommandContext, element: string, options: SortOptions): SortItem {
-  const text = options.by === null ? element : lookUpPattern(context, options.by, element);
+  const text =
+    options.by === null ? element : collectPattern(context, options.by, element, options);
   if (options.alpha || text === null) return { element, score: 0, text };
   const score = text === '' ? 0 : parseDouble(text.replace(/^[ \t-\r]+/, ''));
   if (score === null) throw SCORE_NOT_DOUBLE;
@@ -217,7 +241,7 @@ function runSort(context: CommandContext, args: Args, readOnly: boolean): Reply 
   let output: readonly (string | null)[] = elements;
   if (options.get.length > 0) {
     output = elements.flatMap((element) =>
-      options.get.map((pattern) => lookUpPattern(context, pattern, element)),
+      options.get.map((pattern) => collectPattern(context, pattern, element, options)),
     );
   }
   return options.store === null ? output : storeList(context, options.store, output);

@@ -212,7 +212,7 @@ function refusalOf(
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
   if (machine.level < UNGUARDED_LEVEL) {
-    const unsafe = refusalDuringUpgrade(group, session, entry, request);
+    const unsafe = refusalDuringUpgrade(group, session, entry, request, session.multi.transaction);
     if (unsafe !== null) return unsafe;
   }
   if (quarantine !== null && usesData(entry)) return quarantine;

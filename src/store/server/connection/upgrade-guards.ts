@@ -2,6 +2,7 @@
 // node refuses the commands that would trigger such a bug, before they enter the log.
 
 import {
+  BOUNDED_REPLIES_LEVEL,
   BOUNDED_STATE_LEVEL,
   FUNCTION_INDEX_LEVEL,
   SCRIPT_DATABASE_LEVEL,
@@ -10,11 +11,14 @@ import type { Machine } from '../../machine/machine.js';
 import type { Group } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply } from '../../resp/reply.js';
+import { nextCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
 import type { CommandEntry } from './command-table.js';
+import { repliesFit } from './reply-forecast.js';
+import type { Transaction } from './transaction.js';
 
 /** From this level on, no guard applies. */
-export const UNGUARDED_LEVEL = BOUNDED_STATE_LEVEL;
+export const UNGUARDED_LEVEL = BOUNDED_REPLIES_LEVEL;
 
 /**
  * Older members copy all scripts into one string for a snapshot, and crash if it does not fit. The
@@ -34,13 +38,23 @@ const UNCHECKED_SCRIPT = new ErrorReply(
     'upgraded',
 );
 
+const REPLIES_TOO_LARGE = new ErrorReply(
+  'OOM the replies of the request do not fit into memory; read fewer values at a time',
+);
+
 export function refusalDuringUpgrade(
   group: Group,
   client: Client,
   entry: CommandEntry,
   request: RequestDecoder,
+  transaction: Transaction | null,
 ): ErrorReply | null {
   const { machine } = group;
+  const requests = requestsToForecast(entry, request, transaction);
+  if (requests !== null && !repliesFit(machine, requests, client.db, group.capacities.hardLimit)) {
+    return REPLIES_TOO_LARGE;
+  }
+  if (machine.level >= BOUNDED_STATE_LEVEL) return null;
   const full = refusalOfGrowth(group, entry, request);
   if (full !== null) return full;
   if (entry.runsScript && machine.level < SCRIPT_DATABASE_LEVEL) {
@@ -50,6 +64,19 @@ export function refusalDuringUpgrade(
     return refusalOfRestore(machine, request.arguments());
   }
   return null;
+}
+
+/** The commands of a write that can read the same value many times; null for other requests. */
+function requestsToForecast(
+  entry: CommandEntry,
+  request: RequestDecoder,
+  transaction: Transaction | null,
+): (readonly string[])[] | null {
+  if (transaction === null) return entry.name === 'sort' ? [request.arguments()] : null;
+  if (entry.route !== 'exec' || !transaction.mayWrite || transaction.failed) return null;
+  const requests: (readonly string[])[] = [];
+  transaction.visitAll((_entry, chunk, start) => requests.push(nextCommand(chunk, start).args));
+  return requests;
 }
 
 /** Commands that are not applied yet do not count, so a pipeline can exceed a limit slightly. */

@@ -1,12 +1,12 @@
 // A small request that reads one value very often must not fill the heap with copies of it.
 
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { encodeTransaction } from '../../../../src/store/machine/payload.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { encodeCommand } from '../../../../src/store/resp/request.js';
 import { InternalWrite } from '../../../../src/store/server/internal-write.js';
+import { liveMemory } from '../../../harness/live-memory.js';
+import { LoneMachine } from '../../../harness/lone-machine.js';
 import { FakeGroup } from '../server/fake-group.js';
 
 const MB = 2 ** 20;
@@ -40,15 +40,35 @@ test.each([
 });
 
 test('MGET holds a repeated value once', () => {
-  setFlagsFromString('--expose-gc');
-  const heapUsed = () => {
-    runInNewContext('gc()');
-    return process.memoryUsage().heapUsed;
-  };
   const group = new FakeGroup(false);
   apply(group, ['SET', 'k', VALUE]);
-  const before = heapUsed();
+  const before = liveMemory().heap;
   const values = apply(group, ['MGET', 'missing', ...new Array(REPEATS).fill('k')]);
-  expect(heapUsed() - before).toBeLessThan(50 * MB);
+  expect(liveMemory().heap - before).toBeLessThan(50 * MB);
   expect([values.length, values[0], values.at(-1)]).toEqual([REPEATS + 1, null, VALUE]);
+});
+
+function memberAtLevel5(): LoneMachine {
+  const member = new LoneMachine();
+  member.raise(5);
+  member.machine.limitReads({ refuseAbove: MB, hard: MB });
+  member.write('HSET', 'k', 'f', VALUE.slice(0, 4000));
+  return member;
+}
+
+test('at level 5, a transaction makes its writes without holding all replies', () => {
+  const reads = new Array(REPEATS).fill(['HGET', 'k', 'f']);
+  const replies = memberAtLevel5().transaction([...reads, ['INCR', 'n']]) as Reply[];
+  expect(replies.slice(-2)).toEqual([expect.any(ErrorReply), 1]);
+});
+
+test('at level 5, SORT holds a repeated field once in apply, and is refused as a read', () => {
+  const member = memberAtLevel5();
+  member.write('RPUSH', 'list', ...new Array(REPEATS).fill('k'));
+  const args = ['list', 'BY', 'nosort', 'GET', '*->f'];
+  const before = liveMemory().heap;
+  const values = member.write('SORT', ...args);
+  expect(liveMemory().heap - before).toBeLessThan(20 * MB);
+  expect(values).toHaveLength(REPEATS);
+  expect(member.read('SORT_RO', ...args)).toMatchObject({ code: 'OOM' });
 });

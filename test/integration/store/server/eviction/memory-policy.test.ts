@@ -67,6 +67,17 @@ describe('at the hard limit', () => {
     expect(node.group.keyspace.size).toBe(10);
   });
 
+  test('the slots of deleted keys take room until their database is flushed', async () => {
+    const other = node.group.keyspace.database(1);
+    for (let i = 0; i < 266; i++) other.set(String(i), '');
+    for (let i = 0; i < 266; i++) other.delete(String(i));
+    node.group.capacities.hardLimit = 10 * KIB;
+    policy.check();
+    await client.lines(...setCommands(6, 'k')).expect('+OK\r\n'.repeat(5) + OOM);
+    await client.lines('SELECT 1', 'FLUSHDB').expect('+OK\r\n+OK\r\n');
+    await client.lines(...setCommands(6, 'k')).expect('+OK\r\n'.repeat(5) + OOM);
+  });
+
   test('keys are evicted if maxmemory is higher', async () => {
     node.group.capacities.hardLimit = 10 * KIB;
     setMaxmemory(1000 * KIB, 'allkeys-lru');
@@ -83,6 +94,41 @@ describe('at the hard limit', () => {
     await client.lines('DEL k1', 'DBSIZE').expect(':1\r\n:48\r\n');
     setMaxmemory(10 * KIB, 'allkeys-lru');
     await until(() => node.group.keyspace.bytes <= 10 * KIB);
+  });
+});
+
+describe('while the cluster has members of version 0.5.0', () => {
+  const REPEATS = 4000;
+  const REFUSAL =
+    'OOM the replies of the request do not fit into memory; read fewer values at a time';
+  const value = 'x'.repeat(16_000);
+
+  beforeEach(async () => {
+    node.group.machine.level = 5;
+    node.group.capacities.hardLimit = KIB * KIB;
+    policy.check();
+    client.lines(`SET k ${value}`, `RPUSH list${' k'.repeat(REPEATS)}`);
+    await client.expect(`+OK\r\n:${REPEATS}\r\n`);
+  });
+
+  async function execRepeated(read: string, reply: string): Promise<void> {
+    client.lines('MULTI', `SET new ${value}`, ...new Array(REPEATS).fill(read), 'EXEC');
+    await client.expect(`+OK\r\n${'+QUEUED\r\n'.repeat(REPEATS + 1)}${reply}`);
+  }
+
+  test.each(['GET k', 'GETEX k', 'GET new'])('too many %s stay out of the log', async (read) => {
+    const entries = node.group.log.length;
+    await execRepeated(read, `-EXECABORT Transaction discarded because of: ${REFUSAL}\r\n`);
+    expect(node.group.log.length).toBe(entries);
+  });
+
+  test('short replies about large values are allowed', async () => {
+    await execRepeated('STRLEN k', `*${REPEATS + 1}\r\n+OK\r\n${':16000\r\n'.repeat(REPEATS)}`);
+  });
+
+  test('SORT is refused only if its patterns read too much', async () => {
+    client.lines('SORT list ALPHA STORE d GET *', 'SORT list ALPHA STORE d GET * LIMIT 0 2');
+    await client.expect(`-${REFUSAL}\r\n:2\r\n`);
   });
 });
 
