@@ -1,14 +1,19 @@
 // The cost of light traffic: CPU time beside etcd, and disk writes beside redis-server. Both sides
 // run at the same time, so they see the same machine noise. TMPDIR must be on a real disk.
 
-import { readFileSync } from 'node:fs';
 import { hasPrograms } from '../../harness/programs.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { startEtcd } from './etcd.js';
 import { atMost, type Bench, type Figure, medianPair } from './figure.js';
 import { cpuMs, type Pair, selectParts } from './replicated-pair.js';
-import { redis, startHeliosCluster, startHeliosNode, type Target } from './targets.js';
+import {
+  redis,
+  startHeliosCluster,
+  startHeliosNode,
+  type Target,
+  writtenBytes,
+} from './targets.js';
 
 const VALUE = 'v'.repeat(100);
 const WRITES_PER_SECOND = 10;
@@ -57,10 +62,10 @@ export async function* diskWrites({ load, rounds, part }: Bench): AsyncGenerator
     await snapshotFinished(port);
   }
   const pair = await measureTogether({ ours, base }, rounds, async (target) => {
-    const before = writtenMegabytes(target);
+    const before = writtenBytes(target);
     await writeSteadily(await writerTo(target), WRITES_PER_SECOND, DISK_SECONDS);
     await snapshotFinished(target.port);
-    return writtenMegabytes(target) - before;
+    return (writtenBytes(target) - before) / 2 ** 20;
   });
   const what = `${keys.toLocaleString('en')} keys, in ${DISK_SECONDS} s`;
   yield { what, unit: 'MB', ...pair, goal: atMost(1.5) };
@@ -107,10 +112,4 @@ async function snapshotFinished(port: number): Promise<void> {
   const isFinished = async () =>
     !/(?:in_progress|scheduled):1/.test(await ask(port, 'INFO persistence'));
   await eventually('the snapshot finishes', isFinished, WAIT_MS);
-}
-
-/** Includes child processes that have exited, such as an AOF rewrite. */
-function writtenMegabytes({ daemons }: Target): number {
-  const io = readFileSync(`/proc/${daemons[0]!.pid}/io`, 'latin1');
-  return Number(/^write_bytes: (\d+)/m.exec(io)![1]) / 2 ** 20;
 }

@@ -18,6 +18,10 @@ export interface LoadOptions {
   readonly wait?: boolean;
   /** Changes the command's other numbers each time a key is reused. */
   readonly varies?: boolean;
+  /** Each `#` is a random number of twelve digits. */
+  readonly random?: boolean;
+  /** Accepts nil replies, but no errors. */
+  readonly mayMiss?: boolean;
   /** Counts errors and missing values instead of aborting the benchmark. */
   readonly mayFail?: boolean;
 }
@@ -58,12 +62,13 @@ function run(
   if (options.rate !== undefined) flags.push(`-r${options.rate}`);
   if (options.wait) flags.push('-w');
   if (options.varies) flags.push('-v');
+  if (options.random) flags.push('-R');
   const args = [...flags, String(port), ...command];
   const { stdout, stderr, status } = spawnSync(program, args, { encoding: 'latin1' });
   const text = `${command[0]} at port ${port}`;
   if (status !== 0) throw new Error(`${text}: ${stderr.trim()}`);
   const outcome = JSON.parse(stdout) as LoadResult;
-  if (!options.mayFail && outcome.errors + outcome.missing > 0) {
+  if (!options.mayFail && outcome.errors + (options.mayMiss ? 0 : outcome.missing) > 0) {
     throw new Error(`${text}: ${outcome.errors} errors, ${outcome.missing} nil: ${stderr.trim()}`);
   }
   return outcome;

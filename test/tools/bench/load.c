@@ -10,6 +10,7 @@
 //   -p N  requests in a batch (1)       -r N  requests per second (as many as possible)
 //   -k N  numbers (1000000)             -w    each batch ends with WAIT 1 0
 //   -s N  seconds (no limit)           -v    each further `#` of a command varies between passes
+//   -R    each `#` is a random number of twelve digits, as in redis-benchmark
 //
 // A connection sends its next batch when all replies to the last one are there. With -r, a latency
 // counts from the moment at which the batch was due, so that a server that stops for a while does
@@ -29,7 +30,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { STEP = 7368787, DIGITS = 9, LONGEST_US = 60000000, NO_REPLY_MS = 60000 };
+enum { STEP = 7368787, LONGEST_US = 60000000, NO_REPLY_MS = 60000 };
 
 struct connection {
   int fd;
@@ -42,7 +43,7 @@ struct connection {
 
 static long connections = 50, pipeline = 1, keys = 1000000, requests = 0;
 static double seconds = 1e9, rate = 0;
-static int with_wait = 0, varies = 0;
+static int with_wait = 0, varies = 0, is_random = 0, digits = 9;
 
 static char *batch;          // bytes of `pipeline` commands
 static size_t batch_length;
@@ -72,16 +73,16 @@ static void append(const char *text) {
 }
 
 static void append_word(const char *word) {
-  char piece[DIGITS + 32];
+  char piece[32];
   size_t marks = 0;
   for (const char *at = word; *at; at++) marks += *at == '#';
-  snprintf(piece, sizeof piece, "$%zu\r\n", strlen(word) + marks * (DIGITS - 1));
+  snprintf(piece, sizeof piece, "$%zu\r\n", strlen(word) + marks * (digits - 1));
   append(piece);
   for (; *word; word++) {
     if (*word == '#') {
       places = realloc(places, (place_count + 1) * sizeof *places);
       places[place_count++] = batch_length;
-      append("000000000");
+      for (int digit = 0; digit < digits; digit++) append("0");
     } else {
       append((char[]){*word, 0});
     }
@@ -106,7 +107,8 @@ static void send_batch(struct connection *c, double due) {
     long number = sent * STEP % keys;
     for (size_t j = 0; j < place_count; j++, place++) {
       long rest = varies ? (number + (long)j * (sent / keys)) % keys : number;
-      for (int digit = DIGITS; digit-- > 0; rest /= 10) batch[*place + digit] = '0' + rest % 10;
+      if (is_random) rest = random() % keys;
+      for (int digit = digits; digit-- > 0; rest /= 10) batch[*place + digit] = '0' + rest % 10;
     }
   }
   c->due = due;
@@ -219,7 +221,7 @@ static double run(int port) {
 }
 
 int main(int count, char **words) {
-  for (int option; (option = getopt(count, words, "+c:p:k:s:n:r:wv")) != -1;) {
+  for (int option; (option = getopt(count, words, "+c:p:k:s:n:r:wvR")) != -1;) {
     if (option == 'c') connections = atol(optarg);
     else if (option == 'p') pipeline = atol(optarg);
     else if (option == 'k') keys = atol(optarg);
@@ -228,8 +230,11 @@ int main(int count, char **words) {
     else if (option == 'r') rate = atof(optarg);
     else if (option == 'w') with_wait = 1;
     else if (option == 'v') varies = 1;
+    else if (option == 'R') is_random = 1;
     else return 2;
   }
+  if (is_random) digits = 12;
+  srandom(getpid());  // A second run must not repeat the writes of the first.
   if (count - optind < 2) fail("needs a port and a command");
   if (requests % pipeline != 0) fail("-n must be a multiple of -p");
   if (requests == 0) requests = LONG_MAX;

@@ -1,6 +1,7 @@
 // `npm run bench`: compares Helios with redis-server, alternating within one run. --only NAME or
 // NAME/PART selects one of BENCHMARKS, and --rounds N sets the measurements per server.
-// --against VERSION compares with a released version instead.
+// --against VERSION compares with a released version instead. --chart runs the benchmarks of the
+// manual's chart, or the one that --only names, and redraws the chart.
 
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -11,6 +12,8 @@ import { builtRelease, RELEASES } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { compareBuilds, type Measurement, measureBuild } from './against.js';
 import { bullmq } from './bullmq.js';
+import { CHART_BENCHMARKS, updateChart } from './chart.js';
+import { commands } from './commands.js';
 import { eviction } from './eviction.js';
 import type { Bench, Figure } from './figure.js';
 import { flush } from './flush.js';
@@ -25,13 +28,14 @@ import { mailCosts } from './mail-costs.js';
 import { mailHistory } from './mail-history.js';
 import { mailLists } from './mail-lists.js';
 import { memory } from './memory.js';
+import { oneClient } from './one-client.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
 import { shapes } from './shapes.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
-import { freshWrites, platform, reads, throttle, writes } from './throughput.js';
+import { freshWrites, pipelined, platform, reads, throttle, writes } from './throughput.js';
 import { tokenExpiry } from './token-expiry.js';
 import { workloads } from './workloads.js';
 
@@ -58,6 +62,9 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   reads: { about: 'GET, 50 connections', run: reads },
   writes: { about: 'SET, 50 connections', run: writes },
   'fresh-writes': { about: 'SET in the first 5 s after a start', run: freshWrites },
+  pipelined: { about: 'three nodes, 50 connections', run: pipelined },
+  'one-client': { about: 'three nodes, one request at a time', run: oneClient },
+  commands: { about: 'CPU time per command on one node', run: commands },
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },
   relay: { about: 'mail through one SMTP node, by its store', run: relay },
@@ -110,13 +117,20 @@ function printFigure({ what, unit, ours, base, goal }: Figure): void {
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { only: { type: 'string' }, rounds: { type: 'string' }, against: { type: 'string' } },
+    options: {
+      only: { type: 'string' },
+      rounds: { type: 'string' },
+      against: { type: 'string' },
+      chart: { type: 'boolean' },
+    },
   });
   const [only, part = null] = values.only?.split('/') ?? [];
-  const names = only === undefined ? Object.keys(BENCHMARKS) : [only];
-  const unknown = names.find((name) => BENCHMARKS[name] === undefined);
-  if (unknown !== undefined)
-    throw new Error(`--only must be one of ${Object.keys(BENCHMARKS).join(', ')}`);
+  const all = values.chart ? CHART_BENCHMARKS : Object.keys(BENCHMARKS);
+  const names = only === undefined ? all : [only];
+  if (only !== undefined && !all.includes(only))
+    throw new Error(`--only must be one of ${all.join(', ')}`);
+  if (values.chart && (part !== null || values.against !== undefined))
+    throw new Error('--chart cannot be combined with --against or --only NAME/PART');
   const rounds = values.rounds === undefined ? null : Number(values.rounds);
   if (rounds !== null && !(rounds >= 1)) throw new Error('--rounds must be at least 1');
   if (!HAS_REDIS) throw new Error('needs redis-server (Debian: apt-get install redis)');
@@ -135,13 +149,16 @@ async function main(): Promise<void> {
       } = BENCHMARKS[name]!;
       console.log('');
       print(`${name}: ${about}`, measures, baseline, 'ratio', 'goal');
+      const figures: Figure[] = [];
       for await (const figure of run({ load, part, rounds: rounds ?? usual ?? ROUNDS })) {
         printFigure(figure);
+        figures.push(figure);
         const { what, unit, ours } = figure;
         // With --against, the parent process collects the figures.
         process.send?.({ what, unit, ours } satisfies Measurement);
       }
       await stopTargets();
+      if (values.chart) updateChart(name, figures);
     }
   } finally {
     await stopTargets();

@@ -15,13 +15,21 @@ export interface Pair<T> {
 const MEMORY_DIRECTORY = '/dev/shm';
 const FREE_BYTES_MIN = 3 * 2 ** 30;
 
+export function startPair(): Promise<Pair<Target>> {
+  return inMemory(startPairOnDisk);
+}
+
+export async function startPairOnDisk(): Promise<Pair<Target>> {
+  return { ours: await startHeliosCluster('every'), base: await redisReplicated() };
+}
+
 /** The data is in memory-backed files if there is room, so that disk noise does not count. */
-export async function startPair(): Promise<Pair<Target>> {
+export async function inMemory<T>(start: () => Promise<T>): Promise<T> {
   const { TMPDIR } = process.env;
   if (freeBytes(MEMORY_DIRECTORY) >= FREE_BYTES_MIN) process.env.TMPDIR = MEMORY_DIRECTORY;
   else console.log(`(${MEMORY_DIRECTORY} has less than 3 GiB free, so the data is on disk)`);
   try {
-    return { ours: await startHeliosCluster('every'), base: await redisReplicated() };
+    return await start();
   } finally {
     if (TMPDIR === undefined) delete process.env.TMPDIR;
     else process.env.TMPDIR = TMPDIR;

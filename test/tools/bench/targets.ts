@@ -22,9 +22,26 @@ export interface Target {
 
 /** Total CPU time of the target's processes. */
 export function cpuSeconds({ daemons }: Pick<Target, 'daemons'>): number {
+  return userAndSystemSeconds(daemons, 11);
+}
+
+/** CPU time of child processes that have exited, such as an AOF rewrite. */
+export function childCpuSeconds({ daemons }: Target): number {
+  return userAndSystemSeconds(daemons, 13);
+}
+
+function userAndSystemSeconds(daemons: readonly Daemon[], userField: number): number {
   return daemons.reduce((sum, { pid }) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]!.split(' ');
-    return sum + (Number(fields[11]) + Number(fields[12])) / 100;
+    return sum + (Number(fields[userField]) + Number(fields[userField + 1])) / 100;
+  }, 0);
+}
+
+/** Disk writes, including those of child processes that have exited. */
+export function writtenBytes({ daemons }: Target): number {
+  return daemons.reduce((sum, { pid }) => {
+    const io = readFileSync(`/proc/${pid}/io`, 'latin1');
+    return sum + Number(/^write_bytes: (\d+)/m.exec(io)![1]);
   }, 0);
 }
 
