@@ -6,7 +6,9 @@
 # The SMTP nodes can be reached from this machine only. To accept mail from others, publish port 2525 without
 # 127.0.0.1, and set SMTP_RELAY_DOMAINS to your domains and SMTP_MYNETWORKS to the addresses that may send anywhere:
 # Docker may show clients from elsewhere with an address of its own network.
-# Delivered mail is in the volume "mailbox".
+# Also replace SMTP_AUTH_ALLOW_WITHOUT_TLS with a certificate.
+# Delivered mail is in the volume "mailbox". The volume "secrets" holds the key to the shared logins and DKIM keys:
+# docker compose exec smtp-node1 bin/helios-cli --host helios-node1 smtp logins add shop
 
 x-atlas: &atlas
   build:
@@ -28,6 +30,8 @@ x-smtp-environment: &smtp-environment
   METRICS_PORT: "8080"
   NEXT_HOP_HOST: mailbox
   NEXT_HOP_PORT: "2500"
+  LISTS_SECRET_FILE: /secrets/lists.secret
+  SMTP_AUTH_ALLOW_WITHOUT_TLS: "true"
 
 x-smtp: &smtp
   image: helios:latest
@@ -47,6 +51,9 @@ x-smtp: &smtp
     helios-node2: {condition: service_healthy}
     helios-node3: {condition: service_healthy}
     mailbox: {condition: service_started}
+    lists-secret: {condition: service_completed_successfully}
+  volumes:
+    - secrets:/secrets:ro
 
 services:
   helios-node1:
@@ -152,8 +159,23 @@ services:
     volumes:
       - mailbox:/data
 
+  # Generates the secret at the first start, and exits.
+  lists-secret:
+    image: helios:latest
+    user: node
+    working_dir: /data
+    entrypoint: ["sh", "-c"]
+    command: ["umask 077; test -s lists.secret || openssl rand -hex 32 > lists.secret"]
+    healthcheck:
+      disable: true
+    depends_on:
+      helios-node1: {condition: service_started}
+    volumes:
+      - secrets:/data
+
 volumes:
   helios-data1:
   helios-data2:
   helios-data3:
   mailbox:
+  secrets:

@@ -1,12 +1,12 @@
 // Validates the deployment files and runs the examples. smtp/balancers.test.ts runs the load
 // balancers in front of SMTP nodes, and helm-chart.test.ts covers Kubernetes.
 
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { SMTPServer } from 'smtp-server';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { parseDuration } from '../../src/config/duration.js';
 import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
@@ -103,8 +103,22 @@ interface Service {
 }
 
 describe('docker-compose.yml', () => {
-  const source = readFileSync('docker-compose.yml', 'utf8');
+  const source = readFileSync('docker-compose.yml', 'utf8').replace('/secrets/', `${directory}/`);
   const { services } = parse(source, { merge: true }) as { services: Record<string, Service> };
+  const generateSecret = (): void => {
+    const { entrypoint = [], command = [] } = services['lists-secret']!;
+    execFileSync(entrypoint[0]!, [...entrypoint.slice(1), ...command], { cwd: directory });
+  };
+  beforeAll(generateSecret);
+
+  it('gives all SMTP nodes one lists.secret, and keeps it across starts', () => {
+    const secretsOf = (n: number) =>
+      mailConfigOf('', [], services[`smtp-node${n}`]!.environment).listSecrets;
+    const first = secretsOf(1);
+    expect(first).toHaveLength(1);
+    generateSecret();
+    expect([secretsOf(2), secretsOf(3)]).toEqual([first, first]);
+  });
 
   it.each([1, 2, 3])('starts node %i with settings that helios-atlasd accepts', (n) => {
     const { command = [], environment = {}, ports } = services[`helios-node${n}`] ?? {};

@@ -34,6 +34,8 @@ interface ListProps<Item> {
 
 const POLLING = { everyMs: 10_000, timeoutMs: 10_000 };
 const SENDERS_SHOWN = 5;
+/** Longer than the mail nodes need to recheck a full list of domains. */
+const REPORT_AGE_MS_MAX = 48 * 3_600_000;
 const CHECK_TONES: Readonly<Record<DnsCheck['status'], Tone>> = {
   ok: 'good',
   missing: 'bad',
@@ -124,7 +126,10 @@ function dnsCell({ dns }: CheckedDomain) {
       </>
     );
   const failed = dns.checks.filter(({ status }) => status !== 'ok');
-  if (failed.length === 0) return <Badge tone="good">ok</Badge>;
+  if (failed.length === 0) {
+    const isOutdated = Date.now() - dns.at > REPORT_AGE_MS_MAX;
+    return isOutdated ? <Badge tone="odd">outdated</Badge> : <Badge tone="good">ok</Badge>;
+  }
   return failed.map(({ record, status, subject, detail }) => (
     <div key={`${record} ${subject}`}>
       <Badge tone={CHECK_TONES[status]}>{`${record} ${status}`}</Badge> {subject}: {detail}

@@ -47,7 +47,7 @@ export interface DnsReport {
 }
 
 export interface CheckedDomain extends SendingDomain {
-  /** Null before the first `smtp domains check`, and after the keys have changed. */
+  /** Null until the current keys have been checked. */
   readonly dns: DnsReport | null;
 }
 
@@ -75,4 +75,6 @@ export interface ListFacts {
   readonly suppressions: boolean;
   /** The digest of its sending profile; empty without key files and direct delivery. */
   readonly profile: string;
+  /** Authenticates `profile` (profile-proof.ts). Null without a secret. */
+  readonly proof: { readonly at: number; readonly macs: readonly string[] } | null;
 }

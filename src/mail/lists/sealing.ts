@@ -24,6 +24,7 @@ export const listSecrets: Kind<readonly string[]> = list(
 export class Sealer {
   readonly #keyById = new Map<string, Buffer>();
   readonly #fingerprintKey: Buffer;
+  readonly #macKeys: readonly Buffer[];
 
   /** `secrets` is not empty. */
   constructor(secrets: readonly string[]) {
@@ -31,6 +32,7 @@ export class Sealer {
       this.#keyById.set(derive(secret, 'id').toString('hex', 0, 6), derive(secret, 'records'));
     }
     this.#fingerprintKey = derive(secrets[0]!, 'fingerprints');
+    this.#macKeys = secrets.map((secret) => derive(secret, 'macs'));
   }
 
   /** Public identifiers of the secrets, in the configured order. */
@@ -60,6 +62,11 @@ export class Sealer {
     } catch {
       return null;
     }
+  }
+
+  /** One MAC per secret, so that any shared secret verifies the text during a rotation. */
+  macs(text: string): string[] {
+    return this.#macKeys.map((key) => createHmac('sha256', key).update(text).digest('base64url'));
   }
 
   /** A keyed hash, which is safe to write to the store. */

@@ -41,7 +41,7 @@ export const EMPTY_PROFILE: SendingProfile = {
 };
 
 /** Longer than a failed node stays listed. */
-const PROFILE_TTL_MS = 5 * 86_400_000;
+export const PROFILE_TTL_MS = 5 * 86_400_000;
 const REPUBLISH_MS = 600_000;
 const RETRY_MS = 5_000;
 const UNROUTED = 'any@unrouted.invalid';
@@ -132,7 +132,7 @@ export function addressesFor(profile: SendingProfile, domain: string): SendingAd
 }
 
 function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
+  return createHash('sha256').update(text).digest('hex').slice(0, 32);
 }
 
 /** Null if the profile is missing or damaged. */

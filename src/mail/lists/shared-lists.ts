@@ -12,6 +12,7 @@ import { KeyActivation } from './key-activation.js';
 import { ListCache } from './list-cache.js';
 import type { ListFacts } from './list-types.js';
 import { type FileLogins, MergedLogins } from './merged-logins.js';
+import { proveProfile } from './profile-proof.js';
 import { SealedStore } from './sealed-store.js';
 import { Sealer } from './sealing.js';
 import { ProfilePublisher, type ProfileSettings, sendingProfile } from './sending-profile.js';
@@ -19,6 +20,7 @@ import { SuppressionGuard } from './suppression-guard.js';
 import { SuppressionStore } from './suppression-store.js';
 
 interface ListSettings extends FileLogins, ProfileSettings, RelaySettings {
+  readonly nodeId: string;
   readonly namespace: string;
   readonly nextHopDns: readonly string[];
   readonly authInsecure: boolean;
@@ -33,7 +35,23 @@ interface ListFiles {
   readonly dkimKeys: readonly DkimKey[];
 }
 
+export interface MonitorInput {
+  readonly cache: ListCache;
+  readonly namespace: string;
+  readonly resolver: Resolver;
+  /** True once a reload or a shutdown has cancelled the resolver's lookups. */
+  readonly isCancelled: () => boolean;
+}
+
+export interface DomainMonitor {
+  /** The domains whose last check found a missing or wrong record. */
+  readonly failing: ReadonlySet<string>;
+  /** Never rejects. */
+  poll(input: MonitorInput): Promise<void>;
+}
+
 const NAMES_SHOWN = 3;
+const PROOF_RENEWAL_MS = 3_600_000;
 
 export class SharedLists {
   readonly #store: Store;
@@ -46,6 +64,9 @@ export class SharedLists {
   #recordProblems: readonly string[] = [];
   #files!: ListFiles;
   #profile!: ProfilePublisher;
+  #proof: ListFacts['proof'] = null;
+  /** Set by helios-smtp. The exported library lacks the SPF evaluator (spf-library.ts). */
+  monitor: DomainMonitor | null = null;
   logins!: MergedLogins;
   dkim!: DkimKeys;
   /** Null unless suppressions.enabled is set. */
@@ -66,6 +87,7 @@ export class SharedLists {
     this.stop();
     this.#useSecrets(config);
     this.#profile = new ProfilePublisher(sendingProfile(config, dkimKeys), clock);
+    this.#proof = null;
     this.logins = new MergedLogins(config, this.#cache, clock);
     this.dkim = new DkimKeys(dkimKeys, this.#cache);
     this.suppressions = config.suppressionsEnabled ? this.#createGuard(config) : null;
@@ -78,7 +100,10 @@ export class SharedLists {
     const { namespace, nextHopDns } = this.#files.config;
     if (this.#cache !== null) {
       this.#resolver ??= createResolver(nextHopDns);
-      void this.#activation.poll(this.#cache.store, this.#resolver);
+      const resolver = this.#resolver;
+      const isCancelled = (): boolean => resolver !== this.#resolver;
+      void this.#activation.poll(this.#cache.store, resolver);
+      void this.monitor?.poll({ cache: this.#cache, namespace, resolver, isCancelled });
     }
     await Promise.all([this.#cache?.refresh(), this.#profile.poll(this.#store, namespace)]);
   }
@@ -99,12 +124,28 @@ export class SharedLists {
       secrets: this.#cache?.store.sealer.ids ?? [],
       suppressions: this.suppressions !== null,
       profile: this.#profile.digest,
+      proof: this.#cache && this.#currentProof(this.#cache.store.sealer),
     };
   }
 
+  #currentProof(sealer: Sealer): ListFacts['proof'] {
+    const { namespace, nodeId } = this.#files.config;
+    const now = this.#clock.now();
+    if (this.#proof === null || now - this.#proof.at > PROOF_RENEWAL_MS)
+      this.#proof = proveProfile(sealer, [namespace, nodeId, this.#profile.digest], now);
+    return this.#proof;
+  }
+
   get problems(): string[] {
-    const all = [...this.#recordProblems, ...(this.suppressions?.problems ?? [])];
-    return all.map((problem) => `${LIST_PROBLEM}: ${problem}`);
+    const failing = [...(this.monitor?.failing ?? [])].filter((name) =>
+      this.#cache?.domains.has(name),
+    );
+    const all = [
+      ...this.#recordProblems,
+      ...(this.suppressions?.problems ?? []),
+      naming('"smtp domains check" finds missing or wrong DNS records for', failing),
+    ];
+    return all.filter(Boolean).map((problem) => `${LIST_PROBLEM}: ${problem}`);
   }
 
   #useSecrets({ listSecrets, namespace }: ListSettings): void {

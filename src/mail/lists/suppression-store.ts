@@ -23,9 +23,11 @@ export const SUPPRESSION_SOURCES = ['bounce', 'manual', 'import'] as const;
 export const SUPPRESSIONS_MAX = { all: 2_000_000, bounces: 100_000 };
 
 const REASON_LENGTH_MAX = 200;
-const ENTRIES_PER_WRITE = 100;
+const ENTRIES_PER_WRITE = 250;
 const ENTRIES_PER_READ = 500;
 const WRITE_TIMEOUT_MS = 10_000;
+/** A permanent entry whose name has no surrogates, which would sort differently in UTF-8. */
+const BULK_MEMBER = /^[^\t\ud800-\udfff]*\t\t/;
 
 const addSuppressions = script('suppressions_add', lua.addSuppressions);
 const removeSuppressions = script('suppressions_remove', lua.removeSuppressions);
@@ -56,15 +58,27 @@ export class SuppressionStore {
     return Math.max(0, Number(all) - Number(expired));
   }
 
-  /** Stops at the first entry for which there is no room. */
+  /**
+   * Adds the entries in lexical order, so that each write touches one narrow range. Stops at the
+   * first entry for which there is no room.
+   */
   async add(
     entries: readonly Suppression[],
     max = SUPPRESSIONS_MAX,
+    onProgress?: (done: number) => void,
   ): Promise<{ added: number; isFull: boolean }> {
+    const sorted = entries.map(encode).sort();
     let added = 0;
-    for (let from = 0; from < entries.length; from += ENTRIES_PER_WRITE) {
-      const members = entries.slice(from, from + ENTRIES_PER_WRITE).map(encode);
-      const reply = await this.#write(addSuppressions, [max.all, max.bounces, ...members]);
+    for (let from = 0; from < sorted.length; from += ENTRIES_PER_WRITE) {
+      onProgress?.(from);
+      const members = withoutRepeats(sorted.slice(from, from + ENTRIES_PER_WRITE));
+      const isBulk = members.every((member) => BULK_MEMBER.test(member));
+      const reply = await this.#write(addSuppressions, [
+        max.all,
+        max.bounces,
+        Number(isBulk),
+        ...members,
+      ]);
       const [count, isFull] = reply as [number, number];
       added += count;
       if (isFull === 1) return { added, isFull: true };
@@ -148,6 +162,11 @@ export class SuppressionStore {
 function nameOf(address: string): string {
   const local = address.slice(0, address.lastIndexOf('@')).normalize('NFC').toLowerCase();
   return `${domainOf(address)} ${local.replace(/^"([\w.+-]+)"$/, '$1')}`;
+}
+
+function withoutRepeats(sorted: readonly string[]): string[] {
+  const names = sorted.map((member) => member.slice(0, member.indexOf('\t')));
+  return sorted.filter((_, at) => names[at] !== names[at - 1]);
 }
 
 function addressRange(address: string): [from: string, to: string] {

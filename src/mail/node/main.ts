@@ -6,6 +6,7 @@ import { packageVersion, systemProcess } from '../../platform/process.js';
 import { askSecret } from '../../platform/terminal.js';
 import { type MainInput, reportingErrors, runDaemon } from '../../service/daemon.js';
 import { hashPassword } from '../access/password-hash.js';
+import { DnsMonitor } from '../lists/dns-monitor.js';
 import { mailCertificates } from '../settings/certificate-files.js';
 import { loadMailConfig } from '../settings/config.js';
 import { readFiles } from '../settings/key-files.js';
@@ -41,7 +42,11 @@ export function main(input: MainInput): Promise<number | null> {
         packageVersion(),
       );
       return {
-        start: () => node.start(),
+        async start() {
+          await node.start();
+          const { lists, store } = node.service;
+          lists.monitor = new DnsMonitor(store, systemClock, log.child('lists'));
+        },
         stop: () => node.stop(),
         reload: (next, nextFiles) => node.reload({ config: next, ...nextFiles }),
       };

@@ -6,12 +6,17 @@ import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
+import { DnsMonitor } from '../../../src/mail/lists/dns-monitor.js';
+import { createResolver } from '../../../src/mail/lists/dns-records.js';
 import type { DomainRecord } from '../../../src/mail/lists/domain-record.js';
+import { ListCache } from '../../../src/mail/lists/list-cache.js';
+import { listKeys } from '../../../src/mail/lists/list-keys.js';
 import type { DnsReport, ListPage, Suppression } from '../../../src/mail/lists/list-types.js';
 import { passwordDigest } from '../../../src/mail/lists/login-record.js';
 import { SealedStore } from '../../../src/mail/lists/sealed-store.js';
 import { Sealer } from '../../../src/mail/lists/sealing.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
+import { silentLogger } from '../../../src/observe/logger.js';
 import {
   HAS_BROWSER,
   navigate,
@@ -181,7 +186,7 @@ describe('a stored login', () => {
 });
 
 describe('sealing', () => {
-  it("keeps secrets out of the store's files, and the key from users with ~*", async () => {
+  it("keeps secrets out of the store's files and backups, and the key from users with ~*", async () => {
     const rig = await ListsRig.open(urlOf(store));
     const { password } = await rig.smtp('logins add shop');
     await rig.addDomain();
@@ -190,12 +195,19 @@ describe('sealing', () => {
     const [domain] = (await sealed.read('domain', await sealed.allFields())).values();
     const keyLine = (domain as DomainRecord).keys[0]!.privateKey.split('\n')[15]!;
     await redis.save();
-    const files = readdirSync(store.dataDir, { recursive: true, encoding: 'utf8' })
-      .map((name) => join(store.dataDir, name))
-      .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
-    const disk = Buffer.concat(files.map((path) => readFileSync(path)));
-    const texts = ['login:shop', password, passwordDigest(password), keyLine, SECRET];
-    expect(texts.filter((text) => disk.includes(text))).toEqual(['login:shop']);
+    const backup = join(dirname(store.dataDir), 'backup');
+    expect(await rig.cli(`backup --to ${backup}`)).toMatchObject({ code: 0 });
+    // Finding the ciphertext shows that the files hold the records, and are not compressed.
+    const records = (await redis.hmget(SEALED_KEY, 'login:shop', 'domain:example.org')).map(String);
+    const secrets = [password, passwordDigest(password), keyLine, SECRET];
+    const decoded = records.map((record) => Buffer.from(record.split('.')[1]!, 'base64'));
+    for (const directory of [store.dataDir, backup]) {
+      const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+        .map((name) => join(directory, name))
+        .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+      const bytes = Buffer.concat([...files.map((path) => readFileSync(path)), ...decoded]);
+      expect([...records, ...secrets].filter((text) => bytes.includes(text))).toEqual(records);
+    }
     expect((await rig.cli('--user app -a pw smtp logins add eve')).error).toContain('NOPERM');
     rig.secret = '';
     expect((await rig.cli('--user app -a pw smtp logins')).out).toContain('shop');
@@ -278,6 +290,84 @@ describe('a sending domain', () => {
     await rig.smtp(check);
     expect(await rig.signaturesVia(node, from)).toEqual([next.name]);
     expect((await rig.cli('smtp domains')).out).toMatch(/active .* ok\n.*retired/);
+  });
+
+  it('is rechecked by helios-smtp, so that doctor and the API show a deleted record', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await rig.addDomain();
+    for (const name of Object.keys(rig.dns.zones)) delete rig.dns.zones[name];
+    const passed = JSON.stringify({ at: Date.now() - 7_200_000, checks: [] });
+    await redis.hset(listKeys('helios:mail:').dnsChecks, 'example.org', passed);
+    const yaml = JSON.stringify({
+      lists: { secret: SECRET },
+      next_hop: { host: `127.0.0.1:${rig.sink.port}`, dns: [rig.dns.address] },
+    });
+    const options = { id: 'n1', storeUrl: urlOf(store), nextHopPort: null };
+    const node = spawnNode(options, writeFile('monitor.yaml', yaml));
+    onTestFinished(() => endProcess(node, 'SIGKILL'));
+    await eventually(
+      'doctor names it',
+      async () => (await rig.doctor()).includes('wrong DNS records for example.org'),
+      80_000,
+    );
+    const checks = ['DKIM', 'DMARC'].map((record) => ({ record, status: 'missing' }));
+    expect((await http(store, 'GET', '/v1/mail/domains')).body).toMatchObject({
+      items: [{ dns: { checks } }],
+    });
+  }, 120_000);
+
+  it('is rechecked hourly, including SPF, and does not fail for a pending key', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const { service } = await rig.node({ next_hop: { public_addresses: ['192.0.2.1'] } });
+    rig.dns.zones['1.2.0.192.in-addr.arpa'] = { ptr: ['mx.test'] };
+    rig.dns.zones['mx.test'] = { addresses: ['192.0.2.1'] };
+    await rig.addDomain();
+    await rig.smtp('domains rotate example.org');
+    const namespace = 'helios:mail:';
+    const sealed = new SealedStore(service.store, namespace, new Sealer([SECRET]));
+    const cache = new ListCache(sealed, silentLogger, () => {});
+    await cache.refresh();
+    let now = Date.now();
+    const monitor = new DnsMonitor(service.store, { now: () => now }, silentLogger);
+    const resolver = createResolver([rig.dns.address]);
+    const failingAfter = async (minutes: number): Promise<string[]> => {
+      now += minutes * 60_000;
+      await monitor.poll({ cache, namespace, resolver, isCancelled: () => false });
+      return [...monitor.failing];
+    };
+    expect(await failingAfter(0)).toEqual([]);
+    rig.dns.zones['example.org'] = { txt: 'v=spf1 -all' };
+    expect(await failingAfter(59)).toEqual([]);
+    expect(await failingAfter(1)).toEqual(['example.org']);
+    rig.dns.zones['example.org'] = { txt: 'v=spf1 ip4:192.0.2.1 -all' };
+    expect(await failingAfter(60)).toEqual([]);
+  });
+
+  it('gets no key or address from a node without the secret', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await rig.smtp('logins add shop');
+    const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
+    const foreign = {
+      dkim: { keys: [`example.org:foreign:${writeFile('foreign.pem', pem)}`] },
+      next_hop: { public_addresses: ['192.0.2.66'] },
+    };
+    const check = () => rig.cli(`smtp domains check --dns ${rig.dns.address}`);
+    await rig.node({ ...foreign, lists: {} });
+    rig.secret = '';
+    expect(await check()).toMatchObject({
+      out: expect.stringMatching(/foreign.*192.0.2.66/s),
+      error: expect.stringContaining('can forge'),
+    });
+    await rig.node({ ...foreign, lists: { secret: OTHER_SECRET } });
+    expect((await check()).error).toContain('LISTS_SECRET_FILE');
+    rig.secret = SECRET;
+    await rig.smtp('logins disable shop');
+    await rig.node({ next_hop: { public_addresses: ['192.0.2.1'] } });
+    for (const { out } of [await rig.cli('smtp domains add example.org'), await check()]) {
+      expect(out).toContain('v=spf1 ip4:192.0.2.1 ~all');
+      expect(out).not.toMatch(/foreign|192.0.2.66/);
+    }
+    expect((await check()).out).toMatch(/unchecked +n1.*unchecked +n2/s);
   });
 
   it('is checked for every node, also with a key file', async () => {

@@ -76,7 +76,7 @@ function timeRatio({ unit, ours, base }: Figure): number {
   return unit === '/s' ? base / ours : ours / base;
 }
 
-export function drawChart({ reference, machine, figures }: ChartData): string {
+function drawChart({ reference, machine, figures }: ChartData): string {
   const panels = Object.entries(PANELS).map(([name, { title, select }]) => ({
     title,
     rows: select(figures[name]!),

@@ -4,15 +4,15 @@
 import { execFileSync } from 'node:child_process';
 import { encodeCommand } from '../../harness/resp-client.js';
 import { COMMAND_ROWS, type CommandRow } from './command-rows.js';
-import { atMost, type Bench, type Figure } from './figure.js';
+import { atMost, type Bench, type Figure, medianPair } from './figure.js';
 import type { Load } from './load-client.js';
-import { cpuMs, inMemory, measureInTurn, selectParts } from './replicated-pair.js';
+import { cpuMs, inMemory, selectParts } from './replicated-pair.js';
 import { childCpuSeconds, redis, startHeliosNode, type Target } from './targets.js';
 
 const CONNECTIONS = 4;
 /** The CPU time of Helios per turn. The first turns find the request count that takes this long. */
 const TURN_MICROS = 300_000;
-const CALIBRATION_TURNS = 3;
+const CALIBRATION_TURNS = 4;
 const REQUESTS_MAX = 200_000;
 
 export async function* commands({ load, rounds, part }: Bench): AsyncGenerator<Figure> {
@@ -30,10 +30,13 @@ export async function* commands({ load, rounds, part }: Bench): AsyncGenerator<F
       measureMicros(load, pair.base, row, count);
       count = Math.min(REQUESTS_MAX, TURN_MICROS / measureMicros(load, pair.ours, row, count));
     }
-    const medianOf = await measureInTurn(pair, rounds, async (target) => ({
-      micros: measureMicros(load, target, row, count),
-    }));
-    const figure = { what, unit: 'us', ...medianOf('micros'), goal: atMost(2.5) };
+    const ours: number[] = [];
+    const base: number[] = [];
+    for (let round = 0; round < rounds; round++) {
+      ours.push(measureMicros(load, pair.ours, row, count));
+      base.push(measureMicros(load, pair.base, row, count));
+    }
+    const figure = { what, unit: 'us', ...medianPair(ours, base), goal: atMost(2.5) };
     figures.push(figure);
     yield figure;
   }

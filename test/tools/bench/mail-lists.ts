@@ -107,9 +107,11 @@ async function* stalls({ port }: Target, commands: readonly string[][]): AsyncGe
     for (const words of commands) {
       const args = [join(REPOSITORY, 'bin/helios-cli'), '-p', String(port), 'smtp', ...words];
       const options = { env: { LISTS_SECRET: SECRET }, msMax: 600_000 };
+      const startedAt = performance.now();
       const { code, output } = await run('sh', ['-c', '"$@" >/dev/null', 'sh', ...args], options);
       if (code !== 0) throw new Error(`${words.join(' ')}: ${output}`);
-      const what = `longest other write, ${words.slice(0, 2).join(' ')} / idle`;
+      const seconds = Math.round((performance.now() - startedAt) / 1000);
+      const what = `longest other write, ${words.slice(0, 2).join(' ')} (${seconds} s) / idle`;
       yield { what, unit: 'ms', ours: await probe.longestWait(), base, goal };
     }
   } finally {

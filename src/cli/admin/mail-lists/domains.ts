@@ -7,13 +7,20 @@ import { reasonOf } from '../../../base/errors.js';
 import { Semaphore } from '../../../base/semaphore.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../../mail/address/domains.js';
+import { spfValue } from '../../../mail/lists/address-checks.js';
 import {
   createResolver,
   dkimRecord,
   dmarcRecord,
   txtLine,
 } from '../../../mail/lists/dns-records.js';
+import {
+  DomainChecker,
+  publicAddresses,
+  sendingNodes,
+} from '../../../mail/lists/domain-checker.js';
 import { generateDkimKey, keyInState, summarizeDomain } from '../../../mail/lists/domain-record.js';
+import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { activateKey } from '../../../mail/lists/key-activation.js';
 import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/lists/list-types.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
@@ -23,8 +30,6 @@ import { NAMESPACE } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
 import { table } from '../table.js';
-import { spfValue } from './address-checks.js';
-import { DomainChecker, publicAddresses, sendingNodes } from './domain-checker.js';
 import {
   type ListAccess,
   type ListFlags,
@@ -38,6 +43,9 @@ const CONCURRENT_CHECKS = 8;
 /** Leaves room for the selector within the 253 characters of a DNS name. */
 const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;
 const KEEP_RECORD = 'Keep the old DNS record until the mail that is already signed is delivered.';
+const UNAUTHENTICATED =
+  'helios-cli: without lists.secret, any store user can forge these keys and addresses; ' +
+  "compare them with the nodes' own before you publish them";
 
 export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -137,7 +145,7 @@ function reportText(report: DnsReport | null): string {
 
 async function addDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
   const access = await openForChange(session, given);
-  const addresses = publicAddresses(await sendingNodes(access), name);
+  const addresses = publicAddresses(await sendingNodes(access, Date.now()), name);
   const key = await generateDkimKey(Date.now());
   await access.sealed.update(
     'domain',
@@ -200,11 +208,12 @@ async function checkDomains(
   const wanted = args.map(parseDomain);
   const access = await openLists(session, given);
   const { domains: stored, unreadable } = await readDomains(access);
-  // A forged summary would make the operator publish somebody else's key.
-  if (access.sealed === null && stored.length > 0) throw new CliError(NO_SECRET);
+  // A forged summary or heartbeat would make the operator publish somebody else's key.
+  const usesSecret = stored.length > 0 || access.nodes.some((node) => secretIdsOf(node).length > 0);
+  if (access.sealed === null && usesSecret) throw new CliError(NO_SECRET);
   const broken = unreadable.filter((name) => wanted.length === 0 || wanted.includes(name));
   const resolver = createResolver((given.dns ?? []) as string[]);
-  const checker = new DomainChecker(resolver, await sendingNodes(access), stored);
+  const checker = new DomainChecker(resolver, await sendingNodes(access, Date.now()), stored);
   const names = (wanted.length > 0 ? wanted : checker.domains).filter(
     (one) => !broken.includes(one),
   );
@@ -218,6 +227,8 @@ async function checkDomains(
     return { name, checks, notes };
   };
   const domains = await Promise.all(names.map((name) => semaphore.take(() => checkOne(name))));
+  const hasAdvice = domains.some(({ checks }) => checks.some(({ publish }) => publish !== ''));
+  if (access.sealed === null && hasAdvice) session.terminal.error(UNAUTHENTICATED);
   return {
     lines: [
       ...domains.flatMap(({ name, checks, notes }) => [name, ...checkLines(checks), ...notes]),

@@ -8,7 +8,7 @@ import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../../client/coordination/view.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
-import { SealedStore } from '../../../mail/lists/sealed-store.js';
+import { LIST_KINDS, SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
 import { CliError } from '../errors.js';
 import { mailKeyPrefix } from '../mail-nodes.js';
@@ -48,10 +48,19 @@ export async function openForChange(session: CliSession, given: ListFlags) {
     running.filter((node) => !secretIdsOf(node).includes(id));
   const secretId = sealed.sealer.ids.sort((a, b) => lacking(a).length - lacking(b).length)[0]!;
   const others = lacking(secretId);
-  if (others.length === running.length && others.some((node) => secretIdsOf(node).length > 0))
+  const isUnknown =
+    others.length === running.length && others.some((node) => secretIdsOf(node).length > 0);
+  // Any store user can write heartbeats, so they alone must not prevent a revocation.
+  if (isUnknown && !(await decryptsAnyRecord(sealed)))
     throw new CliError('no running mail node has this lists.secret; nothing was changed');
   warnOfNodes(session, 'have an older version or lack this lists.secret', others);
   return { ...access, sealed, secretId };
+}
+
+async function decryptsAnyRecord(sealed: SealedStore): Promise<boolean> {
+  const fields = await sealed.allFields();
+  const lists = await Promise.all(LIST_KINDS.map((kind) => sealed.read(kind, fields)));
+  return lists.some((list) => [...list.values()].some((record) => record !== 'unreadable'));
 }
 
 export function warnOfNodes(session: CliSession, why: string, nodes: readonly ClusterNode[]): void {

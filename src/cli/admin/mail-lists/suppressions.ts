@@ -34,7 +34,6 @@ import {
 } from './suppression-file.js';
 
 const LIMIT_MAX = 10_000;
-const ENTRIES_PER_STEP = 1_000;
 
 const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
@@ -174,23 +173,14 @@ async function addEntries(
   const ignoring = nodes.filter((node) => node.isRunning && !checksSuppressions(node));
   warnOfNodes(session, 'lack suppressions.enabled', ignoring);
   const addedAt = Date.now();
-  let changed = 0;
-  for (let from = 0; from < entries.length; from += ENTRIES_PER_STEP) {
-    const { added, isFull } = await list.add(
-      entries.slice(from, from + ENTRIES_PER_STEP).map(({ address, reason }) => {
-        return {
-          address,
-          source,
-          addedAt,
-          expiresAt: null,
-          reason: String(given.reason ?? reason),
-        };
-      }),
-    );
-    changed += added;
-    if (isFull) throw new CliError(`${limit}, and is full after adding ${countText(changed)}`);
-    session.progress(`${countText(from)} of ${countText(entries.length)}`);
-  }
+  const { added: changed, isFull } = await list.add(
+    entries.map(({ address, reason }) => {
+      return { address, source, addedAt, expiresAt: null, reason: String(given.reason ?? reason) };
+    }),
+    SUPPRESSIONS_MAX,
+    (done) => session.progress(`${countText(done)} of ${countText(entries.length)}`),
+  );
+  if (isFull) throw new CliError(`${limit}, and is full after adding ${countText(changed)}`);
   const known = entries.length - changed;
   const parts = [
     `Added ${pluralize(changed, 'suppression')}`,

@@ -1,8 +1,10 @@
 --- Adds suppressions, after deleting some expired ones. ARGV: the limit of all entries, the limit
---- of expiring entries, then the members (suppression-store.ts). A permanent entry is never
---- replaced. Returns the number added, and 1 if a limit has stopped it.
+--- of expiring entries, 1 if the members are all permanent, distinct and sorted, then the members
+--- (suppression-store.ts). A permanent entry is never replaced. Returns the number added, and 1 if
+--- a limit has stopped it.
 local entries, expiries = KEYS[1], KEYS[2]
 local max, expiringMax = tonumber(ARGV[1]), tonumber(ARGV[2])
+local isBulk, first = ARGV[3] == '1', 4
 local function memberOf(name)
   return redis.call('ZRANGEBYLEX', entries, '[' .. name .. '\t', '(' .. name .. '\n')[1]
 end
@@ -21,7 +23,19 @@ for _, name in ipairs(redis.call('ZRANGEBYSCORE', expiries, 0, now, 'LIMIT', 0, 
 end
 
 local room, added = max - redis.call('ZCARD', entries), 0
-for at = 3, #ARGV do
+if isBulk and room > #ARGV - first then
+  -- If the list has nothing in the range of these members, none of them needs a lookup.
+  local from, to = '[' .. parse(ARGV[first]) .. '\t', '(' .. parse(ARGV[#ARGV]) .. '\n'
+  if not redis.call('ZRANGEBYLEX', entries, from, to, 'LIMIT', 0, 1)[1] then
+    local scored = {}
+    for at = first, #ARGV do
+      scored[#scored + 1] = '0'
+      scored[#scored + 1] = ARGV[at]
+    end
+    return { redis.call('ZADD', entries, unpack(scored)), 0 }
+  end
+end
+for at = first, #ARGV do
   local member = ARGV[at]
   local name, expiry = parse(member)
   local old = memberOf(name)

@@ -1,39 +1,54 @@
 // Runs the DNS checks of a sending domain for all mail nodes, since any node may deliver its mail.
 
 import type { Resolver } from 'node:dns/promises';
-import {
-  checkDkim,
-  checkDmarc,
-  dnsCheck,
-  type RecordVerdict,
-} from '../../../mail/lists/dns-records.js';
-import { listFactsOf } from '../../../mail/lists/followers.js';
-import type { DnsCheck, PublicDkimKey, SendingDomain } from '../../../mail/lists/list-types.js';
+import { escapeControls } from '../../base/visible-text.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { ptrVerdict, spfVerdict } from './address-checks.js';
+import { checkDkim, checkDmarc, dnsCheck, type RecordVerdict } from './dns-records.js';
+import { listFactsOf } from './followers.js';
+import type { DnsCheck, PublicDkimKey, SendingDomain } from './list-types.js';
+import { isProven } from './profile-proof.js';
+import type { SealedStore } from './sealed-store.js';
 import {
   addressesFor,
   readSendingProfile,
   type SendingAddress,
   type SendingProfile,
-} from '../../../mail/lists/sending-profile.js';
-import { ptrVerdict, spfVerdict } from './address-checks.js';
-import type { ListAccess } from './list-access.js';
+} from './sending-profile.js';
+
+interface NodeSource {
+  readonly store: JobStore;
+  readonly namespace: string;
+  readonly nodes: readonly ClusterNode[];
+  /** Null without the secret. Profiles are then accepted without proof. */
+  readonly sealed: SealedStore | null;
+}
 
 export interface SendingNode {
   readonly id: string;
   readonly hasSecret: boolean;
-  /** Null if the node has not published it. */
+  /** Null if the node has not published or authenticated it. */
   readonly profile: SendingProfile | null;
 }
 
-const NO_PROFILE = 'its keys and addresses are unknown; it needs version 0.6.0, or a reload';
+const NO_PROFILE =
+  'its keys and addresses are unknown; it needs version 0.6.0 and this lists.secret';
 const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
 
-export function sendingNodes({ store, namespace, nodes }: ListAccess): Promise<SendingNode[]> {
+export function sendingNodes(
+  { store, namespace, nodes, sealed }: NodeSource,
+  now: number,
+): Promise<SendingNode[]> {
   return Promise.all(
     nodes.map(async (node) => {
       const facts = listFactsOf(node);
-      const profile = facts && (await readSendingProfile(store, namespace, facts.profile));
-      return { id: node.id, hasSecret: Boolean(facts?.secrets.length), profile };
+      const isTrusted =
+        facts !== null &&
+        (sealed === null ||
+          isProven(sealed.sealer, [namespace, node.id, facts.profile], facts.proof, now));
+      const profile = isTrusted ? await readSendingProfile(store, namespace, facts.profile) : null;
+      return { id: escapeControls(node.id), hasSecret: Boolean(facts?.secrets.length), profile };
     }),
   );
 }

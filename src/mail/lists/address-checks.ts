@@ -2,15 +2,9 @@
 
 import type { Resolver } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
-import { canonicalIp } from '../../../mail/address/ip-address.js';
-import {
-  isNoRecord,
-  orNoRecords,
-  type RecordVerdict,
-  txtLine,
-  txtRecords,
-} from '../../../mail/lists/dns-records.js';
-import type { SendingAddress } from '../../../mail/lists/sending-profile.js';
+import { canonicalIp } from '../address/ip-address.js';
+import { isNoRecord, orNoRecords, type RecordVerdict, txtLine, txtRecords } from './dns-records.js';
+import type { SendingAddress } from './sending-profile.js';
 
 const SPF_VERSION = /^v=spf1(?= |$)/i;
 
