@@ -2,7 +2,7 @@
 // are saved beside it, so that one benchmark can be repeated without the others.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { cpus } from 'node:os';
+import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { IS_VALKEY, REDIS_VERSION } from '../../harness/redis-server.js';
 import { REPOSITORY } from '../../harness/repository.js';
@@ -16,16 +16,18 @@ interface Panel {
 interface ChartData {
   readonly reference: string;
   readonly machine: string;
+  /** By benchmark: whether other programs were competing for the CPU. */
+  readonly wasBusy: Record<string, boolean>;
   readonly figures: Record<string, readonly Figure[]>;
 }
 
 const PANELS: Readonly<Record<string, Panel>> = {
   pipelined: {
-    title: 'Throughput of 50 pipelining clients, three nodes',
+    title: '50 pipelining clients, three nodes',
     select: (figures) => withSuffix(figures, ', pipeline 16'),
   },
   'one-client': {
-    title: 'Median latency of a single client, three nodes',
+    title: 'One client, three nodes: median latency',
     select: (figures) => withSuffix(figures, ', median latency'),
   },
   commands: { title: 'CPU time per command, one node', select: bestMeanAndWorst },
@@ -34,6 +36,7 @@ export const CHART_BENCHMARKS = Object.keys(PANELS);
 
 const DATA_FILE = join(REPOSITORY, 'docs/performance.json');
 const CHART_FILE = join(REPOSITORY, 'docs/performance.svg');
+const WAS_BUSY_AT_START = loadavg()[0]! > 2 * cpus().length;
 const WIDTH = 840;
 const LINE = 24;
 const X = { label: 20, ours: 310, base: 410, bar: 440 };
@@ -46,7 +49,8 @@ export function updateChart(benchmark: string, figures: readonly Figure[]): void
     ? (JSON.parse(readFileSync(DATA_FILE, 'utf8')) as ChartData)
     : null;
   const isComparable = saved?.reference === reference && saved.machine === machine;
-  const data: ChartData = isComparable ? saved : { reference, machine, figures: {} };
+  const data: ChartData = isComparable ? saved : { reference, machine, wasBusy: {}, figures: {} };
+  data.wasBusy[benchmark] = WAS_BUSY_AT_START;
   data.figures[benchmark] = figures.map(({ what, unit, ours, base }) => ({
     what,
     unit,
@@ -76,27 +80,30 @@ function timeRatio({ unit, ours, base }: Figure): number {
   return unit === '/s' ? base / ours : ours / base;
 }
 
-function drawChart({ reference, machine, figures }: ChartData): string {
+function drawChart({ reference, machine, wasBusy, figures }: ChartData): string {
   const panels = Object.entries(PANELS).map(([name, { title, select }]) => ({
-    title,
+    title: wasBusy[name] ? `${title} (busy host)` : title,
     rows: select(figures[name]!),
   }));
-  const scale = BAR_WIDTH_MAX / Math.max(1, ...panels.flatMap(({ rows }) => rows.map(timeRatio)));
+  const ratios = panels.flatMap(({ rows }) => rows.map(timeRatio));
+  const least = Math.min(0.5, ...ratios);
+  const scale = BAR_WIDTH_MAX / Math.log(Math.max(2, ...ratios) / least);
+  const xOf = (ratio: number): number => Math.round(X.bar + scale * Math.log(ratio / least));
   let y = 30;
   const elements = [
     text(X.ours, y, 'Helios', 'bold right'),
     text(X.base, y, reference, 'bold right'),
-    text(X.bar, y, 'Relative time per operation (shorter is better)', 'bold'),
+    text(X.bar, y, 'Relative time per operation (log scale)', 'bold'),
   ];
   for (const { title, rows } of panels) {
     y += 1.5 * LINE;
     elements.push(text(X.label, y, title, 'bold'));
     for (const row of rows) {
       y += LINE;
-      elements.push(...drawRow(row, y, scale));
+      elements.push(...drawRow(row, y, xOf));
     }
   }
-  const parity = Math.round(X.bar + scale);
+  const parity = xOf(1);
   const height = y + 3 * LINE;
   const guarantees =
     'Helios reads are linearizable. A durable SET waits for fsync and one replica on both sides.';
@@ -109,23 +116,25 @@ function drawChart({ reference, machine, figures }: ChartData): string {
     '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
     ...elements,
     `<path d="M${parity} 50V${y + 10}" stroke="#1f2328" stroke-dasharray="3"/>`,
-    text(parity + 6, 60, `${reference} = 1`, 'note'),
+    text(parity - 6, 60, 'faster', 'note right'),
+    text(parity + 6, 60, `slower than ${reference}`, 'note'),
     text(X.label, height - 34, guarantees, 'note'),
     text(X.label, height - 16, `All servers and clients share ${machine}.`, 'note'),
     '</svg>\n',
   ].join('\n');
 }
 
-function drawRow(row: Figure, y: number, scale: number): string[] {
+function drawRow(row: Figure, y: number, xOf: (ratio: number) => number): string[] {
   const ratio = timeRatio(row);
-  const width = Math.round(ratio * scale);
+  const left = xOf(Math.min(ratio, 1));
+  const right = xOf(Math.max(ratio, 1));
   const color = ratio <= 1 ? '#2f81c7' : '#e8a04c';
   return [
     text(X.label, y, row.what),
     text(X.ours, y, quantity(row.ours, row.unit), 'right'),
     text(X.base, y, quantity(row.base, row.unit), 'right'),
-    `<rect x="${X.bar}" y="${y - 13}" width="${width}" height="16" fill="${color}"/>`,
-    text(X.bar + Math.max(width, Math.round(scale)) + 6, y, `${rounded(ratio)}×`),
+    `<rect x="${left}" y="${y - 13}" width="${right - left}" height="16" fill="${color}"/>`,
+    text(right + 6, y, `${rounded(ratio)}×`),
   ];
 }
 
