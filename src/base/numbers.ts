@@ -60,8 +60,11 @@ const INFINITY = /^([+-]?)inf(?:inity)?$/i;
 
 /** Parses the whole text like strtod. Null for invalid text, NaN, overflow and underflow. */
 export function parseDouble(text: string): number | null {
-  const short = parseShortDecimal(text);
-  if (short !== null) return short;
+  if (text.length <= DOUBLE_BYTES_MAX) {
+    putLatin1(doubleBytes, 0, text);
+    const short = parseShortDecimal(doubleBytes, 0, text.length);
+    if (!Number.isNaN(short)) return short;
+  }
   if (DECIMAL.test(text)) {
     const value = Number(text);
     if (Number.isFinite(value) && (value !== 0 || !/^[+-]?[0.]*[1-9]/.test(text))) return value;
@@ -74,23 +77,22 @@ export function parseDouble(text: string): number | null {
 
 /**
  * Parses digits with an optional minus sign and point, if they form a safe integer without the
- * point. Both operands of the division are then exact, so it rounds as strtod does.
+ * point. Both operands of the division are then exact, so it rounds as strtod does. Otherwise NaN.
  */
-function parseShortDecimal(text: string): number | null {
-  const { length } = text;
-  if (length === 0 || length >= POWERS_OF_TEN.length) return null;
-  const start = length > 1 && text.charCodeAt(0) === 45 ? 1 : 0;
+export function parseShortDecimal(bytes: Buffer, start: number, end: number): number {
+  if (start === end || end - start >= POWERS_OF_TEN.length) return Number.NaN;
+  const first = end - start > 1 && bytes[start] === 45 ? start + 1 : start;
   let digits = 0;
   let point = -1;
-  for (let at = start; at < length; at++) {
-    const code = text.charCodeAt(at);
+  for (let at = first; at < end; at++) {
+    const code = bytes[at]!;
     if (code >= 48 && code <= 57) digits = 10 * digits + (code - 48);
-    else if (code === 46 && point < 0 && at > start) point = at;
-    else return null;
+    else if (code === 46 && point < 0 && at > first) point = at;
+    else return Number.NaN;
   }
-  if (digits > Number.MAX_SAFE_INTEGER) return null;
-  const size = point < 0 ? digits : digits / POWERS_OF_TEN[length - 1 - point]!;
-  return start === 0 ? size : -size;
+  if (digits > Number.MAX_SAFE_INTEGER) return Number.NaN;
+  const size = point < 0 ? digits : digits / POWERS_OF_TEN[end - 1 - point]!;
+  return first === start ? size : -size;
 }
 
 function parseHexadecimal(text: string): number | null {
@@ -113,15 +115,15 @@ export function formatDouble(value: number): string {
   if (value === -Infinity) return '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return integerDigits(value);
-  const end = putShortFraction(fractionBytes, value);
-  return end > 0 ? latin1(fractionBytes, 0, end) : formatShortest(value);
+  const end = putShortFraction(doubleBytes, value);
+  return end > 0 ? latin1(doubleBytes, 0, end) : formatShortest(value);
 }
 
 /** Room for any result of formatDouble. */
 export const DOUBLE_BYTES_MAX = 32;
 /** With more decimal places, Redis may use scientific notation. */
 const PLAIN_PLACES_MAX = 6;
-const fractionBytes = Buffer.allocUnsafeSlow(DOUBLE_BYTES_MAX);
+const doubleBytes = Buffer.allocUnsafeSlow(DOUBLE_BYTES_MAX);
 
 /** Writes the text of formatDouble to the start of `bytes`, and returns its length. */
 export function putDouble(bytes: Buffer, value: number): number {

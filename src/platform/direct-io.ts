@@ -2,10 +2,13 @@
 // KB per read and several objects per write. This uses private Node APIs, and falls back to streams
 // where those are missing.
 
+import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import process from 'node:process';
 
 interface SocketHandle {
+  /** Negative once the handle is closed. */
+  readonly fd?: number;
   useUserBuffer?(buffer: Buffer): void;
   /** Returns an error number or 0. */
   writeLatin1String?(request: WriteRequest, text: string): number;
@@ -90,6 +93,16 @@ export class DirectWriter {
     const handle = handleOf(socket);
     if (binding === null || !handle?.writeLatin1String) return null;
     return socket.connecting || 'encrypted' in socket ? null : new DirectWriter(socket, handle);
+  }
+
+  /** Returns how many of the first `length` bytes the kernel has accepted. */
+  tryWrite(bytes: Buffer, length: number): number {
+    try {
+      return writeSync(this.#handle.fd ?? -1, bytes, 0, length);
+    } catch {
+      // The socket's buffer is full, or the next write gets the same error and reports it.
+      return 0;
+    }
   }
 
   /** Writes latin1 text. Returns false if the caller must write it through the stream instead. */

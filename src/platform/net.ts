@@ -16,6 +16,10 @@ export interface Connection {
   readonly unsentBytes?: number;
   /** Queues bytes, or a string as latin1. Returns false above the buffer's high-water mark. */
   write(data: string | Uint8Array): boolean;
+  /** True if `tryWrite` is available now. It is not with TLS, or behind unsent bytes. */
+  readonly canTryWrite?: boolean;
+  /** Sends up to `length` bytes without queueing any, and returns their number. */
+  tryWrite?(bytes: Buffer, length: number): number;
   /** Queues several buffers for one system call. */
   writev(buffers: readonly Uint8Array[]): boolean;
   /**
@@ -101,6 +105,14 @@ export class SocketConnection implements Connection {
     if (!this.#socket.writable) return true;
     this.#hasStreamOutput = true;
     return isText ? this.#socket.write(data, 'latin1') : this.#socket.write(data);
+  }
+
+  get canTryWrite(): boolean {
+    return this.#writer !== null && this.pendingBytes === 0 && this.#socket.writable;
+  }
+
+  tryWrite(bytes: Buffer, length: number): number {
+    return this.canTryWrite ? this.#writer!.tryWrite(bytes, length) : 0;
   }
 
   writev(buffers: readonly Uint8Array[]): boolean {

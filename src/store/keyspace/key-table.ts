@@ -78,6 +78,16 @@ const NO_KEY = '\u0100';
 
 const lookupKey = new LookupKey();
 
+/** A smaller table probably is in the CPU cache. */
+const PREFETCHED_TABLE_KEYS_MIN = 20_000;
+const PREFETCHED_KEYS_MIN = 4;
+const PREFETCHED_KEYS_MAX = 256;
+const CACHE_LINE_WORDS = 16;
+/** For each prefetched key: its hash, then its slot, then its record's position. */
+const prefetched = new Int32Array(PREFETCHED_KEYS_MAX);
+/** Receives the prefetched words, so that the compiler keeps the loads. */
+const touched = new Int32Array(PREFETCHED_KEYS_MAX);
+
 export class KeyTable implements RecordOwner {
   readonly #limits: Readonly<PackingLimits>;
   readonly #records = new RecordPages();
@@ -169,6 +179,31 @@ export class KeyTable implements RecordOwner {
       this.#lastHash = lookupKey.hash;
     }
     return slot;
+  }
+
+  /**
+   * Loads the records of the keys args[1], args[1 + step] and so on into the CPU cache. A
+   * lookup waits for three cache misses in a row. In these short loops the misses overlap.
+   */
+  prefetch(args: readonly string[], step: 1 | 2 = 1): void {
+    const count = Math.min(PREFETCHED_KEYS_MAX, Math.floor((args.length - 1) / step));
+    if (count < PREFETCHED_KEYS_MIN || this.size < PREFETCHED_TABLE_KEYS_MIN) return;
+    for (let i = 0; i < count; i++) {
+      lookupKey.setText(args[1 + i * step]!);
+      prefetched[i] = lookupKey.hash;
+    }
+    for (let i = 0; i < count; i++) touched[i] = this.#index.touch(prefetched[i]!);
+    let found = 0;
+    for (let i = 0; i < count; i++) {
+      const slot = this.#index.guess(prefetched[i]!);
+      if (slot >= 0) prefetched[found++] = slot;
+    }
+    for (let i = 0; i < found; i++) prefetched[i] = this.#slots.get(2 * prefetched[i]!);
+    for (let i = 0; i < found; i++) {
+      const { words } = this.#records.pageOf(prefetched[i]!);
+      const word = wordOffset(prefetched[i]!);
+      touched[i] = words[word]! ^ words[Math.min(word + CACHE_LINE_WORDS, words.length - 1)]!;
+    }
   }
 
   /** Whether a slot holds the current lookup key. */

@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.js';
 import { type ByteSpan, copyBytes, latin1, putInteger, putLatin1 } from '../../base/latin1.js';
-import { formatDouble, parseDouble, parseInt64 } from '../../base/numbers.js';
+import { formatDouble, parseDouble, parseInt64, parseShortDecimal } from '../../base/numbers.js';
 import { cellByte, cellLength, cellText, type RowCell } from './cell.js';
 import { int32At, PackedBytes } from './packed-bytes.js';
 import { countReads } from './work.js';
@@ -123,8 +123,14 @@ export class Listpack extends PackedBytes {
   /** Returns an entry as a number, or NaN if it is not numeric. */
   number(at: number): number {
     const from = this.start + at;
-    if (headerBytesAt(this.bytes, from) === 0) return Number(integerAt(this.bytes, from));
-    return parseDouble(this.text(at)) ?? Number.NaN;
+    const { bytes } = this;
+    const head = headerBytesAt(bytes, from);
+    if (head === 0) {
+      const integer = integerAt(bytes, from);
+      return typeof integer === 'number' ? integer : Number(integer);
+    }
+    const short = parseShortDecimal(bytes, from + head, from + head + textLength(bytes, from));
+    return Number.isNaN(short) ? (parseDouble(this.text(at)) ?? Number.NaN) : short;
   }
 
   /** An entry that is known to be an integer. */

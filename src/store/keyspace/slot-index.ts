@@ -138,6 +138,20 @@ export class SlotIndex {
     }
   }
 
+  /** Like `find`, without comparing keys. */
+  guess(hash: number): number {
+    const { buckets, mask } = this.#segments[hash >>> this.#prefixShift]!;
+    let at = hash & mask;
+    while (buckets[2 * at + 1] !== 0 && buckets[2 * at] !== hash) at = (at + 1) & mask;
+    return buckets[2 * at + 1]! - 1;
+  }
+
+  /** Reads the first bucket of a hash without branching on it, which loads it into the cache. */
+  touch(hash: number): number {
+    const { buckets } = this.#segments[hash >>> this.#prefixShift]!;
+    return buckets[(2 * hash) & (buckets.length - 1)]!;
+  }
+
   add(hash: number, slot: number): void {
     let segment = this.#writableSegment(hash);
     while (5 * (segment.count + 1) > 4 * (segment.mask + 1)) {

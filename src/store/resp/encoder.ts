@@ -116,7 +116,7 @@ function encodeSpecial(reply: SpecialReply, protocol: Protocol): string {
   return encodeReply(reply, protocol);
 }
 
-function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
+export function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
   if (protocol === 3) {
     if (type === 'map') return `%${count >> 1}\r\n`;
     if (type === 'set') return `~${count}\r\n`;
@@ -125,7 +125,7 @@ function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
   return count < CACHED_HEADERS ? ARRAY_HEADERS[count]! : `*${count}\r\n`;
 }
 
-function elementsOf(list: EncodedList, protocol: Protocol): WireBuffer {
+export function elementsOf(list: EncodedList, protocol: Protocol): WireBuffer {
   const differs = protocol === 3 && (list.type === 'scores' || list.type === 'nullable');
   return differs ? convertToResp3(list) : list.wire;
 }

@@ -8,7 +8,7 @@
 //   array             array
 //   and the classes below
 //
-// A reply never changes: many are shared constants.
+// A reply never changes: many are shared constants. Only an EncodedList is used up by sending it.
 
 import type { ByteSpan } from '../../base/latin1.js';
 import { NIL_BULK, WireBuffer } from './wire-buffer.js';

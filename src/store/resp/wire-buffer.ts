@@ -38,12 +38,11 @@ const source: { bytes: Buffer; view: DataView } = { bytes: scratch, view: scratc
 const NO_CHUNK: WireChunk = { data: '' };
 
 export class WireBuffer {
-  readonly #chunks: WireChunk[] = [];
+  #chunks: WireChunk[] = [];
   #lastOpened = NO_CHUNK;
 
   get length(): number {
-    this.#finishChunk();
-    let length = 0;
+    let length = open.chunk === this.#lastOpened ? open.end : 0;
     for (const { data } of this.#chunks) length += data.length;
     return length;
   }
@@ -55,6 +54,18 @@ export class WireBuffer {
     for (const { data } of this.#chunks)
       text += typeof data === 'string' ? data : data.latin1Slice();
     return text;
+  }
+
+  /** Empties this buffer into the target, which must have room for all bytes. */
+  moveTo(target: Buffer, start: number): void {
+    let at = start;
+    for (const chunk of this.#chunks) {
+      const { data } = chunk;
+      if (chunk === open.chunk) at += scratch.copy(target, at, 0, open.end);
+      else at += typeof data === 'string' ? target.latin1Write(data, at) : data.copy(target, at);
+    }
+    if (open.chunk === this.#lastOpened) open.chunk = null;
+    this.#chunks = [];
   }
 
   toBuffers(): Buffer[] {

@@ -87,6 +87,16 @@ describe.skipIf(!hasRelease('0.5.0'))('replies and counted work equal those of 0
     }
   });
 
+  it('for several keys of a table that is large enough to prefetch', () => {
+    const { run, everyWay } = comparer();
+    run('MSET', ...numbers(25_000).flatMap((i) => [`k${i}`, `v${i}`]));
+    const keys = numbers(300)
+      .map((i) => `k${(i % 290) * 100}`)
+      .join(' ');
+    for (const name of ['MGET', 'EXISTS', 'TOUCH', 'MSET', 'MGET', 'DEL'])
+      everyWay(`${name} ${keys}`);
+  });
+
   it('for dense sketches', () => {
     const { run, everyWay } = comparer();
     for (const key of ['a', 'b']) run('PFADD', key, ...numbers(4000).map((i) => key + i));

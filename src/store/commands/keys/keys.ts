@@ -18,6 +18,7 @@ import { chargeForRead, lengthOf } from '../typed-lookup.js';
 
 function del(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
+  db.table.prefetch(args);
   let removed = 0;
   for (let i = 1; i < args.length; i++) {
     const key = args[i]!;
@@ -27,15 +28,17 @@ function del(context: CommandContext, args: Args): Reply {
 }
 
 function exists(context: CommandContext, args: Args): Reply {
+  context.db.table.prefetch(args);
   let found = 0;
   for (let i = 1; i < args.length; i++) if (context.db.exists(args[i]!, context.now)) found++;
   return found;
 }
 
 function touch(context: CommandContext, args: Args): Reply {
+  context.db.table.prefetch(args);
   let found = 0;
   for (let i = 1; i < args.length; i++) {
-    if (context.db.lookup(args[i]!, context.now) !== undefined) found++;
+    if (context.db.slotForRead(args[i]!, context.now) >= 0) found++;
   }
   return found;
 }

@@ -167,6 +167,7 @@ function getex(context: CommandContext, args: Args): Reply {
 }
 
 function mget(context: CommandContext, args: Args): Reply {
+  context.db.table.prefetch(args);
   if (context.inScript || args.length > UNSHARED_READS_MAX) return mgetStrings(context, args);
   const { db, now } = context;
   const reply = new EncodedList();
@@ -200,6 +201,7 @@ function mgetStrings(context: CommandContext, args: Args): Reply {
 }
 
 function setPairs(context: CommandContext, args: Args): void {
+  context.db.table.prefetch(args, 2);
   for (let i = 1; i < args.length; i += 2) context.db.set(args[i]!, args[i + 1]!);
 }
 

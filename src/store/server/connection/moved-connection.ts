@@ -38,6 +38,14 @@ export class MovedConnection implements Connection {
     return this.#inner.write(data);
   }
 
+  get canTryWrite(): boolean {
+    return this.#inner.canTryWrite === true;
+  }
+
+  tryWrite(bytes: Buffer, length: number): number {
+    return this.#inner.tryWrite?.(bytes, length) ?? 0;
+  }
+
   writev(buffers: readonly Uint8Array[]): boolean {
     return this.#inner.writev(buffers);
   }

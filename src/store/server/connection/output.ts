@@ -2,10 +2,12 @@
 // OUTPUT_HIGH bytes are unsent. The connection is closed above client-output-buffer-limit, or above
 // OUTPUT_LIMIT if that is unlimited.
 
+import { putLatin1 } from '../../../base/latin1.js';
 import type { Connection } from '../../../platform/net.js';
-import { encodeLongList, encodeReply } from '../../resp/encoder.js';
-import { OK, type Reply } from '../../resp/reply.js';
+import { elementsOf, encodeLongList, encodeReply, headerOf } from '../../resp/encoder.js';
+import { EncodedList, OK, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
+import type { WireBuffer } from '../../resp/wire-buffer.js';
 import type { OutputLimit } from '../../settings/redis-kinds.js';
 import type { Server } from '../server.js';
 
@@ -40,9 +42,19 @@ export interface OutputOwner {
 
 const LIMIT_REASON = 'is not reading its replies: see client-output-buffer-limit';
 
+/** Replies of these sizes go through `staging`. As text they would be copied three times. */
+const STAGED_BYTES_MIN = 512;
+const STAGED_BYTES_MAX = 64 * 1024;
+const CURSOR_DIGITS_MAX = 20;
+/** Holds the start of one connection's pending output. The RESP3 form of a list may be longer. */
+const staging = Buffer.allocUnsafeSlow(FLUSH_THRESHOLD_CHARS + 2 * STAGED_BYTES_MAX);
+let stagingOwner: Output | null = null;
+
 export class Output {
   readonly #owner: OutputOwner;
   readonly #connection: Connection;
+  /** The bytes in `staging`, which precede #pendingText. */
+  #stagedBytes = 0;
   #pendingText = '';
   /** Pushes that wait for the reply to the write that has caused them. */
   readonly #deferredPushes: (Reply | SharedPush)[] = [];
@@ -58,18 +70,68 @@ export class Output {
 
   /** Bytes of replies not yet accepted by the kernel. */
   get bytes(): number {
-    return this.#pendingText.length + this.#connection.pendingBytes;
+    return this.#stagedBytes + this.#pendingText.length + this.#connection.pendingBytes;
   }
 
   append(reply: Reply): void {
     try {
-      const mayBeLong = typeof reply === 'object' && reply !== OK;
-      const long = mayBeLong ? encodeLongList(reply, this.#owner.protocol) : null;
-      if (long === null) this.#appendText(encodeReply(reply, this.#owner.protocol));
-      else this.#appendBuffers(long);
+      if (typeof reply === 'object' && reply !== OK) {
+        this.#appendObject(reply);
+      } else if (typeof reply === 'string' && this.#mayStage(reply.length)) {
+        this.#stage(`$${reply.length}\r\n`, reply, '\r\n');
+      } else {
+        this.#appendText(encodeReply(reply, this.#owner.protocol));
+      }
     } catch (error) {
       this.#dropOversizedReply(error);
     }
+  }
+
+  #appendObject(reply: Reply): void {
+    const { protocol } = this.#owner;
+    // The scan commands reply with a cursor and a list.
+    const isPage = Array.isArray(reply) && reply.length === 2 && isCursor(reply[0]);
+    const list: Reply = isPage ? reply[1] : reply;
+    if (list instanceof EncodedList && this.#mayStage(list.wire.length)) {
+      const cursor = isPage ? `*2\r\n${encodeReply(reply[0], protocol)}` : '';
+      this.#stage(cursor + headerOf(list, protocol), elementsOf(list, protocol), '');
+      return;
+    }
+    const long = encodeLongList(reply, protocol);
+    if (long === null) this.#appendText(encodeReply(reply, protocol));
+    else this.#appendBuffers(long);
+  }
+
+  #mayStage(bytes: number): boolean {
+    if (bytes < STAGED_BYTES_MIN || bytes > STAGED_BYTES_MAX) return false;
+    return this.#stagedBytes > 0 || this.#connection.canTryWrite === true;
+  }
+
+  #stage(header: string, body: string | WireBuffer, trailer: string): void {
+    while (stagingOwner !== null && stagingOwner !== this) stagingOwner.flush();
+    if (this.#isEmpty) this.#owner.needsFlush();
+    stagingOwner = this;
+    this.#stageText(this.#pendingText);
+    this.#pendingText = '';
+    this.#stageText(header);
+    if (typeof body === 'string') {
+      this.#stageText(body);
+    } else {
+      const { length } = body;
+      body.moveTo(staging, this.#stagedBytes);
+      this.#stagedBytes += length;
+    }
+    this.#stageText(trailer);
+    if (this.#stagedBytes >= FLUSH_THRESHOLD_CHARS) this.flush();
+  }
+
+  #stageText(text: string): void {
+    putLatin1(staging, this.#stagedBytes, text);
+    this.#stagedBytes += text.length;
+  }
+
+  get #isEmpty(): boolean {
+    return this.#stagedBytes === 0 && this.#pendingText === '';
   }
 
   appendShared(push: SharedPush): void {
@@ -102,10 +164,10 @@ export class Output {
   }
 
   #appendText(added: string): void {
-    const text = this.#pendingText;
-    this.#pendingText = text + added;
-    if (text === '') this.#owner.needsFlush();
-    if (this.#pendingText.length >= FLUSH_THRESHOLD_CHARS) this.flush();
+    const wasEmpty = this.#isEmpty;
+    this.#pendingText += added;
+    if (wasEmpty) this.#owner.needsFlush();
+    if (this.#stagedBytes + this.#pendingText.length >= FLUSH_THRESHOLD_CHARS) this.flush();
   }
 
   appendBytes(parts: readonly Buffer[]): void {
@@ -120,23 +182,52 @@ export class Output {
 
   /** Hands the replies to the socket. */
   flush(): void {
+    if (this.#stagedBytes > 0) this.#flushStaged();
     const text = this.#pendingText;
     if (text === '') return;
     this.#pendingText = '';
     this.#write(text, text.length);
   }
 
+  #flushStaged(): void {
+    if (this.#stagedBytes + this.#pendingText.length <= staging.length) {
+      this.#stageText(this.#pendingText);
+      this.#pendingText = '';
+    }
+    const size = this.#stagedBytes;
+    this.#releaseStaging();
+    if (!this.#admit(size)) return;
+    const sent = this.#connection.tryWrite!(staging, size);
+    if (sent < size) this.#connection.write(staging.latin1Slice(sent, size));
+    this.#applyBackpressure(size);
+  }
+
+  #releaseStaging(): void {
+    this.#stagedBytes = 0;
+    if (stagingOwner === this) stagingOwner = null;
+  }
+
   #write(data: string | readonly Buffer[], size: number): void {
+    if (!this.#admit(size)) return;
+    if (typeof data === 'string') this.#connection.write(data);
+    else this.#connection.writev(data);
+    this.#applyBackpressure(size);
+  }
+
+  /** Counts a write. As in Redis, output that exceeds the hard limit is not sent at all. */
+  #admit(size: number): boolean {
     const { hard } = this.#bufferLimits();
-    // As in Redis, output that exceeds the hard limit is not sent at all.
     if (hard > 0 && size + this.#connection.pendingBytes > hard) {
       this.#owner.disconnect(LIMIT_REASON);
-      return;
+      return false;
     }
     this.#owner.server.stats.bytesOut += size;
     this.sentBytes += size;
-    if (typeof data === 'string') this.#connection.write(data);
-    else this.#connection.writev(data);
+    return true;
+  }
+
+  /** Call after a write of `size` bytes. */
+  #applyBackpressure(size: number): void {
     if (size >= LARGE_WRITE_BYTES) this.#owner.chargeOutput(size);
     const pending = this.#connection.pendingBytes;
     if (pending <= OUTPUT_HIGH) return;
@@ -155,6 +246,7 @@ export class Output {
   }
 
   clear(): void {
+    this.#releaseStaging();
     this.#pendingText = '';
   }
 
@@ -164,4 +256,8 @@ export class Output {
     if (isReplica) return slave;
     return subscribed ? pubsub : normal;
   }
+}
+
+function isCursor(reply: Reply): boolean {
+  return typeof reply === 'string' && reply.length <= CURSOR_DIGITS_MAX;
 }

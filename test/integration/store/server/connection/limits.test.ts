@@ -372,3 +372,32 @@ describe('accounting', () => {
     ]);
   });
 });
+
+test('clients whose sockets fill up get their own replies of every size, in order', async () => {
+  const readers = ['a', 'b', 'c'].map((name) => ({ name, connection: client() }));
+  const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+  const sizes = [1, 600, 20, 9000, 65_536, 700, 250_000];
+  const rounds = 25;
+  for (const { name, connection } of readers) {
+    const pairs = sizes.flatMap((size) => [name + size, name.repeat(size)]);
+    await connection.send(resp('MSET', ...pairs)).expect('+OK\r\n');
+  }
+  for (const { name, connection } of readers) {
+    const reads = sizes.map((size) => resp('GET', name + size) + resp('MGET', name + size, 'none'));
+    connection.socket.pause();
+    connection.send(reads.join('').repeat(rounds));
+  }
+  await until(() =>
+    [...node.server.clients.values()].every(({ outputBytes }) => outputBytes > 2 ** 19),
+  );
+  for (const { connection } of readers) connection.socket.resume();
+  for (const { name, connection } of readers) {
+    const values = sizes.map((size) => bulk(name.repeat(size)));
+    const expected = values
+      .map((value) => `${value}*2\r\n${value}$-1\r\n`)
+      .join('')
+      .repeat(rounds);
+    await connection.length(expected.length);
+    expect(connection.received === expected).toBe(true);
+  }
+});
