@@ -4,8 +4,11 @@
 import { type CopyMeter, unshare } from './copy-on-write.js';
 import { type EditObserver, NAME, type RowBlock, VALUE } from './row-block.js';
 
-/** A copy of the block replaces the log when the log reaches this share of the block's size. */
-const LOG_SHARE_MAX = 1 / 2;
+/**
+ * A copy of the block replaces the log when the log reaches a share of the block's size. Blocks
+ * take turns among these shares, so that evenly spread writes do not copy all of them at once.
+ */
+const LOG_PERCENTAGES = [30, 35, 40, 45, 50, 55, 60];
 /** The heap that an undo record takes, besides the characters of its cells. */
 const RECORD_BYTES = 112;
 
@@ -20,8 +23,11 @@ interface UndoRecord {
   readonly number: number;
 }
 
+let nextTurn = 0;
+
 export class BlockHistory implements EditObserver {
   readonly #meter: CopyMeter;
+  readonly #logPercentage = LOG_PERCENTAGES[nextTurn++ % LOG_PERCENTAGES.length]!;
   #block: RowBlock;
   #latest: UndoRecord | null = null;
   #logBytes = 0;
@@ -40,7 +46,7 @@ export class BlockHistory implements EditObserver {
     const block = this.#block;
     let bytes = Math.max(1, removed) * RECORD_BYTES;
     for (let at = row; at < row + removed; at++) bytes += block.rowLength(at);
-    if (this.#logBytes + bytes > LOG_SHARE_MAX * block.length) {
+    if (this.#logBytes + bytes > (this.#logPercentage * block.length) / 100) {
       this.detach();
       return;
     }
@@ -90,8 +96,15 @@ export class BlockHistory implements EditObserver {
   #restore(): RowBlock {
     const block = this.#block.clone();
     for (let undo = this.#latest; undo !== null; undo = undo.earlier) {
-      if (undo.added > 0) block.remove(undo.row, undo.row + undo.added);
-      if (undo.name !== null) block.insert(undo.row, undo.name, undo.value, undo.number);
+      const { row, added, name, value, number } = undo;
+      if (added === 1 && name !== null) {
+        block.replace(row, NAME, name);
+        if (block.width === 2) block.replace(row, VALUE, value);
+        block.setNumber(row, number);
+        continue;
+      }
+      if (added > 0) block.remove(row, row + added);
+      if (name !== null) block.insert(row, name, value, number);
     }
     return block;
   }

@@ -3,7 +3,8 @@
 
 import { assert } from '../../base/assert.js';
 import { preallocateArray } from '../../base/long-array.js';
-import type { RowCell } from './cell.js';
+import { newSpan, type RowCell } from './cell.js';
+import type { Listpack } from './listpack.js';
 import { NAME, ROW_LAYOUT, RowBlock } from './row-block.js';
 import { RowStore, type RowVisitor } from './row-store.js';
 import { countReads } from './work.js';
@@ -15,6 +16,8 @@ const CHUNK_BYTES_MAX = 32 * 1024;
 const MERGED_SHARE_MAX = 3 / 4;
 /** Opening a list in a record reads every element, so only short lists are stored there. */
 const INLINE_BYTES_MAX = 2048;
+
+const elementSpan = newSpan();
 
 /** Gets the distance of a match from where the search began. Returns true to stop the search. */
 export type OnMatch = (distance: number) => boolean;
@@ -63,6 +66,20 @@ export class ChunkedList extends RowStore {
     this.beginEdit(number).insert(row, value);
     this.endEdit(number);
     if (isFull && !isAtEnd) this.split(number);
+  }
+
+  /** Appends the elements of a listpack. */
+  appendAll(pack: Listpack): void {
+    for (let at = pack.first; at < pack.end; ) {
+      const last = this.blocks.length - 1;
+      const number = fillOf(this.blocks[last]!) >= 1 ? this.extend('tail') : last;
+      const block = this.beginEdit(number);
+      for (; at < pack.end && fillOf(block) < 1; at = pack.next(at)) {
+        pack.span(at, elementSpan);
+        block.insert(block.rows, elementSpan);
+      }
+      this.endEdit(number);
+    }
   }
 
   /** Removes and returns the element at a position in [0, size). */

@@ -7,7 +7,6 @@
 
 import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
-import type { RowCell } from './cell.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
 import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
@@ -122,10 +121,10 @@ export class ListValue extends MutableValue {
     this.insertAt(this.length, value);
   }
 
-  /** Appends an element to a quicklist that is being loaded. */
-  load(value: RowCell): void {
-    this.#bytesIfPacked += listpackEntryBytes(value);
-    this.#quicklist!.insertAt(this.length, value);
+  /** Appends a node of Helios's own encoding to a quicklist that is being loaded. */
+  load(node: Listpack): void {
+    this.#bytesIfPacked += node.length - EMPTY_LISTPACK_BYTES;
+    this.#quicklist!.appendAll(node);
   }
 
   popHead(): string | undefined {

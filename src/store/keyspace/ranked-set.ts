@@ -40,9 +40,34 @@ export class RankedSet extends RowStore {
       scores[a] === scores[b] ? members[a]! < members[b]! : scores[a]! < scores[b]!;
     const order = members.map((_, i) => i).sort((a, b) => (isBefore(a, b) ? -1 : 1));
     const set = new RankedSet();
+    if (order.length <= UNINDEXED_ROWS_MAX) {
+      for (const i of order) set.add(members[i]!, scores[i]!);
+      return set;
+    }
     set.expect(order.length);
-    for (const i of order) set.add(members[i]!, scores[i]!);
+    for (let from = 0; from < order.length; from += BLOCK_ROWS_MAX) {
+      set.#appendBlock(order.slice(from, from + BLOCK_ROWS_MAX), members, scores);
+    }
     return set;
+  }
+
+  /** Fills the next block with the members at `positions`, which sort after all others. */
+  #appendBlock(positions: number[], members: string[], scores: number[]): void {
+    if (this.size > 0) this.#addBlockAfter(this.blocks.length - 1, BLOCK_ROWS_MAX);
+    const number = this.blocks.length - 1;
+    const block = this.beginEdit(number);
+    block.reserveRows(
+      positions.length,
+      positions.reduce((sum, i) => sum + members[i]!.length, 0),
+    );
+    for (const i of positions) {
+      const row = block.rows;
+      block.insert(row, members[i]!, '', scores[i]!);
+      block.setTag(row, memberHash(block.cell(row, NAME, memberSpan)));
+    }
+    this.endEdit(number);
+    this.#index!.addRows(block, 0, block.rows);
+    this.#firstScores[number] = block.number(0);
   }
 
   protected get isSmall(): boolean {

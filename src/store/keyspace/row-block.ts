@@ -232,6 +232,12 @@ export class RowBlock {
     return -1;
   }
 
+  /** Makes room for `count` more rows with numbers, whose cells have this total length. */
+  reserveRows(count: number, textBytes: number): void {
+    const needed = this.length + textBytes + count * (this.layout + NUMBER_BYTES);
+    if (needed > this.#capacity) this.#reallocate(needed);
+  }
+
   /** Inserts a row before `row`. The cells must not be spans of this block. */
   insert(row: number, name: RowCell, value: RowCell = '', number = 0): void {
     this.observer?.beforeEdit(row, 0, 1);
@@ -329,7 +335,9 @@ export class RowBlock {
 
   /** Gives the block a buffer of its own, with room to grow and at most `slack` further bytes. */
   keep(slack = 0): void {
-    const { length } = this;
+    // This runs after every write, and reading the directory would often be a cache miss.
+    const dataBytes = this.isSelfContained ? this.textBytes : this.#dataBytes;
+    const length = HEADER_BYTES + dataBytes + this.rows * this.#entrySize + OFFSET_BYTES;
     const capacityMax = length + length / 3 + 2 * GROWTH_BYTES_MIN + slack;
     if (!this.ownsBuffer || this.#capacity > capacityMax) this.#reallocate(length + (length >> 4));
   }

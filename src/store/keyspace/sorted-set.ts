@@ -8,6 +8,7 @@ import type { Listpack } from './listpack.js';
 import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RankedSet } from './ranked-set.js';
+import { NAME } from './row-block.js';
 import { type ScanPart, scanByHash } from './scan-order.js';
 import { ScorePack } from './score-pack.js';
 import { countEdits } from './work.js';
@@ -176,6 +177,20 @@ export class SortedSetValue extends MutableValue {
     const scores: number[] = [];
     this.collect(0, this.size, members, scores);
     for (let i = 0; i < members.length; i++) yield [members[i]!, scores[i]!];
+  }
+
+  /** Calls `visit` in ascending order until it returns true. Faster than the iterator. */
+  visitUntil(visit: (member: string, score: number) => boolean): void {
+    const { rows } = this;
+    if (rows === null) {
+      for (const [member, score] of this) if (visit(member, score)) return;
+      return;
+    }
+    for (const block of rows.blocks) {
+      for (let row = 0; row < block.rows; row++) {
+        if (visit(block.text(row, NAME), block.number(row))) return;
+      }
+    }
   }
 
   /** Returns a read-only copy-on-write view. The sorted set must not be packed. */

@@ -1,6 +1,7 @@
 // Intersection, union and difference of sorted sets. Members of plain sets have score 1.
 // Floating-point sums depend on order, so sources are combined smallest first, as in Redis.
 
+import { cellText } from '../../keyspace/cell.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { type SortedSetEncoding, SortedSetValue } from '../../keyspace/sorted-set.js';
@@ -70,9 +71,10 @@ function scoreIn(source: Source, member: string): number | undefined {
   return source.value?.score(member);
 }
 
-function* entries(source: Source): IterableIterator<readonly [member: string, score: number]> {
-  if (source.value instanceof SetValue) for (const member of source.value) yield [member, 1];
-  else if (source.value !== undefined) yield* source.value;
+/** Calls `visit` in the order of the source until it returns true. */
+function visitUntil({ value }: Source, visit: (member: string, score: number) => boolean): void {
+  if (value instanceof SetValue) value.visitUntil((member) => visit(cellText(member), 1));
+  else value?.visitUntil(visit);
 }
 
 function readSource(context: CommandContext, key: string): Source {
@@ -147,11 +149,12 @@ type ScoreMap = Map<string, number>;
 function union(request: Request): ScoreMap {
   const scores: ScoreMap = new Map();
   for (const source of request.sources.sort((a, b) => sizeOf(a) - sizeOf(b))) {
-    for (const [member, score] of entries(source)) {
+    visitUntil(source, (member, score) => {
       const value = weightedScore(source, score);
       const before = scores.get(member);
       scores.set(member, before === undefined ? value : request.combine(before, value));
-    }
+      return false;
+    });
     countEdits(sizeOf(source));
   }
   return scores;
@@ -161,20 +164,17 @@ function intersection(request: Request): ScoreMap {
   const scores: ScoreMap = new Map();
   const [smallest, ...others] = request.sources.sort((a, b) => sizeOf(a) - sizeOf(b));
   let read = 0;
-  for (const [member, score] of entries(smallest!)) {
+  visitUntil(smallest!, (member, score) => {
     read++;
     let total = weightedScore(smallest!, score);
-    let isEverywhere = true;
     for (const other of others) {
       const value = scoreIn(other, member);
-      isEverywhere = value !== undefined;
-      if (value === undefined) break;
+      if (value === undefined) return false;
       total = request.combine(total, value * other.weight);
     }
-    if (!isEverywhere) continue;
     scores.set(member, total);
-    if (request.limit > 0 && scores.size >= request.limit) break;
-  }
+    return request.limit > 0 && scores.size >= request.limit;
+  });
   countLookups(read * request.sources.length);
   countEdits(scores.size);
   return scores;
@@ -183,9 +183,10 @@ function intersection(request: Request): ScoreMap {
 function difference(request: Request): ScoreMap {
   const scores: ScoreMap = new Map();
   const [first, ...others] = request.sources;
-  for (const [member, score] of entries(first!)) {
+  visitUntil(first!, (member, score) => {
     if (!others.some((other) => scoreIn(other, member) !== undefined)) scores.set(member, score);
-  }
+    return false;
+  });
   countLookups(sizeOf(first!) * request.sources.length);
   countEdits(scores.size);
   return scores;

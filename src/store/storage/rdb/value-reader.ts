@@ -210,11 +210,7 @@ function* readQuicklist(
       value.pushTail(input.string());
       isPlain = true;
     } else if (container === LIST_CONTAINER.packed && isOwn && hasTypes) {
-      const pack = readListpackCopy(input);
-      for (let at = pack.first; at < pack.end; at = pack.next(at)) {
-        pack.span(at, nameSpan);
-        value.load(nameSpan);
-      }
+      value.load(readListpackCopy(input));
     } else if (container === LIST_CONTAINER.packed) {
       for (const entry of decodeBlob(input, read)) value.pushTail(entry);
     } else {
