@@ -19,7 +19,7 @@ export const WATCH_HISTORY_LIMIT_LEVEL = 2;
 
 /** ACL rules may name databases, and commands that only other servers have. */
 export const EXTENDED_ACL_RULES_LEVEL = 3;
-/** In `apply`, the ACL pattern `~*` excludes the keys of store/commands/reserved-keys.ts. */
+/** In `apply`, the ACL pattern `~*` excludes the keys of `isReservedKey` in queue-rules.ts. */
 export const RESERVED_KEYS_LEVEL = 3;
 /** The audit log is a part of the replicated state instead of a key. */
 export const AUDIT_LOG_LEVEL = 3;

@@ -1,15 +1,18 @@
 // Recognizes the keys of the queues in a running cluster, by the same layout as ProtectedKeys does
 // in a keyspace. A queue may be newer than the backup, and use a name that the backup has too.
 
-import { isQueueName } from '../../client/jobs/queue-names.js';
 import {
+  COUNTS_FIELD,
+  COUNTS_KEY,
   HASH_TAG_END,
-  LEGACY_MAIL_KEYS,
+  legacyMailKeys,
   QUEUE_LIST_SUFFIXES,
   SAMPLED_MEMBERS_MAX,
   SETTINGS_FIELD,
+  SETTINGS_KEY,
   TAGS_MAX,
-} from '../../store/server/eviction/protected-keys.js';
+} from '../../base/queue-rules.js';
+import { isQueueName } from '../../client/jobs/queue-names.js';
 import type { LiveCluster } from './live-cluster.js';
 
 /** Caches its answers, so an instance should serve only one batch of keys. */
@@ -48,11 +51,10 @@ export class LiveQueues {
   }
 
   async #probe(prefix: string): Promise<boolean> {
-    const legacyKeys = prefix.endsWith('{q}:') ? LEGACY_MAIL_KEYS : [];
     const [setting, ...found] = await Promise.all([
-      this.#read('HRANDFIELD', `${prefix}settings`),
-      this.#read('HEXISTS', `${prefix}counts`, 'enqueued'),
-      ...legacyKeys.map((name) => this.#read('EXISTS', prefix + name)),
+      this.#read('HRANDFIELD', prefix + SETTINGS_KEY),
+      this.#read('HEXISTS', prefix + COUNTS_KEY, COUNTS_FIELD),
+      ...legacyMailKeys(prefix).map((key) => this.#read('EXISTS', key)),
     ]);
     return found.includes(1) || SETTINGS_FIELD.test(String(setting));
   }

@@ -1,4 +1,6 @@
 --- Deletes a message from the queue of version 0.1.0. Returns 1 if it was there.
+--- include ../../client/jobs/lua/allow-oom
+--- role: drains
 local PENDING, FAILED, LEASED, OWNERS, ATTEMPTS = unpack(KEYS, 1, 5)
 local FIRST_MESSAGE_KEY = 6
 local id = ARGV[1]

@@ -1,5 +1,6 @@
 --- Records a delivery attempt. Returns the ms that are left to wait, or 0 if the mail passes.
 --- The optional third key is the attempt under the name that 0.3.0 gives it.
+--- role: adds
 local passed, attempt, legacyAttempt = KEYS[1], KEYS[2], KEYS[3]
 local delayMs, attemptTtlMs, passedTtlMs = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 local clock = redis.call('TIME')

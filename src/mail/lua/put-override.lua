@@ -1,4 +1,5 @@
 --- Stores an override of a limit, or deletes it if the value is empty.
+--- role: adds
 local overrides = KEYS[1]
 local field, value, version = ARGV[1], ARGV[2], ARGV[3]
 if value == '' then

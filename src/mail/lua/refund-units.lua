@@ -3,6 +3,7 @@
 ---
 --- KEYS the outcome, then the counter of each unit. ARGV the outcome, its ms to live, then for each
 --- unit its name, algorithm, max, ms and the time at which it was taken. Older units come first.
+--- role: adds
 local outcomeKey, outcome, outcomeTtlMs = KEYS[1], ARGV[1], ARGV[2]
 local FIRST_UNIT, UNIT_FIELDS = 3, 5
 if not redis.call('SET', outcomeKey, outcome, 'NX', 'PX', outcomeTtlMs) then

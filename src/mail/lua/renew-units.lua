@@ -1,4 +1,5 @@
 --- Keeps units from expiring. Each key is a sliding window; one unit per key follows `windowMs`.
+--- role: adds
 local windowMs = ARGV[1]
 local clock = redis.call('TIME')
 local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)

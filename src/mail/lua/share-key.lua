@@ -1,4 +1,5 @@
 --- Returns the shared secret, in hex. Stores `candidate` if there is no valid secret yet.
+--- role: adds
 local key, candidate = KEYS[1], ARGV[1]
 local stored = redis.call('TYPE', key).ok == 'string' and redis.call('GET', key)
 if stored and #stored == #candidate and not string.find(stored, '%X') then return stored end

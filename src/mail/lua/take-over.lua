@@ -11,6 +11,7 @@
 ---   x  the message is missing
 --- include ../../client/jobs/lua/step ../../client/jobs/lua/clock ../../client/jobs/lua/state
 --- include ../../client/jobs/lua/ready ../../client/jobs/lua/adding
+--- role: drains
 local PENDING, FAILED, DONE, OWNERS, ATTEMPTS, FENCE, LOCK =
   unpack(KEYS, FIRST_KEY, LOCK_KEY)
 local lockValue = ARGV[2]

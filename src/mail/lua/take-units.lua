@@ -14,6 +14,7 @@
 ---
 --- A unit that is already in a sliding window is not charged again, to that limit or to later ones.
 --- Without a sliding window, a unit may be charged twice after a lost reply.
+--- role: adds
 local clock = redis.call('TIME')
 local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
 local hasThrottle = ARGV[1] == '1'

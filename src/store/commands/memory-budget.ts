@@ -2,6 +2,7 @@
 // the entry and on Keyspace.bytes, so all members refuse or stop the same command.
 
 import type { MemoryLimits } from '../../base/log-entry.js';
+import { isQueueScriptKey } from '../../base/queue-rules.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
 import { EncodedList, ErrorReply, ItemsReply, type Reply } from '../resp/reply.js';
@@ -18,8 +19,6 @@ const ARGUMENT_OVERHEAD_BYTES = 128;
 const SCRIPT_COPY_BYTES_MIN = 64 * 2 ** 20;
 /** Margin over the hard limit. It absorbs one script that used up its reserve, but not two. */
 const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
-/** The first key of the queue and coordination scripts of all versions. */
-const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|settings|lock))$/;
 /** The heap that an item of a reply takes besides its characters. */
 const REPLY_ITEM_BYTES = 24;
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -134,7 +133,7 @@ export class MemoryBudget {
     if (this.limits === null) return false;
     const { refuseAbove, hard } = this.limits;
     if (this.#bytesAtStart <= Math.max(refuseAbove, hard + OVERDRAFT_BYTES)) return false;
-    return !QUEUE_SCRIPT_KEY.test(scriptKeys[0] ?? '');
+    return !isQueueScriptKey(scriptKeys[0] ?? '');
   }
 
   /** The most that a script may copy out of the interpreter for one call or for its reply. */

@@ -374,7 +374,7 @@ export interface Permissions {
   allowsChannel(name: string, isPattern: boolean): boolean;
   /** Whether the user may run `args` and read any key with it, or any key with `prefix`. */
   readsAllKeys(args: readonly string[], db: number, prefix?: string): boolean;
-  /** Whether a key is hidden from indirect lookups such as SORT GET (reserved-keys.ts). */
+  /** Whether a key is hidden from indirect lookups such as SORT GET (base/queue-rules.ts). */
   hides(key: string): boolean;
 }
 

@@ -10,11 +10,6 @@ export function isExternalLength(length: number): boolean {
   return length >= EXTERNAL_BYTES_MIN && length <= STORED_VALUE_BYTES_MAX;
 }
 
-/** The job keys of the mail queue, with any prefix. `}:job:` alone would match keys of caches. */
-export function isExternalKey(key: string): boolean {
-  return key.includes('{') && (key.includes('{q}:job:') || key.includes('{bodies}:job:'));
-}
-
 interface ContentReader {
   read(value: ExternalString): Buffer;
 }

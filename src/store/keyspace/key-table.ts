@@ -16,10 +16,11 @@ import {
   putInteger,
   putLatin1,
 } from '../../base/latin1.js';
+import { isExternalKey } from '../../base/queue-rules.js';
 import { canonicalOrder } from './canonical-order.js';
 import { Column } from './column.js';
 import { DataSize } from './data-size.js';
-import { ExternalString, isExternalKey, isExternalLength } from './external-string.js';
+import { ExternalString, isExternalLength } from './external-string.js';
 import type { ExternalValues } from './external-values.js';
 import { KEY_BYTES, MutableValue } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';

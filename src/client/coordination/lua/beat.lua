@@ -7,6 +7,7 @@
 ---
 --- If the store's clock has moved back, as after a failover, all leases move back with it.
 --- include own leader
+--- role: drains
 own(CONFIG, 'string')
 own(WANTED, 'hash')
 own(CLOCK, 'string')

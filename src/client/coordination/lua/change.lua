@@ -1,5 +1,6 @@
 --- Changes a shared value. `operation` is set, swap, add or delete. `ttl` is in ms, or '' for none.
 --- A swap without `expected` requires the key to be absent. Returns the sum for add, else 1 or 0.
+--- role: adds
 local valueKey, replyKey = KEYS[1], KEYS[2]
 local call = redis.call
 local last = call('GET', replyKey)

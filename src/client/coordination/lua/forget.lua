@@ -1,5 +1,6 @@
 --- Removes a node from the registry. Returns 1, 0 if the node is running, or -1 if it is unknown.
 --- include own
+--- role: drains
 local NODES, WANTED = KEYS[1], KEYS[2]
 local id = ARGV[1]
 own(NODES, 'hash')

@@ -1,5 +1,6 @@
 --- Releases a node's leases, including its leadership. KEYS are NODES and LEADER of leader.lua.
 --- include own leader
+--- role: drains
 local id, start, staysListed = ARGV[1], ARGV[2], ARGV[3] == '1'
 local record = call('HGET', NODES, id) or ''
 if string.match(record, '^%d+ %S+ (%S+) ') == start then

@@ -1,5 +1,6 @@
 --- Acquires a lock. Returns its fencing token, or 0 if another owner holds it.
 --- include own
+--- role: drains
 local LOCK, TOKENS = KEYS[1], KEYS[2]
 local owner, ttlMs = ARGV[1], ARGV[2]
 own(LOCK, 'string')

@@ -1,5 +1,6 @@
 --- Sets the desired state of a node.
 --- include own
+--- role: drains
 local WANTED = KEYS[1]
 local id, state = ARGV[1], ARGV[2]
 own(WANTED, 'hash')

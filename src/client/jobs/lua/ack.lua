@@ -4,6 +4,7 @@
 --- ARGV  batches of jobs: lease token, keys per job, batch size, job ids
 ---       then '', and pairs of job id and result
 --- include step state leaving
+--- role: drains
 local ids, wanted, starts, jobs, key, at = {}, {}, {}, 0, FIRST_KEY, 2
 while ARGV[at] and ARGV[at] ~= '' do
   local token, keysPerJob, batchSize = ARGV[at], ARGV[at + 1], ARGV[at + 2]

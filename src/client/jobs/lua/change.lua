@@ -3,6 +3,7 @@
 --- KEYS  the job
 --- ARGV  payload as JSON, 9 - priority, delay in ms, `=<group>`, attempts; '' keeps a value
 --- include step clock state ready leaving
+--- role: adds
 local key = KEYS[FIRST_KEY]
 local id, payload, digit, delay, group, attempts = idOf(key), unpack(ARGV, 2, 6)
 local job = parse(call('HGET', STATE, id))

@@ -9,6 +9,7 @@
 ---   !<ms>  the rate limit is exceeded; retry after this time
 ---   ?      a part of the job is missing
 --- include step clock state ready following adding limits
+--- role: adds
 local idempotencyTtlMs = ARGV[2]
 local FIRST_JOB = 3
 local count = math.floor((#ARGV - FIRST_JOB + 1) / JOB_ARGS)

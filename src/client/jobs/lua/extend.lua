@@ -2,6 +2,7 @@
 ---
 --- ARGV  for each lease: job id, token, new duration in ms
 --- include step clock
+--- role: drains
 local FIRST_LEASE, LEASE_ARGS = 2, 3
 local ids, reply = {}, {}
 for at = FIRST_LEASE, #ARGV, LEASE_ARGS do ids[#ids + 1] = ARGV[at] end

@@ -1,6 +1,7 @@
 --- Holds ready and delayed jobs, and jobs whose lease has expired, as all do in a restored queue.
 --- ARGV ids. Returns a digit for each: 1 if it is held now.
 --- include step clock state leaving
+--- role: drains
 local function hasExpired(id, token)
   local expiry = call('ZSCORE', LEASED, id) or call('ZSCORE', LEASED, ' ' .. token)
   return expiry and tonumber(expiry) <= now

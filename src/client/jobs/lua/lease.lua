@@ -10,6 +10,7 @@
 --- Without a job it returns the ms until one may be ready, or -1 to wait for a wake-up.
 --- If the worker `keepsWatching` and no job is left for it, that time also follows the token.
 --- include step clock state following limits
+--- role: drains
 local max, leaseMs, keepsWatching = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1'
 local wasBusy, bytesLeft = ARGV[5] == 'busy', ARGV[6] and tonumber(ARGV[6])
 local avoided = ARGV[7]

@@ -5,6 +5,7 @@
 --- Returns w if the job waits for its next attempt, d if it is dead, or 0 if the lease is lost.
 --- A job without a valid state is dead.
 --- include step clock state ready following adding leaving giving-back
+--- role: drains
 local key = KEYS[FIRST_KEY]
 local leaseToken, action, backoffMs, backoffMaxMs, jitter, reason, data = unpack(ARGV, 2, 8)
 local NEW_JOB = 9

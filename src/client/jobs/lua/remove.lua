@@ -4,6 +4,7 @@
 --- ARGV  the places to remove from (letters: w waiting, l leased, d dead)
 ---       then a flag per key: 1 for a job, 0 for a part
 --- include step clock state leaving following
+--- role: drains
 local places = ARGV[2]
 local FIRST_FLAG = 3
 local reply, found = {}, false

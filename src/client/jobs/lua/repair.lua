@@ -1,5 +1,6 @@
 --- Rebuilds the index entries of jobs from `state` and `tokens`. ARGV: job ids.
 --- include step clock state ready
+--- role: drains
 if call('EXISTS', TOKENS) == 0 then call('DEL', ACTIVE) end
 for at = 2, #ARGV do
   local id = ARGV[at]

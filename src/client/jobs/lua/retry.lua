@@ -2,6 +2,7 @@
 --- d dead, w delayed, h held. Returns a digit per job: 1 if this step made it ready, or made it
 --- wait for its children again.
 --- include step state ready
+--- role: drains
 local places, ids = ARGV[2], { unpack(ARGV, 3) }
 local reply, moved, states = {}, {}, {}
 local taken = { d = {}, w = {}, h = {} }

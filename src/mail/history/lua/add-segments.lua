@@ -3,6 +3,7 @@
 --- KEYS  the index, the counts
 --- ARGV  the last ID in the index, the time of the oldest bucket to keep, the number of segments,
 ---       ID and text of each segment, then time and text of each bucket
+--- role: adds
 local index, counts = unpack(KEYS)
 local expectedId, keepFrom, segmentCount = unpack(ARGV, 1, 3)
 local FIRST_SEGMENT = 4

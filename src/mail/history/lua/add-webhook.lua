@@ -1,5 +1,6 @@
 --- Creates the progress record (webhook-progress.ts) of a new webhook, which starts after `cursor`.
 --- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local state, events = unpack(KEYS)
 local field, cursor = unpack(ARGV)
 local total = (redis.call('HGET', state, 'trimmed') or 0) + redis.call('XLEN', events)

@@ -1,6 +1,7 @@
 --- Acquires or renews the lease of a webhook. Returns 0 if another node holds the lease, or if the
 --- webhook's progress no longer has the SHA-1 that the caller has read.
 --- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local state, lease = unpack(KEYS)
 local field, expectedSha, owner, leaseMs = unpack(ARGV)
 if (redis.call('GET', lease) or owner) ~= owner then return 0 end

@@ -1,5 +1,6 @@
 --- Replaces the progress of a webhook unless another node has changed it, and releases the lease.
 --- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local state, lease = unpack(KEYS)
 local field, expectedSha, owner, progress = unpack(ARGV)
 if redis.sha1hex(redis.call('HGET', state, field) or '') == expectedSha then

@@ -1,6 +1,8 @@
---- Deletes and counts the events before an ID. A full store allows this, since XTRIM comes first.
+--- Deletes and counts the events before an ID.
 ---
 --- KEYS  the queue's `seq`, which tells Helios that this is a queue script; events, index, state
+--- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local _, events, index, state = unpack(KEYS)
 local minId = ARGV[1]
 local count = redis.call('XTRIM', events, 'MINID', minId)

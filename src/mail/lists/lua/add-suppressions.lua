@@ -2,6 +2,7 @@
 --- of expiring entries, 1 if the members are all permanent, distinct and sorted, then the members
 --- (suppression-store.ts). A permanent entry is never replaced. Returns the number added, and 1 if
 --- a limit has stopped it.
+--- role: adds
 local entries, expiries = KEYS[1], KEYS[2]
 local max, expiringMax = tonumber(ARGV[1]), tonumber(ARGV[2])
 local isBulk, first = ARGV[3] == '1', 4

@@ -4,6 +4,8 @@
 ---   count:<kind>    the number of records
 ---   version         '<sequence> <nonce>'; the nonce tells histories apart after a restore
 ---   change:<n>      '<previous version> <field>' for the last CHANGES_KEPT sequence numbers
+--- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local sealed, summaries, dnsChecks = KEYS[1], KEYS[2], KEYS[3]
 local kind, name, expected, value, summary, nonce, max = unpack(ARGV)
 local field, counter = kind .. ':' .. name, 'count:' .. kind
@@ -14,7 +16,6 @@ if current ~= expected then return 'conflict' end
 local count = tonumber(redis.call('HGET', sealed, counter) or 0) or 0
 if current == '' and count >= tonumber(max) then return 'full' end
 
--- A script whose first write is a deletion also runs in a full store, as a revocation must.
 redis.call('HDEL', sealed, field)
 if value ~= '' then redis.call('HSET', sealed, field, value) end
 count = count + (current == '' and 1 or 0) - (value == '' and 1 or 0)

@@ -1,4 +1,6 @@
 --- Removes the members in ARGV. An entry that was replaced since the caller read it stays.
+--- include ../../../client/jobs/lua/allow-oom
+--- role: drains
 local entries, expiries = KEYS[1], KEYS[2]
 local permanent = {}
 for _, member in ipairs(ARGV) do

@@ -2,7 +2,7 @@
 // level.
 
 import { keySlot } from '../../../base/key-slot.js';
-import { isPlaintextReservedKey } from '../reserved-keys.js';
+import { isPlaintextReservedKey } from '../../../base/queue-rules.js';
 
 /** Snapshots and slot migrations store these field names. */
 export interface FeedDefinition {

@@ -2,8 +2,9 @@
 // expiry.ts, OBJECT in object.ts.
 
 import { BASE_LEVEL, BULK_WORK_LEVEL } from '../../../base/feature-levels.js';
+import { isExternalKey } from '../../../base/queue-rules.js';
 import type { Database } from '../../keyspace/database.js';
-import { ExternalString, isExternalKey } from '../../keyspace/external-string.js';
+import { ExternalString } from '../../keyspace/external-string.js';
 import { RawString } from '../../keyspace/raw-string.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { isString, type StringValue, typeName, type Value } from '../../keyspace/value.js';

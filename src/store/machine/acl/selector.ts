@@ -3,10 +3,10 @@
 
 import { ACL_LOOKUP_LEVEL, EXTENDED_ACL_RULES_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
+import type { KeyPredicate } from '../../../base/queue-rules.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
-import type { KeyPredicate } from '../../commands/reserved-keys.js';
 import { type Args, CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
 
 const READ = 1;

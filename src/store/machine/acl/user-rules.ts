@@ -1,8 +1,8 @@
 // One user's ACL rules: credentials and permissions. ACL SETUSER edits a copy and then swaps it in,
 // which makes the command atomic.
 
+import { isReservedKey, type KeyPredicate } from '../../../base/queue-rules.js';
 import type { Catalogue } from '../../commands/catalogue.js';
-import { isReservedKey, type KeyPredicate } from '../../commands/reserved-keys.js';
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import { Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
 

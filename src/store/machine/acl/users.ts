@@ -8,8 +8,8 @@ import {
   SEALED_LISTS_LEVEL,
 } from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
+import { isPlaintextReservedKey } from '../../../base/queue-rules.js';
 import type { Catalogue } from '../../commands/catalogue.js';
-import { isPlaintextReservedKey } from '../../commands/reserved-keys.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { RevokedLogins, type RevokedLoginsDump } from './revoked-logins.js';

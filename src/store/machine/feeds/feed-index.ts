@@ -1,7 +1,7 @@
 // Finds the feeds of one database by key. Every write asks, so this is a trie: a lookup neither
 // hashes nor copies the key, and its cost does not depend on the number of feeds.
 
-import { isPlaintextReservedKey } from '../../commands/reserved-keys.js';
+import { isPlaintextReservedKey } from '../../../base/queue-rules.js';
 import type { ChangeFeed } from './feed.js';
 
 export const NO_FEEDS: readonly ChangeFeed[] = [];

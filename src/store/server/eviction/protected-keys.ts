@@ -1,25 +1,24 @@
 // Recognizes the keys that are never evicted: those of job queues, the mail queue and cluster
-// coordination. Clients choose their own key prefix and register nothing, so a queue is recognized
-// by its layout (client/jobs/keys.ts). All keys of a queue share a hash tag, which keeps the layout
-// intact in a slot migration. A name alone is not enough: a cache may well have a key
-// `{ann}:state`.
+// coordination. base/queue-rules.ts describes their layout.
 
-import { isReservedKey } from '../../commands/reserved-keys.js';
+import {
+  COORDINATION_TAG,
+  COUNTS_FIELD,
+  COUNTS_KEY,
+  HASH_TAG_END,
+  isReservedKey,
+  JOB_PART,
+  legacyMailKeys,
+  QUEUE_LIST_SUFFIXES,
+  SAMPLED_MEMBERS_MAX,
+  SETTINGS_FIELD,
+  SETTINGS_KEY,
+  TAGS_MAX,
+} from '../../../base/queue-rules.js';
 import { HashValue } from '../../keyspace/hash.js';
 import type { KeyTable } from '../../keyspace/key-table.js';
 import { SetValue } from '../../keyspace/set.js';
 import type { Value } from '../../keyspace/value.js';
-
-export const HASH_TAG_END = '}:';
-/** Hash tags examined per key. A prefix may contain tags of its own. */
-export const TAGS_MAX = 4;
-/** Members of a set that are examined to tell whether it lists queues. */
-export const SAMPLED_MEMBERS_MAX = 16;
-export const QUEUE_LIST_SUFFIXES = ['queues', 'schedules'];
-export const SETTINGS_FIELD = /^(?:paused$|listened$|limit:|schedule:|slot:)/;
-const JOB_PART = /^job:\S{1,200}:\d+$/;
-/** The mail queue of version 0.1.0 has one of these keys while it holds mail. */
-export const LEGACY_MAIL_KEYS = ['pending', 'attempts', 'failed'];
 
 /** Caches what it has found, so an instance is only valid until the next write. */
 export class ProtectedKeys {
@@ -40,8 +39,7 @@ export class ProtectedKeys {
       if (found < 0) break;
       end = found + HASH_TAG_END.length;
       const start = key.slice(0, end);
-      if (start.endsWith('{cluster}:') || this.#isQueue(start)) return true;
-      // The parts of a queue's first job are stored before the queue exists.
+      if (start.endsWith(COORDINATION_TAG) || this.#isQueue(start)) return true;
       if (JOB_PART.test(key.slice(end))) return true;
     }
     return isReservedKey(key) || this.#isQueueList(key);
@@ -56,19 +54,17 @@ export class ProtectedKeys {
   }
 
   #hasJobCounts(start: string): boolean {
-    const counts = this.#valueOf(`${start}counts`);
-    return counts instanceof HashValue && counts.has('enqueued');
+    const counts = this.#valueOf(start + COUNTS_KEY);
+    return counts instanceof HashValue && counts.has(COUNTS_FIELD);
   }
 
-  /** A queue can have limits and schedules before its first job. */
   #hasSettings(start: string): boolean {
-    const settings = this.#valueOf(`${start}settings`);
+    const settings = this.#valueOf(start + SETTINGS_KEY);
     return settings instanceof HashValue && SETTINGS_FIELD.test(settings.at(0)[0]);
   }
 
   #hasLegacyMail(start: string): boolean {
-    if (!start.endsWith('{q}:')) return false;
-    return LEGACY_MAIL_KEYS.some((name) => this.#table.find(start + name) >= 0);
+    return legacyMailKeys(start).some((key) => this.#table.find(key) >= 0);
   }
 
   /** A queue on another shard cannot be checked, and is assumed to exist. */

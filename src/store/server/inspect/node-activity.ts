@@ -1,8 +1,8 @@
 // This node's slow log and clients, as a user may see them.
 
 import type { ClientsReport, SlowCommand } from '../../../base/inspection.js';
+import { isReservedKey } from '../../../base/queue-rules.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import { isReservedKey } from '../../commands/reserved-keys.js';
 import type { Command } from '../../commands/spec.js';
 import { ARG_LENGTH_MAX, ARGS_MAX, type SlowlogEntry } from '../instruments/slowlog.js';
 import type { Server } from '../server.js';

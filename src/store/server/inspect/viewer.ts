@@ -2,7 +2,7 @@
 // keys regardless of the user's key patterns.
 
 import type { KeyType } from '../../../base/inspection.js';
-import { isReservedKey } from '../../commands/reserved-keys.js';
+import { isReservedKey } from '../../../base/queue-rules.js';
 import { typeName } from '../../keyspace/value.js';
 import type { User } from '../../machine/acl/users.js';
 import type { Server } from '../server.js';

@@ -1,6 +1,7 @@
 --- Asks for permission to start one delivery. The request and the reply are SlotRequest and
 --- SlotReply of slot-store.ts.
 --- include destination pauses
+--- role: drains
 local name, slot = request.limits.name, request.slot
 local destination, group = loadDestination(request.limits), groupOf(name)
 local function reply(answer)

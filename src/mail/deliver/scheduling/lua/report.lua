@@ -1,6 +1,7 @@
 --- Adjusts a destination's concurrency window and pauses after one delivery. The request and the
 --- reply are DeliveryFeedback and ReportReply of slot-store.ts.
 --- include destination pauses
+--- role: drains
 local name, slot, signal = request.limits.name, request.slot, request.signal
 local destination, others = loadDestination(request.limits), countOthers(name, slot)
 if request.releases then call('ZREM', slotsOf(name), slot) end

@@ -5,6 +5,7 @@
 --- include ../../../../client/jobs/lua/ready
 --- include ../../../../client/jobs/lua/following
 --- include ../../../../client/jobs/lua/giving-back
+--- role: drains
 local id, job = request.lease.id, leasedJob(request.lease)
 if not job then return done('0') end
 leave(id, job)

@@ -1,6 +1,7 @@
 --- Deletes up to `request.max` expired destinations and as many pauses. Returns their number, and
 --- whether any mail is parked.
 --- include destination
+--- role: drains
 local names = call('ZRANGEBYSCORE', DESTINATION_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
 for _, name in ipairs(names) do
   call('HDEL', DESTINATIONS, name)

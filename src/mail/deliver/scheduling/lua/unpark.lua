@@ -5,6 +5,7 @@
 --- With `request.isForced`, all pauses count as ended.
 --- include destination
 --- include ../../../../client/jobs/lua/ready ../../../../client/jobs/lua/lanes
+--- role: drains
 local BATCH_MAX, SHORTEST_MS, LONGEST_MS = 250, 100, 5000
 -- A probe gets this long before more mail follows. Its success ends the wait.
 local PROBE_MS = 1000
