@@ -2,6 +2,7 @@
 // Postfix, they are normalized for trusted clients and rejected from all others.
 
 import { SmtpReply } from '../smtp-reply.js';
+import { wellFormedPrefix } from './line-end-scan.js';
 
 const LF = 10;
 const CR = 13;
@@ -45,7 +46,7 @@ export class LineEndNormalizer {
 export function findBareLineEnd(bytes: Buffer): string | null {
   const { length } = bytes;
   const words = new DataView(bytes.buffer, bytes.byteOffset, length);
-  for (let at = 0; at < length; ) {
+  for (let at = wellFormedPrefix(bytes); at < length; ) {
     // Skipping eight bytes at a time is several times faster than calling indexOf() for each line.
     for (; at + 8 <= length; at += 8) {
       const found = lowBytesIn(words.getInt32(at, true)) | lowBytesIn(words.getInt32(at + 4, true));

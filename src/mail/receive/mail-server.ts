@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { SMTPServer, type SMTPServerOptions, type SMTPServerSession } from 'smtp-server';
 import { SMTPConnection, type SMTPConnectionOptions } from 'smtp-server/lib/smtp-connection.js';
 import { readPath } from '../address/path.js';
+import { bypassPlainData } from './data-bypass.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError } from './handshake-log.js';
 import { probeTokenIn } from './test-probe.js';
 
@@ -96,6 +97,10 @@ class MailConnection extends SMTPConnection {
     // The session has no envelope until the client is greeted.
     if (this.session.envelope === undefined) this._resetSession();
     this.#onRefused(this.session, command, code, String(data));
+  }
+
+  override _createParser() {
+    return bypassPlainData(super._createParser());
   }
 
   override _onError(error: Error): void {
