@@ -82,6 +82,7 @@ export class PeerPort implements LinkEvents {
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;
     if (isForReads || isKeepAlive) replica.flushImmediately();
+    else if (message.type === 'appendResponse') replica.afterAcknowledgement();
     else if (isBulky(message)) replica.schedule();
     else replica.scheduleEarly();
   }

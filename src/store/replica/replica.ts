@@ -181,10 +181,7 @@ export class Replica {
 
   /** Schedules a turn for a client's read or write. Call it before queuing the request. */
   scheduleRequest(): void {
-    const reads = this.#reads;
-    this.#turnPace.noteRequest(
-      this.#writes.proposals.bytes > 0 || reads.waiting > 0 || reads.isPending,
-    );
+    this.#turnPace.noteRequest(this.#writes.proposals.bytes > 0 || this.#hasReads);
     // A sole voter may answer without I/O, so early turns could starve the event loop.
     if (this.#core.membership.voters.length > 1) this.scheduleEarly();
     else this.schedule();
@@ -196,6 +193,12 @@ export class Replica {
     this.#turnScheduled = true;
     if (this.#turnPace.isSerial && !this.#inTurn) this.#clock.soon(this.#onTurn);
     else this.#clock.endOfTurn(this.#onTurn);
+  }
+
+  /** Call after a follower's acknowledgement. Only the one that completes a quorum needs a turn. */
+  afterAcknowledgement(): void {
+    if (this.#needsTurn) this.scheduleEarly();
+    else this.flushImmediately();
   }
 
   /**
@@ -210,7 +213,7 @@ export class Replica {
     this.#inTurn = true;
     try {
       this.#processReady();
-      this.#links.flush();
+      if (this.#links.hasUrgentFrames || !this.#writes.noticePace.isHolding) this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
       this.timers.endTurn();
@@ -338,8 +341,18 @@ export class Replica {
       if (admitted) stable.saveAdmitted().catch(fatal);
       // Process the completion now instead of at the end of the event-loop iteration.
       if (this.#inTurn) this.schedule();
-      else this.#runTurn();
+      else this.#afterDiskWrite();
     });
+  }
+
+  #afterDiskWrite(): void {
+    const isIdle = this.#parts.durable.oldest === null && !this.#turnScheduled;
+    if (!isIdle || this.#needsTurn) {
+      this.#runTurn();
+      return;
+    }
+    this.timers.catchUp();
+    this.flushImmediately();
   }
 
   /** True while a snapshot is being installed, or quarantined data is waiting for one. */
@@ -364,14 +377,19 @@ export class Replica {
     this.#writes.applied(applied);
     this.#reads.applied(applied);
     this.#snapshotIfDue();
-    if (applied > before + 1 || !this.#canAwaitTick) this.schedule();
+    if (applied > before + 1 || this.#needsTurn || this.#links.hasUrgentFrames) this.schedule();
   }
 
-  /** True if the work that follows an applied entry is not urgent, and a tick is due soon. */
-  get #canAwaitTick(): boolean {
-    if (this.timers.asleep || !this.#turnPace.isSerial) return false;
-    if (this.#writes.hasQueued || this.#links.hasUrgentFrames) return false;
-    return !this.#parts.lag.unsure && !this.#parts.backpressure.isHolding;
+  /** False if a turn would only execute the core's output, or do what can wait for a poll. */
+  get #needsTurn(): boolean {
+    if (!this.#turnPace.isSerial || this.#writes.hasQueued || this.#hasReads) return true;
+    if (this.#core.commitIndex > this.#machine.appliedIndex) return true;
+    const { lag, backpressure } = this.#parts;
+    return lag.unsure || backpressure.isHolding;
+  }
+
+  get #hasReads(): boolean {
+    return this.#reads.waiting > 0 || this.#reads.isPending;
   }
 
   /** A snapshot would crash a node without a directory, and change the files of a diverged one. */

@@ -253,8 +253,12 @@ function withJson(start: string, chunks: readonly Uint8Array[]): string {
   return text;
 }
 
+/** toString(16) treats a 32-bit number as a float, which is slow. */
+const HEX_BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
 function hex8(value: number): string {
-  return value.toString(16).padStart(8, '0');
+  const byte = (shift: number): string => HEX_BYTES[(value >>> shift) & 0xff]!;
+  return byte(24) + byte(16) + byte(8) + byte(0);
 }
 
 /** Keeps letters, digits, dot, dash and underscore; any other character becomes %xx. */

@@ -10,8 +10,9 @@ const SNAPSHOT_BYTES_MAX = 24 * 2 ** 20;
  * would wait for a full collection, and malloc would keep most of their memory.
  */
 const SINGLE_NODE_BYTES_MAX = 128 * 1024;
-/** Trimming starts this many entries above the limit, so that it runs in batches. */
+/** Trimming walks all retained entries, so it waits for this excess: a count, and a share. */
 const TRIM_BATCH = 64;
+const TRIM_BATCH_SHARE = 1 / 8;
 
 /** The subset of RaftCore that this file uses. */
 export interface EntrySource {
@@ -45,8 +46,8 @@ export class EntryMemory {
     if (inSnapshot && !isAlone && appliedBytes <= SNAPSHOT_BYTES_MAX) return;
     const excess = appliedIndex - firstIndex - this.#entriesKept;
     const bytesMax = isAlone ? SINGLE_NODE_BYTES_MAX : 2 * KEPT_BYTES_MAX;
-    if (excess > TRIM_BATCH || appliedBytes > bytesMax)
-      this.#core.trim(this.keepFrom(appliedIndex));
+    const batch = Math.max(TRIM_BATCH, TRIM_BATCH_SHARE * this.#entriesKept);
+    if (excess > batch || appliedBytes > bytesMax) this.#core.trim(this.keepFrom(appliedIndex));
   }
 
   /** The first entry at or before `index` that stays in memory; `index` + 1 for none. */

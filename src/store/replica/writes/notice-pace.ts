@@ -28,6 +28,11 @@ export class NoticePace {
     this.#schedule = schedule;
   }
 
+  /** True if notifications are being held. A turn will then follow. */
+  get isHolding(): boolean {
+    return this.#isHolding;
+  }
+
   /** Call for each new entry. */
   made(now: number): void {
     const isLate = this.#committedAt !== null && now - this.#committedAt >= GAP_MS_MAX;
@@ -37,9 +42,10 @@ export class NoticePace {
     this.#isHolding = false;
   }
 
-  /** A follower waits for the commit index. The next entry will carry it anyway. */
+  /** A follower waits for the commit index. The caller must flush the links. */
   expedite(): void {
     this.#isExpedited = true;
+    this.#isHolding = false;
   }
 
   /** Call in each turn in which the whole log is committed. If true, another turn will follow. */
@@ -58,5 +64,6 @@ export class NoticePace {
   readonly #onTimer = (): void => {
     this.#timer = null;
     if (this.#isHolding) this.#schedule();
+    this.#isHolding = false;
   };
 }
