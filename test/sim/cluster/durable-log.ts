@@ -25,7 +25,7 @@ export class DurableLog {
     disk.onSynced = (path, inode) => {
       if (!SEGMENT.test(path)) return;
       this.#scan(inode);
-      this.#checkTerm();
+      this.#checkTerm(inode);
     };
   }
 
@@ -47,13 +47,18 @@ export class DurableLog {
     for (const { path } of segments) this.#scan(this.#disk.inode(path)!);
   }
 
-  #checkTerm(): void {
+  #checkTerm(segment: Inode): void {
     const term = this.termAt(this.last);
     const seal = this.#disk.inode(SEAL);
     if (term === this.#checkedTerm || seal === undefined) return;
     this.#checkedTerm = term;
     const { newest, flaw } = scanSeal(seal.read(0, seal.syncedSize), SEAL);
-    if (flaw === '' && newest!.state.hardState.term < term) this.beforeItsTerm = this.last;
+    if (flaw !== '' || newest!.state.hardState.term >= term) return;
+    // A reset forgets the term while the old log is still syncing. The new UUID disowns that log.
+    const { rejoining, identity } = newest!.state;
+    const bytes = segment.read(0, segment.syncedSize);
+    const header = bytes.subarray(0, bytes.indexOf(LINE_FEED));
+    if (!rejoining || header.includes(identity!.uuid)) this.beforeItsTerm = this.last;
   }
 
   #scan(inode: Inode): void {
