@@ -6,15 +6,21 @@ import type { Clock, Timer } from '../../../platform/clock.js';
 
 /** How long after a commit the next entry is expected. */
 const GAP_MS_MAX = 1;
-/** An entry that comes in time earns one credit, and a late entry costs LATE_COST. */
+/** Each entry that comes in time earns one credit. */
 const CREDIT_MIN = 32;
 const CREDIT_MAX = 96;
-const LATE_COST = 16;
+/**
+ * The cost of a late entry. It doubles while holding fails every time, because the client may then
+ * be waiting to see each write on a follower.
+ */
+const LATE_COST_MIN = 3;
+const LATE_COST_MAX = 1024;
 
 export class NoticePace {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #schedule: () => void;
   #credit = 0;
+  #lateCost = LATE_COST_MIN;
   /** When the last entry was found committed, in monotonic ms; null until then. */
   #committedAt: number | null = null;
   #isExpedited = false;
@@ -35,8 +41,16 @@ export class NoticePace {
 
   /** Call for each new entry. */
   made(now: number): void {
-    const isLate = this.#committedAt !== null && now - this.#committedAt >= GAP_MS_MAX;
-    this.#credit = Math.max(0, Math.min(CREDIT_MAX, this.#credit + (isLate ? -LATE_COST : 1)));
+    const hadCredit = this.#credit >= CREDIT_MIN;
+    if (this.#committedAt === null || now - this.#committedAt < GAP_MS_MAX) {
+      this.#credit = Math.min(CREDIT_MAX, this.#credit + 1);
+      if (hadCredit) this.#lateCost = LATE_COST_MIN;
+    } else if (hadCredit) {
+      this.#credit -= this.#lateCost;
+      this.#lateCost = Math.min(LATE_COST_MAX, 2 * this.#lateCost);
+    } else if (this.#credit > 0) {
+      this.#credit -= LATE_COST_MIN;
+    }
     this.#committedAt = null;
     this.#isExpedited = false;
     this.#isHolding = false;

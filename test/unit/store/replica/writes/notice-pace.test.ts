@@ -38,7 +38,12 @@ it('holds notifications only while writes follow each other closely', () => {
 });
 
 it('rarely delays a client that waits to see each write on a follower', () => {
-  expect(new Leader().write((isHeld) => (isHeld ? 2 : 0.1))).toBeLessThan(60);
+  expect(new Leader().write((isHeld) => (isHeld ? 2 : 0.1))).toBeLessThan(10);
+});
+
+it('tolerates occasional late writes', () => {
+  let writes = 0;
+  expect(new Leader().write(() => (++writes % 8 === 0 ? 5 : 0.1))).toBeGreaterThan(900);
 });
 
 it('schedules the turn that sends the last notification of a burst', () => {
