@@ -100,6 +100,7 @@ describe('Database', () => {
     db.set('a', '1');
     const seen: string[] = [];
     keyspace.observer = {
+      savedBytes: 0,
       beforeChange: (table, slot) => seen.push(`${table.keyAt(slot)}=${table.valueAt(slot)}`),
       afterRenumbering: () => {},
       afterInsert: (table, slot) => seen.push(`+${table.keyAt(slot)}`),
