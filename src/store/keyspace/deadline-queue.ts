@@ -4,6 +4,8 @@
 
 import { assert } from '../../base/assert.js';
 
+const SPARE_ENTRIES_MAX = 4096;
+
 /** The table that the slots belong to: a database's keys, or a hash's fields. */
 export interface DeadlineOwner {
   readonly slotCount: number;
@@ -65,6 +67,9 @@ export class DeadlineQueue {
     this.#heapIndexes[slot] = 0;
     const last = this.#heap[--this.#size]!;
     if (last !== slot) this.#sift(at, last);
+    if (this.#heap.length > 4 * this.#size + SPARE_ENTRIES_MAX) {
+      this.#heap = this.#heap.slice(0, 2 * this.#size);
+    }
   }
 
   /** Frees spare capacity after the owner's slot count has fallen. */

@@ -2,12 +2,12 @@
 
 import type { Server } from '../server.js';
 
-/** What a deleted key leaves in the columns of its table and in the expiry queue. */
-const FREE_SLOT_BYTES = 24;
+/** What a deleted key leaves in the columns of its table, the expiry queue and a snapshot. */
+const FREE_SLOT_BYTES = 32;
 /** Free slots up to this share of the hard limit fit into the memory beside the data. */
 const UNCOUNTED_SLOTS_SHARE = 1 / 8;
 /** New keys reuse free slots, so some room must remain for them. */
-const ROOM_SHARE_MIN = 1 / 16;
+const ROOM_SHARE_MIN = 1 / 64;
 
 /** The memory that this process may use, in bytes. */
 export function processMemoryLimit({ settings, instruments }: Server): number {

@@ -69,8 +69,8 @@ describe('at the hard limit', () => {
 
   test('the slots of deleted keys take room until their database is flushed', async () => {
     const other = node.group.keyspace.database(1);
-    for (let i = 0; i < 266; i++) other.set(String(i), '');
-    for (let i = 0; i < 266; i++) other.delete(String(i));
+    for (let i = 0; i < 200; i++) other.set(String(i), '');
+    for (let i = 0; i < 200; i++) other.delete(String(i));
     node.group.capacities.hardLimit = 10 * KIB;
     policy.check();
     await client.lines(...setCommands(6, 'k')).expect('+OK\r\n'.repeat(5) + OOM);
