@@ -205,7 +205,8 @@ for (const { release, levels } of RELEASES.slice(1)) {
     const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
     const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
     while (!writer.step(1000));
-    const { file, digest } = current.beginSnapshot()();
+    // These versions do not record the history of terms.
+    const { file, digest } = current.beginSnapshot('helios-terms')();
     expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
     expect(digest).toBe(code.withState(release === '0.4.0' ? writer.digest : writer, aux));
   });

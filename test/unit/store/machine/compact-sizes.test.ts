@@ -117,14 +117,15 @@ describe('a request that reads more elements than fit into memory', () => {
     expect(plain(member.write(...'SORT names ALPHA GET *->1 STORE d'.split(' ')))).toEqual(refused);
   });
 
-  it('counts all commands of a transaction, and is allowed at earlier levels', () => {
+  it('counts all commands of a transaction, and at earlier levels only drops the reply', () => {
+    const dropped = { error: expect.stringMatching(/^ERR the command was executed/) };
     const member = memberWith(COMPACT_SIZES_LEVEL - 1, 'RPUSH', () => []);
     const read = ['LRANGE', 'k', '0', '29'];
     const lengths = () =>
       (plain(member.transaction([read, read])) as unknown[]).map((reply) =>
         Array.isArray(reply) ? reply.length : reply,
       );
-    expect(lengths()).toEqual([30, 30]);
+    expect(lengths()).toEqual([30, dropped]);
     member.raise(COMPACT_SIZES_LEVEL);
     expect(lengths()).toEqual([30, refused]);
     expect(lengths()).toEqual([30, refused]);
