@@ -393,12 +393,11 @@ export class WritePath {
 
   /**
    * True to wait for more writes. Clients answered in this turn are about to send some, and a
-   * shared entry saves each member an fsync. A sole voter never waits.
+   * shared entry saves each member an fsync.
    */
   #shouldDelayEntry(now: number): boolean {
     const { membership, commitIndex, lastIndex } = this.#core;
-    if (membership.voters.length <= 1) return false;
-    if (this.#ownDiskPace.awaitsApply(now)) return true;
+    if (membership.voters.length > 1 && this.#ownDiskPace.awaitsApply(now)) return true;
     if (commitIndex < lastIndex || !this.#pace.awaitsMore(this.#sequencer.bytes, now)) return false;
     this.#parts.schedule();
     return true;

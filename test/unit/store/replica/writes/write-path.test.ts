@@ -1,8 +1,9 @@
-// The write path releases an entry's memory only when nothing can read it any more.
+// When the write path appends an entry, and when it releases an entry's memory.
 
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
+import type { PendingWrite } from '../../../../../src/store/replica/group.js';
 import {
   WritePath,
   type WritePathParts,
@@ -34,3 +35,34 @@ test.each([
     expect(buffers.allocate(BYTES).buffer === entry.buffer).toBe(expected);
   },
 );
+
+test('a sole voter with many writes per entry waits while each turn adds more', () => {
+  const entryBytes: number[] = [];
+  const writes = new WritePath({
+    core: {
+      role: 'leader',
+      firstIndex: 1,
+      commitIndex: 0,
+      lastIndex: 0,
+      membership: { voters: ['a'], roster: { level: 1 } },
+      propose: (_kind: string, bytes: number) => ({
+        index: entryBytes.push(bytes),
+        body: { bytes: Buffer.alloc(0) },
+      }),
+    },
+    machine: { appliedIndex: 0 },
+    links: { buffers: new EntryBuffers() },
+    clock: systemClock,
+    clocks: { awaited: false },
+    schedule: () => {},
+  } as unknown as WritePathParts);
+  const chunk = Buffer.from('*1\r\n$4\r\nPING\r\n');
+  const write = { chunk, start: 0, end: chunk.length, db: 0, endDb: 0, watchIndex: 0, user: 0 };
+  const turn = (newWrites: number): void => {
+    for (let i = 0; i < newWrites; i++) writes.add(write as PendingWrite);
+    writes.forward();
+    writes.append(0);
+  };
+  for (const newWrites of [100, 16, 16, 16, 0]) turn(newWrites);
+  expect(entryBytes).toEqual([100 * chunk.length, 48 * chunk.length]);
+});
