@@ -106,11 +106,6 @@ export function brokenLinks(members: readonly MemberView[]): [from: string, to: 
   });
 }
 
-/** True if this connection error says that the node accepts no more clients. */
-export function isOutOfConnections(problem: string): boolean {
-  return problem.includes('max number of clients reached');
-}
-
 function subsetsOf(ids: readonly string[], size: number): string[][] {
   if (size === 0) return [[]];
   return ids.flatMap((id, at) =>

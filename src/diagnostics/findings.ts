@@ -1,5 +1,6 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
+import { isOutOfConnections } from '../base/error-replies.js';
 import { bytesText, countText, formatDuration, pluralize } from '../base/quantities.js';
 import {
   type InfoFields,
@@ -15,7 +16,6 @@ import {
   detachmentOf,
   failureTolerance,
   isForming,
-  isOutOfConnections,
   isReplicating,
   isUp,
   LAG_MAX,

@@ -1,6 +1,6 @@
 // `doctor` checks for mail nodes that do not follow the shared logins, domains and suppressions.
 
-import { reasonOf } from '../base/errors.js';
+import { isWrongTypeError } from '../base/error-replies.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
@@ -17,7 +17,7 @@ export async function listFindings(store: JobStore, namespace: string): Promise<
     try {
       return Number(await store.command(command, key));
     } catch (error) {
-      if (!reasonOf(error).includes('WRONGTYPE')) throw error;
+      if (!isWrongTypeError(error)) throw error;
       const what = `the key ${key} was overwritten with another type`;
       findings.push({ level: 'warning', member: '', what, advice: 'Restore or delete it.' });
       return 0;

@@ -1,5 +1,6 @@
 // Maps store and queue errors to HTTP errors.
 
+import { isOutOfConnections } from '../base/error-replies.js';
 import { OperationalError } from '../base/errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
@@ -43,7 +44,7 @@ export function toHttpError(error: unknown): unknown {
     return new HttpError(400, error.message);
   }
   if (!(error instanceof ReplyError || error instanceof RefusedError)) return error;
-  const status = /max number of clients/.test(error.message) ? 503 : (STATUSES[error.code] ?? 400);
+  const status = isOutOfConnections(error) ? 503 : (STATUSES[error.code] ?? 400);
   return new HttpError(
     status,
     withHttpAdvice(error.message),

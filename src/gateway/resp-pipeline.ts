@@ -1,6 +1,7 @@
 // Pipelines commands over a RESP connection and matches the replies to them in order.
 
 import RedisParser from 'redis-parser';
+import { errorCodeOf } from '../base/error-replies.js';
 import { encodeCommand } from '../store/resp/request.js';
 
 export type Argument = string | Buffer | number;
@@ -16,7 +17,7 @@ export class ReplyError extends Error {
   // Redis client libraries use the same name.
   override readonly name = 'ReplyError';
   get code(): string {
-    return this.message.split(' ', 1)[0]!;
+    return errorCodeOf(this);
   }
 }
 

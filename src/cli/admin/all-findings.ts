@@ -1,6 +1,6 @@
 // Collects the findings of all health checks, for `status` and `doctor`.
 
-import { reasonOf } from '../../base/errors.js';
+import { hasErrorCode } from '../../base/error-replies.js';
 import type { StoreView } from '../../diagnostics/cluster-view.js';
 import { diagnose, mailServiceFindings } from '../../diagnostics/diagnose.js';
 import type { Finding } from '../../diagnostics/findings.js';
@@ -37,7 +37,7 @@ async function checkSlots(session: CliSession): Promise<Finding[]> {
     // Other checks report a node that cannot answer.
     const shards = await clients
       .list()
-      .catch((error: unknown) => (reasonOf(error).includes('NOPERM') ? null : []));
+      .catch((error: unknown) => (hasErrorCode(error, 'NOPERM') ? null : []));
     if (shards === null) return [SHARDS_NOT_CHECKED];
     const survey = () => Promise.all(shards.map((each) => queryShard(clients, each)));
     return await slotFindings(survey, systemClock);

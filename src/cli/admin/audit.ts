@@ -1,8 +1,8 @@
 // Records a subcommand in the cluster's audit log.
 
 import { resultText } from '../../base/audit-text.js';
+import { isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { isAuditUnsupported } from '../../client/connection/audit-note.js';
 import type { CliSession } from './session.js';
 import type { Answer } from './subcommand.js';
 
@@ -24,7 +24,7 @@ export async function runAudited(
     throw error;
   });
   await note(resultText(answer?.data)).catch((error: unknown) => {
-    if (isAuditUnsupported(error)) return;
+    if (isUnsupported(error)) return;
     session.terminal.error(`helios-cli: not recorded in the audit log: ${reasonOf(error)}`);
   });
   return answer;

@@ -1,6 +1,7 @@
 // Polls the state of all members, combining the leader's view with each member's own INFO.
 // Connections stay open between polls.
 
+import { isUnknownCommand } from '../../base/error-replies.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import {
@@ -71,7 +72,7 @@ export class ClusterWatch {
     try {
       return await this.#session.ask(['RAFT.LISTPEERS'], REPLY_TIMEOUT_MS);
     } catch (error) {
-      if (/unknown command/i.test((error as Error).message)) {
+      if (isUnknownCommand(error)) {
         const { address } = await this.#session.connected();
         throw new CliError(`${address} is a Redis or Valkey server, not a Helios node`);
       }

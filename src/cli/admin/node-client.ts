@@ -2,9 +2,9 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
+import { isErrorReply, isLoginRejected, isOutOfConnections } from '../../base/error-replies.js';
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
-import { isOutOfConnections } from '../../diagnostics/failures.js';
 import { systemClock } from '../../platform/clock.js';
 import { within } from '../../platform/deadline.js';
 import { LoginRejectedError, UnreachableError } from './errors.js';
@@ -98,7 +98,7 @@ export class NodeClient {
     try {
       return await withTimeout(withinMs, reply);
     } catch (error) {
-      if ((error as Error).name === 'ReplyError') throw error;
+      if (isErrorReply(error)) throw error;
       const why = this.#lastError || (error as Error).message;
       throw new UnreachableError(
         `${this.address} did not answer: ${why}; the outcome is unknown`,
@@ -112,9 +112,7 @@ export class NodeClient {
   }
 
   #connectionError(reason: string): UnreachableError {
-    if (/WRONGPASS|NOAUTH|invalid password/.test(reason)) {
-      return new LoginRejectedError(this.address);
-    }
+    if (isLoginRejected(reason)) return new LoginRejectedError(this.address);
     const diagnosis = tlsDiagnosis(reason, this.#tls);
     if (diagnosis !== null) return new UnreachableError(`${this.address} ${diagnosis}`, false);
     // Strip the address from the system error, because the message already names it.

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
+import { classifyReply, isErrorReply } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
 import { resolveSrvHosts } from '../../client/connection/store-hosts.js';
@@ -237,11 +238,12 @@ async function execute(
 
 function reportError(error: unknown, terminal: Terminal): number {
   const text = error instanceof Error ? error.message : String(error);
-  const isReply = error instanceof Error && error.name === 'ReplyError';
-  const isKnown = error instanceof CliError || error instanceof OperationalError || isReply;
+  const isKnown =
+    error instanceof CliError || error instanceof OperationalError || isErrorReply(error);
   if (!isKnown && !(error instanceof UnreachableError)) throw error;
   for (const line of text.split('\n')) terminal.error(`helios-cli: ${line.replace(/^ERR /, '')}`);
-  const isUnknown = error instanceof UnreachableError ? error.sent : text.startsWith('UNKNOWN');
+  const isUnknown =
+    error instanceof UnreachableError ? error.sent : classifyReply(error) === 'unknown';
   return isUnknown ? STATUS.unknown : STATUS.failed;
 }
 

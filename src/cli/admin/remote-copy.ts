@@ -1,5 +1,6 @@
 // Streams a member's snapshot and log through the BACKUP command.
 
+import { isUnknownCommand } from '../../base/error-replies.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { MemberView } from '../../diagnostics/cluster-view.js';
@@ -40,7 +41,7 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
     return { ...streamingCopy(client, facts), isOfLeader, isCurrent: facts.current === 1 };
   } catch (error) {
     client.close();
-    if (!/unknown command/i.test((error as Error).message)) throw error;
+    if (!isUnknownCommand(error)) throw error;
     throw new CliError(`${member.id} runs an older version that does not support backups`);
   }
 }

@@ -1,6 +1,7 @@
 // The context of a subcommand: connections to the cluster, and the terminal.
 
 import type { ConnectionOptions } from 'node:tls';
+import { hasErrorCode, type NotExecutedCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
 import { Store } from '../../client/connection/store.js';
@@ -26,7 +27,12 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const LOOKUP_RETRY_MS = 100;
 const PROGRESS_GAP_MS = 1_000;
 /** Errors after which the command was not executed and another node may succeed. */
-const FAILOVER_ERRORS = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|READONLY) /;
+const FAILOVER_CODES: readonly NotExecutedCode[] = [
+  'CLUSTERDOWN',
+  'LOADING',
+  'MASTERDOWN',
+  'READONLY',
+];
 
 export class CliSession {
   readonly terminal: Terminal;
@@ -90,8 +96,7 @@ export class CliSession {
       const isLost = error instanceof UnreachableError;
       if (isLost) this.#disconnect(client);
       const rest = this.#hosts.slice(this.#hosts.indexOf(client.at) + 1);
-      if (isLost || rest.length === 0 || !FAILOVER_ERRORS.test((error as Error).message))
-        throw error;
+      if (isLost || rest.length === 0 || !hasErrorCode(error, ...FAILOVER_CODES)) throw error;
       this.#disconnect(client);
       this.#client = await this.#connectToFirst(rest);
       return await ask(this.#client);

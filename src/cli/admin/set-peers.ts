@@ -2,6 +2,7 @@
 // view, so the command can be interrupted and repeated.
 
 import { lookup } from 'node:dns/promises';
+import { isRemovedMember } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { type Peer, parsePeer } from '../../config/peers.js';
@@ -150,7 +151,7 @@ class MembershipChange {
       try {
         // Leaders before 0.6.0 do not know RESET, so it is sent only when it is needed.
         await member.ask(command).catch(async (error: unknown) => {
-          if (!reasonOf(error).includes('was removed from this cluster')) throw error;
+          if (!isRemovedMember(error)) throw error;
           await member.ask([...command, 'RESET']);
           this.#report(`Wiped the outdated data of ${id}`);
         });

@@ -1,5 +1,6 @@
 // `memory`, `cpu` and `slowlog`: who uses the memory and the CPU, across all nodes and shards.
 
+import { isUnknownCommand } from '../../base/error-replies.js';
 import type {
   CommandLoad,
   CpuReport,
@@ -63,7 +64,7 @@ async function showReport<Report extends PartialReport>(
   format: (report: Report) => string[],
 ): Promise<Answer> {
   const reply = await session.ask(['RAFT.USAGE', ...words]).catch((error: Error) => {
-    if (!error.message.startsWith('ERR unknown command')) throw error;
+    if (!isUnknownCommand(error)) throw error;
     throw new CliError('this command needs a store that runs Helios 0.5.0 or later');
   });
   const report = JSON.parse(String(reply)) as Report;

@@ -24,11 +24,6 @@ export function configNumber(reply: unknown): number | null {
   return value === undefined ? null : Number(value);
 }
 
-/** True if the server replied with an error, as opposed to a lost connection. */
-export function isErrorReply(error: unknown): error is Error {
-  return error instanceof Error && error.name === 'ReplyError';
-}
-
 /** The server's clock in Unix ms, or the local clock if INFO does not report it. */
 export function serverTime({ server_time_usec }: SourceInfo): number {
   return server_time_usec === undefined ? Date.now() : Math.ceil(Number(server_time_usec) / 1000);

@@ -1,6 +1,7 @@
 // The control connection to a source server: everything except the replication stream.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { CliError, LoginRejectedError, UnreachableError } from '../admin/errors.js';
 import {
@@ -9,7 +10,7 @@ import {
   NodeClient,
   type NodeCredentials,
 } from '../admin/node-client.js';
-import { configNumber, isErrorReply, parseInfo, type SourceInfo } from './info.js';
+import { configNumber, parseInfo, type SourceInfo } from './info.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long the source may be busy with a script. */
@@ -68,7 +69,7 @@ export class Source {
           client.close();
           this.#client = null;
           if (isNew) throw new CliError(error.message);
-        } else if (isErrorReply(error) && error.message.startsWith('BUSY ') && Date.now() < until) {
+        } else if (isErrorReply(error) && hasErrorCode(error, 'BUSY') && Date.now() < until) {
           await pause(RETRY_MS);
         } else {
           throw error;
@@ -81,7 +82,7 @@ export class Source {
   ask(words: CommandWords): Promise<unknown> {
     return this.withClient((client) => client.ask(words)).catch((error: unknown) => {
       if (!isErrorReply(error)) throw error;
-      throw new CliError(`${this.address} refuses ${words[0]}: ${error.message}`);
+      throw new CliError(`${this.address} refuses ${words[0]}: ${error.message}`, { cause: error });
     });
   }
 
@@ -99,7 +100,7 @@ export class Source {
   async checkDump(): Promise<void> {
     await this.ask(['DUMP', '']).catch((error: Error) => {
       // Cluster nodes check permissions before they redirect.
-      if (!/\bMOVED\b/.test(error.message)) throw error;
+      if (!hasErrorCode(error.cause, 'MOVED')) throw error;
     });
   }
 

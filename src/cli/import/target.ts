@@ -3,6 +3,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import type { DataSize } from '../../store/keyspace/data-size.js';
@@ -10,12 +11,20 @@ import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import type { CommandWords, NodeClient } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
-import { configNumber, isErrorReply, keyCounts, parseInfo, type SourceInfo } from './info.js';
+import { configNumber, keyCounts, parseInfo, type SourceInfo } from './info.js';
 import { quoteKey, requestBytes, splitCommand } from './large-values.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
 
-const TRANSIENT_ERROR = /^(?:CLUSTERDOWN|LOADING|MASTERDOWN|UNKNOWN|BUSY|TRYAGAIN|IMPORTOFFSET)\b/;
+const RETRY_CODES: readonly ErrorCode[] = [
+  'CLUSTERDOWN',
+  'LOADING',
+  'MASTERDOWN',
+  'UNKNOWN',
+  'BUSY',
+  'TRYAGAIN',
+  'IMPORTOFFSET',
+];
 const RETRY_MS = 100;
 /** How long the cluster may be unavailable. */
 const RETRY_TIMEOUT_MS = 60_000;
@@ -73,7 +82,7 @@ export class ImportTarget {
     }
     // No import has this ID, so the command only tests the user's permissions.
     await this.ask(['IMPORT', 'END', this.#importId, 0]).catch((error: Error) => {
-      if (!error.message.startsWith('IMPORTGONE')) throw error;
+      if (!hasErrorCode(error, 'IMPORTGONE')) throw error;
     });
     const counts = keyCounts([await this.info()]);
     for (const db of databases) {
@@ -210,7 +219,7 @@ export class ImportTarget {
         const isTransient =
           error instanceof UnreachableError ||
           error instanceof CliError ||
-          TRANSIENT_ERROR.test((error as Error).message);
+          hasErrorCode(error, ...RETRY_CODES);
         if (!isTransient || Date.now() > until) throw error;
         await pause(RETRY_MS);
       }
@@ -223,7 +232,7 @@ export class ImportTarget {
     try {
       await this.ask(['IMPORT', 'APPLY', this.#importId, this.offset, to, db, ...words], isDone);
     } catch (error) {
-      throw isErrorReply(error) && error.message.startsWith('OOM')
+      throw isErrorReply(error) && hasErrorCode(error, 'OOM')
         ? new CliError(OUT_OF_MEMORY_MESSAGE)
         : error;
     }

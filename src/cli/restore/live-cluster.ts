@@ -2,8 +2,8 @@
 // retried after a failover or a slot migration.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { classifyReply, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { keySlot } from '../../base/key-slot.js';
-import { isTemporary } from '../../client/jobs/store.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { UnreachableError } from '../admin/errors.js';
 import { NodeClient } from '../admin/node-client.js';
@@ -76,7 +76,7 @@ export class LiveCluster {
       try {
         return await shardOf().run(db, (send) => work(send, deadline < Infinity));
       } catch (error) {
-        const isMoved = (error as Error).message.startsWith('MOVED ');
+        const isMoved = hasErrorCode(error, 'MOVED');
         if (!(isMoved || isOutage(error)) || Date.now() > deadline) throw error;
         deadline = Math.min(deadline, Date.now() + RETRY_TIMEOUT_MS);
         await pause(RETRY_DELAY_MS);
@@ -93,7 +93,7 @@ export class LiveCluster {
 
 function isOutage(error: unknown): boolean {
   if (error instanceof UnreachableError) return true;
-  return (error as Error).name === 'ReplyError' && isTemporary(error);
+  return isErrorReply(error) && classifyReply(error) !== 'permanent';
 }
 
 /** One connection for each database. After an outage, the next member takes over. */

@@ -1,6 +1,7 @@
 // Recognizes the keys of the queues in a running cluster, by the same layout as ProtectedKeys does
 // in a keyspace. A queue may be newer than the backup, and use a name that the backup has too.
 
+import { hasErrorCode } from '../../base/error-replies.js';
 import {
   COUNTS_FIELD,
   COUNTS_KEY,
@@ -64,7 +65,7 @@ export class LiveQueues {
     return this.#cluster
       .atKey(this.#db, key, (send) => send(command, key, ...args))
       .catch((error: Error) => {
-        if (error.message.startsWith('WRONGTYPE')) return null;
+        if (hasErrorCode(error, 'WRONGTYPE')) return null;
         throw error;
       });
   }

@@ -1,6 +1,7 @@
 // helios-cli restore --match: copies keys from a backup into the running cluster. The shards'
 // backups are loaded one at a time, and each key goes to the shard that owns it now.
 
+import { hasErrorCode, isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { globMatches } from '../../base/glob.js';
 import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
@@ -78,7 +79,7 @@ export async function restoreKeys(
 async function liveFeedStreams(cluster: LiveCluster): Promise<ReadonlySet<string>> {
   const lists = await cluster.askShards('FEED', 'LIST').catch((error: unknown) => {
     // The nodes refuse to overwrite such a stream, so the list is not essential.
-    if (/^NOPERM|unknown command|needs feature level/.test(reasonOf(error))) return [];
+    if (hasErrorCode(error, 'NOPERM') || isUnsupported(error)) return [];
     throw error;
   });
   const fieldOf = (pairs: readonly unknown[], name: string): string =>

@@ -2,6 +2,7 @@
 // renamed, so that clients never see a part of it and no request exceeds the node's limits.
 
 import { randomUUID } from 'node:crypto';
+import { hasErrorCode } from '../../base/error-replies.js';
 import { keySlot } from '../../base/key-slot.js';
 import { type Value, valueBytes } from '../../store/keyspace/value.js';
 import { dumpValue } from '../../store/storage/rdb/dump.js';
@@ -55,7 +56,7 @@ async function writeWhole(
     await send('RESTORE', key, String(expireAt), dumpValue(value)!, ...options);
     return true;
   } catch (error) {
-    if ((error as Error).message.startsWith('BUSYKEY')) return false;
+    if (hasErrorCode(error, 'BUSYKEY')) return false;
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from 'node:tls';
 import { AbstractConnector, type RedisOptions } from 'ioredis';
+import { isForeignNode } from '../../base/error-replies.js';
 import {
   clientProofs,
   type DiscoveryChallenge,
@@ -19,9 +20,6 @@ const TIMEOUT_MS = 3_000;
 const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
 const DISCONNECT_TIMEOUT_MS = 2_000;
-
-/** Errors of a node with another secret or none, or in protected mode. */
-const FOREIGN_NODE_ERROR = /discovery secret|^DENIED /;
 
 /** The node's reply shows that it does not belong to this cluster. */
 export class ChallengeFailedError extends Error {}
@@ -56,7 +54,7 @@ export async function challengeNode(
     const reason = line.startsWith('-') ? line.slice(1, ERROR_LENGTH_MAX) : 'wrong proof';
     const message = `discovery challenge failed: ${reason.replace(/[^ -~]/g, '?')}`;
     // Other errors, such as too many clients, may come from a member of this cluster.
-    const isForeign = !line.startsWith('-') || FOREIGN_NODE_ERROR.test(reason);
+    const isForeign = !line.startsWith('-') || isForeignNode(reason);
     throw isForeign ? new ChallengeFailedError(message) : new Error(message);
   } catch (error) {
     socket.destroy();

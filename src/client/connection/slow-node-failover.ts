@@ -2,6 +2,7 @@
 // with a slow disk does. Such a node causes neither an error nor a disconnect.
 
 import { Cluster, type Redis } from 'ioredis';
+import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -56,7 +57,7 @@ export class SlowNodeFailover {
     if (!clients.hosts.mayHaveOthers) return;
     const current = clients.hostOf(client);
     const reason = await this.#readinessOf(current);
-    if (!reason.startsWith('CLUSTERDOWN ')) return;
+    if (!hasErrorCode(reason, 'CLUSTERDOWN')) return;
     await clients.hosts.refresh();
     for (const host of clients.hosts.all) {
       if (host === current || (await this.#readinessOf(host)) !== 'OK') continue;

@@ -2,10 +2,10 @@
 
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { Cluster, Redis, type RedisOptions } from 'ioredis';
+import { hasErrorCode, isMemberDiskError, type NotExecutedCode } from '../../base/error-replies.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { MEMBER_DISK_ERROR } from '../jobs/store.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
 import { resolveSrvHosts, StoreHosts } from './store-hosts.js';
@@ -51,7 +51,7 @@ export type ShardRoutes = Map<string, StoreHost>;
 type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
 /** Error replies that make the client fail over to another host. */
-const FAILOVER_ERROR = /^(READONLY|CLUSTERDOWN|MASTERDOWN) /;
+const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
 const LOOKUP_RETRY_MS = 500;
 
 export class StoreClients {
@@ -116,7 +116,8 @@ export class StoreClients {
       ...this.#commonOptions(timeoutMs, () => current?.clusterId),
       lazyConnect: true,
       reconnectOnError: ({ message }) =>
-        hosts.mayHaveOthers && (FAILOVER_ERROR.test(message) || MEMBER_DISK_ERROR.test(message)),
+        hosts.mayHaveOthers &&
+        (hasErrorCode(message, ...FAILOVER_CODES) || isMemberDiskError(message)),
       retryStrategy: (times) => {
         void hosts.refresh();
         setTarget(next());

@@ -4,6 +4,7 @@
 // twice; ioredis must not resend anything. The first MOVED reply switches to cluster mode.
 
 import { Cluster, type Redis } from 'ioredis';
+import { type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -48,7 +49,7 @@ export interface StoreOptions extends StoreClientOptions {
 export class StoreUnavailableError extends OperationalError {}
 
 /** Errors that reveal a sharded store. The command was not executed. */
-const SHARDED_ERROR = /^(MOVED|CROSSSLOT) /;
+const SHARDED_CODES: readonly ErrorCode[] = ['MOVED', 'CROSSSLOT'];
 
 const BLOCKING_TIMEOUT_MS = 10_000;
 
@@ -279,10 +280,10 @@ export class Store implements JobStore {
     try {
       return await send();
     } catch (error) {
-      if (cluster || !(error instanceof Error && SHARDED_ERROR.test(error.message))) throw error;
+      if (cluster || !hasErrorCode(error, ...SHARDED_CODES)) throw error;
       this.#clusterSwitch ??= this.#switchToClusterMode();
       if (await settledWithin(this.#clock, this.#clusterSwitch, commandTimeoutMs)) return send();
-      throw new StoreUnavailableError('E_STORE_DOWN', `the store replied ${error.message}`);
+      throw new StoreUnavailableError('E_STORE_DOWN', `the store replied ${reasonOf(error)}`);
     }
   }
 

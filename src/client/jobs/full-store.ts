@@ -1,22 +1,13 @@
 // A store that is out of memory or disk space refuses new jobs. Everything that drains a queue has
 // to go on, because nothing else frees the space.
 
+import { isStoreFull } from '../../base/error-replies.js';
 import * as lua from './lua/texts.js';
 import { script } from './lua.js';
 import type { JobStore, StoreValue } from './store.js';
 
 const forcedWrite = script('forced_write', lua.forcedWrite);
 const TIMEOUT_MS = 10_000;
-
-/** Redis 6.2 wraps the OOM error of a script in an ERR reply. */
-export function isOutOfMemory(error: unknown): boolean {
-  return error instanceof Error && /^OOM |-OOM command not allowed/.test(error.message);
-}
-
-/** True if the store has refused a write for lack of memory or disk space. */
-export function isStoreFull(error: unknown): boolean {
-  return isOutOfMemory(error) || (error instanceof Error && error.message.startsWith('MISCONF '));
-}
 
 /** For small bookkeeping writes that are safe to repeat. */
 export async function writeEvenIfFull(

@@ -1,10 +1,10 @@
 // Validates queue names. Any client can write to the queue list and to queue keys, so one invalid
 // queue must not break the listing of the others.
 
+import { isWrongTypeError } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { invalidJobError } from './job.js';
 import { NO_STATS, type QueueStats } from './queue-view.js';
-import { isWrongTypeError } from './repair.js';
 
 export function isQueueName(name: string): boolean {
   return /^[\w.:-]{1,100}$/.test(name);

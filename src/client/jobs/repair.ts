@@ -3,11 +3,6 @@
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 
-/** True if a script failed because a key has an unexpected type. */
-export function isWrongTypeError(error: unknown): boolean {
-  return error instanceof Error && error.message.includes('WRONGTYPE');
-}
-
 /** Renames keys that have an unexpected type. Returns their original names. */
 export async function renameWrongTypeKeys(
   store: JobStore,

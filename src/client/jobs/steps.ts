@@ -1,14 +1,14 @@
 // Sends a queue's script calls ("steps"). Sequence numbers let the store deduplicate a call that is
 // retried after a lost reply. Operations of one event loop turn are batched into one call.
 
+import { isStoreFull, isWrongTypeError } from '../../base/error-replies.js';
 import type { Clock } from '../../platform/clock.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { isStoreFull } from './full-store.js';
 import type { BatchTiming } from './group-commit.js';
 import { type Journaled, journalArgs, withJournal } from './journal.js';
 import type { QueueKeys } from './keys.js';
 import type { Script } from './lua.js';
-import { forEachJobBatch, isWrongTypeError, renameWrongTypeKeys } from './repair.js';
+import { forEachJobBatch, renameWrongTypeKeys } from './repair.js';
 import { ack, enqueue, handOver, lease, next, repair } from './scripts.js';
 import type { JobStore, StoreValue } from './store.js';
 

@@ -1,6 +1,7 @@
 // The store interface that queues use, and its implementation for ioredis.
 
 import { nextBackoffMs } from '../../base/backoff.js';
+import { classifyReply, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import { pause, within } from '../../platform/deadline.js';
@@ -48,7 +49,7 @@ export async function storeTime(store: Pick<JobStore, 'command'>): Promise<numbe
 }
 
 export function nullIfDenied(error: unknown): null {
-  if (error instanceof Error && error.message.startsWith('NOPERM')) return null;
+  if (hasErrorCode(error, 'NOPERM')) return null;
   throw error;
 }
 
@@ -69,27 +70,17 @@ export interface RedisClient {
   on(event: 'error', listener: (error: Error) => void): unknown;
 }
 
-/** Error replies after which a script may be retried: not executed, or outcome unknown. */
-const RETRYABLE_ERROR =
-  /^(LOADING|CLUSTERDOWN|READONLY|MASTERDOWN|TRYAGAIN|UNKNOWN|CLOSED|BUSY|NOREPLICAS) /;
-/** One member cannot write to its disk at all. The other members may still work. */
-export const MEMBER_DISK_ERROR =
-  /^(MISCONF The disk of this node|LOADING .* waiting for disk space) /;
 const RETRY_MS_MIN = 25;
 const RETRY_MS_MAX = 200;
 /** Extra time for a blocking command's reply before the connection is considered dead. */
 const BLOCKING_GRACE_MS = 2_000;
 
-/** True for connection failures and other errors that a retry may resolve. */
+/** True for connection failures and for replies that a retry of an idempotent call may resolve. */
 export function isTemporary(error: unknown): boolean {
   if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) {
     return false;
   }
-  return (
-    error.name !== 'ReplyError' ||
-    RETRYABLE_ERROR.test(error.message) ||
-    MEMBER_DISK_ERROR.test(error.message)
-  );
+  return !isErrorReply(error) || classifyReply(error) !== 'permanent';
 }
 
 /** Adds a timeout, because clients may queue commands indefinitely while the store is down. */
@@ -144,7 +135,7 @@ export async function evaluate(
   try {
     return await client.call('evalsha', sha, keys.length, ...keys, ...args);
   } catch (error) {
-    if (!(error instanceof Error) || !error.message.startsWith('NOSCRIPT')) throw error;
+    if (!hasErrorCode(error, 'NOSCRIPT')) throw error;
     return client.call('eval', lua, keys.length, ...keys, ...args);
   }
 }

@@ -2,9 +2,9 @@
 // other events in batches, and keeps the history indexed and within its bounds. No failure here
 // reaches the mail.
 
+import { isOutOfMemory, isStoreFull } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
-import { isOutOfMemory, isStoreFull } from '../../client/jobs/full-store.js';
 import { QueueKeys } from '../../client/jobs/keys.js';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';

@@ -1,6 +1,7 @@
 // When a store becomes sharded, limit counters need a common hash tag. Each counter is copied to
 // its new key on first use.
 
+import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
@@ -58,7 +59,7 @@ export class CounterMigration {
     await store
       .run('restore', (client) => client.restore(key, Math.max(ms, 0), value))
       .catch((error: unknown) => {
-        if (!reasonOf(error).startsWith('BUSYKEY')) throw error;
+        if (!hasErrorCode(error, 'BUSYKEY')) throw error;
       });
     await store.run('unlink', (client) => client.unlink(before));
   }

@@ -3,9 +3,9 @@
 // no round trip to the store. A reserve above the limit stays open for destinations that hold
 // little of the queue, so that one dead destination does not stop all mail.
 
+import { hasErrorCode, isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
-import { isOutOfMemory } from '../../client/jobs/full-store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -57,7 +57,7 @@ export interface QueueUsage {
 /** Why the store has refused a write for lack of space; empty for any other error. */
 export function storageShortageOf(error: unknown): string {
   if (isOutOfMemory(error)) return 'the store is out of memory';
-  return reasonOf(error).startsWith('MISCONF ') ? 'the store cannot write to its disk' : '';
+  return hasErrorCode(error, 'MISCONF') ? 'the store cannot write to its disk' : '';
 }
 
 export class QueueCapacity {

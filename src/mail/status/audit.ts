@@ -2,8 +2,8 @@
 // in the store's audit log.
 
 import { resultText } from '../../base/audit-text.js';
+import { isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { isAuditUnsupported } from '../../client/connection/audit-note.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
@@ -26,7 +26,7 @@ export function requestAuditor(
       store
         .command('audit.note', `${action} (on ${nodeId}, for ${from})`, result)
         .catch((error: unknown) => {
-          if (isAuditUnsupported(error)) return;
+          if (isUnsupported(error)) return;
           log.warn('Failed to write to the cluster audit log', { action, reason: reasonOf(error) });
         });
     };

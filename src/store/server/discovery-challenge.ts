@@ -2,15 +2,16 @@
 // an option of HELLO because a new command would need a feature level, which a node does not know
 // while it is loading or has no leader.
 
+import { REPLY_PHRASES } from '../../base/error-replies.js';
 import { answerChallenge } from '../../platform/discovery-proof.js';
 import { ErrorReply, type Reply, SimpleString } from '../resp/reply.js';
 import type { Client } from './client.js';
 import { connectedToPort } from './instruments/client-port.js';
 import type { Server } from './server.js';
 
-const NO_SECRET = new ErrorReply('ERR this node has no discovery secret');
+const NO_SECRET = new ErrorReply(`ERR this node has no ${REPLY_PHRASES.discoverySecret}`);
 const WRONG_PROOF = new ErrorReply(
-  'ERR the discovery secrets differ, or the connection passes through NAT or a proxy',
+  `ERR the ${REPLY_PHRASES.discoverySecret}s differ, or the connection passes through NAT or a proxy`,
 );
 
 export function isChallenge(args: readonly string[]): boolean {

@@ -1,6 +1,7 @@
 // The `shards` subcommands that control the cluster's own rebalancer. The cluster does the work, so
 // interrupting one of these commands does not stop it.
 
+import { hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
 import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
 import { bytesText, countText, pluralize } from '../../../base/quantities.js';
 import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-status.js';
@@ -18,7 +19,6 @@ const POLL_MS = 200;
 const BLOCKED_TIMEOUT_MS = 10_000;
 /** Generous, because a node waits for unavailable shards before it replies. */
 const REPLY_TIMEOUT_MS = 30_000;
-const OLD_VERSION_ERROR = /unknown (?:sub)?command|needs feature level/;
 const PAUSED_MESSAGE = 'Rebalancing is paused: run "shards resume".';
 
 export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
@@ -78,7 +78,7 @@ async function askRebalancer(session: CliSession, words: readonly string[]): Pro
   try {
     return String(await session.ask(['GROUPS', ...words], REPLY_TIMEOUT_MS));
   } catch (error) {
-    if (!OLD_VERSION_ERROR.test((error as Error).message)) throw error;
+    if (!isUnsupported(error)) throw error;
     throw new CliError('background rebalancing needs version 0.4.0 or later on all nodes');
   }
 }
@@ -102,8 +102,7 @@ export async function statusIfSupported(session: CliSession): Promise<RebalanceS
   try {
     return JSON.parse(String(await session.ask(['GROUPS', 'PLAN'], REPLY_TIMEOUT_MS)));
   } catch (error) {
-    const { message } = error as Error;
-    if (OLD_VERSION_ERROR.test(message) || message.includes('NOPERM')) return null;
+    if (isUnsupported(error) || hasErrorCode(error, 'NOPERM')) return null;
     throw error;
   }
 }

@@ -1,5 +1,6 @@
 // Discovers the shards through any node, and keeps a connection to each.
 
+import { hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -41,8 +42,6 @@ export interface ShardUsage {
 }
 
 const CONNECT_TIMEOUT_MS = 2_000;
-/** Errors from a node whose version does not support sharding. */
-const NO_SHARDING_ERROR = /unknown (?:sub)?command|needs feature level/;
 
 /** The fields of each line of GROUPS LIST or MOVES. */
 export async function askAboutShards(
@@ -54,9 +53,8 @@ export async function askAboutShards(
       .map(String)
       .map(peerFields);
   } catch (error) {
-    const { message } = error as Error;
-    if (NO_SHARDING_ERROR.test(message)) return [];
-    if (message.includes('NOPERM') && (await isUnsharded(session))) return [];
+    if (isUnsupported(error)) return [];
+    if (hasErrorCode(error, 'NOPERM') && (await isUnsharded(session))) return [];
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 // Plans the membership changes that an operator requests, or explains a refusal. A change is
 // refused if the live voters would not form a quorum afterwards.
 
+import { REPLY_PHRASES } from '../../../base/error-replies.js';
 import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
@@ -128,7 +129,7 @@ export function reasonNotToAdd(
 function validateDirectory({ removed, members }: Roster, id: string, uuid: string): string | null {
   if (removed.includes(uuid)) {
     return (
-      `${id} was removed from this cluster with the data it has. ` +
+      `${id} ${REPLY_PHRASES.removedMember} with the data it has. ` +
       `Reset it with RAFT.RESET ${id} on that node (or empty its directories), then retry`
     );
   }

@@ -6,6 +6,7 @@
 // and acknowledgements are not (isKnown). Each member's last greeting is kept, because the leader
 // plans membership changes from it.
 
+import { REPLY_PHRASES } from '../../../base/error-replies.js';
 import type { AuthenticatedPeer, HandshakeRefusal, Hello } from '../../peer/handshake.js';
 import { refusalOf } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
@@ -271,7 +272,7 @@ function isVouchedFor({ key, vouchedBy }: AuthenticatedPeer, roster: Roster): bo
 
 function removed(id: string): HandshakeRefusal {
   return refusalOf(
-    `${id} was removed from this cluster. To bring it back, empty its data directories ` +
+    `${id} ${REPLY_PHRASES.removedMember}. To bring it back, empty its data directories ` +
       '(or RAFT.RESET there) and add it with RAFT.ADDPEER at a member',
     'removed',
     'identity',

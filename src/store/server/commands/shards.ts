@@ -1,6 +1,12 @@
 // GROUPS: the sharding commands. Operators add and remove shards and migrate slots through any node
 // of the shard concerned. Shards use the remaining subcommands to talk to each other.
 
+import {
+  isOutdatedShard,
+  isUnknownCommand,
+  needsForce,
+  REPLY_PHRASES,
+} from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import {
   FORWARDING_LEVEL,
@@ -49,8 +55,8 @@ const NO_MIGRATION = refusal('no slots are being moved');
 const IMPORT_RUNNING = refusal('an import is in progress: finish or cancel it first');
 const ADDRESS_HINT = 'Expected: the client port of a Helios node';
 const REJOIN_HINT =
-  'If it was a shard of this cluster before its recovery, add FORCE (helios-cli: --force), which ' +
-  'deletes its keys in the slots of other shards';
+  `If it was a shard of this cluster before its recovery, ${REPLY_PHRASES.forceOverrides} ` +
+  '(helios-cli: --force), which deletes its keys in the slots of other shards';
 const UNSHARDED = refusal('there is only one group');
 const NOT_A_SHARD = new ErrorReply('NOPERM only an authenticated shard may run this command');
 const NOT_AN_ADMINISTRATOR = new ErrorReply(
@@ -195,7 +201,7 @@ async function addShard(shards: Shards, [address, ...options]: Args): Promise<Re
   const askNewShard = (...words: readonly string[]): Promise<string> =>
     link.ask(...words).catch((error: unknown) => {
       const reason = reasonOf(error).replace(/^ERR /, '');
-      const isOther = reason.startsWith('unknown command');
+      const isOther = isUnknownCommand(error);
       const why = isOther ? 'it does not know GROUPS' : reason;
       const hint = isOther || !(error instanceof RefusedError) ? `. ${ADDRESS_HINT}` : '';
       throw new Error(`${formatEndpoint(at)}: ${why}${hint}`);
@@ -209,7 +215,7 @@ async function addShard(shards: Shards, [address, ...options]: Args): Promise<Re
       const moved = link.closed ? null : await findRelocatedShard(shards, at);
       if (moved !== null) return moved;
       // The real request repeats the checks that FORCE does not override.
-      if (!force || !reasonOf(error).includes('add FORCE')) throw error;
+      if (!force || !needsForce(error)) throw error;
     }
     return await inviteShard(shards, { at, link, force }, (invitation) =>
       askNewShard('GROUPS', 'JOIN', invitation),
@@ -291,7 +297,7 @@ async function supportsSealing(link: ShardLink): Promise<boolean> {
     await link.ask('GROUPS', 'STATUS');
     return true;
   } catch (error) {
-    if (/unknown subcommand|needs feature level/.test(reasonOf(error))) return false;
+    if (isOutdatedShard(error)) return false;
     throw error;
   }
 }

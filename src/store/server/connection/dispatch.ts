@@ -2,6 +2,7 @@
 // then routes it. Every request gets exactly one reply, is queued by MULTI, or is postponed and
 // dispatched again.
 
+import { REPLY_PHRASES } from '../../../base/error-replies.js';
 import { keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { withEarlierTimes } from '../../commands/client-times.js';
@@ -253,7 +254,7 @@ function denialOf(
 
 function levelTooLow({ name, level }: CommandEntry, present: number): ErrorReply {
   return new ErrorReply(
-    `ERR '${name}' needs feature level ${level}, and the cluster has ${present}: ` +
+    `ERR '${name}' ${REPLY_PHRASES.featureLevel} ${level}, and the cluster has ${present}: ` +
       'it can be used once all members are upgraded',
   );
 }

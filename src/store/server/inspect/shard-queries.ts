@@ -1,6 +1,7 @@
 // Runs a query on one shard. Another shard receives it as GROUPS INSPECT with the user's name, and
 // applies that user's ACL itself.
 
+import { isOutdatedShard } from '../../../base/error-replies.js';
 import type { Server } from '../server.js';
 import { RefusedError, sanitizeErrorMessage } from '../sharding/link.js';
 import { OUTDATED_REASON } from '../sharding/rebalance/survey.js';
@@ -66,8 +67,7 @@ function refusalFor(error: unknown): RefusedError {
   if (!(error instanceof RefusedError)) {
     return new RefusedError(`UNKNOWN the shard did not answer: ${sanitizeErrorMessage(error)}`);
   }
-  const isOutdated = /unknown subcommand|needs feature level/.test(error.message);
-  return isOutdated ? new RefusedError(`CLUSTERDOWN ${OUTDATED_REASON}`) : error;
+  return isOutdatedShard(error) ? new RefusedError(`CLUSTERDOWN ${OUTDATED_REASON}`) : error;
 }
 
 /** Answers GROUPS INSPECT. */

@@ -1,6 +1,7 @@
 // Watches this shard's read replicas and outgoing migrations. A read replica that misses a
 // migration, or the first GROUPS ADD, lacks more than recent writes when it is promoted.
 
+import { REPLY_PHRASES } from '../../../base/error-replies.js';
 import { SHARD_CONDITION_LEVEL } from '../../../base/feature-levels.js';
 import { pause } from '../../../platform/deadline.js';
 import type { MemberInfo } from '../../replica/group.js';
@@ -34,7 +35,8 @@ export async function awaitReadReplicas({ clock, group, members }: Server): Prom
     if (clock.monotonic() > deadline) {
       throw new RefusedError(
         `ERR read replicas are unreachable or behind (${behind.join(', ')}) and would serve all ` +
-          'slots if promoted: start or remove them, or add FORCE (helios-cli: --force)',
+          `slots if promoted: start or remove them, or ${REPLY_PHRASES.forceOverrides} ` +
+          '(helios-cli: --force)',
       );
     }
     await pause(clock, POLL_MS);

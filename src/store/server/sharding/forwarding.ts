@@ -2,6 +2,7 @@
 // machine/sharding/forwarded-change.ts applies it. The client gets its reply once the change has
 // propagated back to this node. Nodes of the owner take the same path without a link.
 
+import { classifyReply, hasErrorCode, type NotExecutedCode } from '../../../base/error-replies.js';
 import { FORWARDING_LEVEL } from '../../../base/feature-levels.js';
 import { pause, settledWithin, within } from '../../../platform/deadline.js';
 import { waitUntil } from '../../../platform/wait-until.js';
@@ -31,7 +32,7 @@ const DEDUP_WINDOW_MS = 60_000;
 /** The longest that the owner's reply waits for other shards. */
 const PROPAGATION_WAIT_MS = 2000;
 /** After these errors the owner has not executed the attempt, and a later one may succeed. */
-const TRANSIENT = /^(?:TRYAGAIN|CLUSTERDOWN|LOADING|BUSY)$/;
+const RETRY_CODES: readonly NotExecutedCode[] = ['TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'BUSY'];
 
 const UNCONFIRMED = new ErrorReply(
   'UNKNOWN outcome: the shard that owns slot 0 did not answer in time; the change may or may not ' +
@@ -143,7 +144,8 @@ class ChangeForwarder {
       } catch (error) {
         const hasMoved = error instanceof RefusedError && error.message === OWNER_CHANGED.text;
         if (hasMoved) this.#unconfirmed = null;
-        const isFinal = error instanceof RefusedError && !hasMoved && !TRANSIENT.test(error.code);
+        const isFinal =
+          error instanceof RefusedError && !hasMoved && !hasErrorCode(error, ...RETRY_CODES);
         if (this.#hasGivenUp || (isFinal && this.#unconfirmed === null)) throw error;
         this.#lastError = sanitizeErrorMessage(error);
       }
@@ -187,7 +189,8 @@ class ChangeForwarder {
       link.answerMs += waitMs;
       return await link.ask('GROUPS', 'FORWARD', ...args);
     } catch (error) {
-      if (error instanceof RefusedError && error.code !== 'UNKNOWN') this.#unconfirmed = earlier;
+      if (error instanceof RefusedError && classifyReply(error) !== 'unknown')
+        this.#unconfirmed = earlier;
       throw error;
     }
   }

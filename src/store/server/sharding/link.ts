@@ -2,6 +2,7 @@
 // the shard secret without sending it.
 
 import RedisParser from 'redis-parser';
+import { errorCodeOf } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import { constantTimeEqual, hmac } from '../../../platform/checksum.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
@@ -17,7 +18,7 @@ export const ANSWER_MS_MAX = 3000;
 export class RefusedError extends Error {
   /** The error code, which is the first word of the reply. */
   get code(): string {
-    return this.message.split(' ', 1)[0]!;
+    return errorCodeOf(this);
   }
 }
 

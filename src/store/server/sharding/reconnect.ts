@@ -2,6 +2,7 @@
 // of its members lost their keys. No command reveals a secret. Instead this shard logs in to the
 // others with the operator's credentials and gives them a new one.
 
+import { hasErrorCode } from '../../../base/error-replies.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { ShardLocation } from '../../machine/sharding/slot-map.js';
@@ -93,7 +94,7 @@ async function reconnectAt(
     return await shards.exchangeOn(link).catch(() => null);
   } catch (error) {
     const isDenied =
-      error instanceof RefusedError && /^(?:NOAUTH|WRONGPASS|NOPERM)$/.test(error.code);
+      error instanceof RefusedError && hasErrorCode(error, 'NOAUTH', 'WRONGPASS', 'NOPERM');
     const reason = isDenied
       ? `needs the credentials of an administrator (${error.code}): add AUTH [username] password ` +
         '(helios-cli: --shard-user, HELIOS_SHARD_PASSWORD)'

@@ -2,6 +2,7 @@
 // slots, runs slot migrations (resharding), and deletes the keys that they leave behind. None of
 // this runs in an unsharded cluster.
 
+import { hasErrorCode } from '../../../base/error-replies.js';
 import { COMMON_SECTIONS_LEVEL, SHARD_HEALTH_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
@@ -203,7 +204,7 @@ export class Shards implements ShardsHost {
       this.#failureDetector.succeeded(shard);
     } catch (error) {
       // A shard whose disk is full, or that is overloaded, still serves its slots.
-      if (error instanceof RefusedError && /^(?:MISCONF|BUSY)$/.test(error.code)) {
+      if (error instanceof RefusedError && hasErrorCode(error, 'MISCONF', 'BUSY')) {
         this.#failureDetector.succeeded(shard);
       } else {
         this.#failureDetector.failed(shard, now);

@@ -4,6 +4,7 @@
 // restarts under a new number, which lifts the freeze.
 
 import { assert } from '../../../base/assert.js';
+import { type ErrorCode, hasErrorCode } from '../../../base/error-replies.js';
 import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
@@ -40,14 +41,14 @@ const RETRY_MS = 50;
 const RESTART_DELAY_MS = 500;
 
 /** Error codes of the target after which a request is retried. */
-const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
+const RETRY_CODES: readonly ErrorCode[] = [
   'BUSY',
   'CLUSTERDOWN',
   'LOADING',
   'UNKNOWN',
   'TRYAGAIN',
   'MISCONF',
-]);
+];
 
 const TARGET_TOO_OLD = 'slot 0 carries the rebalancing policy: upgrade the target shard first';
 
@@ -447,7 +448,7 @@ export class SlotMigration {
       } catch (error) {
         this.#host.problem = sanitizeErrorMessage(error);
         if (error instanceof RefusedError) refusal = error;
-        const isFinal = error instanceof RefusedError && !TRANSIENT_ERRORS.has(error.code);
+        const isFinal = error instanceof RefusedError && !hasErrorCode(error, ...RETRY_CODES);
         if (isFinal || clock.monotonic() > until) throw refusal ?? error;
       }
       await pause(clock, RETRY_MS);

@@ -1,5 +1,6 @@
 // Collects the reports of all shards.
 
+import { isOutdatedShard } from '../../../../base/error-replies.js';
 import { parseSlots } from '../../../../base/key-slot.js';
 import type { ShardNode } from '../../../../base/rebalance-status.js';
 import { formatEndpoint } from '../../../../config/endpoint.js';
@@ -66,5 +67,5 @@ function withRecordedAddress(node: ShardNode, members: readonly MemberLocation[]
 
 function problemOf(error: unknown): string {
   const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
-  return /unknown subcommand|needs feature level/.test(reason) ? OUTDATED_REASON : reason;
+  return isOutdatedShard(reason) ? OUTDATED_REASON : reason;
 }
