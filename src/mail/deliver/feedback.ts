@@ -9,8 +9,10 @@ export type Signal =
   | 'refused'
   /** No TCP connection, or no greeting. */
   | 'unreachable'
-  /** The login was refused, or there is no OAuth token. */
+  /** The login was refused. */
   | 'login'
+  /** No OAuth token could be obtained for the login. */
+  | 'token'
   /** Another failure that may concern this domain alone, such as its TLS policy. */
   | 'failed'
   /** Nothing was learned about the destination. */
@@ -33,6 +35,10 @@ const THROTTLING_TEXT =
   /\brate.?limit|throttl|slow down|server busy|too (?:many|much) (?:con|mail|messages|sessions)/i;
 /** A busy mailbox and greylisting say nothing about the load on the destination. */
 const RECIPIENT_DEFERRAL = /^\d{3}[ -]4\.[12]\.|gr[ae]y.?list/i;
+
+export function isLoginFailure(signal: Signal): boolean {
+  return signal === 'login' || signal === 'token';
+}
 
 export function isThrottling({ code, reason }: { code: number; reason: string }): boolean {
   if (code < 400 || code >= 500 || RECIPIENT_DEFERRAL.test(reason)) return false;

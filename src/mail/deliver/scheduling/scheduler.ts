@@ -21,7 +21,7 @@ import type { GroupHints } from '../../queue/group-hints.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
-import { NO_FEEDBACK } from '../feedback.js';
+import { isLoginFailure, NO_FEEDBACK } from '../feedback.js';
 import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
@@ -365,8 +365,8 @@ export class Scheduler {
         peers,
         mayBeLimit: signal === 'refused' && (namesLimit || !PERMANENT_REPLY.test(reason)),
         mayBeBlock: signal === 'refused' && !namesLimit && !this.#pool.holds(limits.name),
-        threshold: signal === 'login' ? 1 : FAILURES_TO_PAUSE,
-        firstPauseMs: signal === 'login' ? FIRST_LOGIN_PAUSE_MS : FIRST_PAUSE_MS,
+        threshold: isLoginFailure(signal) ? 1 : FAILURES_TO_PAUSE,
+        firstPauseMs: isLoginFailure(signal) ? FIRST_LOGIN_PAUSE_MS : FIRST_PAUSE_MS,
         longestPauseMs: Math.min(PAUSE_MS_MAX, this.#longestRetryMs),
       });
       const { isOverLimit, paused, pauseMs, resumed } = reply;

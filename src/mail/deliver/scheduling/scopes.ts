@@ -119,16 +119,16 @@ export class PauseScopes {
 
   /** `hadSession`: the greeting, TLS and login succeeded. */
   blame(route: ScopedRoute, feedback: Feedback, hadSession: boolean): FailureScopes {
-    const { signal, reason } = feedback;
-    switch (signal) {
+    switch (feedback.signal) {
       case 'throttled':
         return this.#blameThrottling(route, feedback);
       case 'failed':
         if (hadSession) return this.#blameTransaction(route, feedback);
         return { healthy: ['servers'], failed: [suspect(route.tls ? 'tls' : 'domain')] };
-      case 'login':
+      case 'token':
         // Other nodes may be able to reach the token endpoint.
-        if (reason.includes('no OAuth token')) return { healthy: [], failed: [suspect('token')] };
+        return { healthy: [], failed: [suspect('token')] };
+      case 'login':
         return { healthy: ['servers', 'tls', 'token'], failed: [suspect('login')] };
       case 'refused':
       case 'unreachable':

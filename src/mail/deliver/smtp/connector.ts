@@ -187,7 +187,7 @@ export class DeliveryConnector {
       return oauth === undefined ? password : await this.#deps.tokens.get(oauth, this.#settings.ca);
     } catch (error) {
       const reason = oneLine(`4.7.0 no OAuth token for ${user}: ${reasonOf(error)}`);
-      throw new SendError(0, reason, '', 'login');
+      throw new SendError(0, reason, '', 'token');
     }
   }
 

@@ -8,7 +8,13 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
 import { tlsDetailsOf } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
-import { type Feedback, isThrottling, NO_FEEDBACK, type Signal } from '../feedback.js';
+import {
+  type Feedback,
+  isLoginFailure,
+  isThrottling,
+  NO_FEEDBACK,
+  type Signal,
+} from '../feedback.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError, STOPPING_REASON } from '../send-error.js';
 import { RecipientResults, type SentTo } from './answers.js';
@@ -29,7 +35,14 @@ import type { SmtpClient } from './smtp-client.js';
 /** Maximum servers offered the message in one attempt, not counting unreachable servers. */
 const SERVERS_TRIED_MAX = 2;
 /** If the servers fail in different ways, the earliest signal in this list is reported. */
-const SIGNAL_PRIORITY: readonly Signal[] = ['login', 'failed', 'none', 'refused', 'unreachable'];
+const SIGNAL_PRIORITY: readonly Signal[] = [
+  'token',
+  'login',
+  'failed',
+  'none',
+  'refused',
+  'unreachable',
+];
 
 interface Attempt {
   readonly message: OutgoingMessage;
@@ -202,7 +215,7 @@ export class NextHops {
         if (error.code !== 0) break;
         failures.push(error);
         // The host's other addresses would refuse the same credentials.
-        if (error.signal === 'login') break;
+        if (isLoginFailure(error.signal)) break;
       }
     }
     const text = failures.map(({ message }) => message).join('; ');
