@@ -102,12 +102,22 @@ function perMember(check: (info: InfoFields, member: MemberView) => CheckResult)
 }
 
 function checkJoinRequests(view: StoreView): Finding[] {
-  return [...numberedFields(view, 'raft_applicant')].map(([id, address]) => ({
+  return [...numberedFields(view, 'raft_applicant')].map(([id, at]) => joinRequest(id, at));
+}
+
+/** Null unless this node waits to be added to the cluster. */
+export function checkJoinRequest(view: StoreView, id: string): Finding | null {
+  const address = numberedFields(view, 'raft_applicant').get(id);
+  return address === undefined ? null : joinRequest(id, address);
+}
+
+function joinRequest(id: string, address: string): Finding {
+  return {
     level: 'problem',
     member: '',
     what: `${id} asks to join. To add it: helios-cli addpeer ${id} ${address}`,
     advice: 'The node lists members of this cluster as its peers, and waits until it is added.',
-  }));
+  };
 }
 
 const OUT_OF_CONNECTIONS: Pick<Finding, 'what' | 'advice'> = {

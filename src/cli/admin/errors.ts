@@ -8,8 +8,8 @@ export class UnreachableError extends Error {
   /** The command may have been executed. */
   readonly sent: boolean;
 
-  constructor(message: string, sent: boolean) {
-    super(message);
+  constructor(message: string, sent: boolean, options?: ErrorOptions) {
+    super(message, options);
     this.sent = sent;
   }
 }
@@ -20,3 +20,6 @@ export class LoginRejectedError extends UnreachableError {
     super(`${address} rejected the username or password`, false);
   }
 }
+
+/** The cause of an UnreachableError if the node may be running, but too busy to answer. */
+export class NodeTimeoutError extends Error {}

@@ -7,7 +7,7 @@ import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { systemClock } from '../../platform/clock.js';
 import { within } from '../../platform/deadline.js';
-import { LoginRejectedError, UnreachableError } from './errors.js';
+import { LoginRejectedError, NodeTimeoutError, UnreachableError } from './errors.js';
 
 export interface NodeAddress {
   readonly host: string;
@@ -30,6 +30,8 @@ export type CommandWords = readonly (string | number | Buffer)[];
 
 /** Longer than any administrative command takes (store/replica/membership/administration.ts). */
 const REPLY_TIMEOUT_MS = 40_000;
+/** Texts of OpenSSL and Node. */
+const NO_TLS_HANDSHAKE = /wrong version number|packet length too long|before secure TLS|ETIMEDOUT/;
 
 export class NodeClient {
   readonly at: NodeAddress;
@@ -37,7 +39,7 @@ export class NodeClient {
   readonly #redis: Redis;
   readonly #connectTimeoutMs: number;
   readonly #tls: ConnectionOptions | null;
-  #lastError = '';
+  #lastError: Error | null = null;
 
   /** `connectMs` also limits how long the node may take to accept the login. */
   constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
@@ -63,13 +65,13 @@ export class NodeClient {
       enableOfflineQueue: false,
     });
     this.#redis.on('error', (error) => {
-      if (!isOutOfConnections(this.#lastError)) this.#lastError = error.message;
+      if (!isOutOfConnections(this.#lastError)) this.#lastError = error;
     });
     // ioredis ignores an error reply to its handshake, and reports only the closed connection.
     this.#redis.on('connect', () => {
       this.#redis.stream.once('data', (chunk: Buffer) => {
         const reply = chunk.toString('latin1');
-        if (isOutOfConnections(reply)) this.#lastError = reply.slice(1).trim();
+        if (isOutOfConnections(reply)) this.#lastError = new Error(reply.slice(1).trim());
       });
     });
   }
@@ -79,7 +81,7 @@ export class NodeClient {
     try {
       await withTimeout(this.#connectTimeoutMs, this.#redis.connect());
     } catch (error) {
-      throw this.#connectionError(this.#lastError || (error as Error).message);
+      throw this.#connectionError(this.#causeOf(error));
     }
   }
 
@@ -99,10 +101,11 @@ export class NodeClient {
       return await withTimeout(withinMs, reply);
     } catch (error) {
       if (isErrorReply(error)) throw error;
-      const why = this.#lastError || (error as Error).message;
+      const cause = this.#causeOf(error);
       throw new UnreachableError(
-        `${this.address} did not answer: ${why}; the outcome is unknown`,
+        `${this.address} did not answer: ${cause.message}; the outcome is unknown`,
         true,
+        { cause },
       );
     }
   }
@@ -111,13 +114,24 @@ export class NodeClient {
     this.#redis.disconnect();
   }
 
-  #connectionError(reason: string): UnreachableError {
+  /** An error event of the connection explains more than the failure that it causes. */
+  #causeOf(error: unknown): Error {
+    return this.#lastError?.message ? this.#lastError : (error as Error);
+  }
+
+  #connectionError(cause: Error): UnreachableError {
+    const reason = cause.message;
     if (isLoginRejected(reason)) return new LoginRejectedError(this.address);
+    if (this.#tls !== null && NO_TLS_HANDSHAKE.test(reason)) {
+      const advice = 'check that the node is up and this is its TLS port';
+      const message = `${this.address} cannot be reached: no TLS handshake; ${advice}`;
+      return new UnreachableError(message, false, { cause: new NodeTimeoutError(reason) });
+    }
     const diagnosis = tlsDiagnosis(reason, this.#tls);
     if (diagnosis !== null) return new UnreachableError(`${this.address} ${diagnosis}`, false);
     // Strip the address from the system error, because the message already names it.
     const why = reason.replace(/^connect (E\w+) .*$/, '$1');
-    return new UnreachableError(`${this.address} cannot be reached: ${why}`, false);
+    return new UnreachableError(`${this.address} cannot be reached: ${why}`, false, { cause });
   }
 }
 
@@ -127,9 +141,6 @@ function tlsDiagnosis(reason: string, tls: ConnectionOptions | null): string | n
   if (tls === null) {
     const advice = 'check that this is the Redis client port, and whether it needs --tls';
     return isClosed ? `closed the connection: ${advice}` : null;
-  }
-  if (/wrong version number|packet length too long|before secure TLS|ETIMEDOUT/.test(reason)) {
-    return 'cannot be reached: no TLS handshake; check that the node is up and this is its TLS port';
   }
   if (/self.signed|unable to (?:verify|get local issuer)/.test(reason)) {
     return `has an untrusted certificate (${reason}): pass its CA with --cacert`;
@@ -141,5 +152,5 @@ function tlsDiagnosis(reason: string, tls: ConnectionOptions | null): string | n
 }
 
 function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
-  return within(systemClock, work, ms, () => new Error(`no answer for ${ms / 1000} s`));
+  return within(systemClock, work, ms, () => new NodeTimeoutError(`no answer for ${ms / 1000} s`));
 }

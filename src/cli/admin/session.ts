@@ -4,7 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { hasErrorCode, type NotExecutedCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
-import { Store } from '../../client/connection/store.js';
+import { isCommandTimeout, Store } from '../../client/connection/store.js';
 import {
   describeStore,
   discoverySecretProblem,
@@ -14,7 +14,7 @@ import {
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { CliError, UnreachableError } from './errors.js';
+import { CliError, NodeTimeoutError, UnreachableError } from './errors.js';
 import {
   type CommandWords,
   type NodeAddress,
@@ -179,7 +179,7 @@ export class CliSession {
   }
 
   async #connectToFirst(hosts: readonly NodeAddress[]): Promise<NodeClient> {
-    const failures: string[] = [];
+    const failures: Error[] = [];
     for (const at of hosts) {
       const client = new NodeClient(at, this.access, CONNECT_TIMEOUT_MS);
       try {
@@ -187,11 +187,18 @@ export class CliSession {
         return client;
       } catch (error) {
         client.close();
-        failures.push((error as Error).message);
+        failures.push(error as Error);
       }
     }
-    throw new CliError(failures.join('\n'));
+    throw new CliError(failures.map(reasonOf).join('\n'), { cause: new AggregateError(failures) });
   }
+}
+
+/** True if the error or any of its causes is a timeout. */
+export function isTimeout(error: unknown): boolean {
+  if (error instanceof NodeTimeoutError || isCommandTimeout(error)) return true;
+  if (error instanceof AggregateError) return error.errors.some(isTimeout);
+  return error instanceof Error && isTimeout(error.cause);
 }
 
 function pemText(file: unknown): string | undefined {

@@ -88,8 +88,14 @@ export class ClusterProbe {
   }
 
   /** Returns the reason instead if the node does not answer. */
-  status(node: NodeFolder): Promise<LiveNode | string> {
-    return (node.isStore ? this.#storeStatus(node) : this.#mailStatus(node)).catch(reasonOf);
+  async status(node: NodeFolder): Promise<LiveNode | string> {
+    const status = await this.statusOrError(node);
+    return status instanceof Error ? status.message : status;
+  }
+
+  statusOrError(node: NodeFolder): Promise<LiveNode | Error> {
+    const status = node.isStore ? this.#storeStatus(node) : this.#mailStatus(node);
+    return status.catch((error: Error) => error);
   }
 
   /** The members as `node` sees them. Returns the reason instead if it does not answer. */
@@ -177,7 +183,7 @@ export class ClusterProbe {
     try {
       return await action(session);
     } catch (error) {
-      throw new CliError(reasonOf(error).replaceAll('\n', '; '));
+      throw new CliError(reasonOf(error).replaceAll('\n', '; '), { cause: error });
     } finally {
       session.close();
     }

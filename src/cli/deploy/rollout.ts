@@ -1,8 +1,9 @@
 // Brings the nodes up to date, one at a time. Each step follows from what the host and the daemon
 // report, so a run continues wherever an earlier one stopped.
 
-import { findingsIn } from '../../diagnostics/findings.js';
+import { checkJoinRequest } from '../../diagnostics/findings.js';
 import { CliError } from '../admin/errors.js';
+import { isTimeout } from '../admin/session.js';
 import type { LiveNode } from './cluster-probe.js';
 import { hasMemberUpTo, memberIdOf } from './preflight.js';
 import type { RestartOptions, RollbackResult } from './protocol.js';
@@ -12,8 +13,6 @@ import { type DeployRun, RolledBackError, settleMsOf, type TargetNode, waitOut }
 
 /** Much longer than an election. */
 const QUORUM_WAIT_MS = 10_000;
-/** A node that is busy loading causes timeouts too. */
-const TIMEOUT_REASON = /no answer|no TLS handshake/;
 
 interface NodePlan {
   readonly action: 'start' | 'restart' | 'reload' | 'none';
@@ -155,13 +154,16 @@ export class Rollout {
     const { pid } = await link.call('state');
     const changedAt = await link.call('reload');
     let live!: LiveNode;
+    let hasTimedOut = false;
     const silence = await waitOut(run, id, settleMsOf(run), async () => {
-      const status = await run.cluster.status(node);
-      if (typeof status === 'string') return status;
+      const status = await run.cluster.statusOrError(node);
+      hasTimedOut = isTimeout(status);
+      if (status instanceof Error) return status.message;
       live = status;
       return status.config.readAt >= changedAt ? '' : 'it has not reloaded';
     });
-    if (TIMEOUT_REASON.test(silence)) throw stillLoadingError(node, silence);
+    // A node that is busy loading causes timeouts too.
+    if (hasTimedOut) throw stillLoadingError(node, silence);
     // The node was silent before too, so the change that repairs it may need a restart.
     if (silence !== '' && plan.live === null) {
       return this.#restartInTurn(node, { action: 'restart', reason: silence, live: null });
@@ -234,13 +236,13 @@ export class Rollout {
     let lastHopeAt = performance.now();
     const obstacle = await waitOut(run, node.id, run.options.timeoutMs, async () => {
       if ((await node.link.call('state')).pid !== pid) await this.#rollBack(node, 'it crashed');
-      const status = await run.cluster.status(node);
-      const isSilent = typeof status === 'string';
+      const status = await run.cluster.statusOrError(node);
+      const isSilent = status instanceof Error;
       if (!isSilent && status.config.readAt < changedAt) return 'it has not reported yet';
-      const unready = isSilent ? status : status.unready;
+      const unready = isSilent ? status.message : status.unready;
       if (unready === '' || (!isSilent && (await this.#asksToJoin(node)))) return '';
       const isCutOff = isSilent
-        ? !(hasAnswered && TIMEOUT_REASON.test(status))
+        ? !(hasAnswered && isTimeout(status))
         : !status.info.get('raft_leader');
       if (!isCutOff) lastHopeAt = performance.now();
       if (performance.now() - lastHopeAt < settleMsOf(run)) return unready;
@@ -260,8 +262,8 @@ export class Rollout {
     const view = (await cluster.isServing()) ? await cluster.view(null) : '';
     const id = memberIdOf(node);
     if (typeof view === 'string' || view.members.some((member) => member.id === id)) return false;
-    const request = findingsIn(view).find(({ what }) => what.startsWith(`${id} asks to join`));
-    if (request === undefined) return false;
+    const request = checkJoinRequest(view, id);
+    if (request === null) return false;
     warn(request.what);
     this.waiting.add(node);
     return true;

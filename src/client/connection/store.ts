@@ -345,10 +345,15 @@ export class Store implements JobStore {
   }
 }
 
+/** ioredis gives these errors neither a type nor a code. */
+export function isCommandTimeout(error: unknown): boolean {
+  return /^(?:Socket timeout|Command timed out)/.test(reasonOf(error));
+}
+
 /** Translates ioredis errors into messages for operators. */
 function describeFailure(error: unknown): string {
+  if (isCommandTimeout(error)) return 'no answer in time';
   const reason = reasonOf(error);
-  if (/^(?:Socket timeout|Command timed out)/.test(reason)) return 'no answer in time';
   return reason.includes('maxRetriesPerRequest') ? 'the connection broke' : reason;
 }
 
