@@ -2,6 +2,7 @@
 // password would otherwise go unnoticed until the next reconnection.
 
 import type { Redis } from 'ioredis';
+import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Timer } from '../../platform/clock.js';
 import { type StoreClientOptions, type StoreClients, waitForReady } from './store-clients.js';
@@ -31,7 +32,7 @@ export class LoginCheck {
     this.#probe?.disconnect();
   }
 
-  async #check(attempt: number): Promise<void> {
+  async #check(attempt: number, lastDelayMs = 0): Promise<void> {
     const { clock, log } = this.#options;
     const reason = await this.#tryHosts();
     if (this.#isCancelled) return;
@@ -43,8 +44,8 @@ export class LoginCheck {
     // The first failure is not reported, because the store may be reloading its users too.
     if (attempt === 1) log.warn('Store login fails with the reloaded credentials', { reason });
     if (attempt >= 1) this.problem = `the store login fails since the last reload: ${reason}`;
-    const delay = Math.min(FIRST_RETRY_MS * 2 ** attempt, RETRY_MS_MAX);
-    this.#timer = clock.after(delay, () => void this.#check(attempt + 1));
+    const delay = nextBackoffMs(lastDelayMs, FIRST_RETRY_MS, RETRY_MS_MAX);
+    this.#timer = clock.after(delay, () => void this.#check(attempt + 1, delay));
   }
 
   /** Resolves with null on success, or with the reasons for the failure. */
