@@ -10,6 +10,8 @@ export interface Setting<T = unknown> {
   /** The default as text. Angle brackets describe a default derived from other settings. */
   readonly fallback: string;
   readonly help: string;
+  /** The path before a rename. It stays valid, with the flag and variable that it names. */
+  readonly formerPath?: string;
   /** Overrides the flag name derived from `path`. */
   readonly flag?: string;
   /**
@@ -75,6 +77,12 @@ export function flagOf(row: Setting): string {
   return row.flag ?? row.path.replace(/^(?:atlas|observability)\./, '').replaceAll(/[._]/g, '-');
 }
 
+/** The flag, followed by the flag of `formerPath`. */
+export function flagsOf(row: Setting): readonly string[] {
+  const { formerPath: path } = row;
+  return path === undefined ? [flagOf(row)] : [flagOf(row), flagOf({ ...row, path })];
+}
+
 /** A setting's names in CONFIG and redis-server options. */
 export function namesOf(row: Setting): readonly string[] {
   const name = row.redis ?? flagOf(row);
@@ -111,15 +119,18 @@ export function defineProgram<R extends Rows>(facts: ProgramSpec<R>): Program<R>
   const named = [...known, ...facts.redisRows].flatMap((row) =>
     namesOf(row).map((name) => [name, row] as const),
   );
+  const flags = known.flatMap((row) => flagsOf(row).map((flag) => [flag, row] as const));
   return {
     ...facts,
     byPath: new Map(
       [...known, ...(facts.fileRows ?? [])].flatMap((row) =>
-        [row.path, row.rivetq ?? ''].filter(Boolean).map((path) => [path, row] as const),
+        [row.path, row.formerPath ?? '', row.rivetq ?? '']
+          .filter(Boolean)
+          .map((path) => [path, row] as const),
       ),
     ),
-    byVariable: new Map(known.map((row) => [envNameOf(facts.prefix, row), row])),
-    byOption: new Map([...named, ...known.map((row) => [flagOf(row), row] as const)]),
+    byVariable: new Map(flags.map(([flag, row]) => [variableOf(facts.prefix, flag), row])),
+    byOption: new Map([...named, ...flags]),
   };
 }
 
@@ -132,5 +143,9 @@ function fileSettingFor(secret: Setting): Setting {
 
 /** A setting's environment variable, such as `HELIOS_DATA_DIR`. */
 export function envNameOf(prefix: string, row: Setting): string {
-  return prefix + flagOf(row).replaceAll('-', '_').toUpperCase();
+  return variableOf(prefix, flagOf(row));
+}
+
+function variableOf(prefix: string, flag: string): string {
+  return prefix + flag.replaceAll('-', '_').toUpperCase();
 }

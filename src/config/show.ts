@@ -83,9 +83,14 @@ export function settingsTable<R extends Rows>(program: Program<R>): string {
       ...(config ? [configNames(row)] : []),
       row.kind.name.replaceAll('|', ' \\| '),
       inlineCode(row.fallback),
-      row.scope === undefined ? row.help : `${row.help} (${row.scope})`,
+      meaningOf(row),
     ]),
   );
+}
+
+function meaningOf({ help, scope, formerPath }: Setting): string {
+  const meaning = scope === undefined ? help : `${help} (${scope})`;
+  return formerPath === undefined ? meaning : `${meaning} (alias: ${inlineCode(formerPath)})`;
 }
 
 function configNames(row: Setting): string {

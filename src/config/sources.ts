@@ -10,7 +10,7 @@ import { type FlagArgument, readArguments } from './arguments.js';
 import { InvalidValue, Problems, quoted } from './problem.js';
 import { readSecret } from './secret-file.js';
 import { isKubernetesServiceVariable } from './service-variables.js';
-import { flagOf, type Program, type Rows, type Setting, type Values } from './setting.js';
+import { flagsOf, type Program, type Rows, type Setting, type Values } from './setting.js';
 import { readYaml } from './yaml-file.js';
 
 export interface Invocation {
@@ -168,7 +168,7 @@ export class Sources<R extends Rows> {
     for (const [name, text] of options) {
       const row = this.#program.byOption.get(name);
       if (row === undefined) continue;
-      const label = row.path !== '' && name === flagOf(row) ? `-${name}` : `--${name}`;
+      const label = row.path !== '' && flagsOf(row).includes(name) ? `-${name}` : `--${name}`;
       const before = this.#explicitSources.get(row);
       if (before?.source === 'flag' && before.text !== text) {
         this.problems.add(label, `conflicts with ${before.label}; expected only one of them`);
@@ -182,7 +182,8 @@ export class Sources<R extends Rows> {
       return;
     }
     const before = this.#explicitSources.get(row);
-    if (before?.source === given.source && before.file !== given.file) {
+    const differsByName = row.formerPath !== undefined && before?.text !== given.text;
+    if (before?.source === given.source && (before.file !== given.file || differsByName)) {
       this.problems.add(given.label, `conflicts with ${before.label}; expected only one of them`);
     }
     const text = this.#clampToMaximum(row, given);

@@ -113,7 +113,7 @@ function readSection(reading: YamlContext, path: string, given: unknown): void {
     }
     const row = reading.byPath.get(below);
     const value = pair.value ?? pair.key;
-    if (row !== undefined) readSetting(reading, row, below === row.rivetq, value);
+    if (row !== undefined) readSetting(reading, row, below, value);
     else if (below !== '' && sectionKeys(reading, below).length > 0)
       readSection(reading, below, value);
     else {
@@ -123,14 +123,14 @@ function readSection(reading: YamlContext, path: string, given: unknown): void {
   }
 }
 
-function readSetting(reading: YamlContext, row: Setting, isRivetq: boolean, given: unknown): void {
+function readSetting(reading: YamlContext, row: Setting, key: string, given: unknown): void {
+  const isRivetq = key === row.rivetq;
+  const path = isRivetq ? row.path : key;
   const node = resolveAlias(reading, given);
   const isList = row.kind.isList && isSeq(node);
-  const text = isList
-    ? readItems(reading, row, node.items)
-    : readScalar(reading, row, row.path, given);
+  const text = isList ? readItems(reading, row, node.items) : readScalar(reading, row, path, given);
   if (text === null) return;
-  const label = locationOf(reading, row.path, given);
+  const label = locationOf(reading, path, given);
   if (row.secret === true && isScalar(node) && /^\S/.test(node.comment ?? '')) {
     reading.notes.push(
       `${label}: ends before #, which begins a comment; ${QUOTE_HINT} if it does not`,
@@ -250,11 +250,11 @@ function suggestKey(reading: YamlContext, section: string, name: string): string
   return didYouMean(name, sectionKeys(reading, section), section === '' ? '' : `${section}.`);
 }
 
-/** Lists the keys of a section. Legacy and RivetQ keys appear only if it has no others. */
+/** Lists the keys of a section. Legacy, former and RivetQ keys appear only if it has no others. */
 function sectionKeys(reading: YamlContext, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));
-  const own = all.filter(([path, row]) => path !== row.rivetq && row.isLegacy !== true);
+  const own = all.filter(([path, row]) => path === row.path && row.isLegacy !== true);
   const below = (own.length > 0 ? own : all).map(([path]) => path);
   return [...new Set(below.map((path) => path.slice(prefix.length).split('.')[0] ?? ''))];
 }

@@ -126,7 +126,7 @@ export class SharedMail {
 
   /**
    * Charges an event that did not pass through the SMTP callbacks to all matching limits, or to
-   * none if one is exceeded. During a store outage, each limit follows `when_store_is_away`.
+   * none if one is exceeded. During a store outage, each limit follows `on_store_error`.
    *
    * @param amount A positive integer; the size for `bytes`. Default: 1
    * @throws TypeError if an argument is invalid.

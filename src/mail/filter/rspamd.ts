@@ -10,7 +10,7 @@ import { type Verdict, verdictOf } from './verdict.js';
 
 interface RspamdSettings {
   readonly filterUrl: string | null;
-  readonly filterAway: 'defer' | 'accept';
+  readonly filterOnError: 'defer' | 'accept';
   readonly filterTimeoutMs: number;
   readonly filterMaxBytes: number;
   readonly hostname: string;
@@ -46,7 +46,7 @@ export class Rspamd {
 
   /** Never rejects: a failed scan also yields a verdict. */
   async check(message: ScanRequest): Promise<Verdict> {
-    const { filterUrl: url, filterMaxBytes, filterAway } = this.#config;
+    const { filterUrl: url, filterMaxBytes, filterOnError } = this.#config;
     if (url === null || message.bytes > filterMaxBytes) return ACCEPT_VERDICT;
     const { id } = message;
     try {
@@ -55,9 +55,9 @@ export class Rspamd {
       this.#log.info('Checked', { id, action, score });
       return verdict;
     } catch (error) {
-      const mail = filterAway === 'accept' ? 'accepted' : 'deferred';
+      const mail = filterOnError === 'accept' ? 'accepted' : 'deferred';
       this.#log.warn('Content filter unavailable', { id, mail, reason: reasonOf(error) });
-      if (filterAway === 'accept') return ACCEPT_VERDICT;
+      if (filterOnError === 'accept') return ACCEPT_VERDICT;
       const text = '4.7.1 The content filter is not available now, please try again later';
       return { ...ACCEPT_VERDICT, refusal: new SmtpReply(451, text) };
     }

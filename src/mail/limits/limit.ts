@@ -43,7 +43,10 @@ export interface Limit {
   readonly lockoutMs: number;
   /** IPv6 addresses that share a prefix of this length count as one client. */
   readonly ipv6Prefix: number;
-  /** `share`: this node applies the limit divided by the number of nodes. */
+  /**
+   * `on_store_error`. With `share`, this node applies the limit divided by the number of nodes.
+   * The field keeps its released name, because heartbeats of all versions are compared.
+   */
   readonly whenStoreIsAway: 'share' | 'open' | 'closed';
 }
 
@@ -72,6 +75,8 @@ export interface LimitRow {
    * Behaviour during a store outage: fail `open`, fail `closed`, or let each node enforce an equal
    * `share` of the limit. Default: share
    */
+  readonly on_store_error?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
+  /** @deprecated Use on_store_error. */
   readonly when_store_is_away?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
 }
 
@@ -94,7 +99,7 @@ const fieldKinds = {
   burst: countKind,
   lockout: duration('1s', '720h'),
   ipv6_prefix: integer(1, 128),
-  when_store_is_away: choice(['share', 'open', 'closed']),
+  on_store_error: choice(['share', 'open', 'closed']),
 };
 type FieldName = keyof typeof fieldKinds;
 type LimitFields = {
@@ -102,6 +107,8 @@ type LimitFields = {
 };
 
 const FIELD_NAMES = Object.keys(fieldKinds) as FieldName[];
+/** Released names that stay valid. */
+const ALIASES: ReadonlyMap<string, FieldName> = new Map([['when_store_is_away', 'on_store_error']]);
 
 /** Has no general `expected` text, because each parse error includes its own. */
 export const limitKind: Kind<Limit> = kind('limit', '', parseLimit, { hasFields: true });
@@ -126,7 +133,7 @@ function parseLimit(row: string): Limit | InvalidValue {
     burst: fields.burst ?? max,
     lockoutMs: fields.lockout ?? 0,
     ipv6Prefix: fields.ipv6_prefix ?? 64,
-    whenStoreIsAway: fields.when_store_is_away ?? 'share',
+    whenStoreIsAway: fields.on_store_error ?? 'share',
   };
 }
 
@@ -138,7 +145,7 @@ function parseFields(row: string): LimitFields | InvalidValue {
   const texts = new Map<string, string>();
   for (const word of row.split(/\s+/)) {
     const [, key = word, value] = /^([^=]*)=(.*)$/.exec(word) ?? [];
-    if (!FIELD_NAMES.some((known) => known === key)) {
+    if (!FIELD_NAMES.some((known) => known === key) && !ALIASES.has(key)) {
       const expected = `${didYouMean(key, FIELD_NAMES)}; expected ${FIELD_NAMES.join(', ')}`;
       return new InvalidValue(`unknown key ${quoted(key)}${expected}`);
     }
@@ -148,11 +155,14 @@ function parseFields(row: string): LimitFields | InvalidValue {
   const fields: Record<string, unknown> = {};
   for (const [key, text] of texts) {
     const hasBytes = texts.get('of') === 'bytes' && (key === 'max' || key === 'burst');
-    const of: Kind<unknown> = hasBytes ? size('1kb') : fieldKinds[key as FieldName];
+    const name = ALIASES.get(key) ?? (key as FieldName);
+    if ((texts.get(name) ?? text) !== text)
+      return new InvalidValue(`${key} conflicts with ${name}; expected only one of them`);
+    const of: Kind<unknown> = hasBytes ? size('1kb') : fieldKinds[name];
     const value = of.parse(text);
     if (value instanceof InvalidValue)
       return new InvalidValue(`${key}: ${value.what}; expected ${of.expected}`);
-    fields[key] = value;
+    fields[name] = value;
   }
   return fields;
 }

@@ -1,6 +1,6 @@
 // Cluster-wide rate limits. Each event, such as a connection or a recipient, is charged atomically
 // to all matching limits, or to none if one rejects it. During a store outage, each limit follows
-// its `when_store_is_away` policy.
+// its `on_store_error` policy.
 
 import { reasonOf } from '../../base/errors.js';
 import type { Store } from '../../client/connection/store.js';
@@ -322,7 +322,7 @@ export class RateLimits {
     const nodes = Math.max(1, nodeCount());
     onLocalFallback();
     if (!this.#isDecidingLocally) {
-      log.warn('Store unavailable; rate limits fall back to when_store_is_away', { reason, nodes });
+      log.warn('Store unavailable; rate limits fall back to on_store_error', { reason, nodes });
     }
     this.#isDecidingLocally = true;
     for (const use of uses) {

@@ -192,7 +192,7 @@ export class PolicyServer {
       commandTimeoutMs: config.commandTimeoutMs,
       tls: storeTls,
       clientName: `helios-policy-${config.nodeId}`,
-      whenLost: 'Store unavailable; limits follow when_store_is_away',
+      whenLost: 'Store unavailable; limits follow on_store_error',
       clock,
       log: log.child('store'),
       observe: () => {},

@@ -12,7 +12,7 @@ import type { RecipientVerification } from './verification.js';
 export interface KnownRecipientsOptions {
   readonly config: {
     readonly recipients: readonly RecipientLine[];
-    readonly askNextHop: 'never' | 'if-reachable' | 'always';
+    readonly verifyRecipients: 'never' | 'if-reachable' | 'always';
   };
   readonly relay: RelayPolicy;
   readonly file: RecipientFile | null;
@@ -45,14 +45,16 @@ export class KnownRecipients {
   /** Verifies the recipient at the next hop. Returns a rejection or null. */
   async unverified(recipient: string): Promise<SmtpReply | null> {
     const { config, asked } = this.#options;
-    if (config.askNextHop === 'never' || this.#isListed(recipient) !== null) return null;
+    if (config.verifyRecipients === 'never' || this.#isListed(recipient) !== null) return null;
     const { is, reason } = await asked.look(recipient);
     if (is === 'unknown') {
       const why = `undeliverable address: ${reason}`;
       const code = enhancedCode(550, reason);
       return code === '5.0.0' ? rejection(recipient, why) : rejection(recipient, why, code);
     }
-    return is === 'unsure' && config.askNextHop === 'always' ? deferral(recipient, reason) : null;
+    return is === 'unsure' && config.verifyRecipients === 'always'
+      ? deferral(recipient, reason)
+      : null;
   }
 
   close(): void {

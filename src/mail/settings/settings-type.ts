@@ -244,6 +244,8 @@ export interface SharedMailSettings {
      * Recipient verification for untrusted clients and domains without a list; always: 450 if the
      * next hop is unavailable. Default: if-reachable
      */
+    readonly verify?: SuggestedString<'never' | 'if-reachable' | 'always'> | undefined;
+    /** @deprecated Use recipients.verify. */
     readonly ask_next_hop?: SuggestedString<'never' | 'if-reachable' | 'always'> | undefined;
     /**
      * Sender of recipient verification probes; the default domain is smtp.hostname; <>: the null
@@ -255,6 +257,8 @@ export interface SharedMailSettings {
     /** HTTP address of an rspamd that checks each message, such as http://127.0.0.1:11333. */
     readonly url?: string | undefined;
     /** What to do with mail while rspamd is unavailable; defer: 451. Default: defer */
+    readonly on_error?: SuggestedString<'defer' | 'accept'> | undefined;
+    /** @deprecated Use filter.on_error. */
     readonly when_away?: SuggestedString<'defer' | 'accept'> | undefined;
     /** How long rspamd may take; less than nodes.reply_timeout of helios-proxy. Default: 20s */
     readonly timeout?: Duration | undefined;

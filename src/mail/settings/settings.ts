@@ -424,11 +424,12 @@ export const mailSettings = {
     '',
     'file of valid recipients, one per line; reloaded when it changes',
   ),
-  askNextHop: setting(
-    'recipients.ask_next_hop',
+  verifyRecipients: setting(
+    'recipients.verify',
     choice(['never', 'if-reachable', 'always']),
     'if-reachable',
     'recipient verification for untrusted clients and domains without a list; always: 450 if the next hop is unavailable',
+    { formerPath: 'recipients.ask_next_hop' },
   ),
   probeSender: setting(
     'recipients.probe_sender',
@@ -442,11 +443,12 @@ export const mailSettings = {
     '',
     'HTTP address of an rspamd that checks each message, such as http://127.0.0.1:11333',
   ),
-  filterAway: setting(
-    'filter.when_away',
+  filterOnError: setting(
+    'filter.on_error',
     choice(['defer', 'accept']),
     'defer',
     'what to do with mail while rspamd is unavailable; defer: 451',
+    { formerPath: 'filter.when_away' },
   ),
   filterTimeoutMs: setting(
     'filter.timeout',

@@ -51,7 +51,7 @@ function yamlOf(smtp: string, sections: Record<string, string> = {}): string {
     smtp: `{ hostname: mx.test, drain_timeout: 100ms, relay_domains: [ours.test], ${smtp} }`,
     next_hop: `{ dns: ["${dns.address}"] }`,
     queue: '{ concurrency: 0 }',
-    recipients: '{ ask_next_hop: never }',
+    recipients: '{ verify: never }',
     ...sections,
   });
 }

@@ -123,7 +123,7 @@ it('defers mail while the filter is down, unless set to fail open', async () => 
   const plan = { id: 'node-2', storeUrl: urlOf(store), nextHopPort: sink.port };
   for (const [more, reply] of [
     ['', /^451 4\.7\.1 /],
-    [', when_away: accept', /^250 /],
+    [', on_error: accept', /^250 /],
   ] as const) {
     const node = await startNode({ ...plan, yaml: yaml(more) });
     nodes.push(node);

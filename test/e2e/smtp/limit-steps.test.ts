@@ -215,7 +215,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
   });
 
   it("applies each limit's failure mode while the store is unavailable", async () => {
-    const away = 'of: connections, per: 1h, when_store_is_away';
+    const away = 'of: connections, per: 1h, on_store_error';
     let alone = 0;
     const onLocalFallback = (): void => {
       alone += 1;
@@ -253,7 +253,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
   });
 
   it('does not count an event rejected because the store timed out', async () => {
-    const all = 'of: messages, by: cluster, max: 9, per: 1h, when_store_is_away: closed';
+    const all = 'of: messages, by: cluster, max: 9, per: 1h, on_store_error: closed';
     const limits = await open(`{ name: all, ${all} }`);
     const slow = stores.at(-1)!;
     const script = slow.script.bind(slow);

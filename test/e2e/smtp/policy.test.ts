@@ -285,7 +285,7 @@ describe('helios-policy', () => {
 
   it("applies each limit's failure mode while the store is unavailable", async () => {
     const row = (mode: string): string =>
-      `name=${mode} of=messages by=sender-domain max=2 per=1h when_store_is_away=${mode}`;
+      `name=${mode} of=messages by=sender-domain max=2 per=1h on_store_error=${mode}`;
     const startWithFailureMode = (mode: string): Promise<PolicyClient> =>
       start(`-limits=${row(mode)}`, '-store-command-timeout=300ms', '-smtp-greylist=1s');
     const all = [

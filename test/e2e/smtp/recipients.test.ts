@@ -83,7 +83,7 @@ it('shares one verification probe among all nodes', async () => {
 
 it('does not report a full mailbox as an unknown recipient', async () => {
   expect(await sendTo(await start('{}'), 'full@ours.test')).toMatch(/^250 /);
-  const strict = await start('{ ask_next_hop: always }');
+  const strict = await start('{ verify: always }');
   expect(await sendTo(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
   expect(probed).toEqual(['full@ours.test', 'full@ours.test']);
 });
@@ -99,11 +99,11 @@ it('ignores a refused probe cached by 0.3.0', async () => {
 it('accepts mail if the next hop does not answer, unless verification is required', async () => {
   const port = await start('{}');
   expect(await sendTo(port, 'busy@ours.test')).toMatch(/^250 /);
-  const strict = await start('{ ask_next_hop: always }');
+  const strict = await start('{ verify: always }');
   expect(await sendTo(strict, 'busy@ours.test')).toMatch(/^450 4\.1\.1 .*busy/);
   const closedPort = await freePort();
   expect(await sendTo(await start('{}', closedPort), 'eve@ours.test')).toMatch(/^250 /);
-  const strictWithoutNextHop = await start('{ ask_next_hop: always }', closedPort);
+  const strictWithoutNextHop = await start('{ verify: always }', closedPort);
   expect(await sendTo(strictWithoutNextHop, 'eve@ours.test')).toMatch(
     /^450 4\.1\.1 .*ECONNREFUSED/,
   );
@@ -115,7 +115,7 @@ it('accepts mail if the next hop does not answer, unless verification is require
 it('skips verification for trusted clients, who get a bounce instead', async () => {
   const port = await start('{}', mailboxes.port, '127.0.0.1');
   expect(await sendTo(port, 'eve@ours.test')).toMatch(/^250 /);
-  const unverified = await start('{ ask_next_hop: never }');
+  const unverified = await start('{ verify: never }');
   expect(await sendTo(unverified, 'eve@ours.test')).toMatch(/^250 /);
   expect(probed).toEqual([]);
 });

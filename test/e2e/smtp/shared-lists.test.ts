@@ -449,7 +449,7 @@ describe('the suppression list', () => {
     const second = await rig.node({ queue });
     const inbound = await rig.node({
       queue,
-      recipients: { ask_next_hop: 'never' },
+      recipients: { verify: 'never' },
       smtp: { mynetworks: [], relay_domains: ['b.test'] },
     });
     const off = await rig.node({ queue, suppressions: {} });

@@ -27,7 +27,7 @@ if (reason !== null) {
 }
 
 const cluster = await Cluster.start(3);
-const limits = `-limits=name=user of=messages by=user max=${LIMIT} per=24h when_store_is_away=closed`;
+const limits = `-limits=name=user of=messages by=user max=${LIMIT} per=24h on_store_error=closed`;
 const policies = await Promise.all(
   [0, 1, 2].map((at) => {
     const hosts = [0, 1, 2].map((step) => `127.0.0.1:${cluster.ports[(at + step) % 3]}`);

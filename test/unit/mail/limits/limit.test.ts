@@ -21,7 +21,7 @@ describe('a limit', () => {
   it('is read from YAML, or from a variable with commas between rows', () => {
     const yaml = [
       'limits:',
-      '  - { name: users, of: messages, by: user, max: 500, per: 1h, when_store_is_away: closed }',
+      '  - { name: users, of: messages, by: user, max: 500, per: 1h, on_store_error: closed }',
       '  - { name: volume, of: bytes, by: client, max: 100mb, per: 1h, burst: 200mb }',
     ].join('\n');
     const [users, volume] = mailConfigOf(yaml).limits;
@@ -46,6 +46,18 @@ describe('a limit', () => {
       ['b', 2],
     ]);
     expect(mailConfigOf('limits: []').limits).toEqual([]);
+  });
+
+  it('accepts when_store_is_away as an alias of on_store_error', () => {
+    const limit = 'name=a of=messages by=user max=1 per=1s when_store_is_away=open';
+    const expected = mailConfigOf('', [], { LIMITS: limit.replace(/when_\w+/, 'on_store_error') });
+    expect(expected.limits).toMatchObject([{ whenStoreIsAway: 'open' }]);
+    const yaml = `limits: [{ ${limit.replaceAll(' ', ', ').replaceAll('=', ': ')} }]`;
+    expect(mailConfigOf(yaml).limits).toEqual(expected.limits);
+    expect(mailConfigOf('', [`-limits=${limit}`]).limits).toEqual(expected.limits);
+    expect(() => mailConfigOf('', [], { LIMITS: `${limit} on_store_error=closed` })).toThrow(
+      'when_store_is_away conflicts with on_store_error',
+    );
   });
 
   it('is parsed from the example in the manual', () => {

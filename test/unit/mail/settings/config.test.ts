@@ -247,3 +247,38 @@ next_hop:
     ]);
   });
 });
+
+describe.each([
+  ['verifyRecipients', 'recipients', 'verify', 'ask_next_hop', 'never', 'always'],
+  ['filterOnError', 'filter', 'on_error', 'when_away', 'accept', 'defer'],
+] as const)('the renamed setting %s', (key, section, name, former, value, other) => {
+  const flag = (word: string): string => `-${section}-${word.replaceAll('_', '-')}`;
+  const variable = (word: string): string => `${section}_${word}`.toUpperCase();
+
+  it.each([name, former])('is read as %s from YAML, a flag and a variable', (word) => {
+    expect(mailConfigOf(`${section}: { ${word}: ${value} }`)[key]).toBe(value);
+    expect(mailConfigOf('', [`${flag(word)}=${value}`])[key]).toBe(value);
+    expect(mailConfigOf('', [], { [variable(word)]: value })[key]).toBe(value);
+  });
+
+  it('follows the precedence of sources under either name', () => {
+    const yaml = `${section}: { ${name}: ${other} }`;
+    expect(mailConfigOf(yaml, [], { [variable(former)]: value })[key]).toBe(value);
+  });
+
+  it('rejects different values for both names in one source', () => {
+    const conflict = [expect.stringContaining('conflicts with')];
+    expect(problems(`${section}: { ${name}: ${value}, ${former}: ${other} }`)).toEqual(conflict);
+    expect(problems('', [`${flag(name)}=${value}`, `${flag(former)}=${other}`])).toEqual(conflict);
+    const env = { [variable(name)]: value, [variable(former)]: other };
+    expect(problems('', [], env)).toEqual(conflict);
+    expect(problems('', [], { ...env, [variable(former)]: value })).toEqual([]);
+  });
+
+  it('reports a mistake under the name that was used, and suggests only the new name', () => {
+    expect(problems(`${section}: { ${former}: x }`)[0]).toContain(`${section}.${former}`);
+    const [unknown] = problems(`${section}: { zzzzzz: x }`);
+    expect(unknown).toContain(name);
+    expect(unknown).not.toContain(former);
+  });
+});
