@@ -28,6 +28,14 @@ export function decodeText(bytes: Buffer): string {
   }
 }
 
+/** Stands for bytes that are not UTF-8. */
+export const REPLACEMENT_CHARACTER = '\ufffd';
+
+/** Like decodeText(), but leaves it to the caller to refuse values with REPLACEMENT_CHARACTER. */
+export function decodeTextLossily(bytes: Buffer): string {
+  return bytes.includes(0) ? decodeText(bytes) : new TextDecoder().decode(bytes);
+}
+
 function firstBadLine(bytes: Buffer): number {
   const lines = bytes.latin1Slice().split('\n');
   const isBad = (line: string): boolean => {

@@ -2,6 +2,7 @@
 // writes CSV.
 
 import { CsvError, parse } from 'csv-parse/sync';
+import { decodeTextLossily, REPLACEMENT_CHARACTER } from '../../../base/text-encoding.js';
 import { domainOf } from '../../../mail/address/domains.js';
 import { readPath } from '../../../mail/address/path.js';
 import type { LineWarning } from '../../../mail/list-file.js';
@@ -28,6 +29,8 @@ const ADDRESS_HEADINGS = [
 const REASON_HEADINGS = [/reason$/, /^(?:error|description|details?|comments?|notes?)$/];
 /** A spreadsheet would run a cell that begins like this as a formula. */
 const FORMULA = /^'*[=+@-]/;
+const TITLE_LINES_MAX = 20;
+const ZIP_SIGNATURE = '504b0304';
 
 export const CSV_HEADER = 'address,source,added,expires,reason';
 
@@ -47,11 +50,21 @@ export function parseAddress(text: string): string | null {
   return domainOf(path.address) === '' ? null : path.address;
 }
 
+/**
+ * Excel saves CSV in the system's code page, which the file does not name. Its ASCII addresses are
+ * still certain, so only the rows with other addresses are skipped later.
+ */
+export function decodeSuppressionFile(bytes: Buffer): string {
+  if (bytes.toString('hex', 0, 4) === ZIP_SIGNATURE)
+    throw new Error('is a workbook or ZIP archive; save it as CSV');
+  return decodeTextLossily(bytes);
+}
+
 /** `column` is the heading of the addresses, if it is not a usual one. Throws CliError. */
 export function parseSuppressionFile(text: string, column?: string): SuppressionFile {
   const file: SuppressionFile = { entries: [], skipped: [] };
   let columns: Columns | null | undefined;
-  forEachRow(text, (cells, line) => {
+  forEachRow(text, column, (cells, line) => {
     // Below a header, a first cell such as `#A-12` is data.
     if (isComment(cells) && (!columns || cells.length === 1)) return;
     if (columns === undefined) {
@@ -61,15 +74,21 @@ export function parseSuppressionFile(text: string, column?: string): Suppression
     const addresses = addressesIn(cells, columns);
     const reason = cells[columns?.reason ?? -1] ?? '';
     if (typeof addresses === 'string') file.skipped.push({ line, what: addresses });
+    else if (addresses.some((address) => address.includes(REPLACEMENT_CHARACTER)))
+      file.skipped.push({ line, what: 'the address is not UTF-8; save the file as UTF-8' });
     else for (const address of addresses) file.entries.push({ address, reason });
   });
   return file;
 }
 
-function forEachRow(contents: string, visit: (cells: string[], line: number) => void): void {
+function forEachRow(
+  contents: string,
+  column: string | undefined,
+  visit: (cells: string[], line: number) => void,
+): void {
   // Excel may name its delimiter in the first line.
   const [hint = '', named] = /^"?sep=(.)"?(?=[\r\n])/i.exec(contents) ?? [];
-  const text = contents.slice(hint.length).replace(/\r\n?/g, '\n');
+  const text = withoutTitle(contents.slice(hint.length).replace(/\r\n?/g, '\n'), column);
   const delimiter = named === undefined ? delimitersOf(text) : [named];
   try {
     parse(text, {
@@ -95,6 +114,18 @@ function forEachRow(contents: string, visit: (cells: string[], line: number) => 
   }
 }
 
+/** Blanks the lines above the header, unless one of them may have an address. */
+function withoutTitle(text: string, column: string | undefined): string {
+  let start = 0;
+  for (const [at, line] of text.split('\n', TITLE_LINES_MAX + 1).entries()) {
+    if (line.includes('@')) break;
+    if (addressColumn(line.split(/[\t;,]/), column) >= 0)
+      return '\n'.repeat(at) + text.slice(start);
+    start += line.length + 1;
+  }
+  return text;
+}
+
 /** A first column with the heading `#`, or with numbers such as `#12`, is data. */
 function isComment([first = '', ...rest]: readonly string[]): boolean {
   return first.startsWith('#') && !(rest.length > 0 && /^#\d*$/.test(first));
@@ -111,17 +142,26 @@ function delimitersOf(text: string): string[] {
 
 /** Null if the first row is data. */
 function columnsOf(cells: readonly string[], column: string | undefined): Columns | null {
-  const plain = (text: string): string => text.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
-  const headings = cells.map(plain);
-  const find = (patterns: readonly RegExp[]): number =>
-    patterns
-      .map((pattern) => headings.findIndex((heading) => pattern.test(heading)))
-      .find((at) => at >= 0) ?? -1;
   if (column === undefined && cells.some((cell) => cell.includes('@'))) return null;
-  const address = column === undefined ? find(ADDRESS_HEADINGS) : headings.indexOf(plain(column));
+  const address = addressColumn(cells, column);
   if (column !== undefined && address < 0)
     throw new CliError(`there is no column "${column}"; the first row has ${cells.join(', ')}`);
-  return { address, reason: find(REASON_HEADINGS) };
+  return { address, reason: findHeading(cells, REASON_HEADINGS) };
+}
+
+function addressColumn(cells: readonly string[], column: string | undefined): number {
+  if (column === undefined) return findHeading(cells, ADDRESS_HEADINGS);
+  return cells.map(plainHeading).indexOf(plainHeading(column));
+}
+
+function findHeading(cells: readonly string[], patterns: readonly RegExp[]): number {
+  const headings = cells.map(plainHeading);
+  const found = patterns.map((pattern) => headings.findIndex((heading) => pattern.test(heading)));
+  return found.find((at) => at >= 0) ?? -1;
+}
+
+function plainHeading(text: string): string {
+  return text.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '');
 }
 
 /** Returns the problem if the row has no address, or if one of several could be a sender. */

@@ -6,7 +6,6 @@ import { InvalidArgumentError } from 'commander';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { countText, pluralize } from '../../../base/quantities.js';
-import { decodeText } from '../../../base/text-encoding.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { parseQueryTime } from '../../../mail/history/query.js';
 import { formatWarnings } from '../../../mail/list-file.js';
@@ -28,6 +27,7 @@ import { type ListFlags, timeText, warnOfNodes } from './list-access.js';
 import {
   CSV_HEADER,
   csvLine,
+  decodeSuppressionFile,
   parseAddress,
   parseSuppressionFile,
   type SuppressionFile,
@@ -147,10 +147,7 @@ async function addAddresses(session: CliSession, words: readonly string[], given
 
 async function importFile(session: CliSession, [path = '']: readonly string[], given: ListFlags) {
   const text = await (path === '-' ? buffer(process.stdin) : readFile(path))
-    .then((bytes) => {
-      if (bytes.toString('hex', 0, 4) !== '504b0304') return decodeText(bytes);
-      throw new Error('is a workbook or ZIP archive; save it as CSV');
-    })
+    .then(decodeSuppressionFile)
     .catch((error: unknown) => {
       throw new CliError(`${path}: ${reasonOf(error)}`);
     });

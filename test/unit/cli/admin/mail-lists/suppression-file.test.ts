@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import {
   CSV_HEADER,
   csvLine,
+  decodeSuppressionFile,
   parseSuppressionFile,
 } from '../../../../../src/cli/admin/mail-lists/suppression-file.js';
 
@@ -20,6 +21,7 @@ it.each([
   'Name\tEmail\n\ta@x.test\nBob\tb@x.test',
   '#,Courriel\n#1,a@x.test\n#2,b@x.test',
   'Order,Email\n#A-1,a@x.test\n#A-2,b@x.test',
+  'Bounces, May 2026\n\nFrom;Email\nc@x.test;a@x.test\nc@x.test;b@x.test',
 ])('reads %j', (text) => {
   expect(parseSuppressionFile(text)).toMatchObject({
     entries: [{ address: 'a@x.test' }, { address: 'b@x.test' }],
@@ -35,6 +37,21 @@ it('names the lines that it skips, and never guesses between two columns', () =>
   expect(parseSuppressionFile(text, 'an').entries).toMatchObject([{ address: 'a@x.test' }]);
   expect(() => parseSuppressionFile(text, 'to')).toThrow('no column "to"');
   expect(() => parseSuppressionFile('email\n"a@x.test')).toThrow('invalid CSV');
+});
+
+it('keeps the addresses and line numbers above a heading', () => {
+  expect(parseSuppressionFile('a@x.test\nemail\nb@x.test').entries).toHaveLength(2);
+  expect(parseSuppressionFile('Title\nVon,An\nc@x.test,none', 'an').skipped).toMatchObject([
+    { line: 3 },
+  ]);
+});
+
+it("reads a file in Excel's code page, except for addresses that depend on it", () => {
+  const bytes = Buffer.from('Name;E-Mail\r\nJürgen;a@x.test\r\nJörg;jörg@x.test\r\n', 'latin1');
+  expect(parseSuppressionFile(decodeSuppressionFile(bytes))).toMatchObject({
+    entries: [{ address: 'a@x.test' }],
+    skipped: [{ line: 3, what: expect.stringContaining('UTF-8') }],
+  });
 });
 
 it.each(['+1@x.test', '#a@x.test', '"a, b"@x.test'])(
