@@ -30,12 +30,11 @@ export function* listLines(contents: string, comment = /(?<!\S)#/): Generator<Li
 }
 
 /** The entries of a Postfix table, in which an indented line continues an entry. */
-export function tableEntries(contents: string): Pick<ListLine, 'number' | 'text'>[] {
-  const entries: { readonly number: number; text: string }[] = [];
-  for (const { number, text, isIndented } of listLines(contents)) {
-    const last = entries.at(-1);
-    if (isIndented && last !== undefined) last.text += ` ${text}`;
-    else entries.push({ number, text });
+export function tableEntries(contents: string): ListLine[] {
+  const entries: ListLine[] = [];
+  for (const line of listLines(contents)) {
+    const last = line.isIndented ? entries.pop() : undefined;
+    entries.push(last === undefined ? line : { ...last, text: `${last.text} ${line.text}` });
   }
   return entries;
 }

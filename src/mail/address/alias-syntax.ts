@@ -1,5 +1,6 @@
 // Parses recipient aliases from settings, and from Postfix's `aliases` and `virtual` files.
 
+import { REPLACEMENT_CHARACTER } from '../../base/text-encoding.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { tableEntries } from '../list-file.js';
@@ -36,8 +37,11 @@ export const mailboxKind: Kind<string> = kind('address', 'an address with a doma
 
 export function parseAliasTable(contents: string, file: string): AliasRule[] | InvalidValue {
   const rules: AliasRule[] = [];
-  for (const { number, text } of tableEntries(contents)) {
-    const rule = parseAlias(text, `rewrite.alias_files: ${file}: line ${number}`);
+  for (const { number, text, isIndented } of tableEntries(contents)) {
+    // In a file that is indented throughout, the first alias would have every address as a target.
+    const rule = isIndented
+      ? new InvalidValue('is indented, but there is no entry to continue')
+      : parseAlias(text, `rewrite.alias_files: ${file}: line ${number}`);
     if (rule instanceof InvalidValue) return new InvalidValue(`line ${number}: ${rule.what}`);
     rules.push(rule);
   }
@@ -74,6 +78,7 @@ function parseAlias(text: string, source: string): AliasRule | InvalidValue {
 }
 
 function parseAddress(word: string): string | null {
+  if (word.includes(REPLACEMENT_CHARACTER)) return null;
   const text = word.replace(/^"(.*)"$/, '$1');
   if (/^@[^.]/.test(text)) {
     const domain = parseDomainEntry(text.slice(1));
@@ -84,5 +89,6 @@ function parseAddress(word: string): string | null {
 }
 
 function notAnAddress(text: string): InvalidValue {
-  return new InvalidValue(`${quoted(text)} is not an address`);
+  const what = text.includes(REPLACEMENT_CHARACTER) ? 'UTF-8' : 'an address';
+  return new InvalidValue(`${quoted(text)} is not ${what}`);
 }

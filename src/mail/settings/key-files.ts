@@ -4,7 +4,7 @@ import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { reasonOf } from '../../base/errors.js';
-import { asciiText } from '../../base/text-encoding.js';
+import { asciiText, decodeTextLossily } from '../../base/text-encoding.js';
 import type { StoreTls } from '../../client/connection/store.js';
 import { ConfigError, InvalidValue } from '../../config/problem.js';
 import { aliasKind, parseAliasTable } from '../address/alias-syntax.js';
@@ -48,7 +48,7 @@ function readRewriter(config: MailConfig): SenderRewriter {
 function readAliases(config: MailConfig): RecipientAliases {
   const { path } = mailSettings.aliasFiles;
   const fromFiles = config.aliasFiles.flatMap((file) => {
-    const rules = parseAliasTable(readText(file, path), file);
+    const rules = parseAliasTable(readText(file, path, decodeTextLossily), file);
     if (!(rules instanceof InvalidValue)) return rules;
     throw new ConfigError([`${path}: ${file}: ${rules.what}; expected ${aliasKind.expected}`]);
   });
@@ -142,9 +142,9 @@ function checkPem(
   }
 }
 
-function readText(path: string, what: string): string {
+function readText(path: string, what: string, decode = asciiText): string {
   try {
-    return asciiText(readFileSync(path));
+    return decode(readFileSync(path));
   } catch (error) {
     throw new ConfigError([`${what}: cannot read it: ${reasonOf(error)}`]);
   }

@@ -7,7 +7,7 @@ import { readFiles } from '../../../../src/mail/settings/key-files.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
-function load(text: string) {
+function load(text: string | Buffer) {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'aliases');
@@ -52,12 +52,21 @@ it.each([
   ['a regexp', '/.*/ qa@a.test', /line 2: .*rewrite\.redirect_to/],
   ['a missing target', 'a:', /line 2: "a" has no target/],
   ['a name without brackets', 'a: Ann Smith ann@a.test', /line 2: .*commas/],
+  ['an indented table', '  a@a.test b@b.test\n  c@a.test d@b.test', /line 2: is indented/],
   ['a loop', 'a: b\nb: c@a.test, a', /line 2: alias loop: a -> b -> a/],
   ['a loop of domains', '@a.test @b.test\n@b.test @a.test', /line 2: alias loop/],
   ['a long list', `a:${numbered(1_001, (n) => ` u${n}@a.test,`)}`, /line 2: a has over 1000/],
   ['a long chain', numbered(200, (n) => `a${n}: a${n + 1}`), /line 102: .*nested/],
 ])('refuses %s, and names the line', (_, text, problem) => {
   expect(() => load(`# first\n${text}`)).toThrow(problem);
+});
+
+it('reads UTF-8 beside a Latin-1 comment, and refuses a Latin-1 address', () => {
+  const comment = Buffer.from('# Jürgen\n', 'latin1');
+  const entry = 'jo: jo@bücher.test';
+  const mixed = Buffer.concat([comment, Buffer.from(entry)]);
+  expect(load(mixed).targetsOf('jo')).toEqual(['jo@bücher.test']);
+  expect(() => load(Buffer.from(entry, 'latin1'))).toThrow(/line 1: .* is not UTF-8/);
 });
 
 it('visits each of many overlapping lists once', () => {
