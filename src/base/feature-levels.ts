@@ -168,7 +168,8 @@ export const FEED_UPKEEP_LEVEL = 6;
 export const SEALED_LISTS_LEVEL = 6;
 /**
  * Collections count as the bytes that they are stored as (store/keyspace/memory.ts). A request may
- * read only as many elements as fit into memory, and skipping expired fields counts no work.
+ * read or deliver only as many elements as fit into memory, and skipping expired fields counts no
+ * work.
  */
 export const COMPACT_SIZES_LEVEL = 6;
 /** Members report slow, blocked and failed disks, but only to peers that support this level. */

@@ -136,6 +136,12 @@ export class MemoryBudget {
     return !isQueueScriptKey(scriptKeys[0] ?? '');
   }
 
+  /** How far commands that a full store allows, such as XREADGROUP, may still grow the data. */
+  get reserveBytesLeft(): number {
+    if (this.limits === null) return UNLIMITED;
+    return this.limits.hard + RESERVE_BYTES - this.#keyspace.bytes;
+  }
+
   /** The most that a script may copy out of the interpreter for one call or for its reply. */
   get scriptCopyBytesMax(): number {
     if (this.limits === null) return UNLIMITED;

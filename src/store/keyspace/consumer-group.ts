@@ -17,7 +17,7 @@ export const PENDING_WORDS = ID_WORDS + OWNER_COLUMN;
 const NO_OWNER = 2 ** 32 - 1;
 
 /** Estimated sizes, including a share of the chunks' spare capacity. */
-const PENDING_BYTES = 64;
+export const PENDING_BYTES = 64;
 const CONSUMER_BYTES = 320;
 const GROUP_BYTES = 560;
 

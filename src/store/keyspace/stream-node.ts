@@ -119,23 +119,31 @@ export class StreamNode {
     return 2 * this.#countAt(this.pack.skip(at, FIXED_ELEMENTS));
   }
 
-  writeItems(at: number, writer: ItemWriter): void {
+  /** Returns the total length of the fields and values. */
+  writeItems(at: number, writer: ItemWriter): number {
     const { pack } = this;
     let next = pack.skip(at, FIXED_ELEMENTS);
+    let bytes = 0;
     if (this.#hasSameFields(at)) {
       let field = pack.skip(pack.first, HEADER_COUNTS);
       for (let left = this.#fieldCount; left > 0; left--) {
-        writer.writeBulk(pack.span(field, itemSpan));
-        writer.writeBulk(pack.span(next, itemSpan));
+        bytes += this.#writeItem(field, writer) + this.#writeItem(next, writer);
         field = pack.next(field);
         next = pack.next(next);
       }
-      return;
+      return bytes;
     }
     for (let left = 2 * this.#countAt(next); left > 0; left--) {
       next = pack.next(next);
-      writer.writeBulk(pack.span(next, itemSpan));
+      bytes += this.#writeItem(next, writer);
     }
+    return bytes;
+  }
+
+  #writeItem(at: number, writer: ItemWriter): number {
+    const item = this.pack.span(at, itemSpan);
+    writer.writeBulk(item);
+    return item.end - item.start;
   }
 
   /** Returns the offset of the first entry, deleted or not, at or after this id; else `end`. */

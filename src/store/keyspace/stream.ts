@@ -150,19 +150,17 @@ export class StreamValue extends MutableValue {
     isReverse = false,
   ): StreamEntry[] {
     const entries: StreamEntry[] = [];
-    this.visit({ start, end, limit, isReverse }, (entry) => entries.push(entry));
+    this.locateRange({ start, end, limit, isReverse }, (id, { node, at }) => {
+      entries.push({ id, items: node.itemsAt(at) });
+      return true;
+    });
     return entries;
   }
 
-  /** Calls `take` with the entries that `read` would return. */
-  visit(range: EntryRange, take: (entry: StreamEntry) => void): void {
-    this.locateRange(range, (id, { node, at }) => take({ id, items: node.itemsAt(at) }));
-  }
-
-  /** Like `visit`, without reading the fields and values. */
+  /** Calls `take` for the entries that `read` would return, until it returns false. */
   locateRange(
     { start, end, limit, isReverse }: EntryRange,
-    take: (id: StreamId, location: EntryLocation) => void,
+    take: (id: StreamId, location: EntryLocation) => boolean,
   ): void {
     // An open end is not compared, because comparing with a bigint is slow.
     const hasEnd = end !== ID_MAX;
@@ -172,8 +170,8 @@ export class StreamValue extends MutableValue {
       const id = location.node.idAt(location.at);
       if (isReverse ? isBefore(id, start) : hasEnd && isBefore(end, id)) break;
       elements += location.node.itemCountAt(location.at);
-      take(id, location);
-      if (++entries >= limit) break;
+      entries++;
+      if (!take(id, location) || entries >= limit) break;
     }
     countReads(NODE_SEEK_COST + 4 * entries + elements);
   }
@@ -254,38 +252,29 @@ export class StreamValue extends MutableValue {
   }
 
   /**
-   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their ids.
+   * Like `trim`, but removes only the entries that `mayRemove` accepts, and returns their number.
    * Nodes that begin after `last` are not examined. As in Redis, this trims inside a node even if
    * `approximate` is set, and stops after the first node that could not have been removed whole.
    */
-  trimSelected(
-    trimming: Trimming,
-    last: StreamId,
-    mayRemove: (id: StreamId) => boolean,
-  ): StreamId[] {
+  trimSelected(trimming: Trimming, last: StreamId, mayRemove: (id: StreamId) => boolean): number {
     const { length, first, limit } = trimming;
-    const removed: StreamId[] = [];
-    const select = (id: StreamId): boolean => {
-      if (!mayRemove(id)) return false;
-      removed.push(id);
-      return true;
-    };
+    const before = this.#size;
     let visited = 0;
     let kept = 0;
     for (let isWhole = true; isWhole && visited < this.#nodes.length; visited++) {
       const { id, live, lastId } = this.#nodes[visited]!;
       if (length !== null && this.#size <= length) break;
-      if (removed.length + live > limit || isBefore(last, id)) break;
+      if (before - this.#size + live > limit || isBefore(last, id)) break;
       isWhole = length === null ? isBefore(lastId, first) : this.#size - live >= length;
       const node = this.#writableNode(visited);
       countReads(NODE_SEEK_COST + 10 * live);
-      this.#trimNode(node, trimming, select);
+      this.#trimNode(node, trimming, mayRemove);
       if (isWhole && node.live === 0) this.#entryBytes -= NODE_BYTES + node.pack.length;
       else this.#nodes[kept++] = node;
     }
     this.#nodes.splice(kept, visited - kept);
-    if (removed.length > 0) this.findFirst();
-    return removed;
+    if (this.#size < before) this.findFirst();
+    return before - this.#size;
   }
 
   /** Sets `firstId`. To be called after nodes were loaded. */

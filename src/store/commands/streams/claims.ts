@@ -14,7 +14,7 @@ import { editStream, readStream } from '../typed-lookup.js';
 import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xautoclaimEffects, xclaimEffects } from './effects.js';
-import { pushEntry } from './entry-rows.js';
+import { admitPendingRow, BatchRoom, pushEntry, stringRowBytes } from './entry-rows.js';
 
 const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 
@@ -69,11 +69,8 @@ function pendingSummary({ pending, consumers }: ConsumerGroup): Reply {
   ];
 }
 
-function listPending(
-  group: ConsumerGroup,
-  range: PendingRange,
-  { clock, inScript }: CommandContext,
-): Reply {
+function listPending(group: ConsumerGroup, range: PendingRange, context: CommandContext): Reply {
+  const { clock, inScript } = context;
   const owner = range.consumer === undefined ? null : group.consumer(range.consumer);
   if (owner === undefined) return [];
   const ids = owner?.pending ?? group.pending;
@@ -91,6 +88,7 @@ function listPending(
     const idle = clock - group.deliveredAt(position);
     if (range.idle !== 0 && idle < range.idle) continue;
     const { name } = group.ownerAt(position);
+    admitPendingRow(context, name);
     found.push([formatId(id), name, Math.max(0, idle), group.deliveriesAt(position)]);
   }
   countLookups(read);
@@ -181,7 +179,9 @@ function xclaim(context: CommandContext, args: Args): Reply {
   if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
+  const room = new BatchRoom(context);
   for (const id of options.ids) {
+    if (room.isFull) break;
     const location = stream.locate(id);
     let position = group.pending.find(id);
     if (location === undefined) {
@@ -197,7 +197,7 @@ function xclaim(context: CommandContext, args: Args): Reply {
     }
     claim(group, position, consumer, id, options);
     if (options.justId) claimed.push(formatId(id));
-    else pushEntry(claimed, id, location);
+    else room.take(pushEntry(claimed, id, location));
   }
   countEdits(options.ids.length);
   context.db.amend(args[1]!, stream);
@@ -219,24 +219,26 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
   const deleted: string[] = [];
+  const room = new BatchRoom(context);
   const locate = stream.locateInOrder();
   const { pending } = group;
   let at = pending.seek(start);
   let attempts = 0;
   for (; at < pending.end && attempts < count * SCAN_FACTOR; attempts++) {
-    if (claimed.length + deleted.length >= count) break;
+    if (claimed.length + deleted.length >= count || room.isFull) break;
     const id = pending.idAt(at);
     const location = locate(id);
     if (location === undefined) {
       group.release(id);
       deleted.push(formatId(id));
+      room.take(stringRowBytes());
       at = pending.seek(id);
       continue;
     }
     if (idle === 0 || now - group.deliveredAt(at) >= idle) {
       claim(group, at, consumer, id, { deliveredAt: now, deliveries: null, justId });
       if (justId) claimed.push(formatId(id));
-      else pushEntry(claimed, id, location);
+      room.take(justId ? stringRowBytes() : pushEntry(claimed, id, location));
     }
     at = pending.next(at);
   }

@@ -3,22 +3,22 @@
 
 import type { ConsumerGroup } from '../../keyspace/consumer-group.js';
 import { StreamValue } from '../../keyspace/stream.js';
-import { formatId, ID_MIN, isBefore, isSameId, type StreamId } from '../../keyspace/stream-id.js';
+import { formatId, ID_MIN, isSameId, type StreamId } from '../../keyspace/stream-id.js';
 import { ItemsReply, type Reply } from '../../resp/reply.js';
 import type { Change, CommandContext, Effects, Propagate } from '../spec.js';
 import { intervalStart, parseId } from './arguments.js';
 import { DeliveredRows } from './entry-rows.js';
 import { parseRead } from './read-options.js';
-import type { ReferencePolicy } from './references.js';
+import type { PolicyTrim, ReferencePolicy } from './references.js';
 import { trimOptions } from './trimming.js';
 
 const IDS_PER_COMMAND = 1000;
 
 /**
- * The entries that a request has trimmed with DELREF or ACKED, keyed by its arguments. Neither the
- * reply nor the trimmed stream identifies them.
+ * The special ids that a request has trimmed with DELREF or ACKED, keyed by its arguments. Neither
+ * the reply nor the trimmed stream identifies them.
  */
-export const trimmedIds = new WeakMap<readonly string[], readonly StreamId[]>();
+export const trimmedIds = new WeakMap<readonly string[], PolicyTrim['specialIds']>();
 
 /** Looks up a stream without updating access statistics. */
 export function peekStream({ db, now }: CommandContext, key: string): StreamValue | undefined {
@@ -48,15 +48,17 @@ function propagateTrimming(
   const key = args[1]!;
   const stream = peekStream(context, key);
   if (stream === undefined) return;
-  const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args)! : [];
+  const removed = policy === 'delref' || policy === 'acked' ? trimmedIds.get(args) : [];
+  // An error makes the replicas resynchronize.
+  if (!removed) throw new Error('it has trimmed too many entries to list them');
+  const ids = removed.map(formatId);
   if (policy === 'delref') {
-    const ids = removed.map(formatId);
     for (const { name } of stream.groups) propagateForIds(['XACK', key, name], ids, propagate);
+  } else {
+    // ACKED skips pending entries. The gaps after them need XDEL, which also raises the replica's
+    // max-deleted-entry-id.
+    propagateForIds(['XDEL', key], ids, propagate);
   }
-  // ACKED skips pending entries. The gaps after them need XDEL, which also raises the replica's
-  // max-deleted-entry-id.
-  const gaps = stream.size === 0 ? [] : removed.filter((id) => isBefore(stream.firstId, id));
-  propagateForIds(['XDEL', key], gaps.map(formatId), propagate);
   propagate(['XTRIM', key, 'MAXLEN', '=', String(stream.size)]);
 }
 

@@ -1,10 +1,21 @@
-// Stream entries as the rows of a reply. Clients get a copy of the stored bytes, and scripts get
-// arrays of strings.
+// Stream entries as the rows of a reply, and the memory that those rows take. Clients get a copy of
+// the stored bytes, and scripts get arrays of strings.
+//
+// A read whose rows do not fit is refused. A write has changed its consumer group by then, so it
+// returns a shorter batch instead. The sizes below therefore affect the result of `apply`.
 
 import { putInteger } from '../../../base/latin1.js';
 import type { EntryLocation, EntryRange, StreamEntry, StreamValue } from '../../keyspace/stream.js';
 import { formatId, type StreamId } from '../../keyspace/stream-id.js';
 import { newRows, type ReplyRows, type Row, RowsReply } from '../../resp/rows-reply.js';
+import { admitBytes, limitsElements } from '../element-replies.js';
+import type { CommandContext } from '../spec.js';
+
+/** The memory of a row with its id, and of each further item besides its characters. */
+const COPIED_ROW_BYTES = 64;
+const COPIED_ITEM_BYTES = 8;
+const STRING_ROW_BYTES = 192;
+const STRING_ITEM_BYTES = 32;
 
 /** Holds two 64-bit integers and a dash. */
 const idBytes = Buffer.allocUnsafeSlow(41);
@@ -20,26 +31,65 @@ export class DeliveredRows extends RowsReply {
   }
 }
 
+/** The room in the reply of a write: half of what a script may copy. The last row may exceed it. */
+export class BatchRoom {
+  #bytes: number;
+
+  constructor(context: CommandContext) {
+    const { scriptCopyBytesMax } = context.memory;
+    this.#bytes = limitsElements(context) ? scriptCopyBytesMax / 2 : Number.POSITIVE_INFINITY;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes <= 0;
+  }
+
+  take(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+}
+
+/** The memory of a row that consists of strings: an id and `items`. */
+export function stringRowBytes(items: readonly string[] = []): number {
+  return items.reduce((sum, { length }) => sum + STRING_ITEM_BYTES + length, STRING_ROW_BYTES);
+}
+
 export function entryRow({ id, items }: StreamEntry): Row {
   return [formatId(id), items];
 }
 
-export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLocation): void {
+/** Returns the memory that the new row takes. */
+export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLocation): number {
   if (Array.isArray(rows)) {
-    rows.push(entryRow({ id, items: node.itemsAt(at) }));
-    return;
+    const items = node.itemsAt(at);
+    rows.push(entryRow({ id, items }));
+    return stringRowBytes(items);
   }
   const dash = putInteger(idBytes, 0, id.ms);
   idBytes[dash] = DASH;
   const wire = rows.addElement();
+  const itemCount = node.itemCountAt(at);
   wire.writeArrayHeader(2);
   wire.writeBulkBytes(idBytes, 0, putInteger(idBytes, dash + 1, id.seq));
-  wire.writeArrayHeader(node.itemCountAt(at));
-  node.writeItems(at, wire);
+  wire.writeArrayHeader(itemCount);
+  return COPIED_ROW_BYTES + itemCount * COPIED_ITEM_BYTES + node.writeItems(at, wire);
 }
 
-export function rowsInRange(stream: StreamValue, range: EntryRange, inScript: boolean): ReplyRows {
-  const rows = newRows(inScript);
-  stream.locateRange(range, (id, location) => pushEntry(rows, id, location));
+/** For reads of pending entries. Throws if another row does not fit into memory. */
+export function admitPendingRow(context: CommandContext, consumer: string): void {
+  admitBytes(context, (context.inScript ? STRING_ROW_BYTES : COPIED_ROW_BYTES) + consumer.length);
+}
+
+/** For reads. Throws if the rows do not fit into memory. */
+export function rowsInRange(
+  context: CommandContext,
+  stream: StreamValue,
+  range: EntryRange,
+): ReplyRows {
+  const rows = newRows(context.inScript);
+  stream.locateRange(range, (id, location) => {
+    admitBytes(context, pushEntry(rows, id, location));
+    return true;
+  });
   return rows;
 }

@@ -15,7 +15,7 @@ import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readStream } from '../typed-lookup.js';
 import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
-import { entryRow, rowsInRange } from './entry-rows.js';
+import { admitPendingRow, entryRow, rowsInRange } from './entry-rows.js';
 
 /** The default COUNT of XINFO STREAM FULL. */
 const DEFAULT_COUNT = 10;
@@ -74,7 +74,6 @@ function xinfoConsumers(context: CommandContext, args: Args): Reply {
 function xinfoStream(context: CommandContext, args: Args): Reply {
   const found = requireStream(context, args);
   const count = args.length === 3 ? null : parseFullCount(args);
-  const { inScript, level } = context;
   return new MapReply([
     'length',
     found.size,
@@ -91,7 +90,7 @@ function xinfoStream(context: CommandContext, args: Args): Reply {
     found.added,
     'recorded-first-entry-id',
     formatId(found.firstId),
-    ...(count === null ? streamSummary(found) : fullDetails(found, { count, inScript, level })),
+    ...(count === null ? streamSummary(found) : fullDetails(found, { count, context })),
   ]);
 }
 
@@ -116,13 +115,12 @@ function streamSummary(found: StreamValue): Reply[] {
 
 interface FullOptions {
   readonly count: number;
-  readonly inScript: boolean;
-  readonly level: number;
+  readonly context: CommandContext;
 }
 
 function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
   const range = { start: ID_MIN, end: ID_MAX, limit: options.count, isReverse: false };
-  const entries = rowsInRange(found, range, options.inScript);
+  const entries = rowsInRange(options.context, found, range);
   return [
     'entries',
     entries,
@@ -142,7 +140,7 @@ function groupDetails(found: StreamValue, group: ConsumerGroup, options: FullOpt
     'entries-read',
     entriesRead,
     'lag',
-    reportedLag(group, found, options.level),
+    reportedLag(group, found, options.context.level),
     'pel-count',
     pending.size,
     'pending',
@@ -178,11 +176,12 @@ function listPending(
   options: FullOptions,
   more: (position: number) => Row[],
 ): Reply {
-  const rows = newRows(options.inScript);
+  const rows = newRows(options.context.inScript);
   for (let at = 0; at < ids.end && rows.length < options.count; at = ids.next(at)) {
     const id = ids.idAt(at);
     const position = ids === group.pending ? at : group.pending.find(id);
     const delivery = [group.deliveredAt(position), group.deliveriesAt(position)];
+    admitPendingRow(options.context, group.ownerAt(position).name);
     rows.push([formatId(id), ...more(position), ...delivery]);
   }
   countLookups(rows.length);

@@ -2,7 +2,7 @@
 // replies NULL_ARRAY if there are none.
 
 import { XREAD_LAST_ENTRY_LEVEL } from '../../../base/feature-levels.js';
-import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import { type Consumer, type ConsumerGroup, PENDING_BYTES } from '../../keyspace/consumer-group.js';
 import type { StreamValue } from '../../keyspace/stream.js';
 import {
   formatId,
@@ -17,6 +17,7 @@ import {
 import { advance } from '../../keyspace/stream-progress.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { EntriesReply, ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
+import { limitsElements } from '../element-replies.js';
 import { printable } from '../errors.js';
 import { streamKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -24,7 +25,7 @@ import { editStream, readStream } from '../typed-lookup.js';
 import { streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xreadgroupEffects } from './effects.js';
-import { DeliveredRows, pushEntry, rowsInRange } from './entry-rows.js';
+import { BatchRoom, DeliveredRows, pushEntry, rowsInRange, stringRowBytes } from './entry-rows.js';
 import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
 import { waitsForEntries, waitsForNew } from './waits.js';
 
@@ -39,6 +40,12 @@ const DOLLAR_ID_IN_GROUP = new ErrorReply(
 );
 
 const PLUS_ID_IN_GROUP = new ErrorReply(DOLLAR_ID_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
+const TOO_MANY_PENDING = new ErrorReply(
+  'OOM no memory is left for more pending entries; acknowledge some with XACK first',
+);
+
+/** A group may always have this many pending entries, so that it can drain a full store. */
+const PENDING_ALLOWED_MIN = 1000;
 
 function xread(context: CommandContext, args: Args): Reply {
   const { keys, ids, count } = parseRead(args, false, context.inScript);
@@ -50,7 +57,7 @@ function xread(context: CommandContext, args: Args): Reply {
   for (const { key, stream, after } of reads) {
     if (stream === undefined || !isBefore(after, stream.lastEntryId)) continue;
     const range = { start: idAfter(after)!, end: ID_MAX, limit: count, isReverse: false };
-    found.push([key, rowsInRange(stream, range, context.inScript)]);
+    found.push([key, rowsInRange(context, stream, range)]);
   }
   return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
 }
@@ -82,13 +89,22 @@ function xreadgroup(context: CommandContext, args: Args): Reply {
     if (stream === undefined || group === undefined) throw noGroupError(key, request.group!);
     return { key, stream, group, after: parseXreadgroupId(request.ids[i]!, context.level) };
   });
+  for (const read of reads) {
+    const wantsNew = isSameId(read.after, ID_MAX);
+    if (wantsNew && deliveryLimit(context, read, request) === 0 && hasNewEntries(read)) {
+      throw TOO_MANY_PENDING;
+    }
+  }
   const found: Reply[] = [];
+  const room = new BatchRoom(context);
   for (const read of reads) {
     const consumer = ensureConsumer(context, read.key, read.group, request.consumer);
-    const entries = isSameId(read.after, ID_MAX)
-      ? deliverNew(read, consumer, request, context)
-      : redeliverPending(read, consumer, request.count, context.now);
-    if (entries !== null) found.push([read.key, entries]);
+    if (!room.isFull) {
+      const entries = isSameId(read.after, ID_MAX)
+        ? deliverNew(read, consumer, request, context, room)
+        : redeliverPending(read, consumer, request.count, context.now, room);
+      if (entries !== null) found.push([read.key, entries]);
+    }
     context.db.amend(read.key, read.stream);
   }
   return found.length === 0 ? NULL_ARRAY : new EntriesReply(found);
@@ -105,20 +121,41 @@ function parseXreadgroupId(text: string, level: number): StreamId {
   return text === '>' ? ID_MAX : streamId(text);
 }
 
-/** Null if all entries were delivered. */
-function deliverNew(
-  { stream, group }: GroupRead,
-  consumer: Consumer,
+function hasNewEntries({ stream, group }: GroupRead): boolean {
+  return isBefore(group.lastId, stream.lastEntryId);
+}
+
+/** COUNT, or fewer entries if their pending records would not fit into memory. */
+function deliveryLimit(
+  context: CommandContext,
+  { group }: GroupRead,
   { count, noAck }: StreamReadRequest,
-  { now, inScript }: CommandContext,
+): number {
+  if (noAck || !limitsElements(context)) return count;
+  const fitting = Math.floor(context.memory.reserveBytesLeft / PENDING_BYTES);
+  return Math.min(count, Math.max(0, fitting, PENDING_ALLOWED_MIN - group.pending.size));
+}
+
+/** Null if no entry can be delivered. */
+function deliverNew(
+  read: GroupRead,
+  consumer: Consumer,
+  request: StreamReadRequest,
+  context: CommandContext,
+  room: BatchRoom,
 ): Reply {
-  if (!isBefore(group.lastId, stream.lastEntryId)) return null;
+  const limit = deliveryLimit(context, read, request);
+  if (limit === 0 || !hasNewEntries(read)) return null;
+  const { stream, group } = read;
+  const { noAck } = request;
+  const { now, inScript } = context;
   const ids: StreamId[] = [];
   const rows = inScript ? [] : new DeliveredRows(ids);
-  const range = { start: idAfter(group.lastId)!, end: ID_MAX, limit: count, isReverse: false };
+  const range = { start: idAfter(group.lastId)!, end: ID_MAX, limit, isReverse: false };
   stream.locateRange(range, (id, location) => {
     ids.push(id);
-    pushEntry(rows, id, location);
+    room.take(pushEntry(rows, id, location));
+    return !room.isFull;
   });
   for (const id of ids) {
     advance(group, stream, id);
@@ -135,15 +172,18 @@ function redeliverPending(
   { pending }: Consumer,
   count: number,
   now: number,
+  room: BatchRoom,
 ): Reply[] {
   const entries: Reply[] = [];
   const locate = stream.locateInOrder();
   const first = pending.seek(idAfter(after)!);
   for (let at = first; at < pending.end && entries.length < count; at = pending.next(at)) {
+    if (room.isFull) break;
     const id = pending.idAt(at);
     const location = locate(id);
     const items = location?.node.itemsAt(location.at);
     entries.push([formatId(id), items ?? NULL_ARRAY]);
+    room.take(stringRowBytes(items));
     if (items === undefined) continue;
     const place = group.pending.find(id);
     group.setDelivery(place, now, group.deliveriesAt(place) + 1);

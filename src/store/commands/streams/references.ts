@@ -7,6 +7,18 @@ import { countLookups } from '../../keyspace/work.js';
 
 export type ReferencePolicy = 'keepref' | 'delref' | 'acked';
 
+/** The result of trimming with DELREF or ACKED. */
+export interface PolicyTrim {
+  readonly count: number;
+  /**
+   * The removed entries that plain trimming would treat differently: those that were pending
+   * (DELREF), or that followed a kept entry (ACKED). Null if there were too many to keep in memory.
+   */
+  readonly specialIds: readonly StreamId[] | null;
+}
+
+const SPECIAL_IDS_MAX = 250_000;
+
 export function isReferencePolicy(word: string): word is ReferencePolicy {
   return word === 'keepref' || word === 'delref' || word === 'acked';
 }
@@ -25,20 +37,33 @@ export function dropReferences({ groups }: StreamValue, id: StreamId): boolean {
   return dropped;
 }
 
-/** Trims with DELREF or ACKED, and returns the ids of the removed entries. */
 export function trimByPolicy(
   stream: StreamValue,
   trimming: Trimming,
   policy: 'delref' | 'acked',
-): readonly StreamId[] {
+): PolicyTrim {
+  let specialIds: StreamId[] | null = [];
+  const noteSpecial = (id: StreamId): void => {
+    if (specialIds?.length === SPECIAL_IDS_MAX) specialIds = null;
+    specialIds?.push(id);
+  };
   if (policy === 'delref') {
-    const removed = stream.trimSelected(trimming, ID_MAX, () => true);
-    for (const id of removed) dropReferences(stream, id);
-    return removed;
+    const count = stream.trimSelected(trimming, ID_MAX, (id) => {
+      if (dropReferences(stream, id)) noteSpecial(id);
+      return true;
+    });
+    return { count, specialIds };
   }
   // Stopping at the slowest group keeps the cost independent of the unread backlog.
   let readByAll = ID_MAX;
   for (const { lastId } of stream.groups) if (isBefore(lastId, readByAll)) readByAll = lastId;
   countLookups(stream.groups.length);
-  return stream.trimSelected(trimming, readByAll, (id) => !isReferenced(stream, id));
+  let hasKept = false;
+  const count = stream.trimSelected(trimming, readByAll, (id) => {
+    const isKept = isReferenced(stream, id);
+    hasKept ||= isKept;
+    if (hasKept && !isKept) noteSpecial(id);
+    return !isKept;
+  });
+  return { count, specialIds };
 }

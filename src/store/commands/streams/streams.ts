@@ -87,9 +87,9 @@ function trim(
   args: Args,
 ): number {
   if (policy === null || policy === 'keepref') return stream.trim(trimming);
-  const removed = trimByPolicy(stream, trimming, policy);
-  trimmedIds.set(args, removed);
-  return removed.length;
+  const { count, specialIds } = trimByPolicy(stream, trimming, policy);
+  trimmedIds.set(args, specialIds);
+  return count;
 }
 
 function xadd(context: CommandContext, args: Args): Reply {
@@ -133,7 +133,7 @@ function rangeCommand(isReverse: boolean): Run {
     const stream = readStream(context, args[1]!);
     if (stream === undefined) return [];
     if (count <= 0) return NULL_ARRAY;
-    return rowsInRange(stream, { start, end, limit: count, isReverse }, context.inScript);
+    return rowsInRange(context, stream, { start, end, limit: count, isReverse });
   };
 }
 

@@ -82,9 +82,9 @@ function streamRows(stream: StreamValue, cursor: string): Rows {
   let next: StreamId | null = { ms, seq };
   let bytes = 0;
   while (next !== null && rows.length < ROWS_PER_PAGE && bytes < STREAM_PAGE_BYTES) {
-    const range = { start: next, end: ID_MAX, limit: 1, isReverse: false };
+    const entries = stream.read(next, ID_MAX, 1);
     next = null;
-    stream.visit(range, ({ id, items }) => {
+    for (const { id, items } of entries) {
       const fields = items.length / 2;
       for (let at = 0; at < Math.min(fields, ROWS_PER_PAGE); at++) {
         rows.push([formatId(id), items[2 * at]!, items[2 * at + 1]!].map(cell));
@@ -93,7 +93,7 @@ function streamRows(stream: StreamValue, cursor: string): Rows {
       if (omitted > 0) rows.push([formatId(id), `(${omitted} more fields)`, ''].map(cell));
       for (const item of items) bytes += item.length;
       if (isBefore(id, last)) next = idAfter(id);
-    });
+    }
   }
   return { columns: ['ID', 'Field', 'Value'], rows, cursor: next === null ? null : formatId(next) };
 }
