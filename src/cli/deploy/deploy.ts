@@ -57,7 +57,7 @@ export async function deploy(
       await readProfile(join(directory.path, PROFILE_FILE)),
       folders,
     ),
-    // Progress goes to standard error: helios-cli exits with 0 if its output is closed.
+    // Progress goes to standard error: helios-cli exits at once if its output is closed.
     say: terminal.error,
     warn(line) {
       if (!warnings.has(line)) terminal.error(`Warning: ${line}.`);
