@@ -56,7 +56,8 @@ backup:
   existingSecret: ""
 
 # Starts a new installation from a backup, with the credentials above. Existing volumes are never
-# overwritten. Remove these values afterwards, or the first pod cannot rejoin if it loses its volume.
+# overwritten. Remove these values afterwards: if the first pod loses its volume while the cluster
+# has no quorum, it restores again instead of rejoining.
 restore:
   # s3://bucket/prefix
   from: ""

@@ -2,7 +2,7 @@
 // `npm run tool -- kubernetes` runs the chart. With -u, this file updates the generated files.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -171,6 +171,25 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
       ofKind<WorkloadSpec>(render(values), 'StatefulSet')[0]!.spec.template;
     expect(podOf({ replicaCount: 5 })).toEqual(podOf({}));
     expect(podOf({ config: { atlas: { maxclients: 50 } } })).not.toEqual(podOf({}));
+  });
+
+  it.each([
+    ['no member serves', 'none', true],
+    ['helios-2 serves the cluster', 'helios-2.helios-members.shop.svc.cluster.local', false],
+  ])('decides whether to restore an empty volume when %s', (_name, serving, restores) => {
+    const manifests = render(EVERYTHING);
+    const { spec } = ofKind<WorkloadSpec>(manifests, 'StatefulSet')[0]!.spec.template;
+    const pod = { kind: 'Pod', metadata: { name: 'helios-0', namespace: 'shop' }, spec };
+    const sandbox = new PodSandbox(pod, directory, () => [...manifests, ...SECRETS]);
+    const { argv, env } = sandbox.processOf(spec.initContainers![0]!);
+    const cwd = mkdtempSync(join(directory, 'image-'));
+    mkdirSync(join(cwd, 'bin'));
+    const standIn = `#!/bin/sh
+      [ "$1" = restore ] || exec test "$*" = "--host=${serving} call RAFT.READY"
+      mkdir -p "$TMPDIR/restore/raft" "$TMPDIR/restore/appendonlydir" && echo Restored`;
+    writeFileSync(join(cwd, 'bin/helios-cli'), standIn, { mode: 0o755 });
+    const output = execFileSync(argv[0]!, argv.slice(1), { cwd, env, encoding: 'utf8' });
+    expect(output).toContain(restores ? 'Restored' : 'Skipping the restore');
   });
 
   it('opens no port to everyone when the lists of the network policy are empty', () => {

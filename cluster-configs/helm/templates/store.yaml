@@ -67,8 +67,9 @@ spec:
         {{- end }}
       {{- if .Values.restore.from }}
       initContainers:
-        # Fills the first pod's volume if it has no log. The log is moved last, so an interrupted
-        # restore starts over. The other pods wait for this one, and then join it.
+        # Fills the first pod's volume if it has no log, and there is no running cluster to rejoin.
+        # The log is moved last, so an interrupted restore starts over. The other pods wait for
+        # this one, and then join it.
         - name: restore
           {{- include "helios.container" . | nindent 10 }}
           command:
@@ -76,6 +77,12 @@ spec:
             - -ec
             - |
               if [ "$POD_NAME" != {{ $name }}-0 ] || [ -e /data/appendonlydir ]; then exit; fi
+              for host in {{ include "helios.hosts" (list . 1 3) | replace "$(NAMESPACE)" "$NAMESPACE" | replace "," " " }}; do
+                if bin/helios-cli --host="$host" call RAFT.READY >/dev/null 2>&1; then
+                  echo "Skipping the restore: $host serves the cluster"
+                  exit
+                fi
+              done
               rm -rf /data/restore /data/raft
               bin/helios-cli restore --data-dir=/data/restore --node-id="$POD_NAME" "$@"
               mv /data/restore/raft /data/restore/appendonlydir /data
@@ -91,10 +98,14 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- include "helios.namespaceVariable" . | nindent 12 }}
+            {{- include "helios.cliEnvironment" . | nindent 12 }}
           {{- include "helios.backupEnvironment" . | nindent 10 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: config, mountPath: /etc/helios-config, readOnly: true}
+            {{- include "helios.credentialMounts" . | nindent 12 }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       {{- end }}
       containers:

@@ -73,6 +73,15 @@ export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
   await site.settle(3);
   await load.checkWrites();
   console.log('ok  a restore from the bucket, after the loss of all volumes and the Secret');
+
+  await site.cli('call', 'SET', 'after', 'the restore');
+  await site.kubectl('delete persistentvolumeclaim/data-helios-0 pod/helios-0');
+  await site.settle(3);
+  const { output } = await site.pod('helios-0').exec('bin/helios-cli', 'get', 'after');
+  assert.equal(output, 'the restore\n');
+  console.log(
+    'ok  helios-0 loses its volume, and rejoins although the restore values are still set',
+  );
   await site.helm('uninstall');
 }
 
