@@ -92,6 +92,16 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
     await site.until('cat hosts/*/helios-atlasd.log', /Backup completed/);
   });
 
+  it('opens the dashboard with the profile alone', async () => {
+    await site.run('helios-cli dashboard >dashboard.log 2>&1 &');
+    try {
+      const [page] = /http:\/\/[\d.:]+/.exec(await site.until('cat dashboard.log', /Ctrl-C/))!;
+      expect(await site.run(`curl -fsSL --noproxy '*' ${page}`)).toMatch(/<!doctype html>/i);
+    } finally {
+      await site.run('kill $!');
+    }
+  });
+
   testDeployChanges(() => site);
 
   it('rotates the passwords without failing a request', async () => {
