@@ -42,6 +42,8 @@ export interface MemberListenAt extends Pick<ListenAt, 'host' | 'port'> {
 }
 
 export interface MemberNet {
+  /** How many of the reserved descriptors each stage of the handshake (TLS, hello) may hold. */
+  readonly handshakesMax?: number;
   /** Rejects with the system's error (EADDRINUSE, EACCES, ...). */
   listen(
     at: MemberListenAt,
@@ -123,6 +125,10 @@ export class TlsMemberNet implements MemberNet {
     this.#identity = identity;
   }
 
+  get handshakesMax(): number {
+    return Math.min(HANDSHAKES_MAX, reservedDescriptors() / 4);
+  }
+
   identify(identity: LinkIdentity): void {
     // Throws before anything changes if the key cannot be used.
     this.#clientContext = createSecureContext(tlsOptionsOf(identity));
@@ -144,10 +150,9 @@ export class TlsMemberNet implements MemberNet {
       keepAlive: true,
     });
     const handshakes = new Map<string, Socket>();
-    const handshakesMax = Math.min(HANDSHAKES_MAX, reservedDescriptors() / 4);
     server.on('connection', (socket) => {
       const [oldest] = handshakes;
-      if (handshakes.size >= handshakesMax) {
+      if (handshakes.size >= this.handshakesMax) {
         handshakes.delete(oldest![0]);
         oldest![1].destroy();
       }

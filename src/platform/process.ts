@@ -66,6 +66,25 @@ const LAST_RESORT_GC = { type: 'major', execution: 'sync', flavor: 'last-resort'
 /** Older versions may run only a minor GC with those options. */
 const HAS_LAST_RESORT_GC = Number.parseInt(process.versions.node, 10) >= 24;
 
+let lastRss = 0;
+
+/** Linux needs a file descriptor to read the resident size. Without one, the last value is used. */
+function memoryUsage(): Omit<MemoryUsage, 'used'> {
+  try {
+    const usage = process.memoryUsage();
+    lastRss = usage.rss;
+    return usage;
+  } catch {
+    const heap = getHeapStatistics();
+    return {
+      rss: lastRss,
+      heapUsed: heap.used_heap_size,
+      heapTotal: heap.total_heap_size,
+      external: heap.external_memory,
+    };
+  }
+}
+
 export const systemProcess: ProcessInfo = {
   pid: process.pid,
   executable: process.argv[1] ?? process.execPath,
@@ -77,7 +96,7 @@ export const systemProcess: ProcessInfo = {
   totalMemory: Math.min(totalmem(), cgroupMemoryLimit()),
   heapLimit: getHeapStatistics().heap_size_limit,
   memory() {
-    const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
+    const { rss, heapUsed, heapTotal, external } = memoryUsage();
     return { rss, used: heapUsed + external, heapUsed, heapTotal, external };
   },
   cpu() {
@@ -88,7 +107,7 @@ export const systemProcess: ProcessInfo = {
   clientDescriptors,
   collectGarbage() {
     if (globalThis.gc === undefined) return false;
-    const isSmall = (): boolean => process.memoryUsage().heapUsed < SMALL_HEAP_BYTES;
+    const isSmall = (): boolean => memoryUsage().heapUsed < SMALL_HEAP_BYTES;
     if (!HAS_LAST_RESORT_GC || !isSmall()) globalThis.gc();
     // Node 24 returns free pages only after a last-resort GC, which is too slow for large heaps.
     if (isSmall()) globalThis.gc(LAST_RESORT_GC);

@@ -1,15 +1,20 @@
 // Leaks connections, as a buggy client would.
 
 import { createConnection, type Socket } from 'node:net';
+import { connect, type SecureContextOptions } from 'node:tls';
 
 export class IdleConnections {
   /** What each connection had received when the server closed it. */
   readonly refusals: string[] = [];
   readonly #sockets: Socket[] = [];
 
-  async open(host: string, port: number, count: number): Promise<void> {
+  /** With `tls`, each connection completes a TLS handshake first. */
+  async open(host: string, port: number, count: number, tls?: SecureContextOptions): Promise<void> {
+    const opened = tls ? 'secureConnect' : 'connect';
     for (let i = 0; i < count; i++) {
-      const socket = createConnection({ host, port });
+      const socket = tls
+        ? connect({ ...tls, host, port, rejectUnauthorized: false })
+        : createConnection({ host, port });
       let received = '';
       socket.on('error', () => {});
       socket.on('data', (chunk) => {
@@ -17,7 +22,7 @@ export class IdleConnections {
       });
       socket.on('close', () => this.refusals.push(received));
       this.#sockets.push(socket);
-      await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve));
+      await new Promise((resolve) => socket.once(opened, resolve).once('close', resolve));
     }
   }
 

@@ -23,7 +23,7 @@ import type { PeerNet } from './peer-net.js';
 import type { RefusalCause } from './refusals.js';
 
 const HANDSHAKE_TIMEOUT_MS = 5000;
-/** Maximum number of pending handshakes. Above it, the oldest connection is closed. */
+/** The default limit of pending handshakes. Above it, the oldest connection is closed. */
 const UNAUTHENTICATED_MAX = 128;
 const MISSING_HELLO_REFUSAL = refusalOf('expected a hello', '', 'greeting');
 
@@ -109,7 +109,10 @@ export class Acceptor {
 
   #accept(connection: Connection, proof: LinkProof): void {
     const [oldest] = this.#unauthenticated;
-    if (this.#unauthenticated.size >= UNAUTHENTICATED_MAX) oldest!.destroy();
+    if (this.#unauthenticated.size >= (this.#net.handshakesMax ?? UNAUTHENTICATED_MAX)) {
+      this.#unauthenticated.delete(oldest!);
+      oldest!.destroy();
+    }
     this.#unauthenticated.add(connection);
     this.#connections.add(connection);
     let link: IncomingLink | null = null;

@@ -101,6 +101,10 @@ export class PeerNet {
     this.startLiveness = this.#net.startLiveness.bind(this.#net);
   }
 
+  get handshakesMax(): MemberNet['handshakesMax'] {
+    return this.#net.handshakesMax;
+  }
+
   /** Fingerprint of this node's key. */
   get key(): string {
     return this.#fingerprint;

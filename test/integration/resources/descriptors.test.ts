@@ -1,9 +1,10 @@
 // With more connections than file descriptors, each daemon refuses the surplus and keeps a reserve.
 
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { certificate } from '../../harness/certificates.js';
 import { Cluster } from '../../harness/cluster.js';
 import { ATLASD, type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { IdleConnections } from '../../harness/idle-connections.js';
@@ -57,6 +58,20 @@ describe.skipIf(!existsSync('/proc/self/fd'))('under a low limit of open files',
       expect(await client.call(['SAVE'])).toBe('OK');
     },
   );
+
+  it('TLS connections that stay silent on the Raft port leave the reserve to the log', async () => {
+    await awaitRelease();
+    const client = await RespClient.connect('127.0.0.1', store.port, 20_000);
+    onTestFinished(() => client.close());
+    await exhaust(store.pid, ports.RESP);
+    const { cert, key } = certificate(cluster.directory, 'monitor');
+    const leak = new IdleConnections();
+    onTestFinished(() => leak.close());
+    const tls = { cert: readFileSync(cert), key: readFileSync(key) };
+    await leak.open('127.0.0.1', ports.Raft, LIMIT / 2, tls);
+    expect(await client.call(['SET', 'port', 'TLS'])).toBe('OK');
+    expect(await client.call(['SAVE'])).toBe('OK');
+  });
 
   it.each([
     ['RESP', /max number of clients/],

@@ -20,6 +20,15 @@ describe('systemProcess', () => {
     expect(systemProcess.cpu().system).toBeGreaterThanOrEqual(before.system);
     expect(environment('HELIOS_NO_SUCH_VARIABLE')).toBeUndefined();
   });
+
+  it('reports the last resident size while no file descriptor is free', () => {
+    const { rss } = systemProcess.memory();
+    vi.spyOn(process, 'memoryUsage').mockImplementation(() => {
+      throw new Error('EMFILE: too many open files, uv_resident_set_memory');
+    });
+    expect(systemProcess.memory().rss).toBe(rss);
+    expect(systemProcess.memory().heapUsed).toBeGreaterThan(0);
+  });
 });
 
 describe('signals', () => {
