@@ -3,6 +3,7 @@
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
+import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
 import { RawClient } from '../../harness/raw-client.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
@@ -11,7 +12,7 @@ const WRITE_TIMEOUT_MS = 3000;
 let cluster: Cluster;
 
 beforeEach(async () => {
-  cluster = await Cluster.start(3, [`-write-timeout=${WRITE_TIMEOUT_MS}ms`]);
+  cluster = await Cluster.start(3, [`-write-timeout=${WRITE_TIMEOUT_MS}ms`, FREE_HTTP_PORT]);
   await cluster.ready();
 });
 
@@ -64,3 +65,30 @@ test.each(['leader', 'follower'])(
     waiting.destroy();
   },
 );
+
+function putRequest(value: string): string {
+  const body = JSON.stringify({ value });
+  const headers = `Host: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+  return `PUT /api/v1/kv/order HTTP/1.1\r\n${headers}\r\n\r\n${body}`;
+}
+
+test.each(['leader', 'follower'])('a resumed %s drops abandoned HTTP requests', async (role) => {
+  const leader = await cluster.leader();
+  const frozen = role === 'leader' ? leader : cluster.others(leader)[0]!;
+  const { port } = cluster.others(frozen)[0]!;
+  const keptAlive = new RawClient(httpPort(frozen)).send(putRequest('new'));
+  await eventually('the request runs', async () => (await ask(port, 'GET order')) === 'new');
+
+  frozen.pause();
+  await sleep(200);
+  const leaving = [keptAlive];
+  for (let i = 0; i < 480; i++) leaving.push(new RawClient(httpPort(frozen)));
+  for (const client of leaving) client.send(putRequest('pending')).socket.end();
+  await sleep(WRITE_TIMEOUT_MS);
+  await write(port, 'SET order paid');
+  frozen.resume();
+
+  await Promise.all(leaving.map((client) => client.closed()));
+  await write(frozen.port, 'SET resumed yes');
+  expect(await ask(port, 'GET order')).toBe('paid');
+});
