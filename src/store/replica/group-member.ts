@@ -75,6 +75,7 @@ export interface GroupMemberOptions {
 }
 
 const HAND_OVER_MS_MAX = 1000;
+const ACCEPTED_WRITES_MS_MAX = 2000;
 const DRAIN_MS_MAX = 5000;
 const COMMIT_MS_MAX = 2000;
 const NO_MEMBERS = membershipOf([], []);
@@ -272,6 +273,16 @@ export class GroupMember {
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
     const given = await waitUntil(clock, HAND_OVER_MS_MAX, followsOther);
     if (given) this.#options.logger.child('raft').info('Leadership transferred');
+  }
+
+  /** Waits for the writes that are pending now, while later ones are still accepted. */
+  async awaitAcceptedWrites(): Promise<void> {
+    if (this.parts === null) return;
+    const { clock, writes } = this.parts;
+    const { proposals } = writes;
+    const last = proposals.numbered + proposals.queued;
+    const isDone = (): boolean => proposals.bytes === 0 || proposals.firstUnapplied > last;
+    await waitUntil(clock, ACCEPTED_WRITES_MS_MAX, isDone);
   }
 
   /** Refuses new writes and waits until the accepted writes are answered. */

@@ -20,6 +20,7 @@ import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
+import { arePopsHeld } from './hold-pops.js';
 import {
   BlockedClient,
   ReadHold,
@@ -210,6 +211,7 @@ export class BlockedClients {
     this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
+      else if (arePopsHeld(this.#server) && !waiter.reads) this.#keepWaiting(waiter);
       else this.#attempt(waiter, queue, waiter.args);
     });
   }
