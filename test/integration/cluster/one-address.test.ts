@@ -151,7 +151,10 @@ describe.skipIf(!hasPrograms('haproxy'))('HAProxy in front of the store', () => 
   it('uses all nodes with report-primary, and refuses no connection in a failover', async () => {
     for (const node of cluster.daemons)
       await administer(node, 'CONFIG', 'SET', 'report-primary', 'yes');
-    expect(await rolesAt(cluster.others(leader)[0]!.port)).toBe('master master master Follower');
+    // The node that the previous test paused may still be a candidate.
+    await eventually('a follower reports itself as the primary', async () => {
+      return (await rolesAt(cluster.others(leader)[0]!.port)) === 'master master master Follower';
+    });
     for (const transport of TRANSPORTS) {
       await eventually(`${transport}: all nodes are up`, () => {
         return output[transport].match(/\d(?= active and)/g)?.at(-1) === '3';
