@@ -12,7 +12,7 @@ import { DomainChecker, sendingNodes } from './domain-checker.js';
 import { type DomainRecord, keyInState } from './domain-record.js';
 import type { DnsReport } from './list-types.js';
 import type { DomainMonitor, MonitorInput } from './shared-lists.js';
-import { ListSummaries } from './summaries.js';
+import { isDnsFault, ListSummaries } from './summaries.js';
 
 const TURN_MS = 60_000;
 const RECHECK_MS = 3_600_000;
@@ -45,8 +45,7 @@ export class DnsMonitor implements DomainMonitor {
       const reports = await summaries.reports(names);
       if (Math.abs(this.#clock.now() - (reports[0]?.at ?? 0)) >= RECHECK_MS) {
         const report = await this.#check(name, input);
-        if (report !== null) await summaries.saveReport(name, report);
-        reports[0] = report;
+        reports[0] = report && (await summaries.saveReport(name, report));
       }
       for (const [at, each] of names.entries()) {
         const domain = domains.get(each);
@@ -79,7 +78,5 @@ function isFailing(domain: DomainRecord, report: DnsReport | null | undefined): 
   if (!report || keyInState(domain, 'active') === undefined) return false;
   const pending = keyInState(domain, 'pending');
   const ignored = pending && dkimRecord(domain.name, pending).name;
-  return report.checks.some(
-    ({ status, subject }) => (status === 'missing' || status === 'wrong') && subject !== ignored,
-  );
+  return report.checks.some((check) => isDnsFault(check) && check.subject !== ignored);
 }

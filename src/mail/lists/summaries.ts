@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import type { JobStore } from '../../client/jobs/store.js';
 import { type ListKeys, listKeys } from './list-keys.js';
-import type { CheckedDomain, DnsReport, ListPage, LoginSummary } from './list-types.js';
+import type { CheckedDomain, DnsCheck, DnsReport, ListPage, LoginSummary } from './list-types.js';
 
 export interface SummaryQuery {
   /** A part of the name. */
@@ -42,6 +42,10 @@ const checkSchema = z.object({
 });
 const reportSchema = z.object({ at: time, checks: z.array(checkSchema) });
 
+export function isDnsFault({ status }: DnsCheck): boolean {
+  return status === 'missing' || status === 'wrong';
+}
+
 export class ListSummaries {
   readonly #store: JobStore;
   readonly #keys: ListKeys;
@@ -71,8 +75,18 @@ export class ListSummaries {
     return this.#read(this.#keys.dnsChecks, domains, reportSchema);
   }
 
-  async saveReport(domain: string, report: DnsReport): Promise<void> {
+  /** A failed lookup is not a repair, so it keeps the fault found earlier. Returns what is saved. */
+  async saveReport(domain: string, { at, checks }: DnsReport): Promise<DnsReport> {
+    const [earlier] = await this.reports([domain]);
+    const faults = earlier?.checks.filter(isDnsFault) ?? [];
+    const keepFault = (check: DnsCheck): DnsCheck => {
+      if (check.status !== 'dns-error') return check;
+      const { record, subject } = check;
+      return faults.find((fault) => fault.record === record && fault.subject === subject) ?? check;
+    };
+    const report = { at, checks: checks.map(keepFault) };
     await this.#store.command('hset', this.#keys.dnsChecks, domain, JSON.stringify(report));
+    return report;
   }
 
   async #names(key: string, query: SummaryQuery): Promise<ListPage<string>> {

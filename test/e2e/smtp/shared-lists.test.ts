@@ -316,7 +316,7 @@ describe('a sending domain', () => {
     });
   }, 120_000);
 
-  it('is rechecked hourly, including SPF, and does not fail for a pending key', async () => {
+  it('is rechecked hourly, including SPF, and ignores a pending key and a failed lookup', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const { service } = await rig.node({ next_hop: { public_addresses: ['192.0.2.1'] } });
     rig.dns.zones['1.2.0.192.in-addr.arpa'] = { ptr: ['mx.test'] };
@@ -339,6 +339,8 @@ describe('a sending domain', () => {
     rig.dns.zones['example.org'] = { txt: 'v=spf1 -all' };
     expect(await failingAfter(59)).toEqual([]);
     expect(await failingAfter(1)).toEqual(['example.org']);
+    rig.dns.zones['example.org'] = { fails: true };
+    expect(await failingAfter(60)).toEqual(['example.org']);
     rig.dns.zones['example.org'] = { txt: 'v=spf1 ip4:192.0.2.1 -all' };
     expect(await failingAfter(60)).toEqual([]);
   });
