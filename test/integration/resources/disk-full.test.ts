@@ -129,12 +129,17 @@ describe('a single node with a full disk', () => {
     expect(await replyOrError(other.del('big:21'))).toMatch(/^MISCONF.*no room left at all/);
     expect(await other.get('big:30')).toBe(BIG);
 
-    // A start fails too, and says why. Once there is space, everything works again.
+    // A start waits, says why, and can be stopped. Once there is space, everything works again.
     await daemon.kill();
-    await expect(daemon.start()).rejects.toThrow();
-    expect(daemon.output).toMatch(/Z \[FATAL\] E_DISK: .*ENOSPC.*The disk is full: free space/m);
+    daemon.launch();
+    await daemon.prints('Cannot start until the disk has space');
+    expect(daemon.output).toMatch(/ENOSPC.*The disk is full: free space/);
+    expect(await daemon.end('SIGTERM')).toBe(0);
+    daemon.launch();
+    await daemon.prints('Cannot start until the disk has space');
+    expect(await ask(daemon.port, 'GET big:30')).toMatch(/LOADING/);
     disk.empty();
-    await daemon.start();
+    await daemon.prints('Listening');
     await eventually('a write', async () => (await replyOrError(other.set('after', 'x'))) === 'OK');
     await eventually('the reserve is back', async () =>
       (await other.info('persistence')).includes('helios_disk_full:0'),

@@ -260,16 +260,17 @@ async function openDirectories(
   const isRebuilding = (): boolean => machine.appliedIndex <= lastIndex;
   const valueFile = openValueFile(machine.keyspace, options, space, isRebuilding);
   let loaded: LoadedState;
+  let lostLog: boolean;
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
     loaded = await loadState(options, machine, recovered);
+    lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
+    if (lostLog && alone) throw soleCopyLostError(config);
+    if (state.shutdown !== undefined) await stable.saveShutdown(uuid, undefined);
   } catch (error) {
     await Promise.all([recovered.store.close(), valueFile.close()]);
     throw error;
   }
-  const lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
-  if (lostLog && alone) throw soleCopyLostError(config);
-  if (state.shutdown !== undefined) await stable.saveShutdown(uuid, undefined);
   return {
     stable,
     store: recovered.store,
