@@ -96,11 +96,16 @@ config:
     # Turn this off for Sentinel and Cluster clients.
     report_primary: true
 
+# Before an upgrade, Jobs check config and mail.config. They mount the pods' Secrets and extra
+# volumes. Skip the check if the same upgrade or sync creates one of these, or if only the pods
+# can mount it.
+skipConfigCheck: false
+
 # The Jobs that change the membership.
 membership:
   # How long to wait for new members to start and catch up. Keep it below helm's --timeout.
   timeout: 4m
-  # For example, to keep a service mesh from injecting a sidecar that never exits.
+  # For all Jobs. For example, to keep a service mesh from injecting a sidecar that never exits.
   podAnnotations: {}
 
 # The service account of the store's pods.

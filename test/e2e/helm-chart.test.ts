@@ -146,6 +146,31 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     }
   });
 
+  it.each([
+    ['valid settings', EVERYTHING, [/^0 /, /^0 /]],
+    ['a misspelt key', { config: { atlas: { maxclient: 5 } } }, [/^2 .*maxclient: unknown key/]],
+    [
+      'a bad mail setting',
+      { mail: { enabled: true, config: { queue: { lease: 'soon' } } } },
+      [/^0 /, /^2 .*queue.lease/],
+    ],
+    ['nothing with skipConfigCheck', { skipConfigCheck: true }, []],
+  ])('checks %s before an upgrade changes anything', async (_name, values, expected) => {
+    const hooks = render(values).filter(({ metadata }) =>
+      metadata.annotations?.['helm.sh/hook']?.includes('pre-upgrade'),
+    );
+    const weightOf = ({ metadata }: Manifest) =>
+      Number(metadata.annotations!['helm.sh/hook-weight']);
+    const scaleDown = hooks.find(({ metadata }) => metadata.name === 'helios-scale-down')!;
+    const earlier = hooks.filter((hook) => weightOf(hook) < weightOf(scaleDown));
+    const results: string[] = [];
+    for (const { program, argv, env } of processesOf(earlier, 'Job')) {
+      const { code, output } = await run(program, argv, { env });
+      results.push(`${code} ${output}`);
+    }
+    expect(results).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
+  });
+
   it('passes values on to the store', () => {
     expect(storeConfigOf(render(EVERYTHING))).toMatchObject({
       listen: { port: 0 },

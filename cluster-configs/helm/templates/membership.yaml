@@ -67,9 +67,11 @@ metadata:
   labels: {{- $labels | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
     argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/sync-wave: "1"
 spec:
   # A pod that is scheduled late must not remove members after helm has given up.
   activeDeadlineSeconds: 240

@@ -60,6 +60,7 @@ export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
   await site.settle(4);
   assert.equal(await site.password(), load.credentials.password);
   await load.check('a rollback keeps the new password, and adds a member that has missed it');
+  await refuseInvalidConfig(site, values);
   await load.finish();
 
   await site.cli('call', 'SET', 'last', 'write');
@@ -83,6 +84,27 @@ export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
     'ok  helios-0 loses its volume, and rejoins although the restore values are still set',
   );
   await site.helm('uninstall');
+}
+
+/** `values` also scale down, which must not begin. */
+async function refuseInvalidConfig(site: Site, values: object): Promise<void> {
+  const state = async () => [
+    await site.kubectl('get configmap/helios configmap/helios-smtp -o jsonpath={..data}'),
+    await site.kubectl('get statefulset/helios deployment/helios-smtp -o jsonpath={..generation}'),
+    (await site.members()).length,
+  ];
+  const before = await state();
+  const mail = { ...MAIL_VALUES, config: { queue: { lease: 'soon' } } };
+  for (const [job, invalid, reason] of [
+    ['helios-check', { config: { atlas: { maxclient: 5 } } }, /maxclient: unknown key/],
+    ['helios-smtp-check', { mail }, /queue.lease/],
+  ] as const) {
+    const upgrade = site.helm('upgrade', { ...values, ...invalid });
+    await assert.rejects(upgrade, /pre-upgrade hooks failed/);
+    assert.match(site.pod(job).log, reason);
+    assert.deepEqual(await state(), before);
+  }
+  console.log('ok  an upgrade with an invalid setting changes nothing');
 }
 
 async function writeThroughSentinel(host: string, password: string, tls: ConnectionOptions) {
