@@ -56,8 +56,8 @@ backup:
   existingSecret: ""
 
 # Starts a new installation from a backup, with the credentials above. Existing volumes are never
-# overwritten. Remove these values afterwards: if the first pod loses its volume while the cluster
-# has no quorum, it restores again instead of rejoining.
+# overwritten: the first pod restores only once all other pods report that they are empty.
+# Remove these values afterwards.
 restore:
   # s3://bucket/prefix
   from: ""

@@ -198,10 +198,14 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     expect(podOf({ config: { atlas: { maxclients: 50 } } })).not.toEqual(podOf({}));
   });
 
+  // The answers of one pod, in turn. All other pods are empty.
   it.each([
-    ['no member serves', 'none', true],
-    ['helios-2 serves the cluster', 'helios-2.helios-members.shop.svc.cluster.local', false],
-  ])('decides whether to restore an empty volume when %s', (_name, serving, restores) => {
+    ['all pods are empty', 1, ['empty'], true],
+    ['a pod starts late, and is empty', 1, ['down', 'empty'], true],
+    ['a pod has data, with or without a quorum', 2, ['member'], false],
+    ['only an added pod has data', 4, ['member'], false],
+    ['a pod with data is down, and then loading', 1, ['down', 'loading', 'member'], false],
+  ])('decides whether to restore an empty volume when %s', (_name, ordinal, answers, restores) => {
     const manifests = render(EVERYTHING);
     const { spec } = ofKind<WorkloadSpec>(manifests, 'StatefulSet')[0]!.spec.template;
     const pod = { kind: 'Pod', metadata: { name: 'helios-0', namespace: 'shop' }, spec };
@@ -209,11 +213,29 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     const { argv, env } = sandbox.processOf(spec.initContainers![0]!);
     const cwd = mkdtempSync(join(directory, 'image-'));
     mkdirSync(join(cwd, 'bin'));
+    writeFileSync(join(cwd, 'answers'), `${answers.join('\n')}\n`);
+    writeFileSync(join(cwd, 'bin/sleep'), '#!/bin/sh\nsed -i 1d answers', { mode: 0o755 });
     const standIn = `#!/bin/sh
-      [ "$1" = restore ] || exec test "$*" = "--host=${serving} call RAFT.READY"
+      if [ "$1" != restore ]; then
+        [ "$2 $3 $4" = 'call INFO raft' ] || exit 1
+        answer=empty
+        host=helios-${ordinal}.helios-members.shop.svc.cluster.local
+        [ "$1" != --host=$host ] || answer=$(head -n 1 answers)
+        case $answer in
+          down) exit 1 ;;
+          empty) uuid=a1 ;;
+          member) uuid=a1 cluster=c1 ;;
+        esac
+        exec printf 'raft_cluster_id:%s\\r\\nraft_node_uuid:%s\\r\\n' "$cluster" "$uuid"
+      fi
       mkdir -p "$TMPDIR/restore/raft" "$TMPDIR/restore/appendonlydir" && echo Restored`;
     writeFileSync(join(cwd, 'bin/helios-cli'), standIn, { mode: 0o755 });
-    const output = execFileSync(argv[0]!, argv.slice(1), { cwd, env, encoding: 'utf8' });
+    const output = execFileSync(argv[0]!, argv.slice(1), {
+      cwd,
+      env: { ...env, PATH: `${cwd}/bin:${process.env.PATH}` },
+      encoding: 'utf8',
+      timeout: 60_000,
+    });
     expect(output).toContain(restores ? 'Restored' : 'Skipping the restore');
   });
 

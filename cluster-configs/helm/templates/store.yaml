@@ -20,6 +20,10 @@ data:
   {{- if .Values.tls.existingSecret }}
   cli.yaml: | {{- include "helios.cliProfile" . | nindent 4 }}
   {{- end }}
+  {{- if .Values.restore.from }}
+  # Not in the pod template, where scaling would restart the pods.
+  other-pods: {{ include "helios.hosts" (list . 1 .Values.replicaCount) | replace "$(NAMESPACE)" .Release.Namespace | replace "," " " }}
+  {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -67,7 +71,8 @@ spec:
         {{- end }}
       {{- if .Values.restore.from }}
       initContainers:
-        # Fills the first pod's volume if it has no log, and there is no running cluster to rejoin.
+        # Fills the first pod's volume if it has no log, and all other pods report that they are empty.
+        # A pod that is down or still loading, and so has no UUID, may hold a cluster's data.
         # The log is moved last, so an interrupted restore starts over. The other pods wait for
         # this one, and then join it.
         - name: restore
@@ -77,11 +82,20 @@ spec:
             - -ec
             - |
               if [ "$POD_NAME" != {{ $name }}-0 ] || [ -e /data/appendonlydir ]; then exit; fi
-              for host in {{ include "helios.hosts" (list . 1 3) | replace "$(NAMESPACE)" "$NAMESPACE" | replace "," " " }}; do
-                if bin/helios-cli --host="$host" call RAFT.READY >/dev/null 2>&1; then
-                  echo "Skipping the restore: $host serves the cluster"
-                  exit
-                fi
+              while :; do
+                unknown=
+                hosts=$(cat /etc/helios-config/other-pods)
+                for host in $hosts; do
+                  info=$(bin/helios-cli --host="$host" call INFO raft) || info=
+                  if echo "$info" | grep -q '^raft_cluster_id:[[:alnum:]]'; then
+                    echo "Skipping the restore: $host has the data of a cluster"
+                    exit
+                  fi
+                  echo "$info" | grep -q '^raft_node_uuid:[[:alnum:]]' || unknown="$unknown $host"
+                done
+                [ -n "$unknown" ] || break
+                echo "Waiting for these pods to report whether they have data:$unknown"
+                sleep 2
               done
               rm -rf /data/restore /data/raft
               bin/helios-cli restore --data-dir=/data/restore --node-id="$POD_NAME" "$@"
