@@ -21,6 +21,7 @@ import {
   type ReplicatedChanges,
   refuseLowMaxmemory,
   replicatedChanges,
+  runningValues,
 } from './replicated-settings.js';
 import { Rollout } from './rollout.js';
 import { type DeployOptions, type DeployRun, RolledBackError, type TargetNode } from './run.js';
@@ -121,7 +122,8 @@ class DeploySteps {
     const stores = nodes.filter(({ isStore }) => isStore);
     const backups = new DeployBackups(run, stores);
     await prepareHosts(run, nodes);
-    const replicated = replicatedChanges(run.folders, nodes);
+    const running = await runningValues(run, stores);
+    const replicated = replicatedChanges(run.folders, nodes, running);
     await refuseLowMaxmemory(run, nodes, replicated);
     await backups.checkLocations();
     await backups.beforeUpgrade();

@@ -58,7 +58,10 @@ async function inspectHost(
   const previous =
     configFileOf(service) in facts.baseline ? new NodeSettings(service, facts.baseline) : null;
   if (previous !== null) run.cluster.addAddress(folder, previous);
-  const node = { ...folder, link, facts, previous };
+  const attempts = facts.attempts.map(
+    (contents) => new NodeSettings(service, { [configFileOf(service)]: contents }),
+  );
+  const node = { ...folder, link, facts, previous, attempts };
   const problems = [
     ...facts.problems,
     ...(await clockProblems(link)),

@@ -63,6 +63,8 @@ export interface HostFacts {
   readonly previousVersion: string;
   /** The configuration and the users of the last finished deployment; empty before the first. */
   readonly baseline: FileSet;
+  /** The configuration files, in base64, that unfinished or rolled-back runs have installed since. */
+  readonly attempts: readonly string[];
 }
 
 export interface PendingChanges {
@@ -120,6 +122,7 @@ export interface NodeCalls {
   rollBack(options: RestartOptions): RollbackResult;
   /** Makes the installed files the ones that a later rollback returns to. */
   commit(): void;
+  /** Records that the installed files are in effect, and forgets the attempts. */
   updateBaseline(): void;
   /** Removes what nothing uses any more. Returns warnings. */
   cleanUp(): readonly string[];

@@ -16,22 +16,48 @@ const ROWS = Object.values<Setting>(atlasSettings);
 /** New values by CONFIG name. */
 export type ReplicatedChanges = ReadonlyMap<string, string>;
 
+/** The result of CONFIG GET, by name. */
+export type RunningValues = ReadonlyMap<string, string>;
+
+/** Null if the cluster does not serve, or if no decision depends on its values. */
+export async function runningValues(
+  run: DeployRun,
+  stores: readonly TargetNode[],
+): Promise<RunningValues | null> {
+  const isNeeded = stores.some(({ attempts }) => attempts.length > 0);
+  return isNeeded && (await run.cluster.isServing()) ? configOf(run, null) : null;
+}
+
+async function configOf({ cluster }: DeployRun, node: NodeFolder | null): Promise<RunningValues> {
+  const reply = await cluster.use(node, (session) => session.ask(['CONFIG', 'GET', '*']));
+  const words = Array.isArray(reply) ? reply : Object.entries(reply as object).flat();
+  return new Map(words.flatMap((name, at) => (at % 2 === 0 ? [[name, words[at + 1]]] : [])));
+}
+
 /**
  * Throws if the files disagree about a changed setting. That cannot wait, because a cluster that
  * has only default settings adopts those of the first node that reloads.
  */
 export function replicatedChanges(
   folders: readonly Pick<NodeFolder, 'id' | 'isStore' | 'settings'>[],
-  nodes: readonly Pick<TargetNode, 'isStore' | 'settings' | 'previous'>[],
+  nodes: readonly Pick<TargetNode, 'isStore' | 'settings' | 'previous' | 'attempts'>[],
+  running: RunningValues | null,
 ): ReplicatedChanges {
   const all = folders.filter(({ isStore }) => isStore);
   const stores = nodes.filter(({ isStore }) => isStore);
   const changes = new Map<string, string>();
   for (const row of ROWS.filter(isClusterSetting)) {
-    const isChanged = stores.some(
-      ({ previous, settings }) =>
-        previous !== null && previous.configText(row) !== settings.configText(row),
-    );
+    const name = namesOf(row)[0]!;
+    const isChanged = stores.some(({ previous, attempts, settings }) => {
+      // A run that did not finish may have applied its value. If the cluster has another one, it
+      // did not, or a CONFIG SET came later.
+      const applied = attempts.filter((attempt) =>
+        running === null ? previous !== null : attempt.configText(row) === running.get(name),
+      );
+      return [previous, ...applied].some(
+        (before) => before !== null && before.configText(row) !== settings.configText(row),
+      );
+    });
     const isIntroduced = stores.some(
       ({ previous, settings }) => previous === null && settings.given(row) !== undefined,
     );
@@ -42,7 +68,7 @@ export function replicatedChanges(
         `${row.path} is replicated, but the files disagree (${list}). Give all store nodes the same value`,
       );
     }
-    if (isChanged) changes.set(namesOf(row)[0]!, values[0]!);
+    if (isChanged) changes.set(name, values[0]!);
   }
   return changes;
 }
@@ -100,18 +126,14 @@ export async function applyReplicated(
 }
 
 /** Describes, by CONFIG name, the settings whose running value is not that of the node's file. */
-export async function driftOf(
-  { cluster }: DeployRun,
-  node: NodeFolder,
-): Promise<Map<string, string>> {
+export async function driftOf(run: DeployRun, node: NodeFolder): Promise<Map<string, string>> {
   const { settings } = node;
-  const reply = await cluster.use(node, (session) => session.ask(['CONFIG', 'GET', '*']));
-  const words = Array.isArray(reply) ? reply : Object.entries(reply as object).flat();
+  const values = await configOf(run, node);
   const drift = new Map<string, string>();
   for (const row of ROWS.filter(({ set, secret }) => set === 'live' && secret !== true)) {
     if (!isClusterSetting(row) && settings.given(row) === undefined) continue;
     const name = namesOf(row)[0]!;
-    const running = words.find((_, at) => at % 2 === 1 && words[at - 1] === name);
+    const running = values.get(name);
     const wanted = settings.configText(row);
     if (running === undefined || running === wanted) continue;
     const subject = isClusterSetting(row) ? 'the cluster' : node.id;

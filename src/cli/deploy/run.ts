@@ -30,6 +30,8 @@ export interface TargetNode extends NodeFolder {
   readonly facts: HostFacts;
   /** The settings of the last finished deployment; null before the first. */
   readonly previous: NodeSettings | null;
+  /** The settings that unfinished or rolled-back runs have installed since. */
+  readonly attempts: readonly NodeSettings[];
 }
 
 export interface DeployRun {

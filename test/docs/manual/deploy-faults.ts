@@ -32,6 +32,23 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     expect(await site.fingerprint()).toBe(before);
   });
 
+  it('fault: reverting the files undoes the setting of a rolled-back run', async () => {
+    const site = siteOf();
+    const values = () => site.run('helios-cli call CONFIG GET maxmemory');
+    await site.withEdits(async () => {
+      await site.setOnStores({ maxmemory: '700mb', metrics_port: '127.0.0.1:22' });
+      await site.deploy(4);
+    });
+    // A cluster that has never changed a setting has adopted this value by itself.
+    await site.run('helios-cli call CONFIG SET maxmemory 700mb');
+    expect(await site.deploy(0)).toContain('setting maxmemory');
+    expect(await values()).not.toContain('734003200');
+    await site.run('helios-cli call CONFIG SET maxmemory 700mb');
+    expect(await site.deploy(0)).toContain('The running value stays');
+    await site.setOnStores({ maxmemory: '650mb' });
+    await site.deploy(0);
+  });
+
   it('fault: a wrong clock, a moved data directory and an unusable bucket are refused', async () => {
     const site = siteOf();
     const lateNode = `#!/bin/sh\nexec /usr/bin/node -r ${site.directory}/late.cjs "$@"\n`;

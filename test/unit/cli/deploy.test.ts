@@ -46,14 +46,17 @@ describe('a replicated setting', () => {
       '/etc/helios/atlasd.yaml': Buffer.from(yaml).toString('base64'),
     });
   };
-  /** Each edit is one node's `before>after`. */
-  const changesOf = (...edits: string[]) => {
+  /** Each edit is one node's `before>after`, with the values of unfinished runs in between. */
+  const changesWith = (running: string | null, ...edits: string[]) => {
     const nodes = edits.map((edit, at) => {
-      const [previous, settings] = edit.split('>').map(settingsOf);
-      return { id: `node-${at}`, isStore: true, previous: previous!, settings: settings! };
+      const [previous, ...attempts] = edit.split('>').map(settingsOf);
+      const settings = attempts.pop()!;
+      return { id: `node-${at}`, isStore: true, previous: previous!, attempts, settings };
     });
-    return Object.fromEntries(replicatedChanges(nodes, nodes));
+    const values = running === null ? null : new Map([['maxmemory', running]]);
+    return Object.fromEntries(replicatedChanges(nodes, nodes, values));
   };
+  const changesOf = (...edits: string[]) => changesWith(null, ...edits);
 
   it('is applied when it is edited or removed', () => {
     expect(changesOf('1mb>2mb', '1mb>2048kb')).toEqual({ maxmemory: '2097152' });
@@ -62,6 +65,16 @@ describe('a replicated setting', () => {
 
   it('is left alone when no file has changed its value', () => {
     expect(changesOf('1mb>1024kb', '2mb>2mb')).toEqual({});
+  });
+
+  it('is applied when its edit is reverted after an unfinished run applied it', () => {
+    expect(changesWith('2000', '1000>2000>1000', '1000>1000')).toEqual({ maxmemory: '1000' });
+    expect(changesWith('2000', '>2000>3000>', '>')).toEqual({ maxmemory: '0' });
+    expect(changesWith(null, '1000>2000>1000')).toEqual({ maxmemory: '1000' });
+  });
+
+  it('keeps the value of a CONFIG SET when an edit is reverted', () => {
+    expect(changesWith('5000', '1000>2000>1000')).toEqual({});
   });
 
   it('is refused when only some files have the edit', () => {

@@ -40,6 +40,7 @@ interface InstallRecord {
   /** Of the installed files, by path. */
   readonly checksums: Checksums;
   readonly baseline: FileSet;
+  readonly attempts?: readonly string[];
   readonly undo: UndoRecord | null;
 }
 
@@ -77,6 +78,10 @@ export class Installation {
 
   get baseline(): FileSet {
     return this.#record.baseline;
+  }
+
+  get attempts(): readonly string[] {
+    return this.#record.attempts ?? [];
   }
 
   get undo(): UndoRecord | null {
@@ -143,6 +148,7 @@ export class Installation {
     );
     this.#save({
       checksums,
+      attempts: [...new Set([...this.attempts, wanted[configFileOf(service)]!])],
       undo: { ...undo, files: { ...previous, ...undo.files }, needsRestart },
     });
     const known = readText(this.#historyFile).split('\n').filter(Boolean);
@@ -152,7 +158,7 @@ export class Installation {
     setLink(service, programIn(release, service));
     for (const path of files) putFile(path, wanted[path] ?? null, group);
     // A new cluster takes its settings from these files, even if this run does not finish.
-    if (!(configFileOf(service) in this.baseline)) this.updateBaseline();
+    if (!(configFileOf(service) in this.baseline)) this.#save({ baseline: this.#readBaseline() });
   }
 
   updateUndo(changes: Partial<UndoRecord>): void {
@@ -166,7 +172,8 @@ export class Installation {
     for (const [path, contents] of Object.entries(files)) putFile(path, contents, group);
     if (mayRevertProgram) setLink(this.#node.service, link);
     this.#save({ checksums });
-    if (files[configFileOf(this.#node.service)] === null) this.updateBaseline();
+    if (files[configFileOf(this.#node.service)] === null)
+      this.#save({ baseline: this.#readBaseline() });
   }
 
   commit(): void {
@@ -174,7 +181,7 @@ export class Installation {
   }
 
   updateBaseline(): void {
-    this.#save({ baseline: this.#readBaseline() });
+    this.#save({ baseline: this.#readBaseline(), attempts: [] });
   }
 
   #readBaseline(): FileSet {

@@ -76,6 +76,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
       version: installedVersion(service),
       previousVersion: this.#installation.undo?.version ?? installedVersion(service),
       baseline: this.#installation.baseline,
+      attempts: this.#installation.attempts,
     };
   }
 
