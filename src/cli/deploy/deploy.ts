@@ -17,6 +17,7 @@ import { readNodeFolders } from './node-folder.js';
 import { connectHosts, prepareHosts } from './preflight.js';
 import { PackedRelease } from './release.js';
 import {
+  adoptedLimit,
   applyReplicated,
   type ReplicatedChanges,
   refuseLowMaxmemory,
@@ -124,7 +125,11 @@ class DeploySteps {
     await prepareHosts(run, nodes);
     const running = await runningValues(run, stores);
     const replicated = replicatedChanges(run.folders, nodes, running);
-    await refuseLowMaxmemory(run, nodes, replicated);
+    await refuseLowMaxmemory(
+      run,
+      nodes,
+      new Map([...adoptedLimit(stores, running), ...replicated]),
+    );
     await backups.checkLocations();
     await backups.beforeUpgrade();
     if (isDryRun) {

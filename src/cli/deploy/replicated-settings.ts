@@ -24,7 +24,9 @@ export async function runningValues(
   run: DeployRun,
   stores: readonly TargetNode[],
 ): Promise<RunningValues | null> {
-  const isNeeded = stores.some(({ attempts }) => attempts.length > 0);
+  const isNeeded = stores.some(
+    ({ previous, attempts }) => previous === null || attempts.length > 0,
+  );
   return isNeeded && (await run.cluster.isServing()) ? configOf(run, null) : null;
 }
 
@@ -71,6 +73,19 @@ export function replicatedChanges(
     if (isChanged) changes.set(name, values[0]!);
   }
   return changes;
+}
+
+/**
+ * The maxmemory of a new node, which a cluster adopts if it has never changed a setting. A cluster
+ * does not report whether it has, so this assumes it of any cluster without a limit.
+ */
+export function adoptedLimit(
+  stores: readonly Pick<TargetNode, 'settings' | 'previous'>[],
+  running: RunningValues | null,
+): ReplicatedChanges {
+  const added = stores.find(({ previous }) => previous === null);
+  if (added === undefined || running?.get('maxmemory') !== '0') return new Map();
+  return new Map([['maxmemory', added.settings.configText(atlasSettings.maxmemory)]]);
 }
 
 export async function refuseLowMaxmemory(

@@ -32,6 +32,21 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     expect(await site.fingerprint()).toBe(before);
   });
 
+  it('fault: a new node may not bring a maxmemory below the data', async () => {
+    const site = siteOf();
+    await site.run('boot-host 10.0.0.5 && helios-cli call SETRANGE large 2000000 x');
+    const limit = () => site.run('helios-cli call CONFIG GET maxmemory');
+    if (!/\b0$/m.test(await limit())) await site.run('helios-cli call CONFIG SET maxmemory 0');
+    await site.withEdits(async () => {
+      await site.run('helios-cli init add 10.0.0.5');
+      await site.run("sed -i '/^  maxmemory:/d' helios-deploy/node-*/etc/atlasd.yaml");
+      await site.setOnStores({ maxmemory: '1mb' });
+      expect(await site.deploy(1, 'node-4')).toContain('is below the data');
+      await site.deploy(0, 'node-4 --dry-run --allow-low-maxmemory');
+    });
+    expect(await limit()).toMatch(/\b0$/m);
+  });
+
   it('fault: reverting the files undoes the setting of a rolled-back run', async () => {
     const site = siteOf();
     const values = () => site.run('helios-cli call CONFIG GET maxmemory');

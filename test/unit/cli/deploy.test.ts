@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { NodeSettings } from '../../../src/cli/deploy/node-settings.js';
 import { chooseUserId } from '../../../src/cli/deploy/preflight.js';
 import { compareVersions } from '../../../src/cli/deploy/release.js';
-import { replicatedChanges } from '../../../src/cli/deploy/replicated-settings.js';
+import { adoptedLimit, replicatedChanges } from '../../../src/cli/deploy/replicated-settings.js';
 import { restartVerdict } from '../../../src/cli/deploy/restart-gate.js';
 import { directiveValues, parseEnvironment } from '../../../src/cli/deploy/units.js';
 import type { MemberView } from '../../../src/diagnostics/cluster-view.js';
@@ -75,6 +75,13 @@ describe('a replicated setting', () => {
 
   it('keeps the value of a CONFIG SET when an edit is reverted', () => {
     expect(changesWith('5000', '1000>2000>1000')).toEqual({});
+  });
+
+  it('is checked against the data if a cluster without a limit may adopt it from a new node', () => {
+    const added = [{ previous: null, settings: settingsOf('1000') }];
+    expect(adoptedLimit(added, new Map([['maxmemory', '0']])).get('maxmemory')).toBe('1000');
+    expect(adoptedLimit(added, new Map([['maxmemory', '5000']])).size).toBe(0);
+    expect(adoptedLimit(added, null).size).toBe(0);
   });
 
   it('is refused when only some files have the edit', () => {
