@@ -35,6 +35,8 @@ const PROBE_MS = 1000;
 const URGENT_PROBE_MS = 100;
 /** How long a new leader waits for all reachable voters to answer. */
 const REPLY_WAIT_MS = 500;
+/** How long a new log waits for the missing voters, if the known clocks disagree. */
+const TIE_WAIT_MS = 3000;
 /** Slower replies are too imprecise to use. */
 const TRIP_MS_MAX = 1000;
 /** A larger forward step of the clock may indicate a system suspend. */
@@ -179,10 +181,28 @@ export class VoterClocks {
     if (!this.#canProbeQuorum) {
       // Without a quorum of clocks, a new log starts from the local clock.
       time.begin(time.hasBegun ? null : 0);
+    } else if (!time.hasBegun) {
+      if (isComplete || isLate) this.#beginNewLog(now - this.#leaderSince);
     } else if (isComplete || isLate) {
       const ahead = this.#medianOffsetMs(time.forEntry() - now - FAULTY_CLOCK_MS);
       if (ahead !== null || isComplete) time.begin(ahead);
     }
+  }
+
+  /**
+   * A new log has no time by which to recognize a faulty clock. If it started from a slow one, the
+   * next full restart would step forward and expire keys early. So missing voters get time to
+   * settle a disagreement, and after that the known clocks decide among themselves.
+   */
+  #beginNewLog(waitedMs: number): void {
+    const { core, time, clock } = this.#parts;
+    const own = clock.now() - clock.monotonic();
+    const known = this.#knownClocks(own);
+    const { voters } = core.membership;
+    if (known.length < majority(voters.length)) return;
+    const isDisputed = known.length < voters.length && this.#quorumSpreadMs() >= FAULTY_CLOCK_MS;
+    if (isDisputed && waitedMs < TIE_WAIT_MS) return;
+    time.begin(known[majority(known.length) - 1]! - own);
   }
 
   /**

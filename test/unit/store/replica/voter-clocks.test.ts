@@ -34,7 +34,11 @@ class Leader {
   readonly clocks: VoterClocks;
 
   /** `levels` holds the feature levels of the other voters. */
-  constructor(levels: Readonly<Record<string, number>>, learners: readonly string[] = []) {
+  constructor(
+    levels: Readonly<Record<string, number>>,
+    learners: readonly string[] = [],
+    logTime = NOW - HOUR,
+  ) {
     const membership = membershipOf(['a', ...Object.keys(levels)], learners);
     const links = {
       isUp: () => true,
@@ -55,7 +59,7 @@ class Leader {
     const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
     const core = { ...this.core, membership };
     this.clocks = new VoterClocks({ core, links, clock, time, machine, logger });
-    time.note(NOW - HOUR);
+    time.note(logTime);
     this.clocks.poll();
   }
 
@@ -163,6 +167,32 @@ describe('cluster time', () => {
     expect(leader.followed).toBe(500);
     leader.answer('b', -HOUR);
     expect(leader.followed).toBe(0);
+  });
+});
+
+describe('a new log', () => {
+  it('waits for a late voter instead of starting from a slow clock', () => {
+    const leader = new Leader({ b: 3, c: 3 }, [], 0);
+    leader.answer('b', -HOUR);
+    leader.run(900);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([true, 0]);
+    leader.answer('c', 450);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 900]);
+  });
+
+  it.each([-HOUR, HOUR])('outvotes a clock that is off by %i ms without the last voter', (ms) => {
+    const leader = new Leader({ b: 3, c: 3, d: 3 }, [], 0);
+    leader.answer('b', ms);
+    leader.answer('c', 0);
+    leader.run(4000);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 4000]);
+  });
+
+  it('does not wait longer for a missing voter if the known clocks agree', () => {
+    const leader = new Leader({ b: 3, c: 3 }, [], 0);
+    leader.answer('b', 0);
+    leader.run(600);
+    expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 600]);
   });
 });
 
