@@ -142,6 +142,10 @@ export class MemoryBudget {
     return this.limits.hard + RESERVE_BYTES - this.#keyspace.bytes;
   }
 
+  get isOverdrawn(): boolean {
+    return this.limits !== null && this.#keyspace.bytes > this.limits.hard + OVERDRAFT_BYTES;
+  }
+
   /** The most that a script may copy out of the interpreter for one call or for its reply. */
   get scriptCopyBytesMax(): number {
     if (this.limits === null) return UNLIMITED;

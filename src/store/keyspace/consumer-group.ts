@@ -18,7 +18,7 @@ const NO_OWNER = 2 ** 32 - 1;
 
 /** Estimated sizes, including a share of the chunks' spare capacity. */
 export const PENDING_BYTES = 64;
-const CONSUMER_BYTES = 320;
+export const CONSUMER_BYTES = 320;
 const GROUP_BYTES = 560;
 
 /** The estimated size of a stream, which its groups change. */

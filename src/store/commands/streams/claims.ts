@@ -1,6 +1,7 @@
 // XPENDING, XCLAIM and XAUTOCLAIM: inspecting pending entries and reassigning them.
 
 import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
+import type { StreamValue } from '../../keyspace/stream.js';
 import { formatId, ID_MIN, isBefore, type StreamId } from '../../keyspace/stream-id.js';
 import { countEdits, countLookups, countReads } from '../../keyspace/work.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
@@ -15,6 +16,7 @@ import { intervalEnd, intervalStart, parseId, streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xautoclaimEffects, xclaimEffects } from './effects.js';
 import { admitPendingRow, BatchRoom, pushEntry, stringRowBytes } from './entry-rows.js';
+import { admitConsumer, pendingRoom, TOO_MANY_PENDING } from './group-limits.js';
 
 const BAD_COUNT = new ErrorReply('ERR COUNT must be > 0');
 
@@ -169,6 +171,19 @@ function readXclaimOption(options: XclaimOptions, args: Args, at: number, now: n
   }
 }
 
+/** Throws if the entries that FORCE would make pending do not fit. */
+function admitForced(
+  context: CommandContext,
+  stream: StreamValue,
+  group: ConsumerGroup,
+  ids: readonly StreamId[],
+): void {
+  const room = pendingRoom(context, group);
+  if (ids.length <= room) return;
+  const added = ids.filter((id) => group.pending.find(id) < 0 && stream.locate(id) !== undefined);
+  if (added.length > room) throw TOO_MANY_PENDING;
+}
+
 function xclaim(context: CommandContext, args: Args): Reply {
   const { now } = context;
   const stream = editStream(context, args[1]!);
@@ -176,6 +191,8 @@ function xclaim(context: CommandContext, args: Args): Reply {
   if (stream === undefined || group === undefined) return noGroupError(args);
   const idle = Math.max(0, integer(args[4]!, badIdleTime('XCLAIM')));
   const options = xclaimOptions(args, now);
+  admitConsumer(context, group, args[3]!);
+  if (options.force) admitForced(context, stream, group, options.ids);
   if (isBefore(group.lastId, options.lastId)) group.lastId = options.lastId;
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
@@ -216,6 +233,7 @@ function xautoclaim(context: CommandContext, args: Args): Reply {
   const stream = editStream(context, args[1]!);
   const group = stream?.group(args[2]!);
   if (stream === undefined || group === undefined) return noGroupError(args);
+  admitConsumer(context, group, args[3]!);
   const consumer = ensureConsumer(context, args[1]!, group, args[3]!);
   const claimed = newRows(context.inScript);
   const deleted: string[] = [];

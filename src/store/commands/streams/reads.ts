@@ -2,7 +2,7 @@
 // replies NULL_ARRAY if there are none.
 
 import { XREAD_LAST_ENTRY_LEVEL } from '../../../base/feature-levels.js';
-import { type Consumer, type ConsumerGroup, PENDING_BYTES } from '../../keyspace/consumer-group.js';
+import type { Consumer, ConsumerGroup } from '../../keyspace/consumer-group.js';
 import type { StreamValue } from '../../keyspace/stream.js';
 import {
   formatId,
@@ -17,7 +17,6 @@ import {
 import { advance } from '../../keyspace/stream-progress.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { EntriesReply, ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
-import { limitsElements } from '../element-replies.js';
 import { printable } from '../errors.js';
 import { streamKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
@@ -26,6 +25,7 @@ import { streamId } from './arguments.js';
 import { ensureConsumer } from './consumer-groups.js';
 import { xreadgroupEffects } from './effects.js';
 import { BatchRoom, DeliveredRows, pushEntry, rowsInRange, stringRowBytes } from './entry-rows.js';
+import { admitConsumer, pendingRoom, TOO_MANY_PENDING } from './group-limits.js';
 import { findKeys, parseRead, type StreamReadRequest } from './read-options.js';
 import { waitsForEntries, waitsForNew } from './waits.js';
 
@@ -40,12 +40,6 @@ const DOLLAR_ID_IN_GROUP = new ErrorReply(
 );
 
 const PLUS_ID_IN_GROUP = new ErrorReply(DOLLAR_ID_IN_GROUP.text.replaceAll('$ ID', '+ ID'));
-const TOO_MANY_PENDING = new ErrorReply(
-  'OOM no memory is left for more pending entries; acknowledge some with XACK first',
-);
-
-/** A group may always have this many pending entries, so that it can drain a full store. */
-const PENDING_ALLOWED_MIN = 1000;
 
 function xread(context: CommandContext, args: Args): Reply {
   const { keys, ids, count } = parseRead(args, false, context.inScript);
@@ -90,6 +84,7 @@ function xreadgroup(context: CommandContext, args: Args): Reply {
     return { key, stream, group, after: parseXreadgroupId(request.ids[i]!, context.level) };
   });
   for (const read of reads) {
+    admitConsumer(context, read.group, request.consumer);
     const wantsNew = isSameId(read.after, ID_MAX);
     if (wantsNew && deliveryLimit(context, read, request) === 0 && hasNewEntries(read)) {
       throw TOO_MANY_PENDING;
@@ -131,9 +126,7 @@ function deliveryLimit(
   { group }: GroupRead,
   { count, noAck }: StreamReadRequest,
 ): number {
-  if (noAck || !limitsElements(context)) return count;
-  const fitting = Math.floor(context.memory.reserveBytesLeft / PENDING_BYTES);
-  return Math.min(count, Math.max(0, fitting, PENDING_ALLOWED_MIN - group.pending.size));
+  return noAck ? count : Math.min(count, pendingRoom(context, group));
 }
 
 /** Null if no entry can be delivered. */

@@ -91,6 +91,58 @@ it('pending entries fill only the reserve, and a group that acknowledges drains 
   expect(deliver(read)).toEqual(range(2002, 3001));
 });
 
+describe('once the reserve is spent,', () => {
+  const NO_CONSUMER = { error: expect.stringMatching(/^OOM .* DELCONSUMER/) };
+  const NO_PENDING = { error: expect.stringMatching(/^OOM .* XACK/) };
+
+  function fullMember(excessBytes = RESERVE_BYTES, level = COMPACT_SIZES_LEVEL) {
+    const parts = memberWith(2000, 1, level);
+    parts.member.write('SET', 'filler', 'x'.repeat(excessBytes));
+    parts.member.memoryLimits = { refuseAbove: 1, hard: 1 };
+    return parts;
+  }
+
+  it.each([
+    'XREADGROUP GROUP g NAME STREAMS k 0',
+    'XCLAIM k g NAME 0 1',
+    'XAUTOCLAIM k g NAME 0 0',
+  ])('%s creates a limited number of consumers', (line) => {
+    const { call } = fullMember();
+    const as = (name) => call(line.replace('NAME', name));
+    expect(as('n'.repeat(257))).toEqual(NO_CONSUMER);
+    for (const number of range(1, 1000)) expect(as(`c${number}`)).toBeInstanceOf(Array);
+    expect(as('another')).toEqual(NO_CONSUMER);
+    expect(as('c1')).toBeInstanceOf(Array);
+    call('XGROUP DELCONSUMER k g c1');
+    expect(as('another')).toBeInstanceOf(Array);
+  });
+
+  it('XCLAIM FORCE adds a limited number of pending entries, or changes nothing', () => {
+    const { call } = fullMember();
+    const force = (name, ids) => call(`XCLAIM k g ${name} 0 ${ids.join(' ')} FORCE JUSTID`);
+    expect(force('c', range(1, 1001))).toEqual(NO_PENDING);
+    expect(call('XINFO CONSUMERS k g')).toEqual([]);
+    expect(force('c', range(1, 1000))).toHaveLength(1000);
+    expect(force('c', [1001])).toEqual(NO_PENDING);
+    expect(force('d', [1, 2, 9999])).toEqual(['1-0', '2-0']);
+  });
+
+  it('a store far above its limit drains one entry at a time', () => {
+    const { call, deliver } = fullMember(2 * RESERVE_BYTES);
+    const read = 'XREADGROUP GROUP g c STREAMS k >';
+    expect(deliver(read)).toEqual([1]);
+    expect(call(read)).toEqual(NO_PENDING);
+    expect(call('XAUTOCLAIM k g d 0 0')).toEqual(NO_CONSUMER);
+    call('XACK k g 1');
+    expect(deliver(read)).toEqual([2]);
+  });
+
+  it('earlier feature levels refuse nothing', () => {
+    const { call } = fullMember(2 * RESERVE_BYTES, COMPACT_SIZES_LEVEL - 1);
+    for (const name of ['c', 'd']) expect(call(`XCLAIM k g ${name} 0 1 2 FORCE`)).toHaveLength(2);
+  });
+});
+
 it.each([
   ['no entry is pending', 'XTRIM k MAXLEN 0 ACKED', []],
   ['too many follow a pending entry', 'XCLAIM k g c 0 1 FORCE|XTRIM k MAXLEN 0 ACKED', [true]],
