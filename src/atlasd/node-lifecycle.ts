@@ -234,6 +234,7 @@ export class NodeLifecycle {
     );
     loadingServer.readiness.loading = true;
     loadingServer.readiness.opening = true;
+    loadingServer.readiness.waitsForSpace = () => this.#member.spaceWait.isWaiting;
     await new KnownUsers(disk, config.raftDataDir, logger, loadingServer).recall();
     await this.#configuredUsers.open();
     this.#configuredUsers.guard(loadingServer);

@@ -4,7 +4,6 @@
 import { OperationalError } from '../../base/errors.js';
 import { MissingValueError } from '../../base/value-storage.js';
 import type { Logger } from '../../observe/logger.js';
-import { pause } from '../../platform/deadline.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { listenOrExplain } from '../../platform/listen.js';
 import type { Platform } from '../../platform/platform.js';
@@ -24,6 +23,7 @@ import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot
 import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
 import { asksSeeds, SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
+import { SpaceWait } from './boot/space-wait.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
 import { estimateDiskCapacity } from './capacity.js';
 import type { Group } from './group.js';
@@ -79,7 +79,6 @@ const HAND_OVER_MS_MAX = 1000;
 const ACCEPTED_WRITES_MS_MAX = 2000;
 const DRAIN_MS_MAX = 5000;
 const COMMIT_MS_MAX = 2000;
-const FULL_DISK_RETRY_MS = 1000;
 const NO_MEMBERS = membershipOf([], []);
 
 /** True if this node has neither joined a cluster nor started to form one. */
@@ -103,6 +102,7 @@ function diskFailureOf(error: OperationalError): DiskFailure {
 }
 
 export class GroupMember {
+  readonly spaceWait: SpaceWait;
   readonly #options: GroupMemberOptions;
   readonly #peerPort: PeerPort;
   readonly #peerCheck: PeerCheck;
@@ -126,6 +126,7 @@ export class GroupMember {
     const requiresCredentials = (): boolean => this.#net?.requiresCredentials ?? true;
     const nodeId = config.raftNodeId;
     this.#options = options;
+    this.spaceWait = new SpaceWait(options);
     this.#outOfDiskSpace = new Promise((resolve) => {
       this.#abandonLogFlush = () => resolve(false);
     });
@@ -180,7 +181,10 @@ export class GroupMember {
    */
   async start(): Promise<Group | null> {
     const { config, logger, platform, profile } = this.#options;
-    const opened = await this.#openWhenSpaceIsFree();
+    const opened = await this.spaceWait.retry(
+      () => this.#openWhenQueueFits(),
+      () => this.#stopping,
+    );
     if (opened === null) return null;
     this.#openedMember = opened;
     // The volume can be measured only now that the directory exists.
@@ -204,21 +208,6 @@ export class GroupMember {
     parts.members.updateLinks();
     parts.replica.start();
     return this.#group;
-  }
-
-  /** Retries while the disk has no room for the first writes. Null if the node stops first. */
-  async #openWhenSpaceIsFree(): Promise<OpenedMember | null> {
-    const { logger, platform } = this.#options;
-    for (let attempt = 1; !this.#stopping; attempt++) {
-      try {
-        return await this.#openWhenQueueFits();
-      } catch (error) {
-        if (!isDiskFull(error)) throw error;
-        if (attempt === 1) logger.warn('Cannot start until the disk has space', { error });
-        await pause(platform.clock, FULL_DISK_RETRY_MS);
-      }
-    }
-    return null;
   }
 
   /** Retries while replay needs a mail body that does not fit. Null if the node stops first. */

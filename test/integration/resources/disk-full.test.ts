@@ -8,6 +8,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
+import { at } from '../cli/run-cli.js';
 import { replyOrError, strictClient } from '../cluster/load.js';
 import { SmallDisk } from './small-disk.js';
 
@@ -137,7 +138,9 @@ describe('a single node with a full disk', () => {
     expect(await daemon.end('SIGTERM')).toBe(0);
     daemon.launch();
     await daemon.prints('Cannot start until the disk has space');
-    expect(await ask(daemon.port, 'GET big:30')).toMatch(/LOADING/);
+    expect(await ask(daemon.port, 'GET big:30')).toMatch(/LOADING .* waiting for disk space/);
+    const doctor = await at(daemon, 'doctor');
+    expect(doctor).toMatchObject({ code: 1, error: expect.stringContaining('disk space') });
     disk.empty();
     await daemon.prints('Listening');
     await eventually('a write', async () => (await replyOrError(other.set('after', 'x'))) === 'OK');

@@ -26,6 +26,8 @@ export function waitsForData(
   } else if (session.readOnlyMode && entry.route === 'read') {
     return null;
   }
+  const { obstacle } = server.readiness;
+  if (obstacle !== null) return obstacle;
   const now = server.clock.monotonic();
   session.loadWaitStartedAt ??= now;
   return now - session.loadWaitStartedAt < LOAD_WAIT_MS ? 'waits' : LOADING;

@@ -14,6 +14,10 @@ const NOT_READABLE = new ErrorReply(
 
 const LOADING = new ErrorReply('LOADING This node is loading its data or catching up');
 
+const NO_SPACE = new ErrorReply(
+  'LOADING This node is waiting for disk space to start; the command was not executed',
+);
+
 /** With slower flushes, clients are better off on another node, although moving interrupts them. */
 const FLUSH_MS_MAX = 200;
 
@@ -26,6 +30,7 @@ export class Readiness {
   loading = false;
   /** True until the Raft group has started. */
   opening = false;
+  waitsForSpace: () => boolean = () => false;
   onLoaded: () => void = () => {};
   readonly #group: GroupRequests & GroupView;
   readonly #clock: Clock;
@@ -46,9 +51,14 @@ export class Readiness {
     return this.#group.refusal() === null || this.#group.status().behind;
   }
 
+  /** Set if loading cannot continue until an operator acts. */
+  get obstacle(): ErrorReply | null {
+    return this.waitsForSpace() ? NO_SPACE : null;
+  }
+
   /** Null if it accepts writes and answers linearizable reads; otherwise the reason. */
   check(): Promise<ErrorReply | null> {
-    if (this.loading) return Promise.resolve(this.#group.refusal() ?? LOADING);
+    if (this.loading) return Promise.resolve(this.obstacle ?? this.#group.refusal() ?? LOADING);
     return this.#hasSlowDisk ? Promise.resolve(SLOW_DISK) : this.#checkReady();
   }
 
