@@ -61,7 +61,8 @@ describe.skipIf(skipReason !== null)(
 
     it('globally from the package, as the error for a git URL advises', async () => {
       const global = `npm install -g --prefix ${join(home, 'global')}`;
-      const fromGit = `${global}-git git+file://${join(home, 'clone')}`;
+      // `npm run --silent` passes its log level on, which would hide the error.
+      const fromGit = `${global}-git --loglevel=error git+file://${join(home, 'clone')}`;
       // Remove this repository's build tools, which `npm run` puts on the PATH.
       const PATH = process.env.PATH!.replace(/[^:]*node_modules\/\.bin:/g, '');
       const { output } = await run('sh', ['-c', fromGit], { msMax: TIMEOUT_MS, env: { PATH } });
