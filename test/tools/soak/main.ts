@@ -10,7 +10,9 @@ import { parseArgs } from 'node:util';
 import { endProcess, spawnNode, testYaml } from '../../e2e/smtp/node.js';
 import { nodesOf, startProxy, waitForNodes } from '../../e2e/smtp/proxy.js';
 import { Cluster } from '../../harness/cluster.js';
+import type { Daemon } from '../../harness/daemon.js';
 import { hasPrograms } from '../../harness/programs.js';
+import { ask } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { Ledger } from './ledger.js';
 import { Senders } from './senders.js';
@@ -28,6 +30,8 @@ const MESSAGES = Number(values.messages);
 const CONCURRENCY = 20;
 const SOURCE_MESSAGES = 200;
 const ARRIVAL_MS = 600_000;
+/** A member that is killed several times in a row replays minutes of log while the load goes on. */
+const CATCH_UP_MS = 300_000;
 
 if (!hasPrograms('smtp-source')) {
   console.log('smtp-source is missing; install the postfix package');
@@ -70,11 +74,19 @@ async function killRandomNodes(): Promise<void> {
     } else {
       kills.stores += 1;
       console.log(`${seconds()} s: member ${at + 1} of the store is killed`);
-      await cluster.daemons[at]!.kill();
-      await cluster.daemons[at]!.start();
+      await restartMember(cluster.daemons[at]!);
     }
     await cluster.ready();
   }
+}
+
+async function restartMember(member: Daemon): Promise<void> {
+  await member.kill();
+  member.launch();
+  const isOver = async (): Promise<boolean> =>
+    !member.running || (await ask(member.port, 'RAFT.READY')) === 'OK';
+  await eventually(`${member.id} catches up`, isOver, CATCH_UP_MS);
+  if (!member.running) throw new Error(`${member.id} has exited:\n${member.output}`);
 }
 
 async function runSmtpSource(senders: Senders): Promise<void> {
