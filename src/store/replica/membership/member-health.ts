@@ -1,5 +1,6 @@
 // The leader's view of each member over time: its lag, and how long it has been unreachable or
-// healthy. These times restart with each term, so a new leader never acts on old observations.
+// healthy. These times restart with each term and after a pause of this node, so a leader never
+// acts on old observations.
 
 import type { PeerStatus } from '../../raft/types.js';
 import type { GroupContext } from '../group-context.js';
@@ -11,6 +12,8 @@ export const STEADY_MS = 3000;
 const LAG_MS_MAX = 1000;
 /** A health report is valid for this long; see own-placement.ts. */
 const REPORT_TTL_MS = 1500;
+/** A longer gap between two observations means that this node was paused. */
+const GAP_MS_MAX = 2000;
 
 /** Each is the time for which a state has lasted, or null if the member is not in that state. */
 export interface HealthTimes {
@@ -46,7 +49,7 @@ export class MemberHealth {
     const { core, clock } = this.#context;
     const now = clock.monotonic();
     this.#logAges.record(core.lastIndex, now);
-    if (core.term !== this.#term) this.#members.clear();
+    if (core.term !== this.#term || now - this.#observedAt > GAP_MS_MAX) this.#members.clear();
     this.#term = core.term;
     this.#observedAt = now;
     for (const id of this.#members.keys()) {
