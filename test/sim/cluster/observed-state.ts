@@ -19,7 +19,7 @@ export class ObservedState {
   membership: Membership | null = null;
   committedMembership: Membership | null = null;
   #fresh = true;
-  /** Kept because a single node can commit, apply and discard entries in one event. */
+  /** Kept because a leader can commit, apply and discard entries in one event. */
   #uncommitted: readonly Entry<LoggedRecord>[] = [];
 
   constructor(commit: number, applied: number) {
@@ -47,12 +47,14 @@ export class ObservedState {
     this.lastTerm = core.lastTerm;
     this.commit = core.commitIndex;
     this.applied = machine.appliedIndex;
-    this.#uncommitted = core.isAlone ? core.tailFrom(core.commitIndex + 1) : [];
+    this.#uncommitted = core.role === 'leader' ? core.tailFrom(core.commitIndex + 1) : [];
   }
 
   /** The entries after the last commit that was noted. */
   afterCommit({ core }: GroupParts): readonly Entry<LoggedRecord>[] {
-    const forgotten = this.#uncommitted.filter(({ index }) => index < core.firstIndex);
+    // The leader of a later term may have replaced the entries.
+    const kept = core.term === this.term ? this.#uncommitted : [];
+    const forgotten = kept.filter(({ index }) => index < core.firstIndex);
     return [...forgotten, ...core.tailFrom(this.commit + 1)];
   }
 

@@ -6,7 +6,7 @@
 // - A write that got UNKNOWN comes before every write that was sent a write timeout later.
 // - A read's reply is that of the replay at some point between the operations answered before the
 //   read was sent and the read's own return. At a lone member keys may have expired since then, up
-//   to the time of the next entry.
+//   to the time of the next write.
 
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
@@ -249,7 +249,7 @@ export class Witness {
     this.#tryReads(replay);
     for (const record of this.#log) {
       if (record === null) continue;
-      if (replay.isAlone) this.#tryReadsUntil(replay, record.time);
+      if (replay.isAlone) this.#tryReadsBefore(replay, record);
       this.#dropLate(record.index);
       this.#position = record.index * WRITES_PER_ENTRY_MAX;
       replay.apply(record);
@@ -330,7 +330,20 @@ export class Witness {
     if (placed) this.#reads = this.#reads.filter((read) => this.#earliestPositions.has(read));
   }
 
-  /** On a single node, reads see keys expire between entries. Tries each time up to `end`. */
+  /**
+   * On a single node, reads see keys expire between entries. An entry without writes can be older
+   * than such a read: after a restart, the leader's first entry repeats the last time of the log.
+   */
+  #tryReadsBefore(replay: Replay, record: LogRecord): void {
+    this.#tryReadsUntil(replay, record.time);
+    if (record.kind === 'batch' || this.#lateReads(record.index).length === 0) return;
+    const { time } = replay;
+    const write = this.#log.slice(record.index).find((later) => later?.kind === 'batch');
+    this.#tryReadsUntil(replay, write?.time ?? Number.POSITIVE_INFINITY);
+    replay.time = time;
+  }
+
+  /** Tries each time up to `end`. */
   #tryReadsUntil(replay: Replay, end: number): void {
     const first = Math.max(replay.time + 1, replay.keyspace.nextDeadline());
     for (let time = first; time <= Math.min(end, first + EARLY_MS_MAX); time++) {
@@ -340,9 +353,13 @@ export class Witness {
   }
 
   /** A read that returned before this entry was committed cannot have seen it. */
-  #dropLate(index: number): void {
+  #lateReads(index: number): Operation[] {
     const at = this.#committedAt[index] ?? 0;
-    const late = this.#reads.filter(({ returnedAt }) => returnedAt < at);
+    return this.#reads.filter(({ returnedAt }) => returnedAt < at);
+  }
+
+  #dropLate(index: number): void {
+    const late = this.#lateReads(index);
     if (late.length === 0) return;
     for (const read of late) {
       this.#reportViolation('stale', read, `not a reply of any state before entry ${index}`);
