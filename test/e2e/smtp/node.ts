@@ -10,7 +10,7 @@ import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
-import { IS_CLUSTER, storeClient } from './store.js';
+import { clusterFlags, storeClient } from './store.js';
 
 /** Options of a test node. `yaml` holds any further configuration. */
 export interface TestNodeOptions {
@@ -53,7 +53,7 @@ function flagsOf(options: TestNodeOptions): string[] {
     `--valkey-url=${options.storeUrl}`,
     ...(options.yaml?.includes('ports:') ? [] : ['--smtp-port=0']),
     '--metrics-port=0',
-    ...(IS_CLUSTER ? ['--store-cluster=true'] : []),
+    ...clusterFlags(options.storeUrl),
   ];
 }
 

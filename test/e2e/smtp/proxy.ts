@@ -8,7 +8,7 @@ import type { Daemon } from '../../harness/daemon.js';
 import { proxyConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { httpJson } from './node.js';
-import { IS_CLUSTER, urlOf } from './store.js';
+import { clusterFlags, urlOf } from './store.js';
 
 export async function startProxy(
   store: Daemon,
@@ -18,7 +18,7 @@ export async function startProxy(
 ): Promise<SmtpProxy> {
   const defaults = [`--valkey-url=${urlOf(store)}`, '--metrics-port=0'];
   if (!flags.some((flag) => flag.startsWith('--smtp-ports='))) defaults.push('--smtp-port=0');
-  if (IS_CLUSTER) defaults.push('--store-cluster=true');
+  defaults.push(...clusterFlags(urlOf(store)));
   const proxy = new SmtpProxy({
     config: proxyConfigOf(...defaults, '--nodes-check-interval=100ms', ...flags),
     tls,

@@ -16,14 +16,24 @@ export const IS_CLUSTER = STORE_KIND === 'redis-cluster';
 /** Key prefix of the rate limit counters. */
 export const RATE_PREFIX = IS_CLUSTER ? 'elemta:ratelimit:{l}:' : 'elemta:ratelimit:';
 
+const clusterPorts = new Set<number>();
+
+/** Some tests start a store of their own, which is no cluster whatever HELIOS_TEST_STORE says. */
+export function clusterFlags(storeUrl: string): string[] {
+  const port = Number(/:(\d+)$/.exec(storeUrl)?.[1]);
+  return IS_CLUSTER && clusterPorts.has(port) ? ['--store-cluster=true'] : [];
+}
+
 export function startStore(): Promise<Daemon> {
   if (STORE_KIND === 'redis') return startRedis();
   if (IS_CLUSTER) return startCluster();
   return startAlone(join(temporaryDirectory(), 'data'));
 }
 
-export function startCluster(): Promise<Daemon> {
-  return RedisCluster.create(temporaryDirectory(), ...DURABLE_FLAGS);
+export async function startCluster(): Promise<Daemon> {
+  const cluster = await RedisCluster.create(temporaryDirectory(), ...DURABLE_FLAGS);
+  clusterPorts.add(cluster.port);
+  return cluster;
 }
 
 export function startRedis(options = DURABLE_FLAGS): Promise<Daemon> {
@@ -33,6 +43,7 @@ export function startRedis(options = DURABLE_FLAGS): Promise<Daemon> {
 }
 
 export async function removeStore(store: Daemon): Promise<void> {
+  clusterPorts.delete(store.port);
   await store.kill();
   rmSync(dirname(store.dataDir), { recursive: true });
 }
