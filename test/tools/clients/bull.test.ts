@@ -31,6 +31,8 @@ async function connect(port: number): Promise<Bull.Queue<Work>> {
     redis: { host: '127.0.0.1', port, maxRetriesPerRequest: null },
     // Reassign jobs quickly when their worker loses its node.
     settings: { lockDuration: 2000, stalledInterval: 500, maxStalledCount: 10, guardInterval: 500 },
+    // On a busy machine, Bull then takes jobs from live workers too, which fails their attempts.
+    defaultJobOptions: { attempts: 10 },
   });
   // Expected: nodes are killed.
   queue.on('error', () => {});
@@ -92,9 +94,9 @@ it('completes every job, even when the leader is killed', async () => {
     'all jobs are done',
     async () => {
       const { completed, ...others } = await queue.getJobCounts();
-      return (
-        Object.values(others).every((count) => count === 0) && completed >= atLeast && completed
-      );
+      expect(Object.entries(others).filter(([, count]) => count > 0)).toEqual([]);
+      expect(completed).toBeGreaterThanOrEqual(atLeast);
+      return completed;
     },
     60_000,
   );

@@ -159,7 +159,10 @@ function redisSteps(seed: number): Step[] {
 
 function otherSoftwareSteps(seed: number): Step[] {
   return [
-    tool('clients', 8),
+    tool('clients', 8, {
+      env: `HELIOS_PYTHON=${CACHE}/redis-py/bin/python`,
+      needs: [conda('redis-py', 'redis-py', 'python')],
+    }),
     tool('one-address', 5, { needs: [programs('haproxy')] }),
     tool('sidekiq', 4, { needs: [programs('sidekiq', 'haproxy')] }),
     tool('postfix', 3, { needs: [ROOT, programs('postfix')] }),
