@@ -143,7 +143,7 @@ describe('every file of LevelDB', () => {
     async (from) => {
       expect(await tryAllCorruptions(join(root, from), true)).toEqual([]);
     },
-    60_000,
+    60_000 * SCALE,
   );
 
   it('either opens or fails with a clear error when it is corrupted and stable.seal is missing', async () => {
