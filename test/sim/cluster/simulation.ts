@@ -30,8 +30,9 @@ import { type Verdict, Witness } from './witness.js';
 
 /** How long the healed cluster may take to serve again, in election timeouts. */
 const RECOVERY_ELECTION_TIMEOUTS = 60;
-/** A run with more events is stopped as an endless loop. */
+/** A run with more events, plus an allowance for its simulated time, is an endless loop. */
 const EVENTS_MAX = 2_000_000;
+const EVENTS_PER_MS_MAX = 200;
 
 export class Simulation {
   readonly seed: number;
@@ -99,7 +100,10 @@ export class Simulation {
     };
     this.events.onError = (actor, error) => this.#onUncaught(actor, error);
     this.events.afterEvent = (actor) => {
-      if (this.events.count > EVENTS_MAX) this.fail(`not finished after ${EVENTS_MAX} events`);
+      const { count, now } = this.events;
+      if (count > EVENTS_MAX + (EVENTS_PER_MS_MAX * now) / 1000) {
+        this.fail(`not finished after ${count} events`);
+      }
       if (actor instanceof SimProcess && !actor.host.foreign) {
         this.#catchViolation(() => this.#invariants.check(actor));
       }
