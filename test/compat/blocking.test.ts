@@ -142,7 +142,8 @@ describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
         blockedClients.add(client);
         const isShort = sent.some((args) => args.includes(SHORT_TIMEOUT));
         if (isShort) await until(() => redis.received[client] !== before[client]);
-        await redis.settle();
+        // Otherwise the next step could overtake a command that blocks, since that gets no reply.
+        await Promise.all([redis.settle(), helios.settle()]);
         redis.received.forEach((text, i) => {
           if (text !== before[i]) blockedClients.delete(i);
         });

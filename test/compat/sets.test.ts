@@ -37,8 +37,10 @@ describe.skipIf(!HAS_REDIS)('sets against redis-server', () => {
     command('sscan', key, '0', someOf(2, fc.constantFrom('match', 'count', '*', '1000', '0'))),
     command('object', 'encoding', key),
   ];
-  /** Redis 7.0 has no listpack encoding for sets. */
-  const ignore = (args: Command) => (args[0] === 'object' && !HAS_REDIS_7_2) || isRandom(args);
+  /** Redis 7.0 has no listpack encoding for sets, so it also scans small sets in several pages. */
+  const dependsOnEncoding = (args: Command) =>
+    args[0] === 'object' || (args[0] === 'sscan' && !args.includes('1000'));
+  const ignore = (args: Command) => (dependsOnEncoding(args) && !HAS_REDIS_7_2) || isRandom(args);
 
   for (const protocol of [2, 3] as const) {
     it(`return the same replies in the compact encoding, RESP${protocol}`, () =>

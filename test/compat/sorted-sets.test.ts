@@ -53,7 +53,9 @@ const rangeOption = command(fc.constantFrom('byscore', 'BYLEX', 'rev', 'withscor
 const setOperation = fc.constantFrom('zunion', 'zinter', 'zdiff');
 const storeOperation = fc.constantFrom('zunionstore', 'zinterstore', 'zdiffstore');
 const aggregate = command('aggregate', fc.constantFrom('sum', 'MIN', 'max', 'x', 'constructor'));
-const weights = command('weights', score, score);
+/** Products of large numbers have more digits than Redis 7.0 and later versions print alike. */
+const weight = HAS_REDIS_7_2 ? score : score.map((text) => (text === '3e10' ? '3' : text));
+const weights = command('weights', weight, weight);
 
 const generators = [
   ...writesOfEveryType,

@@ -79,7 +79,9 @@ describe.skipIf(!IS_REDIS_7)('ACL rules', () => {
     await oracle.send([['acl', 'deluser', 'u']]);
     for (const rules of changes) {
       const [theirs] = await oracle.send([['acl', 'setuser', 'u', ...rules]]);
-      const ours = users.set('u', rules, 1);
+      // As in the handler of ACL SETUSER, which keeps clients from sending UNLESS_PASSWORD_SET.
+      const sent = rules.filter((rule) => rule !== '');
+      const ours = users.set('u', sent, 1);
       const text = ours instanceof ErrorReply ? ours.text : 'OK';
       expect(text, `setuser ${JSON.stringify(rules)}`).toBe(theirs!.text);
     }
@@ -108,7 +110,10 @@ describe.skipIf(!IS_REDIS_7)('ACL rules', () => {
 
   it('behave as in redis-server for random ACL SETUSER sequences', async () => {
     expect(samples.length).toBeGreaterThan(200);
-    const sequences = fc.array(setUser, { minLength: 1, maxLength: 6 });
+    // Redis 7.0 forgets an unclosed selector when another one begins.
+    const isComparable = (rules: readonly string[]): boolean =>
+      oracle.isCurrent || rules.filter((rule) => /^\([^)]*$/.test(rule)).length < 2;
+    const sequences = fc.array(setUser.filter(isComparable), { minLength: 1, maxLength: 6 });
     await fc.assert(fc.asyncProperty(sequences, compare), { numRuns: tries(150), seed: SCALE });
   });
 
