@@ -73,10 +73,7 @@ const SECTIONS = {
     [
       'smtp-cluster',
       'runs the SMTP tests on a Redis Cluster',
-      tests(
-        'HELIOS_TEST_STORE=redis-cluster',
-        "test/e2e/smtp --exclude '**/{mail-cluster,elemta,limit-steps,store-discovery}.test.ts'",
-      ),
+      tests('HELIOS_TEST_STORE=redis-cluster', "test/e2e/smtp --exclude '**/limit-steps.test.ts'"),
     ],
     [
       'object-store',

@@ -44,7 +44,7 @@ export class RedisCluster extends Daemon {
     return this.members.map(({ port }) => port);
   }
 
-  /** A client that sends KEYS and FLUSHALL to every master. */
+  /** A client that sends KEYS, CONFIG and FLUSHALL to every master. */
   inspect(): Redis {
     const client = new Cluster(this.members.map(({ port }) => ({ host: '127.0.0.1', port })));
     const ready = new Promise((resolve) => client.once('ready', resolve));
@@ -55,6 +55,7 @@ export class RedisCluster extends Daemon {
     return Object.assign(client, {
       keys: async (pattern: string) =>
         (await onEachMaster((master) => master.keys(pattern))).flat(),
+      config: (...args: string[]) => onEachMaster((master) => master.call('config', args)),
       flushall: () => onEachMaster((master) => master.flushall()),
     }) as unknown as Redis;
   }
