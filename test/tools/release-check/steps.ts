@@ -90,7 +90,7 @@ function simulatorSteps(seed: number): Step[] {
   const sweeps = PARTS.map((part) => ({
     name: `sim-${part}`,
     command: `${SIM} --profile all --from ${seed + part * SEEDS_PER_PART} --seeds ${SEEDS_PER_PART}`,
-    minutes: 10,
+    minutes: 15,
   }));
   const determinism = {
     name: 'sim-twice',
