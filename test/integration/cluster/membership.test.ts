@@ -69,6 +69,7 @@ describe('nodes without peers', () => {
     cluster = await Cluster.prepare([[], []]);
     const [one, two] = cluster.daemons as [Daemon, Daemon];
     await Promise.all(cluster.daemons.map((daemon) => daemon.start()));
+    await cluster.ready();
     await eventually(
       'node-2 accepts a write',
       async () => (await ask(two.port, 'SET own 1')) === 'OK',
