@@ -251,10 +251,13 @@ export class PeerPort implements LinkEvents {
     return answer?.refusal ?? applied ?? refusal;
   }
 
-  #mustWipe(hello: Hello, { members }: GroupParts): boolean {
+  #mustWipe(hello: Hello, running: GroupParts): boolean {
     const { peerCheck, fence } = this.#parts;
     const isAuthentic = hello.trusted || peerCheck.hasKey(hello.nodeId, hello.key);
-    return isAuthentic && !fence.isUp && asksToWipe(hello, members.identity());
+    // The log can name the cluster before its ID is stored.
+    const { clusterId } = this.#ownStanding(running);
+    const self = { ...running.members.identity(), clusterId };
+    return isAuthentic && !fence.isUp && asksToWipe(hello, self);
   }
 
   /** True if neither writes nor a snapshot may change this node's data. */

@@ -1,11 +1,13 @@
 // `helios-cli setpeers`, and removed members that return with their data.
 
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { Cluster, peerList } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
-import { eventually } from '../../harness/waiting.js';
+import { eventually, until } from '../../harness/waiting.js';
 import { at, type CliOutput, cli } from '../cli/run-cli.js';
 
 const FIRST_THREE = [1, 2, 3];
@@ -101,7 +103,8 @@ it('never wipes the data of another cluster', async () => {
 
 it('never wipes a member that a recovery left behind', async () => {
   const [first, second, third] = await startThree();
-  await Promise.all([second.kill(), third.kill()]);
+  await serves(second);
+  await Promise.all([second.end('SIGTERM'), third.kill()]);
   await eventually('the recovery', async () => (await at(first, 'recover', 'node-1')).code === 0);
   await serves(first);
   expect((await setPeers(first, [first])).code).toBe(0);
@@ -109,6 +112,27 @@ it('never wipes a member that a recovery left behind', async () => {
   const { raft_node_uuid: uuid } = await raftInfo(second.port);
   const { error } = await setPeers(first, [first, second], '--timeout=3s');
   expect(error).toContain('node-2 has data from before a recovery');
+  expect((await raftInfo(second.port)).raft_node_uuid).toBe(uuid);
+});
+
+it('does not wipe such a member if it crashed before it had stored the cluster ID', async () => {
+  cluster = await Cluster.prepare([FIRST_THREE, FIRST_THREE, FIRST_THREE]);
+  const [first, second, third] = cluster.daemons as [Daemon, Daemon, Daemon];
+  await Promise.all(cluster.daemons.map((node) => node.start()));
+  const log = join(second.dataDir, 'appendonlydir');
+  const hasRoster = (name: string) =>
+    name.endsWith('.aof') && readFileSync(join(log, name), 'latin1').includes('clusterId');
+  await until(() => readdirSync(log).some(hasRoster));
+  await second.kill();
+  await eventually('a write', async () => (await ask(first.port, 'SET kept yes')) === 'OK');
+  await third.kill();
+  await eventually('the recovery', async () => (await at(first, 'recover', 'node-1')).code === 0);
+  await serves(first);
+  expect((await setPeers(first, [first])).code).toBe(0);
+  await second.start();
+  const { raft_node_uuid: uuid } = await raftInfo(second.port);
+  const { error } = await setPeers(first, [first, second], '--timeout=3s');
+  expect(error).toContain('RAFT.RESET node-2');
   expect((await raftInfo(second.port)).raft_node_uuid).toBe(uuid);
 });
 

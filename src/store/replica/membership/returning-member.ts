@@ -5,7 +5,7 @@ import type { Hello, MemberIdentity } from '../../peer/handshake.js';
 import { majority } from '../../raft/quorum.js';
 import type { Membership } from '../../raft/types.js';
 
-type DataIdentity = Pick<MemberIdentity, 'nodeId' | 'uuid' | 'clusterId' | 'timeline'>;
+type DataIdentity = Pick<MemberIdentity, 'nodeId' | 'uuid' | 'clusterId' | 'timeline' | 'standing'>;
 
 /** The leader's check of a removed node. Returns null if the cluster has all of the node's data. */
 export function reasonNotToWipe(
@@ -31,7 +31,9 @@ export function asksToWipe(invitation: Hello, self: DataIdentity): boolean {
 }
 
 function sharesHistory(node: DataIdentity, leader: DataIdentity): boolean {
-  // A learner that was removed before it received the roster has no cluster ID.
-  if (node.clusterId === '') return true;
-  return node.clusterId === leader.clusterId && node.timeline?.id === leader.timeline?.id;
+  const isSameTimeline = node.timeline?.id === leader.timeline?.id;
+  if (node.clusterId !== '') return node.clusterId === leader.clusterId && isSameTimeline;
+  // A learner that was removed before it received the roster has no cluster ID. Neither has a
+  // member that crashed before it had stored the ID, but that member's log may contain writes.
+  return node.standing !== 'admitted' || isSameTimeline;
 }
