@@ -142,6 +142,7 @@ export class MemoryBudget {
     return this.limits.hard + RESERVE_BYTES - this.#keyspace.bytes;
   }
 
+  /** True once the data exceeds the hard limit by more than OVERDRAFT_BYTES. */
   get isOverdrawn(): boolean {
     return this.limits !== null && this.#keyspace.bytes > this.limits.hard + OVERDRAFT_BYTES;
   }

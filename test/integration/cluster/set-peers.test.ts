@@ -101,18 +101,23 @@ it('never wipes the data of another cluster', async () => {
   expect(await ask(outsider.port, 'GET own')).toBe('1');
 });
 
-it('never wipes a member that a recovery left behind', async () => {
-  const [first, second, third] = await startThree();
-  await serves(second);
-  await Promise.all([second.end('SIGTERM'), third.kill()]);
+/** Recovers `first` alone, and checks that `second` is then refused with its data intact. */
+async function expectKeptAfterRecovery(first: Daemon, second: Daemon, refusal: string) {
   await eventually('the recovery', async () => (await at(first, 'recover', 'node-1')).code === 0);
   await serves(first);
   expect((await setPeers(first, [first])).code).toBe(0);
   await second.start();
   const { raft_node_uuid: uuid } = await raftInfo(second.port);
   const { error } = await setPeers(first, [first, second], '--timeout=3s');
-  expect(error).toContain('node-2 has data from before a recovery');
+  expect(error).toContain(refusal);
   expect((await raftInfo(second.port)).raft_node_uuid).toBe(uuid);
+}
+
+it('never wipes a member that a recovery left behind', async () => {
+  const [first, second, third] = await startThree();
+  await serves(second);
+  await Promise.all([second.end('SIGTERM'), third.kill()]);
+  await expectKeptAfterRecovery(first, second, 'node-2 has data from before a recovery');
 });
 
 it('does not wipe such a member if it crashed before it had stored the cluster ID', async () => {
@@ -126,14 +131,7 @@ it('does not wipe such a member if it crashed before it had stored the cluster I
   await second.kill();
   await eventually('a write', async () => (await ask(first.port, 'SET kept yes')) === 'OK');
   await third.kill();
-  await eventually('the recovery', async () => (await at(first, 'recover', 'node-1')).code === 0);
-  await serves(first);
-  expect((await setPeers(first, [first])).code).toBe(0);
-  await second.start();
-  const { raft_node_uuid: uuid } = await raftInfo(second.port);
-  const { error } = await setPeers(first, [first, second], '--timeout=3s');
-  expect(error).toContain('RAFT.RESET node-2');
-  expect((await raftInfo(second.port)).raft_node_uuid).toBe(uuid);
+  await expectKeptAfterRecovery(first, second, 'RAFT.RESET node-2');
 });
 
 it('stops instead of undoing a removal that happened while it waited', async () => {
