@@ -4,10 +4,14 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 setFlagsFromString('--expose-gc');
+setFlagsFromString('--allow-natives-syntax');
 const collectGarbage = runInNewContext('gc') as () => void;
+const finishCompiling = runInNewContext('() => %FinalizeOptimization()') as () => void;
 
 /** In bytes. `total` is the heap and all buffers. */
 export function liveMemory(): { readonly heap: number; readonly total: number } {
+  // A background compilation holds on to the objects that it has seen, and to a page of its own.
+  finishCompiling();
   // The second collection waits until the buffers of the first have been freed.
   collectGarbage();
   collectGarbage();

@@ -1,7 +1,5 @@
 // Schedules that nodes run: reacting to changes, and memory use while idle.
 
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { serverSidePlan } from '../../../src/client/jobs/schedule.js';
@@ -9,6 +7,7 @@ import { ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { MemoryJobStore } from '../../../src/testing/memory-store.js';
 import { TestClock } from '../../../src/testing/test-clock.js';
+import { liveMemory } from '../../harness/live-memory.js';
 
 const JOB = { headers: {}, priority: 5, group: '', attempts: 1, keepResult: false };
 
@@ -34,12 +33,6 @@ function saveSchedule(name: string, cron: string, payload = name): Promise<void>
   return queue.slots.keep(name, serverSidePlan(name, { cron, timeZone: 'Europe/Berlin' }, job));
 }
 
-function liveBytes(): number {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-  return process.memoryUsage().heapUsed;
-}
-
 test('changing or deleting a schedule leaves the others of its queue running', async () => {
   for (const name of ['kept', 'changed', 'deleted']) await saveSchedule(name, '10 * * * * *');
   await clock.advance(2_000);
@@ -54,11 +47,11 @@ test('an idle schedule takes a few kilobytes', async () => {
   const count = 500;
   await saveSchedule('warm-up', '0 3 * * *');
   await clock.advance(2_000);
-  const before = liveBytes();
+  const before = liveMemory().heap;
   for (let i = 0; i < count; i++)
     await saveSchedule(`report-${i}`, `${i % 60} 3 ${1 + (i % 23)} * *`);
   // The test clock keeps cancelled timeouts until their time has passed.
   await clock.advance(12_000);
   expect((await queue.slots.all()).filter(({ last }) => last !== null)).toHaveLength(count + 1);
-  expect((liveBytes() - before) / count).toBeLessThan(8_000);
+  expect((liveMemory().heap - before) / count).toBeLessThan(8_000);
 });
