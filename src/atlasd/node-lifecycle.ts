@@ -37,7 +37,6 @@ import { buildUsers, ConfiguredUsers } from '../store/server/acl/configured-user
 import { KnownUsers } from '../store/server/acl/known-users.js';
 import { followUsers } from '../store/server/acl/user-connections.js';
 import { BlockedClients } from '../store/server/blocking/blocked-clients.js';
-import { holdPops } from '../store/server/blocking/hold-pops.js';
 import { ClientTls } from '../store/server/client-tls.js';
 import { allCommands } from '../store/server/commands/registry.js';
 import { listenOnAll } from '../store/server/connection/listener.js';
@@ -393,7 +392,7 @@ export class NodeLifecycle {
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
-    if (this.#server !== null) holdPops(this.#server);
+    if (this.#server !== null) this.#server.holdsPops = true;
     await this.#member.awaitAcceptedWrites();
     let clientsGone = false;
     void this.#closeListeners().then(() => {

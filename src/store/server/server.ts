@@ -106,6 +106,11 @@ export interface Server {
   tooFewReplicas: ErrorReply | null;
   /** True during shutdown, when new clients are redirected to the leader. */
   redirects: boolean;
+  /**
+   * True during shutdown, when no pop may start. A load balancer cuts a node's connections soon
+   * after its port closes, and an element is lost if its reply is cut.
+   */
+  holdsPops: boolean;
   /** The local client whose write is being applied, if any. */
   writer: Client | null;
   /** Replaces the gate; commands that wait are checked again. */

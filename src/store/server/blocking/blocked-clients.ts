@@ -20,7 +20,6 @@ import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
-import { arePopsHeld } from './hold-pops.js';
 import {
   BlockedClient,
   ReadHold,
@@ -127,8 +126,8 @@ export class BlockedClients {
 
   /** False while writes are refused or paused. */
   get #canWrite(): boolean {
-    const { group, gate, clock } = this.#server;
-    if (group.refusal() !== null) return false;
+    const { group, gate, clock, holdsPops } = this.#server;
+    if (holdsPops || group.refusal() !== null) return false;
     return gate === null || clock.monotonic() >= gate.until || !gate.holds('', true);
   }
 
@@ -211,7 +210,7 @@ export class BlockedClients {
     this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
-      else if (arePopsHeld(this.#server) && !waiter.reads) this.#keepWaiting(waiter);
+      else if (this.#server.holdsPops && !waiter.reads) this.#keepWaiting(waiter);
       else this.#attempt(waiter, queue, waiter.args);
     });
   }

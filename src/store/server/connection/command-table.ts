@@ -39,6 +39,8 @@ export class CommandEntry {
   readonly skipSlowlog: boolean;
   /** True for EVAL, FCALL and their variants. */
   readonly runsScript: boolean;
+  /** True for pops, including blocking ones and XREADGROUP. */
+  readonly isPop: boolean;
   /** True for pops and scripts, which can be served as reads (trial-reads.ts). */
   readonly mayOnlyRead: boolean;
   /** True if the command is audited, or can run other commands that are. */
@@ -84,6 +86,7 @@ export class CommandEntry {
     this.isQuick = server === null && (this.fast || command.complexity === 'O(1)');
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
+    this.isPop = command.pops || (logged && has('blocking'));
     this.mayOnlyRead = this.runsScript || command.pops;
     this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
     this.changesFunctions = server === null && command.changesCommon;

@@ -94,7 +94,8 @@ export function dispatch(server: SessionServer, session: Session): void {
   } else if (entry!.mayCrossSlots) {
     recordCrossSlotUse(session, entry!);
   }
-  if (server.gate !== null && isHeldByGate(server, session, entry!, request)) {
+  const isHeldPop = server.holdsPops && entry!.isPop;
+  if (isHeldPop || (server.gate !== null && isHeldByGate(server, session, entry!, request))) {
     session.backpressure.postpone(HOLD.GATE);
     return;
   }

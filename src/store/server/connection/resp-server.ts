@@ -96,6 +96,7 @@ export class RespServer implements SessionServer {
   expiresOnRead = false;
   tooFewReplicas: ErrorReply | null = null;
   redirects = false;
+  holdsPops = false;
   writer: Session | null = null;
   onCommand: Server['onCommand'] = null;
   onAction: Server['onAction'] = null;

@@ -3,6 +3,7 @@
 // and proposes it as usual if the prediction was wrong. Later commands of the connection wait.
 
 import { isEmptyPoll } from '../../commands/polls.js';
+import { SHUTTING_DOWN } from '../../replica/errors.js';
 import type { PendingRead } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import type { ErrorReply, Reply } from '../../resp/reply.js';
@@ -68,14 +69,13 @@ class TrialRead implements PendingRead {
   onReadable(): void {
     const proposal = this.#proposal;
     const { session } = proposal;
-    const { group, returns } = session.server;
+    const { group } = session.server;
     const reply = session.closed || group.quarantine !== null ? undefined : this.#run();
     if (reply !== undefined) {
       session.replies.fill(proposal.slot, reply, proposal.held);
       return;
     }
-    const isAbandoned = session.hasEnded && returns !== this.#returnsAtArrival;
-    const refusal = isAbandoned ? CLIENT_LEFT : group.refusal();
+    const refusal = this.#refusal();
     if (refusal === null) group.write(proposal);
     else proposal.onFailed(refusal);
     session.backpressure.release(HOLD.ORDER);
@@ -83,6 +83,13 @@ class TrialRead implements PendingRead {
 
   onFailed(error: ErrorReply): void {
     this.#proposal.onFailed(error);
+  }
+
+  #refusal(): ErrorReply | null {
+    const { session, entry } = this.#proposal;
+    const { group, returns, holdsPops } = session.server;
+    if (session.hasEnded && returns !== this.#returnsAtArrival) return CLIENT_LEFT;
+    return holdsPops && entry.isPop ? SHUTTING_DOWN : group.refusal();
   }
 
   /** Returns undefined if the command needs the log. */
