@@ -1,6 +1,8 @@
 // Clients that wait in XREAD and XREADGROUP.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { RESERVE_BYTES } from '../../../../../src/store/commands/memory-budget.js';
+import { TOO_MANY_PENDING } from '../../../../../src/store/commands/streams/group-limits.js';
 import { RawClient } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
@@ -123,4 +125,30 @@ test('commands that cannot block are rejected or answered immediately', async ()
   await one.expect(`+OK\r\n*1\r\n*2\r\n${bulk('s')}*0\r\n`);
   await one.lines('XREADGROUP GROUP h a BLOCK 0 STREAMS s >').expect('-NOGROUP ');
   await client().lines('XREAD BLOCK x STREAMS s 0').expect('-ERR timeout is not an integer');
+});
+
+test('a blocked consumer gets -OOM if a full store has no room for its pending entry', async () => {
+  const other = client();
+  await other.lines('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  await other
+    .lines(`SETRANGE filler ${2 * RESERVE_BYTES} x`)
+    .expect(`:${2 * RESERVE_BYTES + 1}\r\n`);
+  const read = 'XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >';
+  const first = await blockedClient(read);
+  const second = await blockedClient(read);
+
+  // The store becomes full with the entries, before they are delivered.
+  const { group } = node;
+  const { onBatch, keyspace } = group;
+  const bytesBefore = keyspace.bytes;
+  group.onBatch = () => {
+    if (keyspace.bytes > bytesBefore + 1000) group.memoryLimits = { refuseAbove: 1, hard: 1 };
+    onBatch();
+  };
+  other.lines('MULTI', 'XADD s 1-1 f a', 'XADD s 1-2 f b', `SET more ${'x'.repeat(2000)}`, 'EXEC');
+
+  await first.expect(entries('s', ['1-1', 'a']));
+  await second.expect(`-${TOO_MANY_PENDING.text}\r\n`);
+  first.lines('XACK s g 1-1', read);
+  await first.expect(`:1\r\n${entries('s', ['1-2', 'b'])}`);
 });
