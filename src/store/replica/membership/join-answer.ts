@@ -34,10 +34,12 @@ export function answerJoin(hello: Hello, self: LocalJoinState): JoinAnswer {
   if (clusterId !== '' && clusterId === hello.clusterId) return ACCEPTED;
   if (admission !== 'admitted' && !self.hasData) return ACCEPTED;
   if (self.alone && !self.hasData) return leaveAndRetry(nodeId);
-  const what = self.alone ? 'has data of its own' : 'is a member of another cluster';
+  // A node that crashed while it was joining may have data, but no cluster ID.
+  const isForeign = !self.alone && clusterId !== '';
+  const what = isForeign ? 'is a member of another cluster' : 'has data of its own';
   return refuse(
-    `${nodeId} ${what} (cluster ${clusterId}). To delete that data: ` +
-      `${self.alone ? '' : 'remove it there, then '}RAFT.RESET ${nodeId} at ${nodeId} ` +
+    `${nodeId} ${what} (cluster ${clusterId || 'unknown'}). To delete that data: ` +
+      `${isForeign ? 'remove it there, then ' : ''}RAFT.RESET ${nodeId} at ${nodeId} ` +
       `(helios-cli reset ${nodeId}), and add it again`,
   );
 }

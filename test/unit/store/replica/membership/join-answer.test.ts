@@ -53,6 +53,11 @@ describe('a node that is asked to join', () => {
       { alone: false, hasData: true },
       /remove it there, then RAFT\.RESET d/,
     ],
+    [
+      'has data, but no cluster ID',
+      { alone: false, hasData: true, clusterId: '' },
+      /has data of its own \(cluster unknown\)\. To delete that data: RAFT\.RESET d/,
+    ],
     ['is another node', { nodeId: 'e' }, /this node is e, not d/],
   ])('refuses if it %s', (_, standing, reason) => {
     const { refusal, leave } = answerJoin(HELLO, { ...ALONE, ...standing });
