@@ -70,7 +70,9 @@ maillog_file = /dev/stdout
           const [name, program = name] = each.split(':');
           const isPublic = name === 'cleanup' || name === 'qmgr';
           const most = name === 'qmgr' || name === 'tlsmgr' || name === 'scache' ? 1 : 0;
-          return `${name} unix ${isPublic ? 'n' : '-'} - n - ${most} ${program}`;
+          // A message that was locked returns to the incoming queue, which a wakeup rescans.
+          const wakeup = name === 'qmgr' ? 1 : '-';
+          return `${name} unix ${isPublic ? 'n' : '-'} - n ${wakeup} ${most} ${program}`;
         }),
         '',
       ].join('\n'),
