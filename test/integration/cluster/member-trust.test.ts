@@ -60,9 +60,9 @@ async function addFourthNode(flags: readonly string[]): Promise<string> {
 }
 
 async function expectNoFailedWrites(): Promise<void> {
+  await eventually('the clients have written enough', () => load!.acknowledged > 20);
   const tally = await load!.stop();
   expect(tally.maybePushed.size + tally.unknownIncrements).toBe(0);
-  expect(load!.acknowledged).toBeGreaterThan(20);
   expect(await verifyWrites(cluster.ports[0]!, tally)).toEqual({ lost: [], doubled: [] });
 }
 
@@ -124,6 +124,7 @@ describe.skipIf(!hasPrograms('openssl'))('peer certificates with a private CA', 
     await expectNoFailedWrites();
     await cluster.killAll();
     await cluster.startAll();
+    await cluster.ready();
     expect(await ask(leader.port, 'SET after 1')).toBe('OK');
   });
 });

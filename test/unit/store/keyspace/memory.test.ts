@@ -10,6 +10,8 @@ import { LoneMachine } from '../../../harness/lone-machine.js';
 
 const MB = 2 ** 20;
 const DATA_BYTES = 3 * MB;
+/** Consumer groups are close to the heap limit, so a miscounted page must be a small share. */
+const GROUP_DATA_BYTES = 12 * MB;
 const RATIO_MAX = 1.5;
 /** The capacity is at most two thirds of the heap. */
 const HEAP_RATIO_MAX = 1.5;
@@ -154,6 +156,9 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   'streams of 101 entries': stream(101, 20),
   'streams of 2 KB entries': stream(9, 2000),
   'streams after deletions': steps(stream(200, 50), command('XDEL', mostOf(ids(200)))),
+};
+
+const GROUP_SHAPES: Readonly<Record<string, Shape>> = {
   'streams with one pending entry': steps(stream(1), groups(1, 1, 1)),
   'streams with many groups': steps(stream(2), groups(20, 1, 2)),
   'streams with many consumers': steps(stream(20), groups(3, 20, 1)),
@@ -164,19 +169,20 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   ),
 };
 
-function fill(member: LoneMachine, shape: Shape): void {
-  for (let i = 0; member.machine.keyspace.bytes < DATA_BYTES; i++) {
+function fill(member: LoneMachine, shape: Shape, bytes: number): void {
+  for (let i = 0; member.machine.keyspace.bytes < bytes; i++) {
     const error = member.pipeline(shape(`key:${i}`)).find((reply) => reply instanceof ErrorReply);
     if (error !== undefined) throw new Error(error.text);
   }
 }
 
 describe('real memory stays close to the estimate', () => {
-  it.for(Object.entries(SHAPES))('for %s', { timeout: 120_000 }, ([, shape]) => {
+  const shapes = Object.entries({ ...SHAPES, ...GROUP_SHAPES });
+  it.for(shapes)('for %s', { timeout: 120_000 }, ([name, shape]) => {
     const member = new LoneMachine();
     member.raise(COMPACT_SIZES_LEVEL);
     const { keyspace } = member.machine;
-    fill(member, shape);
+    fill(member, shape, name in GROUP_SHAPES ? GROUP_DATA_BYTES : DATA_BYTES);
     // A snapshot must leave nothing behind in the values.
     member.beginSnapshot()();
     const estimate = keyspace.bytes;
