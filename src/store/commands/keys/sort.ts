@@ -202,11 +202,22 @@ function compareWeights(a: SortItem, b: SortItem, alpha: boolean): number {
   return compareBytes(a.text, b.text) || compareBytes(a.element, b.element);
 }
 
+/** The built-in order compares code units, which are bytes here. It needs no object per element. */
+function sortByBytes(elements: readonly string[], descending: boolean): string[] {
+  countSort(
+    elements.length,
+    elements.reduce((sum, { length }) => sum + length, 0),
+  );
+  const sorted = elements.toSorted();
+  return descending ? sorted.reverse() : sorted;
+}
+
 function sort(
   context: CommandContext,
   elements: readonly string[],
   options: SortOptions,
 ): string[] {
+  if (options.alpha && options.by === null) return sortByBytes(elements, options.descending);
   const weights = elements.map((element) => toSortItem(context, element, options));
   const sign = options.descending ? -1 : 1;
   countSort(
