@@ -3,10 +3,9 @@
 // and proposes it as usual if the prediction was wrong. Later commands of the connection wait.
 
 import { isEmptyPoll } from '../../commands/polls.js';
-import { SHUTTING_DOWN } from '../../replica/errors.js';
 import type { PendingRead } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
-import type { ErrorReply, Reply } from '../../resp/reply.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { CLIENT_LEFT } from './departure.js';
 import { HOLD } from './hold.js';
@@ -14,6 +13,10 @@ import type { Proposal } from './proposal.js';
 import type { ScriptForecast } from './script-forecast.js';
 import type { Session } from './session.js';
 import { SLOW_CLIENT_MICROS } from './time-slices.js';
+
+const POPS_STOPPED = new ErrorReply(
+  'CLUSTERDOWN This node is shutting down and pops nothing more; the command was not executed',
+);
 
 /** Returns false if the caller has to propose the write. */
 export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean {
@@ -89,7 +92,7 @@ class TrialRead implements PendingRead {
     const { session, entry } = this.#proposal;
     const { group, returns, holdsPops } = session.server;
     if (session.hasEnded && returns !== this.#returnsAtArrival) return CLIENT_LEFT;
-    return holdsPops && entry.isPop ? SHUTTING_DOWN : group.refusal();
+    return holdsPops && entry.isPop ? POPS_STOPPED : group.refusal();
   }
 
   /** Returns undefined if the command needs the log. */

@@ -91,6 +91,19 @@ test.each([
   expect(group.writes).toHaveLength(writes);
 });
 
+test('a wrongly predicted pop is refused once the node has begun to stop', async () => {
+  const { group, server } = node;
+  group.automatic = false;
+  group.foreign('RPUSH', 'k', 'a');
+  const popped = client.call(['RPOP', 'k']).catch(String);
+  await eventually('a read index is requested', async () => group.reads.length === 1);
+  server.holdsPops = true;
+  group.applyNext();
+  group.admitReads();
+  expect(group.writes).toEqual([]);
+  expect(String(await popped)).toMatch(/shutting down.*not executed/);
+});
+
 test('scripts and functions that only read or poll use no entry', async () => {
   await run('SET', 'k', 'v');
   const library = `#!lua name=l\nredis.register_function('f', function(KEYS) ${LOOKUP} end)`;
