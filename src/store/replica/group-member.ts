@@ -79,6 +79,8 @@ const HAND_OVER_MS_MAX = 1000;
 const ACCEPTED_WRITES_MS_MAX = 2000;
 const DRAIN_MS_MAX = 5000;
 const COMMIT_MS_MAX = 2000;
+/** How long a member with a failed disk tries to tell its peers. This delays the failover. */
+const ANNOUNCE_MS_MAX = 250;
 const NO_MEMBERS = membershipOf([], []);
 
 /** True if this node has neither joined a cluster nor started to form one. */
@@ -119,6 +121,7 @@ export class GroupMember {
   /** Resolves with false if the disk is too full to finish the log during shutdown. */
   readonly #outOfDiskSpace: Promise<boolean>;
   #abandonLogFlush: () => void = () => {};
+  #isAnnouncingFailure = false;
 
   constructor(options: GroupMemberOptions) {
     const { config, platform, logger, restart } = options;
@@ -498,13 +501,28 @@ export class GroupMember {
       restart({ reason: 'a write needs a mail body that was dropped', kind: 'reload' });
     } else if (!this.#waitsForDiskSpace && isDiskFull(error)) {
       logger.warn('The disk is full: stopping without the last writes', { path: error.path });
+    } else if (error instanceof OperationalError && error.code === 'E_DISK') {
+      this.#exitAfterAnnouncing(error);
     } else {
-      if (error instanceof OperationalError && error.code === 'E_DISK') {
-        this.parts?.diskMonitor.announceFailure(diskFailureOf(error));
-        this.#links?.flush();
-      }
       fatal(error);
     }
+  }
+
+  /** TLS needs the event loop to send queued frames, so the group stops first and exits later. */
+  #exitAfterAnnouncing(error: OperationalError): void {
+    if (this.#isAnnouncingFailure) return;
+    const { fatal, platform } = this.#options;
+    const links = this.#links;
+    this.parts?.diskMonitor.announceFailure(diskFailureOf(error));
+    links?.flush();
+    // A shutdown in progress must not complete meanwhile, because it would exit with status 0.
+    if (this.parts === null || links === null || links.isDrained || this.#stopping) {
+      fatal(error);
+      return;
+    }
+    this.#isAnnouncingFailure = true;
+    this.abandon();
+    void waitUntil(platform.clock, ANNOUNCE_MS_MAX, () => links.isDrained).then(() => fatal(error));
   }
 
   #guardedLog(): GuardedLog {

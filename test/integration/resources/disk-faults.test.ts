@@ -108,6 +108,19 @@ describe('three members', () => {
     expect(await verifyWrites(leader.port, tally)).toEqual({ lost: [], doubled: [] });
   });
 
+  it('learn why the leader exits, although an entry is queued before its report', async () => {
+    await refreshRoles();
+    await injectFault(leader, 'fail-write');
+    expect(await replyOrError(connect(leader).set('large', 'x'.repeat(600_000)))).not.toBe('OK');
+    await waitForExit(leader);
+    for (const peer of [one, two]) {
+      await eventually(`${peer.id} names the cause`, async () => {
+        return (await raftInfo(peer.port)).raft_fault0 === `id=${leader.id},cause=disk-error`;
+      });
+    }
+    await leader.start();
+  });
+
   it("fail over while the leader's disk is stalled", async () => {
     await refreshRoles();
     const client = connect(one);

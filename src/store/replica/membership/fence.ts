@@ -85,7 +85,12 @@ export class Fence {
 
   /** Lifts the fence of a duplicate cluster, permanently. */
   async lift(): Promise<void> {
-    await this.#parts.save({ fence: undefined, bootstrapped: false }).catch(this.#parts.fatal);
+    try {
+      await this.#parts.save({ fence: undefined, bootstrapped: false });
+    } catch (error) {
+      this.#parts.fatal(error);
+      throw error;
+    }
     this.#bootstrapped = false;
     this.cause = undefined;
     this.#parts.logger.warn('An operator lifted the fence');
