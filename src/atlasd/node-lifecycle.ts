@@ -393,13 +393,19 @@ export class NodeLifecycle {
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
     if (this.#server !== null) this.#server.holdsPops = true;
-    await this.#member.awaitAcceptedWrites();
+    await Promise.all([this.#server?.balancers.leave(), this.#member.awaitAcceptedWrites()]);
+    const isBehindBalancer = this.#server?.balancers.hasDiverted === true;
     let clientsGone = false;
-    void this.#closeListeners().then(() => {
-      clientsGone = true;
-    });
+    const closePorts = (): void => {
+      void this.#closeListeners().then(() => {
+        clientsGone = true;
+      });
+    };
+    // Without a load balancer, only a closed port makes the disconnected clients go elsewhere.
+    if (!isBehindBalancer) closePorts();
     if (!clusterEnabled) await this.#maintenance?.moveClients();
     await Promise.all([this.#member.drain(), this.#backups?.stop()]);
+    if (isBehindBalancer) closePorts();
     this.#loadingServer?.close();
     this.#server?.close();
     await this.#member.stop(save);

@@ -7,6 +7,7 @@ import type { Command } from '../commands/spec.js';
 import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { Client, SubscriptionCounts } from './client.js';
+import type { BalancerChecks } from './instruments/balancer-checks.js';
 import type { Instruments } from './instruments/instruments.js';
 import type { MasterNames } from './instruments/master-names.js';
 import type { MemberWatch } from './instruments/members.js';
@@ -83,6 +84,7 @@ export interface Server {
   /** Slowlog, latency events, rates, facts about the process. */
   readonly instruments: Instruments;
   readonly readiness: Readiness;
+  readonly balancers: BalancerChecks;
   readonly members: MemberWatch;
   readonly topology: Topology;
   readonly masterNames: MasterNames;

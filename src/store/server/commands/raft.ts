@@ -103,8 +103,14 @@ function raftReady(client: Client, _args: readonly string[], { readiness }: Serv
 
 /** A follower's reply is not an error, so that health checks do not inflate the error counters. */
 function raftPrimary(client: Client, _args: readonly string[], server: Server): ServerResult {
-  void server.readiness.check().then((problem) => {
-    client.resolve(problem ?? (server.topology.isMasterFor(client) ? OK : 'REPLICA'));
+  const { balancers, readiness, topology } = server;
+  balancers.note(client.remote);
+  if (balancers.isLeaving) return 'REPLICA';
+  void readiness.check().then((problem) => {
+    // The node may have begun to stop meanwhile.
+    balancers.note(client.remote);
+    if (balancers.isLeaving) client.resolve('REPLICA');
+    else client.resolve(problem ?? (topology.isMasterFor(client) ? OK : 'REPLICA'));
   });
   return DEFERRED;
 }
@@ -165,7 +171,7 @@ export const raftCommands: readonly ServerCommand[] = [
     docs: [
       '7.2.0',
       'O(1)',
-      'Like RAFT.READY, but returns REPLICA unless the node reports the role master.',
+      'Like RAFT.READY, but returns REPLICA if the node is stopping or does not report the role master.',
     ],
   }),
   row('raft.help', 1, ALWAYS, help, {

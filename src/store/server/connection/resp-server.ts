@@ -15,6 +15,7 @@ import { LastHour } from '../info/last-hour.js';
 import { memberReport } from '../info/report.js';
 import { INFO_REPORT, infoReport } from '../info/sections.js';
 import { ACTIVITY_REPORT, activityReport } from '../inspect/member-queries.js';
+import { BalancerChecks } from '../instruments/balancer-checks.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
 import { MASTER_NAMES_REPORT, MasterNames } from '../instruments/master-names.js';
 import { MemberWatch } from '../instruments/members.js';
@@ -70,6 +71,7 @@ export class RespServer implements SessionServer {
   readonly access: Access;
   readonly instruments: Instruments;
   readonly readiness: Readiness;
+  readonly balancers: BalancerChecks;
   readonly members: MemberWatch;
   readonly topology: Topology;
   readonly masterNames: MasterNames;
@@ -134,6 +136,7 @@ export class RespServer implements SessionServer {
     this.#idleCollector = new ReleasedMemory(options.instruments.process);
     this.readiness = new Readiness(options.group, options.clock);
     this.readiness.onLoaded = () => this.setGate(this.gate);
+    this.balancers = new BalancerChecks(options.clock);
     this.members = new MemberWatch(options.group, options.clock);
     this.topology = new Topology(options.group, options.clock, options.settings);
     this.masterNames = new MasterNames(options.group.reports);

@@ -10,10 +10,7 @@ import type { Server } from '../server.js';
 
 /** How long shutdown waits for notified clients to move. */
 const MOVE_SECONDS = 2;
-/**
- * How long shutdown waits to disconnect other clients after their next reply. The port is closed by
- * then, and examples/haproxy-store.cfg cuts the connections 500 ms after that at the earliest.
- */
+/** How long shutdown waits to disconnect other clients after their next reply. */
 const DISCONNECT_WAIT_MS = 250;
 /** In Cluster mode, shutdown also waits for clients to reconnect. redis-py takes 250 ms. */
 const RECONNECT_WAIT_MS = 1000;
