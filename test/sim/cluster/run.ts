@@ -71,7 +71,9 @@ async function runSeed(seed: number, job: Job, coverage?: FaultCoverage): Promis
     (functionName) => {
       escaped = functionName;
     },
-  );
+  ).catch((cause: unknown) => {
+    throw new Error(`the simulator crashed: --seed ${seed} --profile ${profile}`, { cause });
+  });
   for (const line of lines) process.stderr.write(`${line}\n`);
   coverage?.add(simulation.options.faults, outcome);
   if (escaped !== '') return { ...outcome, failure: `used the real ${escaped}` };

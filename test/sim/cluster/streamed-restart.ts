@@ -41,12 +41,13 @@ export class StreamedRestartRun extends BaseRun {
       await this.#write(5);
       if (this.pick(false, true))
         for (const host of this.#hosts) await this.#connect(host).call('SAVE');
-      await this.#connect(this.#leader!).call(`RAFT.ROTATEKEY ${this.#leader!.id}`);
+      const first = await this.#awaitLeader();
+      await this.#connect(first).call(`RAFT.ROTATEKEY ${first.id}`);
       await this.#write(10);
       if (this.#hosts.length > 1) await this.#replaceTail();
       await this.#write(20);
-      const keys = memberKeys(this.#leader!);
-      await this.#crashAtEveryOperation(this.pick(this.#hosts, [this.#leader!]), keys);
+      const leader = await this.#awaitLeader();
+      await this.#crashAtEveryOperation(this.pick(this.#hosts, [leader]), memberKeys(leader));
       await this.#startAll();
       await this.#write(1);
       await this.#expectIntact();
@@ -56,6 +57,12 @@ export class StreamedRestartRun extends BaseRun {
 
   get #leader(): SimHost | undefined {
     return this.#hosts.find(({ active }) => active?.parts?.core.membershipSettled);
+  }
+
+  /** A key rotation can still be changing the membership when a write returns. */
+  async #awaitLeader(): Promise<SimHost> {
+    await until(this.#context, 'no leader is elected', () => this.#leader !== undefined);
+    return this.#leader!;
   }
 
   #connect(host: SimHost): ScriptedClient {
@@ -72,8 +79,7 @@ export class StreamedRestartRun extends BaseRun {
   }
 
   async #write(count: number): Promise<void> {
-    await until(this.#context, 'no leader is elected', () => this.#leader !== undefined);
-    const client = this.#connect(this.#leader!);
+    const client = this.#connect(await this.#awaitLeader());
     for (let i = 0; i < count; i++) {
       const text = `${this.#expected.length},`;
       await client.call(`APPEND key ${text}`);
@@ -84,7 +90,7 @@ export class StreamedRestartRun extends BaseRun {
 
   /** A leader restarts with large uncommitted entries, which its successor then replaces. */
   async #replaceTail(): Promise<void> {
-    const deposed = this.#leader!;
+    const deposed = await this.#awaitLeader();
     const others = this.#hosts.filter((host) => host !== deposed);
     const client = this.#connect(deposed);
     await client.call('PING');
@@ -103,7 +109,7 @@ export class StreamedRestartRun extends BaseRun {
   }
 
   async #expectBoundedCatchUp(follower: SimHost): Promise<void> {
-    const { core } = this.#leader!.active!.parts!;
+    const { core } = (await this.#awaitLeader()).active!.parts!;
     await until(this.#context, 'a member does not restart', () => follower.active !== null);
     const { applier, machine } = follower.active!.parts!;
     // Applying takes no simulated time, so a slow state machine is modelled by a pause.
