@@ -125,12 +125,15 @@ interface ParsedLine {
 }
 
 function parseLine(line: string, path: string, at: number): ParsedLine {
+  // Damage to a line break joins two lines, which would hide a file.
+  if (/[^\t\r -\xff]/.test(line)) throw damageError(path, at, 'it contains a control character');
   const words = splitWords(line.trim());
   if (words === null || words.length < 6 || words.length % 2 !== 0 || line.length >= LINE_MAX) {
     throw damageError(path, at, 'expected: file NAME seq NUMBER type b|h|i');
   }
   const fields = new Map<string, string>();
   for (let i = 0; i < words.length; i += 2) fields.set(words[i]!.toLowerCase(), words[i + 1]!);
+  if (2 * fields.size < words.length) throw damageError(path, at, 'a key is repeated');
   const name = fields.get('file') ?? '';
   const seq = fields.get('seq') ?? '';
   const type = fields.get('type') ?? '';
@@ -145,6 +148,10 @@ function parseLine(line: string, path: string, at: number): ParsedLine {
     return /^[0-9]{1,15}$/.test(text) ? Number(text) : 0;
   };
   const by = fields.get('by') ?? '';
+  // The types h and i differ by one bit, and recovery does not read history files.
+  if (by === 'helios' && type === 'h' && !fields.has('first') && !fields.has('last')) {
+    throw damageError(path, at, 'a history file has no index range');
+  }
   const file = { name, seq: Number(seq) };
   return { file, type, first: index('first'), last: index('last'), by };
 }
