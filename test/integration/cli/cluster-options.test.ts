@@ -92,7 +92,7 @@ describe('plan', () => {
   });
 
   it('gives each process its own ports, all peers, and a preferred store', async () => {
-    const plan = await planCluster(parse(['--ports-from=0', '--data-dir=d']));
+    const plan = await planCluster(parse(['--ports-from=0', `--data-dir=${root}`]));
     const ports = [
       ...plan.atlas.flatMap((node) => [node.port, node.raftPort, node.metricsPort]),
       ...plan.smtp.flatMap((node) => [node.port, node.metricsPort]),
@@ -103,10 +103,10 @@ describe('plan', () => {
     const second = plan.atlas[1];
     const mail = plan.smtp[1];
     if (second === undefined || mail === undefined) throw new Error('no second node');
-    const atlas = atlasSpec({ ...plan, dataDir: root }, second, programs);
+    const atlas = atlasSpec(plan, second, programs);
     expect(atlas.argv).toContain(`-raft-addr=127.0.0.1:${second.raftPort}`);
     expect(atlas.env.HELIOS_RAFT_PEERS?.split(',')).toHaveLength(3);
-    expect(atlas.logFile).toBe(join('d', 'node2', 'atlasd.log'));
+    expect(atlas.logFile).toBe(join(root, 'node2', 'atlasd.log'));
     const smtp = smtpSpec(plan, mail, programs);
     expect(smtp.env.VALKEY_URL).toMatch(new RegExp(`^valkey://127\\.0\\.0\\.1:${second.port},`));
     expect(smtp.env.NEXT_HOP_PORT).toBe(String(plan.mailbox?.port));
@@ -123,7 +123,8 @@ describe('plan', () => {
   });
 
   it('gives all processes the password, and shows it nowhere', async () => {
-    const plan = await planCluster(parse(['--ports-from=0', '--requirepass=p@ss']));
+    const flags = ['--ports-from=0', '--requirepass=p@ss', `--data-dir=${root}`];
+    const plan = await planCluster(parse(flags));
     const programs = { atlasd: 'A', smtp: 'S' };
     const atlas = atlasSpec(plan, plan.atlas[0]!, programs);
     expect(atlas.env.HELIOS_REQUIREPASS).toBe('p@ss');

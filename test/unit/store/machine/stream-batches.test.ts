@@ -108,7 +108,7 @@ describe('once the reserve is spent,', () => {
     'XAUTOCLAIM k g NAME 0 0',
   ])('%s creates a limited number of consumers', (line) => {
     const { call } = fullMember();
-    const as = (name) => call(line.replace('NAME', name));
+    const as = (name: string) => call(line.replace('NAME', name));
     expect(as('n'.repeat(257))).toEqual(NO_CONSUMER);
     for (const number of range(1, 1000)) expect(as(`c${number}`)).toBeInstanceOf(Array);
     expect(as('another')).toEqual(NO_CONSUMER);
@@ -119,7 +119,8 @@ describe('once the reserve is spent,', () => {
 
   it('XCLAIM FORCE adds a limited number of pending entries, or changes nothing', () => {
     const { call } = fullMember();
-    const force = (name, ids) => call(`XCLAIM k g ${name} 0 ${ids.join(' ')} FORCE JUSTID`);
+    const force = (name: string, ids: number[]) =>
+      call(`XCLAIM k g ${name} 0 ${ids.join(' ')} FORCE JUSTID`);
     expect(force('c', range(1, 1001))).toEqual(NO_PENDING);
     expect(call('XINFO CONSUMERS k g')).toEqual([]);
     expect(force('c', range(1, 1000))).toHaveLength(1000);

@@ -7,6 +7,7 @@ import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import type { Client, SubscriptionCounts } from '../../../../src/store/server/client.js';
 import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
+import { BalancerChecks } from '../../../../src/store/server/instruments/balancer-checks.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
 import { MasterNames } from '../../../../src/store/server/instruments/master-names.js';
 import { MemberWatch } from '../../../../src/store/server/instruments/members.js';
@@ -201,11 +202,13 @@ export class FakeServer implements Server {
     configFile: '',
   });
   readonly readiness = new Readiness(this.group, this.clock);
+  readonly balancers = new BalancerChecks(this.clock);
   readonly members = new MemberWatch(this.group, this.clock);
   readonly masterNames = new MasterNames(this.group.reports);
   readonly topology = new Topology(this.group, this.clock, this.settings);
   subscriptions: SubscriptionCounts;
   replication: Server['replication'] = null;
+  holdsPops = false;
   readonly clients = new Map<number, FakeClient>();
   readonly commands = allCommands;
   readonly stats = Object.assign(new ServerStats(this.clock.monotonic() - 90_000_000), {
