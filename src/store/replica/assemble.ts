@@ -39,6 +39,7 @@ import type { TimelineGuard } from './membership/timeline-guard.js';
 import { Reads } from './reads.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import { Replica, type ReplicaParts } from './replica.js';
+import { SavedClockLag } from './saved-clock-lag.js';
 import { DataCopies } from './snapshots/data-copies.js';
 import { Integrity } from './snapshots/integrity.js';
 import { OwnSnapshots } from './snapshots/own-snapshots.js';
@@ -192,7 +193,8 @@ function makeReadWritePath(
   const { stable } = opened;
   const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
   const origin = originName(nodeId, opened.uuid);
-  const clocks = new VoterClocks({ core, links, clock, time, machine, logger });
+  const savedLag = createSavedClockLag(options);
+  const clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
   const writes = new WritePath({
     ...context,
     origin,
@@ -341,10 +343,15 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
 
 /** The cluster clock, which starts no earlier than the latest timestamp in the log. */
 function createClusterTime({ opened, platform }: AssemblyOptions): ClusterTime {
-  const time = new ClusterTime(platform.clock);
+  const time = new ClusterTime(platform.clock, opened.clockLagMs);
   time.note(opened.machine.time);
   for (const { body } of opened.entries) time.note(body.record.time);
   return time;
+}
+
+function createSavedClockLag({ opened, fatal }: AssemblyOptions): SavedClockLag {
+  const save = (ms: number): Promise<void> => opened.stable.saveClockLag(opened.uuid, ms);
+  return new SavedClockLag({ storedMs: opened.clockLagMs, save, fatal });
 }
 
 function makeMembership(options: AssemblyOptions, context: GroupContext): MembershipParts {

@@ -3,7 +3,7 @@
 // behind it (voter-clocks.ts), it slews towards them at half to double speed. A clock that steps or
 // is wrong therefore makes no key expire much too early or too late. Followers extrapolate what the
 // leader tells them. Time steps forward only after a full restart, because it stood still while all
-// members were down.
+// members were down. The step excludes what was left to slew (saved-clock-lag.ts).
 //
 // Clients compute absolute times (PEXPIREAT) by their own clocks. While the time of the log is far
 // from the clocks, `clocksAhead` says how far.
@@ -17,6 +17,8 @@ const REPORT_THRESHOLD_MS = 100;
 
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
+  /** How far cluster time was behind the clocks when this node last ran. */
+  readonly #storedLagMs: number;
   /** Cluster time at the monotonic time #updatedAt, as fractional Unix ms. */
   #time = 0;
   /** When #time was last advanced, in monotonic ms. */
@@ -32,8 +34,9 @@ export class ClusterTime {
   /** Follower: offset of the quorum's clocks from the monotonic clock, in ms; null if unknown. */
   #goalOffset: number | null = null;
 
-  constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
+  constructor(clock: Pick<Clock, 'now' | 'monotonic'>, storedLagMs = 0) {
     this.#clock = clock;
+    this.#storedLagMs = storedLagMs;
     this.#updatedAt = clock.monotonic();
   }
 
@@ -48,7 +51,12 @@ export class ClusterTime {
     const time = this.forEntry();
     // An older leader uses its own clock and does not report the cluster time.
     const isKnown = this.#isLeader || this.goal >= 0;
-    return isKnown ? time : Math.max(time, this.#clock.now());
+    return isKnown ? time : Math.max(time, this.#byLocalClock());
+  }
+
+  /** The cluster time that the local clock suggests after a start. */
+  #byLocalClock(): number {
+    return this.#clock.now() - this.#storedLagMs;
   }
 
   /** Real milliseconds until cluster time reaches `moment`, allowing for slewing. */
@@ -91,7 +99,7 @@ export class ClusterTime {
   /** Initializes cluster time, stepping it forward to the local clock plus `ahead` unless null. */
   begin(ahead: number | null): void {
     this.isCurrent = true;
-    if (ahead !== null) this.#time = Math.max(this.#advance(), this.#clock.now() + ahead);
+    if (ahead !== null) this.#time = Math.max(this.#advance(), this.#byLocalClock() + ahead);
   }
 
   /** Call when this node is not the leader. */

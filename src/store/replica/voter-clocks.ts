@@ -13,12 +13,14 @@ import type { RaftCore } from '../raft/core.js';
 import { allMembers } from '../raft/membership.js';
 import { majority } from '../raft/quorum.js';
 import type { ClusterTime } from './cluster-time.js';
+import type { SavedClockLag } from './saved-clock-lag.js';
 
 export interface VoterClocksParts {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'role' | 'term' | 'leader' | 'membership'>;
   readonly links: Pick<PeerLinks, 'isUp' | 'identityOf' | 'sendFrame'>;
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'slept'>;
   readonly time: ClusterTime;
+  readonly savedLag: SavedClockLag;
   readonly machine: Pick<Machine, 'clocksAhead'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
@@ -154,7 +156,7 @@ export class VoterClocks {
   }
 
   #updateClusterTime(): void {
-    const { core, time, machine } = this.#parts;
+    const { core, time, savedLag, machine } = this.#parts;
     const { voters } = core.membership;
     const able = voters.filter((id) => id === core.id || this.#canProbe(id));
     this.#canProbeQuorum = able.length >= majority(voters.length);
@@ -169,6 +171,7 @@ export class VoterClocks {
       time.follow();
     }
     machine.clocksAhead = time.clocksAhead;
+    if (time.isCurrent && time.goal >= 0) savedLag.update(machine.clocksAhead);
     this.#logSkew(machine.clocksAhead);
   }
 

@@ -61,6 +61,8 @@ export interface StableState {
   readonly bootstrapped?: boolean | undefined;
   /** Set from a clean shutdown to the next start. Versions before 0.6.0 drop it when they start. */
   readonly shutdown?: ShutdownMark | undefined;
+  /** How far cluster time is behind the voters' clocks. Versions before 0.6.0 drop it too. */
+  readonly clockLagMs?: number | undefined;
 }
 
 export type FenceState = Pick<StableState, 'fence' | 'bootstrapped'>;
@@ -132,13 +134,14 @@ function fromJson(json: string): SealedState | null {
     return null;
   }
   const identity = { clusterId, nodeId, uuid };
-  const { fence, bootstrapped, diverged, shutdown } = fields;
+  const { fence, bootstrapped, diverged, shutdown, clockLagMs } = fields;
+  if (clockLagMs !== undefined && !isCount(clockLagMs)) return null;
   if (shutdown !== undefined && !isShutdownMark(shutdown)) return null;
   if (fence !== undefined && fence !== 'recovery' && fence !== 'duplicate') return null;
   if (bootstrapped !== undefined && typeof bootstrapped !== 'boolean') return null;
   const state = { hardState, identity, incarnation, membership, admitted, rejoining };
   const cause = diverged === true ? 'diverged' : fence;
-  return { counter, state: { ...state, fence: cause, bootstrapped, shutdown } };
+  return { counter, state: { ...state, fence: cause, bootstrapped, shutdown, clockLagMs } };
 }
 
 function isShutdownMark(value: unknown): value is ShutdownMark {

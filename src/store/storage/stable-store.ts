@@ -48,6 +48,8 @@ export interface StableStore {
   saveFence(uuid: string, change: FenceState): Promise<void>;
   /** Sets or clears the mark. Like saveFence, it applies only to the data with this UUID. */
   saveShutdown(uuid: string, mark: ShutdownMark | undefined): Promise<void>;
+  /** Like saveFence, it applies only to the data with this UUID. */
+  saveClockLag(uuid: string, ms: number): Promise<void>;
   /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
@@ -75,6 +77,7 @@ const NO_DATA_MARKS: Partial<StableState> = {
   fence: undefined,
   bootstrapped: undefined,
   shutdown: undefined,
+  clockLagMs: undefined,
 };
 const PLACEHOLDER_SEAL = Buffer.from('missing\n');
 /** 2020-01-01 in Unix ms. Incarnations start at the number of seconds since then. */
@@ -292,6 +295,11 @@ class SealedStore implements StableStore {
 
   saveShutdown(uuid: string, shutdown: ShutdownMark | undefined): Promise<void> {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { shutdown } : {}));
+  }
+
+  saveClockLag(uuid: string, ms: number): Promise<void> {
+    const clockLagMs = ms === 0 ? undefined : ms;
+    return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLagMs } : {}));
   }
 
   beginRejoin(nodeId: string, uuid: string): Promise<void> {

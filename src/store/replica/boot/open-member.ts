@@ -98,6 +98,7 @@ export interface OpenedMember extends LoadedState {
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
   readonly storedCommitIndex: number;
+  readonly clockLagMs: number;
   readonly hardState: BootState<LoggedRecord>['hardState'];
 }
 
@@ -286,6 +287,7 @@ async function openDirectories(
     incarnation,
     hardState,
     storedCommitIndex: storedCommitIndex(recovered, state),
+    clockLagMs: state.clockLagMs ?? 0,
     ...loaded,
     lostLog,
   };

@@ -103,6 +103,33 @@ it('a node restarted with a slow clock resumes from the time of the last entry',
   expect(await client.exists('long')).toBe(1);
 });
 
+it.each([1, 3])('%d node(s) restarted while slewing count only the downtime', async (size) => {
+  group = await start(size);
+  const ids = group.nodes.map(({ id }) => id);
+  const setClocks = (ms: number) => {
+    for (const id of ids) clockOffsets.set(id, ms);
+  };
+  await group.nodes[0]!.client.set('before', 'x', 'PX', 600_000);
+  setClocks(HOUR);
+  await until(() => group.nodes.every(({ parts }) => parts.machine.clocksAhead > HOUR / 2));
+  await group.nodes[0]!.client.set('session', 'x', 'PX', 600_000);
+  await group.nodes[0]!.client.set('lock', 'x', 'PX', 90_000);
+
+  for (const downtime of [120_000, 240_000]) {
+    await Promise.all(ids.map((id) => group.end(id)));
+    setClocks(HOUR + downtime);
+    const [node] = await Promise.all(ids.map((id) => group.run(id)));
+    await until(() => group.nodes.some(({ parts }) => parts.core.role === 'leader'));
+    await node!.client.set('write', 'x');
+    expect(await node!.client.exists('lock')).toBe(0);
+    for (const key of ['before', 'session']) {
+      const left = await node!.client.pttl(key);
+      expect(left).toBeGreaterThan(600_000 - downtime - 100_000);
+      expect(left).toBeLessThan(600_000 - downtime + 30_000);
+    }
+  }
+});
+
 it('CLIENT PAUSE ends although the clock is set back', async () => {
   group = await start(1);
   const { client } = group.nodes[0]!;

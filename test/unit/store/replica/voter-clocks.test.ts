@@ -9,6 +9,7 @@ import {
 import { BODY_OFFSET, FrameKind } from '../../../../src/store/peer/frame.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import { ClusterTime } from '../../../../src/store/replica/cluster-time.js';
+import { SavedClockLag } from '../../../../src/store/replica/saved-clock-lag.js';
 import { VoterClocks, type VoterClocksParts } from '../../../../src/store/replica/voter-clocks.js';
 
 const NOW = 1_800_000_000_000;
@@ -24,7 +25,7 @@ class Leader {
     monotonic: () => this.clock.passed,
     slept: () => this.clock.sleep,
   };
-  readonly time = new ClusterTime(this.clock);
+  readonly time: ClusterTime;
   readonly machine = { clocksAhead: 0 };
   readonly warnings: string[] = [];
   readonly questions: string[] = [];
@@ -32,12 +33,14 @@ class Leader {
   readonly syncWithLeader: number[] = [];
   readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
   readonly clocks: VoterClocks;
+  readonly savedLags: number[] = [];
 
   /** `levels` holds the feature levels of the other voters. */
   constructor(
     levels: Readonly<Record<string, number>>,
     learners: readonly string[] = [],
     logTime = NOW - HOUR,
+    storedMs = 0,
   ) {
     const membership = membershipOf(['a', ...Object.keys(levels)], learners);
     const links = {
@@ -55,10 +58,13 @@ class Leader {
         this.questions.push(to);
       },
     } as unknown as VoterClocksParts['links'];
+    this.time = new ClusterTime(this.clock, storedMs);
     const { clock, time, machine } = this;
     const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
     const core = { ...this.core, membership };
-    this.clocks = new VoterClocks({ core, links, clock, time, machine, logger });
+    const save = async (ms: number) => void this.savedLags.push(ms);
+    const savedLag = new SavedClockLag({ storedMs, save, fatal: expect.unreachable });
+    this.clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
     time.note(logTime);
     this.clocks.poll();
   }
@@ -92,6 +98,42 @@ it('a leader does not report cluster time before it has established it', () => {
   leader.answer('c', 0);
   leader.clocks.onQuestion('b', 1000);
   expect(leader.syncWithLeader).toEqual([-1, NOW]);
+});
+
+describe('the lag behind the clocks', () => {
+  function established(storedMs = 0): Leader {
+    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, storedMs);
+    leader.answer('b', 0);
+    leader.answer('c', 0);
+    return leader;
+  }
+
+  it('is excluded from the step at startup, and stays on disk meanwhile', () => {
+    const leader = established(HOUR / 4);
+    expect([leader.time.forEntry(), leader.savedLags]).toEqual([NOW - HOUR / 4, []]);
+  });
+
+  it('does not move cluster time back if the clocks were corrected during the downtime', () => {
+    expect(established(2 * HOUR).time.forEntry()).toBe(NOW - HOUR);
+  });
+
+  it('is saved when it arises, every ten seconds while it shrinks, and when it ends', async () => {
+    const leader = established();
+    leader.answer('b', 35_500);
+    leader.answer('c', 35_500);
+    for (let second = 0; second < 60; second++) {
+      await Promise.resolve();
+      leader.run(1000);
+    }
+    expect(leader.savedLags).toEqual([35_000, 25_000, 15_000, 5000, 0]);
+  });
+
+  it.each([500, -HOUR, 25 * HOUR])('is not saved if it is %d ms', (ahead) => {
+    const leader = established();
+    leader.answer('b', ahead);
+    leader.answer('c', ahead);
+    expect([leader.machine.clocksAhead, leader.savedLags]).toEqual([ahead, []]);
+  });
 });
 
 describe('cluster time', () => {
