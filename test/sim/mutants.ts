@@ -480,9 +480,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'frozen-values-change',
-    file: 'store/keyspace/copy-on-write.ts',
-    from: '  if (chunk.sharers === 0) return chunk;',
-    to: '  if (chunk.sharers >= 0) return chunk;',
+    file: 'store/keyspace/block-history.ts',
+    from: '    let bytes = Math.max(1, removed) * RECORD_BYTES;',
+    to: '    if (row >= 0) return;\n    let bytes = 0;',
     profile: 'snapshot',
   },
   {

@@ -176,10 +176,11 @@ export class Operations {
   }
 
   #large(): Command {
-    const { largeValue } = this.#options;
+    const { largeValue, largeLists } = this.#options;
     // Include zeros, which look like the remains of a torn write.
     const padding = ''.padEnd(this.#rng.below(largeValue + 1), 'xx\0');
-    return ['SET', this.#key('b'), this.#unique() + padding];
+    const [command, kind] = largeLists ? ['RPUSH', 'l'] : ['SET', 'b'];
+    return [command, this.#key(kind), this.#unique() + padding];
   }
 
   #mostlyReadingScript(): OperationPlan {

@@ -103,6 +103,8 @@ export interface WorkloadOptions {
   readonly keys: number;
   /** Bytes of a large value; 0 for none. */
   readonly largeValue: number;
+  /** Large values go into lists, which a snapshot then reads through undo logs. */
+  readonly largeLists: boolean;
   /** Nodes are started with memory limits and eviction policies, and clients change them. */
   readonly limitsMemory: boolean;
   readonly scripts: boolean;
@@ -197,6 +199,7 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
       watchMs: pick(rng, 0, 100, 1000),
       keys: pick(rng, 1, 3, 10, 40),
       largeValue: pick(rng, 0, 0, 5000, 60_000),
+      largeLists: false,
       limitsMemory: false,
       scripts: false,
       feature: null,
