@@ -68,9 +68,9 @@ export const ZONE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'handover-to-a-full-disk',
-    file: 'store/replica/assemble.ts',
-    from: '!(full || stalled ||',
-    to: '!(stalled ||',
+    file: 'store/replica/membership/own-placement.ts',
+    from: 'this.#parts.isHealthy() && !declinesToLead && reached',
+    to: 'reached',
     profile: 'zones',
   },
   {

@@ -22,7 +22,7 @@ const REPLACE_MS_MIN = 0.9 * REPLACE_AFTER_MS;
 export class Zones implements FeatureClients {
   readonly #simulation: Simulation;
   readonly #layout: ZoneLayout;
-  #transfers = 0;
+  readonly #transferTargets: string[] = [];
   #replacements = 0;
   /** Simulated ms before which no replacement may start. */
   #replaceFrom = 0;
@@ -41,7 +41,7 @@ export class Zones implements FeatureClients {
     if (!event.startsWith('Transferring leadership to a voter with a higher priority')) return;
     const from = process.host.id;
     const to = String(fields?.member);
-    this.#transfers++;
+    this.#transferTargets.push(to);
     if (this.#nodeOf(to).priority <= this.#nodeOf(from).priority) {
       this.#simulation.fail(`Z4 ${from} hands over to ${to}, whose priority is not higher`);
     }
@@ -174,9 +174,10 @@ export class Zones implements FeatureClients {
     await simulation.runFor(1000, () => false);
     simulation.ask(preferred, ['RAFT.TRANSFER', other.id]);
     await simulation.runFor(QUIET_MS, () => simulation.leaderHost() === other);
-    const before = this.#transfers;
+    const before = this.#transferTargets.length;
     await simulation.runFor(QUIET_MS, () => false);
-    if (this.#transfers > before && simulation.leaderHost() === preferred) {
+    // The current leader proves nothing: a leader with a full disk soon gives up leadership again.
+    if (this.#transferTargets.includes(preferred.id, before)) {
       simulation.fail(`Z4 leadership returns to ${preferred.id}, whose disk is full`);
     }
     preferred.repair();
