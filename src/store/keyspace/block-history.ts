@@ -23,17 +23,16 @@ interface UndoRecord {
   readonly number: number;
 }
 
-let nextTurn = 0;
-
 export class BlockHistory implements EditObserver {
   readonly #meter: CopyMeter;
-  readonly #logPercentage = LOG_PERCENTAGES[nextTurn++ % LOG_PERCENTAGES.length]!;
+  readonly #logPercentage: number;
   #block: RowBlock;
   #latest: UndoRecord | null = null;
   #logBytes = 0;
 
-  /** Takes over one holder's share of the block. */
-  constructor(block: RowBlock, meter: CopyMeter) {
+  /** Takes over one holder's share of the block. `turn` selects one of LOG_PERCENTAGES. */
+  constructor(block: RowBlock, meter: CopyMeter, turn: number) {
+    this.#logPercentage = LOG_PERCENTAGES[turn % LOG_PERCENTAGES.length]!;
     this.#block = block;
     this.#meter = meter;
     // After COPY, the block can have another key's history. This one then keeps its share.

@@ -312,6 +312,7 @@ function* absorbRows(table: IdTable, count: number): Steps {
 const YIELD_AFTER_LENGTH = 4096;
 /** The fixed cost of an element, in characters. */
 const ELEMENT_OVERHEAD = 32;
+/** Starts at 0 for each key, so that a simulated run does not depend on earlier ones. */
 let lengthSinceYield = 0;
 
 function* forEachYielding<T>(items: Iterable<T>, absorbItem: (item: T) => void): Steps {
@@ -428,6 +429,7 @@ function absorbEntry(pack: Listpack, at: number): number {
 function beginHash(tag: number, db: number): void {
   a = SEED_A;
   b = SEED_B;
+  lengthSinceYield = 0;
   absorbWord(tag | (db << 8));
 }
 

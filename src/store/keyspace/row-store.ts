@@ -58,8 +58,10 @@ export abstract class RowStore {
   }
 
   /** For a frozen view: the original logs its edits from now on, instead of cloning its blocks. */
-  useUndoLogs(meter: CopyMeter): void {
-    this.#histories = this.blocks.map((block) => new BlockHistory(block, meter));
+  useUndoLogs(meter: CopyMeter, firstTurn: number): void {
+    this.#histories = this.blocks.map(
+      (block, at) => new BlockHistory(block, meter, firstTurn + at),
+    );
     this.blocks = [];
   }
 

@@ -14,13 +14,13 @@ export class SnapshotView implements CopyMeter {
   readonly #originalStream: StreamValue | null = null;
   #bytes = 0;
 
-  /** `total` includes this view's memory until `release`. */
-  constructor(original: LargeValue, total: CopyMeter) {
+  /** `total` includes this view's memory until `release`. `slot` staggers the undo logs of keys. */
+  constructor(original: LargeValue, total: CopyMeter, slot: number) {
     const value = frozenView(original);
     this.value = value;
     this.#total = total;
     this.count(VIEW_BYTES);
-    if (value.type !== 'stream') value.rows!.useUndoLogs(this);
+    if (value.type !== 'stream') value.rows!.useUndoLogs(this, slot);
     if (original.type === 'stream') {
       original.copyMeter = this;
       this.#originalStream = original;

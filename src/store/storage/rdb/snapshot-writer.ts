@@ -349,7 +349,7 @@ export class SnapshotWriter implements ChangeObserver {
     const key = { bytes: Buffer.from(bytes.subarray(start, end)), start: 0, end: end - start };
     this.layoutDigest.addSlot(db, slot, key);
     const frozen =
-      value instanceof ExternalString ? value : new SnapshotView(value, this.#copyMeter);
+      value instanceof ExternalString ? value : new SnapshotView(value, this.#copyMeter, slot);
     return { key, value: frozen, expireAt: table.expireAt(current) };
   }
 

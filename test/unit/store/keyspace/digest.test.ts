@@ -9,7 +9,7 @@ import { ListValue } from '../../../../src/store/keyspace/list.js';
 import { RawString } from '../../../../src/store/keyspace/raw-string.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { SortedSetValue } from '../../../../src/store/keyspace/sorted-set.js';
-import type { Value } from '../../../../src/store/keyspace/value.js';
+import { isLarge, type Value } from '../../../../src/store/keyspace/value.js';
 
 function digestOf(value: Value, key = 'k', db = 0, expireAt = 0): string {
   const digest = new Digest();
@@ -190,4 +190,15 @@ it('a long text has the digest that 0.3.0 computes', () => {
     digest.add(0, 'key', value, 0);
     expect(digest.toString()).toBe('e6de760b050defdc');
   }
+});
+
+it('yields at the same places in a large value, whatever it hashed before', () => {
+  const value = ListValue.restore(['a', 'b'], 'quicklist');
+  if (!isLarge(value)) throw new Error('the list is packed');
+  const yields = [0, 5000].map((length) => {
+    const digest = new Digest();
+    digest.add(0, 'before', 'x'.repeat(length), 0);
+    return [...digest.addLarge(0, 'k', value, 0)].length;
+  });
+  expect(yields).toEqual([0, 0]);
 });

@@ -63,7 +63,7 @@ class Leader {
     const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
     const core = { ...this.core, membership };
     const save = async (ms: number) => void this.savedLags.push(ms);
-    const savedLag = new SavedClockLag({ storedMs, save, fatal: expect.unreachable });
+    const savedLag = new SavedClockLag({ storedMs, save, fatal: () => expect.unreachable() });
     this.clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
     time.note(logTime);
     this.clocks.poll();
