@@ -25,12 +25,10 @@ export class UndecidedSlots {
 
   constructor(server: Server) {
     this.#server = server;
-    // Defer the check until the current entry has been applied.
-    server.group.machine.slots.onChange(() => {
-      if (this.#isCheckScheduled) return;
-      this.#isCheckScheduled = true;
-      server.clock.endOfTurn(() => this.#recheck());
-    });
+    const { slots } = server.group.machine;
+    slots.onChange(() => this.#scheduleCheck());
+    // A migration that was loaded from disk causes no change until it is decided.
+    if (slots.isUndecided) this.#scheduleCheck();
   }
 
   get mayWait(): boolean {
@@ -58,6 +56,13 @@ export class UndecidedSlots {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  /** Defers the check until the current entry has been applied. */
+  #scheduleCheck(): void {
+    if (this.#isCheckScheduled) return;
+    this.#isCheckScheduled = true;
+    this.#server.clock.endOfTurn(() => this.#recheck());
   }
 
   #recheck(): void {
