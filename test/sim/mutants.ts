@@ -498,7 +498,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'store/raft/state.ts',
     from: "if (this.admission === 'admitted' || this.pendingSnapshot !== null) return false;",
     to: "if (this.admission === 'admitted') return false;",
-    profile: 'snapshot',
+    profile: 'joining',
   },
   {
     name: 'snapshot-announced-as-the-one-before',

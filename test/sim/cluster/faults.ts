@@ -30,6 +30,15 @@ const INJECTORS: { readonly [F in Fault]: Injector } = {
     host.disk.faultState.operationsUntilCrash = 1 + simulation.rng.below(30);
     return true;
   },
+  crashAtAdmission: (simulation) => {
+    const hosts = simulation.hosts.filter(
+      ({ active }) => active?.parts?.core.admission === 'joining',
+    );
+    for (const { disk } of hosts) {
+      disk.faultState.operationsUntilCrash = 1 + simulation.rng.below(60);
+    }
+    return hosts.length > 0;
+  },
   killThenCut: (simulation, host) => {
     if (!host.running) return false;
     host.killThenCut = true;
@@ -220,7 +229,8 @@ const INJECTORS: { readonly [F in Fault]: Injector } = {
   replaceCut: (simulation) => replaceCut(simulation),
   resetPeer: (simulation) => {
     const spare = simulation.anySpare();
-    return spare !== null && sendAdminCommand(simulation, spare, ['RAFT.RESET', spare.id]);
+    if (spare === null || simulation.couldRefound(spare)) return false;
+    return sendAdminCommand(simulation, spare, ['RAFT.RESET', spare.id]);
   },
   demote: (simulation, host) =>
     sendAdminCommand(simulation, host, ['RAFT.DEMOTE', simulation.anyHost().id]),

@@ -57,6 +57,7 @@ export const FAULTS = [
   'rotateKey',
   'impostor',
   'deposeAndSave',
+  'crashAtAdmission',
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
@@ -80,6 +81,7 @@ export function isMembershipFault(fault: Fault): boolean {
 
 /** Faults that need other options of their profiles, such as more hosts or frequent snapshots. */
 const PROFILE_FAULTS: ReadonlySet<Fault> = new Set([
+  'crashAtAdmission',
   ...MEMBERSHIP,
   'misroute',
   'impostor',

@@ -501,6 +501,17 @@ const PROFILES = {
     entriesKept: 0,
     historyBytes: 0,
   }),
+  /** New members join through a snapshot, and crash meanwhile. */
+  joining: (options, rng) => ({
+    nodes: 3,
+    spares: 2,
+    snapshotWrites: pick(rng, 5, 20),
+    snapshotMinMs: 1,
+    entriesKept: 0,
+    historyBytes: 0,
+    faults: ['addPeer', 'addPeer', 'removePeer', 'resetPeer', 'crashAtAdmission'],
+    faultEveryMs: options.electionMs,
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -154,6 +154,13 @@ export class Simulation {
     return spares[this.rng.below(spares.length)] ?? null;
   }
 
+  /** If all hosts of the initial peer list are removed and reset, they form a second cluster. */
+  couldRefound(host: SimHost): boolean {
+    const founders = this.hosts.slice(0, this.options.nodes);
+    const haveAllLeft = !founders.some((founder) => this.#isMember(founder));
+    return founders.length > 1 && founders.includes(host) && haveAllLeft;
+  }
+
   leaderHost(): SimHost | null {
     let best: SimHost | null = null;
     for (const host of this.hosts) {
