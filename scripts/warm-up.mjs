@@ -8,7 +8,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { program, storeCode } from '../bin/built.mjs';
+import { built, program, storeCode } from '../bin/built.mjs';
 
 const MS_MAX = 10_000;
 const COMMANDS = ['RAFT.READY', 'SET a 1', 'GET a', 'INFO', 'CONFIG GET maxmemory', 'PING'];
@@ -64,5 +64,9 @@ while (!(await ask(port, 'RAFT.READY')).startsWith('+OK')) {
   await new Promise((resolve) => setTimeout(resolve, 50));
 }
 for (const command of COMMANDS) await ask(port, command);
+// A running node changes V8's flags, and Node 24 accepts a cache only with the flags that made it.
+const { systemProcess } = await built('platform/process.js');
+systemProcess.keepCode(false);
+systemProcess.limitHeapGrowth(false);
 storeCode();
 process.exit();
