@@ -25,6 +25,9 @@ import { endProcess, registeredPorts, spawnNode, testYaml } from './smtp/node.js
 
 const isEnabled = process.env.HELIOS_TEST_DASHBOARD === 'all' && HAS_BROWSER;
 
+/** An election, or an attempt whose reply was lost, has already had the intended effect. */
+const ALREADY_DONE = /is the leader already|there is no queue/;
+
 interface Step {
   readonly name: string;
   /** `dying` is the store node that is killed during the action, so it must not be queried. */
@@ -46,14 +49,14 @@ async function confirm(page: Page, verb: string, fields: Readonly<Record<string,
     const open = page.getByRole('dialog', { name: title! });
     if ((await open.count()) === 0) return true;
     const notice = await open.locator('[role=alert]').textContent({ timeout: 1000 });
-    // The target node has won an election in the meantime.
-    if (notice?.includes('is the leader already')) await button(page, 'Cancel').click();
+    if (ALREADY_DONE.test(notice ?? '')) await button(page, 'Cancel').click();
     const confirmButton = open.getByRole('button', { name: verb, exact: true });
     // The dialog may close at any moment.
     if (await confirmButton.isEnabled({ timeout: 1000 }).catch(() => false))
       await confirmButton.click({ timeout: 5000 }).catch(() => {});
     await sleep(300);
-    return (await open.count()) === 0;
+    if ((await open.count()) > 0) throw new Error(`the dialog says: ${notice}`);
+    return true;
   });
 }
 
@@ -142,6 +145,9 @@ const STEPS: readonly Step[] = [
       await page.locator('#queues').getByRole('link', { name: 'elsewhere' }).click();
       await button(page, 'Delete queue').click();
       await confirm(page, 'Delete queue');
+      await navigate(page, 'Jobs');
+      await page.locator('#queues').getByRole('link', { name: 'work', exact: true }).waitFor();
+      await page.getByRole('link', { name: 'elsewhere' }).waitFor({ state: 'detached' });
       await eventually('the test job is done', async () => {
         await button(page, 'Send a test job').click();
         const notice = page.getByText(/^The test job /);
