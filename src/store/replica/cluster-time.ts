@@ -17,8 +17,8 @@ const REPORT_THRESHOLD_MS = 100;
 
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
-  /** How far cluster time was behind the clocks when this node last ran. */
-  readonly #storedLagMs: number;
+  /** How far cluster time was behind the clocks before this node started. */
+  #storedLagMs: number;
   /** Cluster time at the monotonic time #updatedAt, as fractional Unix ms. */
   #time = 0;
   /** When #time was last advanced, in monotonic ms. */
@@ -71,6 +71,11 @@ export class ClusterTime {
     if (time <= this.#lastEntryTime) return;
     this.#lastEntryTime = time;
     if (time > this.#time) this.#time = Math.max(time, this.#advance());
+  }
+
+  /** Records the lag that another member has saved. The largest value expires no key early. */
+  noteLag(ms: number): void {
+    if (!this.isCurrent) this.#storedLagMs = Math.max(this.#storedLagMs, ms);
   }
 
   /** True once any entry has carried a timestamp. */

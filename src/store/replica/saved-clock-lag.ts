@@ -1,6 +1,7 @@
 // Keeps on disk how far cluster time is behind the voters' clocks while it slews. A full restart
 // steps cluster time forward by the downtime. Without this value, the step would include the lag,
-// and keys would expire early by that much.
+// and keys would expire early by that much. Members tell each other their values, because the new
+// leader may have been down when the lag arose.
 
 export interface SavedClockLagParts {
   /** The value that the last run saved. */
@@ -25,6 +26,11 @@ export class SavedClockLag {
   constructor(parts: SavedClockLagParts) {
     this.#parts = parts;
     this.#ms = parts.storedMs;
+  }
+
+  /** The value that is on disk or is being saved. */
+  get ms(): number {
+    return this.#ms;
   }
 
   /** To be called often, with the current lag. It is negative if cluster time is ahead. */

@@ -128,19 +128,21 @@ export class VoterClocks {
   }
 
   onQuestion(from: string, askedAt: number): void {
-    const { core, links, clock, time } = this.#parts;
+    const { core, links, clock, time, savedLag } = this.#parts;
     if (!links.isUp(from)) return;
     // Report only an established time: the peer adopts it, and keeps it if it becomes the leader.
     const leads = core.role === 'leader' && time.isCurrent;
     const log = { time: leads ? time.forEntry() : -1, goal: leads ? Math.floor(time.goal) : -1 };
-    links.sendFrame(from, encodeClockAnswer({ askedAt, clock: Math.max(0, clock.now()), ...log }));
+    const own = { clock: Math.max(0, clock.now()), lagMs: savedLag.ms };
+    links.sendFrame(from, encodeClockAnswer({ askedAt, ...own, ...log }));
   }
 
-  onAnswer(from: string, { askedAt, clock, time, goal }: ClockAnswer): void {
+  onAnswer(from: string, { askedAt, clock, time, goal, lagMs }: ClockAnswer): void {
     const { core } = this.#parts;
     const now = this.#parts.clock.monotonic();
     const tripMs = Math.max(0, now - askedAt / 1000);
     if (tripMs > TRIP_MS_MAX) return;
+    this.#parts.time.noteLag(lagMs);
     if (from === core.leader && time >= 0) this.#parts.time.syncWithLeader(time, goal, tripMs);
     const offsetMs = clock + tripMs / 2 - now;
     const known = this.#peerOffsets.get(from);

@@ -130,6 +130,25 @@ it.each([1, 3])('%d node(s) restarted while slewing count only the downtime', as
   }
 });
 
+it('a leader that was down when the clocks jumped learns the lag from a follower', async () => {
+  group = await start(3);
+  const { client } = await makeLeader('node-1');
+  await client.set('session', 'x', 'PX', 600_000);
+  expect(await group.nodes[2]!.client.get('session')).toBe('x');
+  await group.end('node-3');
+  for (const id of ['node-1', 'node-2', 'node-3']) clockOffsets.set(id, HOUR);
+  await until(() => group.nodes.every(({ parts }) => parts.machine.clocksAhead > HOUR / 2));
+  await group.end('node-2');
+  await group.end('node-1');
+
+  // node-2 votes, but does not start an election.
+  group.reconfigure('node-2', { raftElectionTimeout: 60_000 });
+  const [absent] = await Promise.all([group.run('node-3'), group.run('node-2')]);
+  await until(() => absent.parts.core.role === 'leader');
+  await absent.client.set('write', 'x');
+  expect(await absent.client.pttl('session')).toBeGreaterThan(400_000);
+});
+
 it('CLIENT PAUSE ends although the clock is set back', async () => {
   group = await start(1);
   const { client } = group.nodes[0]!;

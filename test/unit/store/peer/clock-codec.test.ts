@@ -11,13 +11,21 @@ import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 
 it('clock probes and answers round-trip through the codec', () => {
   expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_OFFSET))).toBe(123_456);
-  const answer = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1 };
-  expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toEqual(answer);
+  const follower = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1, lagMs: 7000 };
+  const leader = { ...follower, time: 1_799_999_993_000, goal: 1_800_000_000_000, lagMs: 0 };
+  for (const answer of [follower, leader]) {
+    expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toEqual(answer);
+  }
+});
+
+it('the answer of an older follower, which sends -1, has no lag', () => {
+  const frame = encodeClockAnswer({ askedAt: 1, clock: 1, time: -1, goal: -1, lagMs: -1 });
+  expect(decodeClockAnswer(frame.subarray(BODY_OFFSET))).toMatchObject({ goal: -1, lagMs: 0 });
 });
 
 it('rejects clock frames that are corrupt or out of range', () => {
   expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_OFFSET))).toMatch(/invalid timestamp/);
-  const answer = { askedAt: 1, clock: -1, time: 1, goal: 1 };
+  const answer = { askedAt: 1, clock: -1, time: 1, goal: 1, lagMs: 0 };
   expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toMatch(
     /invalid timestamp/,
   );

@@ -69,9 +69,9 @@ class Leader {
     this.clocks.poll();
   }
 
-  answer(from: string, aheadMs: number): void {
+  answer(from: string, aheadMs: number, lagMs = 0): void {
     const clock = NOW + aheadMs;
-    this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1 });
+    this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1, lagMs });
   }
 
   /** Lets `ms` pass, and returns how far cluster time has advanced. */
@@ -111,6 +111,13 @@ describe('the lag behind the clocks', () => {
   it('is excluded from the step at startup, and stays on disk meanwhile', () => {
     const leader = established(HOUR / 4);
     expect([leader.time.forEntry(), leader.savedLags]).toEqual([NOW - HOUR / 4, []]);
+  });
+
+  it.each([0, HOUR / 8, HOUR / 2])('is the largest of the members, with its own at %d', (own) => {
+    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, own);
+    leader.answer('b', 0, HOUR / 4);
+    leader.answer('c', 0, 0);
+    expect(leader.time.forEntry()).toBe(NOW - Math.max(own, HOUR / 4));
   });
 
   it('does not move cluster time back if the clocks were corrected during the downtime', () => {
