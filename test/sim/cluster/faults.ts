@@ -229,7 +229,7 @@ const INJECTORS: { readonly [F in Fault]: Injector } = {
   replaceCut: (simulation) => replaceCut(simulation),
   resetPeer: (simulation) => {
     const spare = simulation.anySpare();
-    if (spare === null || simulation.couldRefound(spare)) return false;
+    if (spare === null || simulation.wouldFormSecondCluster(spare)) return false;
     return sendAdminCommand(simulation, spare, ['RAFT.RESET', spare.id]);
   },
   demote: (simulation, host) =>

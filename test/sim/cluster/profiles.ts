@@ -124,6 +124,7 @@ const PROFILES = {
     entriesKept: pick(rng, 0, 1, 5),
     historyBytes: pick(rng, 0, 0, 3000),
     segmentBytes: pick(rng, 500, 3000, 20_000),
+    // Only the smaller of the large values go into lists, which would otherwise grow too fast.
     workload: { ...options.workload, largeLists: options.workload.largeValue === 5000 },
     faults: [
       'crashInOperation',

@@ -155,7 +155,7 @@ export class Simulation {
   }
 
   /** If all hosts of the initial peer list are removed and reset, they form a second cluster. */
-  couldRefound(host: SimHost): boolean {
+  wouldFormSecondCluster(host: SimHost): boolean {
     const founders = this.hosts.slice(0, this.options.nodes);
     const haveAllLeft = !founders.some((founder) => this.#isMember(founder));
     return founders.length > 1 && founders.includes(host) && haveAllLeft;
