@@ -14,6 +14,9 @@ function featureProfile(feature: Feature): ProfileOverrides {
     snapshotMinMs: 1,
     entriesKept: pick(rng, 0, 10),
     historyBytes: 0,
+    // These clients keep writing after the faults end. With one segment per entry they would
+    // saturate every disk, and a lagging member could not write faster than the leader.
+    segmentBytes: Math.max(options.segmentBytes, 5000),
     faults: ['kill', 'isolateLeader', 'partition', 'pause', 'transfer', 'heal', 'heal'],
     faultEveryMs: pick(rng, 2, 4) * options.electionMs,
     workload: { ...options.workload, feature, keys: 6, thinkMs: 50, largeValue: 0 },
