@@ -16,7 +16,7 @@ const SEEDS_PER_PART = 500;
 /** The rarest mutants show in about one of 400 seeds. */
 const MUTANT_SEEDS_MAX = 3000;
 /** The paired benchmarks, with their minutes. */
-const BENCHMARKS = { reads: 8, writes: 10, workloads: 15, relay: 15, jobs: 5, shapes: 15 };
+const BENCHMARKS = { reads: 11, writes: 10, workloads: 6, relay: 6, jobs: 4, shapes: 35 };
 
 /** A test that CI skips in favor of a tool is not a gap, because that tool is a step too. */
 const CI_SKIPS = /^ci: skipped (?!.*npm run tool -- )/;
@@ -80,7 +80,7 @@ function ciStep(major: number): Step {
   return {
     name: `ci-node${major}`,
     command: `${pathWith(`node${major}`)} .ci/run`,
-    minutes: 50,
+    minutes: 35,
     needs: [ROOT, node(major)],
     skips: CI_SKIPS,
   };
@@ -120,12 +120,12 @@ function faultSteps(seed: number): Step[] {
     tool('chaos-blocking', 2),
     tool('sites', 4),
     tool('abuse', 10),
-    tool('backlog', 6),
+    tool('backlog', 15),
     tool('disk-backlog', 40),
-    tool('soak', 20, { needs: [programs('smtp-source')] }),
+    tool('soak', 11, { needs: [programs('smtp-source')] }),
     tool('deploy', 15, { needs: [ROOT, OLD_BUILDS] }),
     tool('dashboard', 4, { needs: [programs('chromium')] }),
-    tool('long', 60, {
+    tool('long', 30, {
       env: `HELIOS_TEST_SLOW=yes HELIOS_FUZZ_SEED=${seed}`,
       needs: [REDIS, OLD_BUILDS],
       skipsByDesign: true,
@@ -151,7 +151,7 @@ function redisSteps(seed: number): Step[] {
       env: serverOf('redis-7.2'),
       needs: [conda('redis-7.2', 'redis-server=7.2', 'redis-server')],
     }),
-    tool('compat-tcl --suite "$HELIOS_TCL_SUITE"', 20, { needs: [programs('tclsh'), suite] }),
+    tool('compat-tcl --suite "$HELIOS_TCL_SUITE"', 9, { needs: [programs('tclsh'), suite] }),
     tool('smtp-redis', 8, { needs: [REDIS], skipsByDesign: true }),
     tool('smtp-cluster', 10, { needs: [REDIS], skipsByDesign: true }),
   ];
