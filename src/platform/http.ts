@@ -4,6 +4,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { limitClients } from './descriptors.js';
+import { LISTEN_BACKLOG } from './listen.js';
 import { remoteAddressOf } from './net.js';
 
 export interface HttpConnection {
@@ -127,7 +128,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   limitClients(server, options.tls ? '' : rawErrorResponse(503, TOO_MANY_CONNECTIONS));
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: options.host, port: options.port }, () => {
+    server.listen({ host: options.host, port: options.port, backlog: LISTEN_BACKLOG }, () => {
       server.off('error', reject);
       server.on('error', (error) => options.onError?.(error));
       const address = server.address();

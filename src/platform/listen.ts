@@ -7,6 +7,12 @@ interface Endpoint {
   readonly port: number;
 }
 
+/**
+ * All clients of a failed node may reconnect at once, and a client that finds the accept queue full
+ * retries only after a second. Linux caps this length at `net.core.somaxconn`.
+ */
+export const LISTEN_BACKLOG = 65_535;
+
 const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process uses this port; stop it or choose another port',
   EACCES: 'ports below 1024 need a permission; grant it or choose another port',

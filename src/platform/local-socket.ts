@@ -4,6 +4,7 @@
 import { lstatSync, unlinkSync } from 'node:fs';
 import { connect, type Server } from 'node:net';
 import { OperationalError } from '../base/errors.js';
+import { LISTEN_BACKLOG } from './listen.js';
 
 const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process listens there, or a file has this name',
@@ -33,7 +34,8 @@ export async function listenOnPath(
 function listen(server: Server, path: string, isPublic: boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ path, readableAll: isPublic, writableAll: isPublic }, () => {
+    const access = { readableAll: isPublic, writableAll: isPublic };
+    server.listen({ path, ...access, backlog: LISTEN_BACKLOG }, () => {
       server.off('error', reject);
       resolve();
     });

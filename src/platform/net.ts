@@ -3,6 +3,7 @@
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { limitClients, RESP_REFUSAL } from './descriptors.js';
 import { DirectWriter, readFrom, unsentBytes } from './direct-io.js';
+import { LISTEN_BACKLOG } from './listen.js';
 
 export type { Socket };
 
@@ -180,7 +181,7 @@ export const tcp: Net = {
 export function listenOn(server: Server, at: { host: string; port: number }): Promise<Listener> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: at.host, port: at.port }, () => {
+    server.listen({ host: at.host, port: at.port, backlog: LISTEN_BACKLOG }, () => {
       server.off('error', reject);
       const address = server.address();
       const port = typeof address === 'object' && address !== null ? address.port : at.port;

@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { limitClients } from '../../platform/descriptors.js';
 import { systemEntropy } from '../../platform/entropy.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
+import { LISTEN_BACKLOG, listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { Balancers } from '../address/balancers.js';
 import { type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import { ClientConnection } from './client-connection.js';
@@ -24,8 +24,6 @@ export interface ProxyListenerOptions extends ConversationOptions {
 }
 
 const POLL_MS = 25;
-/** Large, because all clients of a failed proxy may reconnect at once. */
-const LISTEN_BACKLOG = 4_096;
 
 export class ProxyListener {
   readonly #options: ProxyListenerOptions;

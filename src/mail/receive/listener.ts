@@ -6,7 +6,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { limitClients } from '../../platform/descriptors.js';
-import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
+import { LISTEN_BACKLOG, listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { isSubmission, type MailPort, overloadReply, type Purpose } from '../settings/ports.js';
 import type { MailConfig } from '../settings/settings.js';
 import { acceptProxyHeaders } from './balanced-sockets.js';
@@ -205,7 +205,7 @@ export class SmtpListener {
 function bindServer(server: SMTPServer, at: Address): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen(at, () => {
+    server.listen({ ...at, backlog: LISTEN_BACKLOG }, () => {
       server.off('error', reject);
       const address = server.server.address();
       resolve(typeof address === 'object' && address !== null ? address.port : at.port);

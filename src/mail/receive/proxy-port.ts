@@ -7,6 +7,7 @@ import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { limitClients } from '../../platform/descriptors.js';
+import { LISTEN_BACKLOG } from '../../platform/listen.js';
 import {
   HELLO_BYTES_MAX,
   PROXY_IDENTITY,
@@ -63,7 +64,7 @@ export class ProxyPort {
     void this.#readKey();
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      this.#server.listen({ host, port }, () => {
+      this.#server.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
         this.#server.off('error', reject);
         this.#server.on('error', ({ message }) => {
           this.#options.log.warn('Listener on proxy.port failed', { reason: message });
