@@ -18,9 +18,10 @@ interface HeldReply {
 export class UndecidedSlots {
   readonly #server: Server;
   #heldReplies: HeldReply[] = [];
-  /** When a migration began to await its decision, in monotonic ms; null if none does. */
-  #waitStart: number | null = null;
+  /** Limits the wait for a decision; null if no migration awaits one. */
   #timer: Timer | null = null;
+  /** Set by the timer. The clock cannot tell, because a timer may fire slightly early. */
+  #hasTimedOut = false;
   #isCheckScheduled = false;
 
   constructor(server: Server) {
@@ -32,9 +33,7 @@ export class UndecidedSlots {
   }
 
   get mayWait(): boolean {
-    return (
-      this.#waitStart === null || this.#server.clock.monotonic() - this.#waitStart < WAIT_MS_MAX
-    );
+    return !this.#hasTimedOut;
   }
 
   /** Holds the reply to a refused write until the slot's owner is known. The write never runs. */
@@ -71,18 +70,20 @@ export class UndecidedSlots {
     const { slots } = group.machine;
     if (!slots.isUndecided) {
       this.#timer?.cancel();
-      this.#waitStart = null;
-    } else if (this.#waitStart === null) {
-      this.#waitStart = clock.monotonic();
-      this.#timer = clock.after(WAIT_MS_MAX, () => this.#recheck());
+      this.#timer = null;
+      this.#hasTimedOut = false;
+    } else {
+      this.#timer ??= clock.after(WAIT_MS_MAX, () => {
+        this.#hasTimedOut = true;
+        this.#recheck();
+      });
     }
-    const isOver = !this.mayWait;
     const waiting = this.#heldReplies;
     this.#heldReplies = [];
     for (const each of waiting) {
       const { slot } = each.refused;
       const isOpen = slot < 0 ? slots.isUndecided : slots.isFrozen(slot) || slots.isArriving(slot);
-      if (isOpen && !isOver) this.#heldReplies.push(each);
+      if (isOpen && this.mayWait) this.#heldReplies.push(each);
       else each.answer((slot < 0 ? null : slots.guard.refusalOf(slot, false)) ?? each.refused);
     }
     // Commands that wait are dispatched again.

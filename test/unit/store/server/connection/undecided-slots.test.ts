@@ -8,15 +8,22 @@ import { SlotMigration } from '../../../../../src/store/server/sharding/slot-mig
 import { FakeClock } from '../fake-server.js';
 import { hostOf, twoShards } from '../sharding/two-shards.js';
 
+/** Node's timers can fire up to a millisecond before the monotonic clock says that they are due. */
+class EarlyClock extends FakeClock {
+  override after(ms: number, run: () => void) {
+    return super.after(ms - 1, run);
+  }
+}
+
 it.each(['source', 'target'] as const)(
-  'ends the wait on a %s that starts with an undecided migration',
+  'ends the wait on a %s that starts with an undecided migration, even if the timer is early',
   async (role) => {
     const [source, target] = twoShards(3);
     const { machine } = { source, target }[role];
     const seen: unknown[] = [];
     const host = hostOf(source, target, () => {
       if (!machine.slots.isUndecided || seen.length > 0) return;
-      const clock = new FakeClock();
+      const clock = new EarlyClock();
       const server = { clock, group: { machine }, setGate: () => seen.push('requests resume') };
       const undecided = new UndecidedSlots(server as unknown as Server);
       undecided.answerLater(new Undecided(-1), ({ code }) => seen.push(code));
