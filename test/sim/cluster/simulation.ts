@@ -352,11 +352,12 @@ export class Simulation {
   }
 
   async #untilEqual(): Promise<void> {
-    const members = this.hosts.filter((host) => this.#isMember(host));
     const indexOf = ({ active }: SimHost): number => active?.parts?.machine.appliedIndex ?? 0;
-    // A checkpoint may be committed meanwhile.
+    // A checkpoint or a membership change may be committed meanwhile.
     const applied = (): boolean =>
-      members.every((host) => indexOf(host) >= this.#invariants.commitIndex);
+      this.hosts
+        .filter((host) => this.#isMember(host))
+        .every((host) => indexOf(host) >= this.#invariants.commitIndex);
     // In chunks of 100 bytes a snapshot takes ten seconds, and there may be two.
     await this.runFor(30_000, applied);
     if (this.#failure === '' && !applied()) {
