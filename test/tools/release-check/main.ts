@@ -3,6 +3,7 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { packageVersion } from '../../../src/platform/process.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ReleaseCheck, selectSteps } from './check.js';
 import { releaseSteps } from './steps.js';
@@ -34,7 +35,7 @@ async function main(): Promise<number> {
     return 0;
   }
   const check = new ReleaseCheck(REPOSITORY, join(CACHE, 'helios-release-check'));
-  const all = releaseSteps(check.commit);
+  const all = releaseSteps(packageVersion());
   const skipped = selectSteps(all, values.skip?.split(',') ?? []);
   const wanted = values.only === undefined ? all : selectSteps(all, values.only.split(','));
   const steps = wanted.filter((step) => !skipped.includes(step));

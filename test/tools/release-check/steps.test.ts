@@ -8,7 +8,7 @@ import { verdictOf } from '../ci/verdict.js';
 import { releaseSteps } from './steps.js';
 
 const TOOL_NAME = /(?<=tool -- )[\w-]+/g;
-const steps = releaseSteps('abcdef0');
+const steps = releaseSteps('1.0.0');
 const script = steps
   .flatMap(({ command, needs = [] }) => [command, ...needs.map((need) => need.command)])
   .join('\n');
@@ -42,7 +42,7 @@ it('every mutant is in exactly one step', () => {
   expect(hunted.sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
 });
 
-it('another commit gets other seeds', () => {
-  const sweepOf = (commit: string) => releaseSteps(commit).find(({ name }) => name === 'sim-1');
-  expect(sweepOf('1234567')).not.toEqual(sweepOf('abcdef0'));
+it('another version gets other seeds', () => {
+  const sweepOf = (version: string) => releaseSteps(version).find(({ name }) => name === 'sim-1');
+  expect(sweepOf('1.0.1')).not.toEqual(sweepOf('1.0.0'));
 });

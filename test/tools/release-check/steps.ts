@@ -1,5 +1,6 @@
 // The steps of the release check, in the order in which they run.
 
+import { createHash } from 'node:crypto';
 import { RELEASES } from '../../harness/releases.js';
 import { MUTANTS } from '../../sim/mutants.js';
 import { PACKAGES } from '../mail-programs/packages.js';
@@ -203,9 +204,13 @@ function benchmarkSteps(): Step[] {
   );
 }
 
-export function releaseSteps(commit: string): Step[] {
-  // Each commit gets fresh seeds, and a second attempt cannot pass by drawing other ones.
-  const seed = 1 + Number.parseInt(commit.slice(0, 7), 16);
+/**
+ * Each version gets fresh seeds. All of its commits get the same ones, so a fix has to pass the seed
+ * that failed, and no commit can pass by drawing other ones.
+ */
+export function releaseSteps(version: string): Step[] {
+  const hash = createHash('sha256').update(version).digest('hex');
+  const seed = 1 + Number.parseInt(hash.slice(0, 7), 16);
   return [
     // CI comes first, because it installs the Debian packages that later steps use.
     ciStep(20),
