@@ -1,9 +1,9 @@
 // `npm run tool -- release-check`: runs every check that a release needs. See CONTRIBUTING.md.
 
+import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { packageVersion } from '../../../src/platform/process.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ReleaseCheck, selectSteps } from './check.js';
 import { releaseSteps } from './steps.js';
@@ -35,7 +35,8 @@ async function main(): Promise<number> {
     return 0;
   }
   const check = new ReleaseCheck(REPOSITORY, join(CACHE, 'helios-release-check'));
-  const all = releaseSteps(packageVersion());
+  const manifest = readFileSync(join(REPOSITORY, 'package.json'), 'utf8');
+  const all = releaseSteps((JSON.parse(manifest) as { version: string }).version);
   const skipped = selectSteps(all, values.skip?.split(',') ?? []);
   const wanted = values.only === undefined ? all : selectSteps(all, values.only.split(','));
   const steps = wanted.filter((step) => !skipped.includes(step));
