@@ -108,10 +108,12 @@ export class MovingSlotsRun extends BaseRun {
     for (const { hosts } of this.groups) for (const host of hosts) host.resume();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
     for (const client of clients) client.stop();
-    if (!this.#isSettled()) this.fail(`a migration does not finish: ${this.#describe()}`);
+    // While clients write to slow disks, some member may always be an entry behind.
+    if (!this.#haveMigrationsEnded()) this.fail(`a migration does not finish: ${this.#describe()}`);
     await this.runFor(this.options.writeTimeoutMs + 5000, () => clients.every(({ idle }) => idle));
     for (const client of clients) client.close();
     await this.runFor(SETTLE_MS, () => this.#isSettled());
+    if (!this.#isSettled()) this.fail(`the shards do not converge: ${this.#describe()}`);
     if (this.failure === '') work.verify(clocksJump ? null : this.events.now);
     const answered = work.history.filter(({ reply }) => reply !== null && reply[0] !== '-');
     this.counts.set('acknowledged', answered.length);
@@ -162,8 +164,12 @@ export class MovingSlotsRun extends BaseRun {
 
   /** True if every slot has an owner and no migration is running. */
   #isSettled(): boolean {
+    return this.#haveMigrationsEnded() && this.groups.every(({ isSettled }) => isSettled);
+  }
+
+  #haveMigrationsEnded(): boolean {
     const isOwned = SLOTS.every((_, i) => this.groups.some(({ owned }) => owned[i]));
-    return isOwned && this.groups.every(({ isSettled }) => isSettled);
+    return isOwned && this.groups.every(({ hasNoMigration }) => hasNoMigration);
   }
 
   #describe(): string {

@@ -58,9 +58,15 @@ export class SlotGroup {
 
   /** True if all members are up to date and no migration is running. */
   get isSettled(): boolean {
+    const isCurrent = ({ active }: SimHost) => active!.parts!.machine.appliedIndex >= this.index;
+    return this.hasNoMigration && this.hosts.every(isCurrent);
+  }
+
+  /** True if all members run, and none of them knows of an unfinished migration. */
+  get hasNoMigration(): boolean {
     return this.hosts.every(({ active }) => {
       const machine = active?.parts?.machine;
-      if (machine === undefined || machine.appliedIndex < this.index) return false;
+      if (machine === undefined) return false;
       const { leaving, arriving, given, old } = machine.slots;
       return leaving === null && arriving === null && given.length + old.size === 0;
     });
