@@ -1,7 +1,6 @@
 // The writes of all origins that wait for the leader's next entry. Each origin's writes stay in
 // order, and each write is taken once per leadership. The machine makes the final decision about
-// repeats and gaps; the sequencer only keeps most of them out of the log. begin() clears it when a
-// leadership starts.
+// repeats and gaps; the sequencer only keeps most of them out of the log.
 
 import { assert } from '../../../base/assert.js';
 import type { LogRecord, OriginRun, WriteRun } from '../../../base/log-entry.js';
@@ -47,14 +46,22 @@ export class Sequencer {
     appliedSeq: (node: string, incarnation: number) => number,
     tail: Iterable<LogRecord>,
   ): void {
-    this.#waiting = [];
-    this.#peekedCount = 0;
-    this.bytes = 0;
-    this.#lastSeq.clear();
+    this.clear();
     this.#appliedSeq = appliedSeq;
     for (const record of tail) {
       for (const run of record.runs) this.#recordLoggedRun(run, run.node, run.incarnation);
     }
+  }
+
+  /**
+   * Call when a leadership ends. Origins resend the writes whose clients still wait. The others
+   * must not reach the log in a later term, where they could overwrite newer data.
+   */
+  clear(): void {
+    this.#waiting = [];
+    this.#peekedCount = 0;
+    this.bytes = 0;
+    this.#lastSeq.clear();
   }
 
   get empty(): boolean {

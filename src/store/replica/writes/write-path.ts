@@ -275,6 +275,7 @@ export class WritePath {
       );
       this.#scheduleExpiryTick();
     } else {
+      this.#sequencer.clear();
       this.#expiryTicker.stop();
     }
     this.resend(0);

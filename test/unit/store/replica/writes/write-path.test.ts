@@ -66,3 +66,39 @@ test('a sole voter with many writes per entry waits while each turn adds more', 
   for (const newWrites of [100, 16, 16, 16, 0]) turn(newWrites);
   expect(entryBytes).toEqual([100 * chunk.length, 48 * chunk.length]);
 });
+
+test('a leader does not append writes that were still waiting when an earlier term ended', () => {
+  const entryBytes: number[] = [];
+  let isTransferring = true;
+  const core = {
+    role: 'leader',
+    leader: 'a',
+    firstIndex: 1,
+    commitIndex: 0,
+    lastIndex: 0,
+    membership: { voters: ['a', 'b', 'c'], roster: { level: 1 } },
+    propose: (_kind: string, bytes: number) =>
+      isTransferring ? null : { index: entryBytes.push(bytes), body: { bytes: Buffer.alloc(0) } },
+  };
+  const writes = new WritePath({
+    core,
+    machine: { appliedIndex: 0 },
+    links: { buffers: new EntryBuffers(), identityOf: () => ({ uuid: 'b' }) },
+    clock: systemClock,
+    clocks: { awaited: false },
+    schedule: () => {},
+  } as unknown as WritePathParts);
+  const payload = Buffer.from('*1\r\n$4\r\nPING\r\n');
+  const runs = [{ firstSeq: 1, count: 1, watchIndex: 0, user: 0 }];
+  writes.onProposal('b', { incarnation: 1, runs, payload, expiry: undefined });
+  writes.append(0);
+  expect(writes.hasQueued).toBe(true);
+
+  Object.assign(core, { role: 'follower', leader: 'c' });
+  writes.roleChanged();
+  // The turn after an election appends before it handles the change of role.
+  Object.assign(core, { role: 'leader', leader: 'a' });
+  isTransferring = false;
+  writes.append(60_000);
+  expect(entryBytes).toEqual([]);
+});
