@@ -22,7 +22,7 @@ const PACKED_ENCODING_LIMITS = [
   'zset-max-listpack-entries',
 ];
 
-/** Longer than any run, so that a spare keeps waiting to be added to a cluster. */
+/** Longer than any run, so that a spare or a reset node keeps waiting to be added to a cluster. */
 const BOOTSTRAP_GRACE = '1h';
 
 export interface NodeAddress {
@@ -49,9 +49,8 @@ export function configOf(
     `-requirepass=${PASSWORDS[options.workload.limitsMemory ? number % PASSWORDS.length : 0]}`,
     `-raft-node-id=${id}`,
     `-raft-addr=${address}:${RAFT_PORT}`,
-    ...(peers.length === 0
-      ? [`-raft-bootstrap-grace=${BOOTSTRAP_GRACE}`]
-      : [`-raft-peers=${list}`]),
+    `-raft-bootstrap-grace=${BOOTSTRAP_GRACE}`,
+    ...(peers.length === 0 ? [] : [`-raft-peers=${list}`]),
     `-raft-heartbeat-timeout=${options.heartbeatMs}ms`,
     `-raft-election-timeout=${options.electionMs}ms`,
     `-write-timeout=${options.writeTimeoutMs}ms`,
