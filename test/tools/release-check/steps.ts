@@ -205,8 +205,8 @@ function benchmarkSteps(): Step[] {
 }
 
 /**
- * Each version gets fresh seeds. All of its commits get the same ones, so a fix has to pass the seed
- * that failed, and no commit can pass by drawing other ones.
+ * Each version gets fresh seeds. All of its commits get the same ones, so a fix has to pass the
+ * seed that failed, and no commit can pass by drawing other ones.
  */
 export function releaseSteps(version: string): Step[] {
   const hash = createHash('sha256').update(version).digest('hex');
