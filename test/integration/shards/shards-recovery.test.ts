@@ -1,7 +1,7 @@
 // A shard serves no slot that it may not own: after its removal, or after the promotion of a read
 // replica that missed a migration.
 
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
 import { Shards } from '../../../src/store/server/sharding/shards.js';
 import { eventually } from '../../harness/waiting.js';
@@ -203,4 +203,29 @@ it('does not take back a shard that was removed while it was down', async () => 
   await third.group.run('node-1');
   await third.answers(1, 'GROUPS STATUS', 'removed=yes');
   for (const shard of [first, second]) expect(await shard.ask(1, 'GROUPS LIST')).not.toContain(id);
+});
+
+it('gossip that is under way while a shard leaves does not bring it back', async () => {
+  const news = vi.spyOn(Shards.prototype, 'news');
+  onTestFinished(() => news.mockRestore());
+  const shardsOf = (nodes: PartitionedNodes) =>
+    eventually('the shard gossips', () => {
+      const { slots } = nodes.node(1).parts.machine;
+      return (news.mock.contexts as Shards[]).find((shards) => shards.slots === slots)!;
+    });
+  const [source, target] = await startJoined();
+  const third = await startShard(0);
+  await eventually(
+    'the third shard is added',
+    async () => (await run(source, 1, `shards add ${addressOf(third)}`)).code === 0,
+  );
+  const remaining = await shardsOf(source);
+  const removed = await shardsOf(target);
+  const gossip = removed.news();
+  await source.answers(1, `GROUPS REMOVE ${gossip.place.id}`, 'OK');
+  expect(() => removed.news()).toThrow('removed');
+
+  // Version 0.5.0 would still send this.
+  await remaining.learn({ ...gossip, place: removed.place }, '127.0.0.1');
+  expect(remaining.slots.shardIds).not.toContain(gossip.place.id);
 });

@@ -297,6 +297,8 @@ export class Shards implements ShardsHost {
 
   /** Builds this shard's gossip. `asked` is the incoming gossip, if this is a reply. */
   news(asked?: Gossip): Gossip {
+    // A removed shard has no join id, so its gossip would match no tombstone.
+    if (this.slots.isRemoved) throw new RefusedError(REMOVED.text);
     this.messages.sent += 1;
     const { map, common, arriving, decisions, condition } = this.slots;
     const { place, server } = this;
@@ -419,7 +421,7 @@ export class Shards implements ShardsHost {
       return false;
     });
     // A removed shard returns only if it has received slots that nobody here knew about.
-    if (this.slots.hasTombstone(place) && !isNew) return;
+    if (this.#wasRemoved(place) && !isNew) return;
     const known = isIntroduction ? undefined : map.shards.get(place.id);
     const location = JSON.stringify({
       ...resolveLoopback(place, recordedHost(known) ?? host),
@@ -435,6 +437,12 @@ export class Shards implements ShardsHost {
     this.#latestGossip.set(place.id, { ...news, common: [version] });
     if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
     await this.write('adopt', String(version), dump);
+  }
+
+  /** A shard of 0.5.0 can still gossip just after it has left, and then has no join id. */
+  #wasRemoved(place: ShardLocation): boolean {
+    if (place.joinId !== undefined) return this.slots.hasTombstone(place);
+    return this.slots.tombstones.some(([shard]) => shard === place.id);
   }
 
   /** Tries the addresses that gossip reports for an unreachable shard. */
