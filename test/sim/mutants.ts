@@ -522,7 +522,7 @@ export const MUTANTS: readonly Mutant[] = [
     profile: 'tails',
   },
   {
-    name: 'any-key-is-accepted',
+    name: 'peer-authentication-skipped',
     file: 'store/replica/membership/peer-check.ts',
     from: '!member.trusted && !this.#holdsMemberKey(member, row)) {',
     to: '!member.trusted && false) {',

@@ -1,15 +1,12 @@
 // The kernel queues a burst of connections while a daemon is too busy to accept them.
 
-import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
-import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
+import type { Daemon } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
-import { REPOSITORY } from '../../harness/repository.js';
 import { RespClient } from '../../harness/resp-client.js';
-import { eventually } from '../../harness/waiting.js';
+import { startMailProgram } from './mail-program.js';
 
 /** More than Node's default backlog of 511. */
 const BURST = 700;
@@ -51,18 +48,7 @@ describe.skipIf(!kernelAllowsBurst)('a burst of connections', () => {
     ['helios-proxy', ['--smtp-host=127.0.0.1', '--smtp-port=PORT']],
     ['helios-policy', ['--policy-listen=127.0.0.1:PORT']],
   ])('is queued for %s', async (program, flags) => {
-    const [port] = (await freePorts(1)) as [number];
-    const args = ['--metrics-port=0', ...flags.map((flag) => flag.replace('PORT', String(port)))];
-    const child = spawn(join(REPOSITORY, 'bin', program), args, {
-      env: {
-        ...process.env,
-        NODE_OPTIONS: END_WITH_PARENT,
-        VALKEY_URL: `valkey://127.0.0.1:${store.port}`,
-      },
-      stdio: ['pipe', 'ignore', 'inherit'],
-    });
-    onTestFinished(() => void child.kill('SIGKILL'));
-    (await eventually('the port opens', () => RespClient.connect('127.0.0.1', port, 1000))).close();
-    expect(await connectWhileSuspended(child.pid!, port)).toBe(BURST);
+    const { pid, port } = await startMailProgram(program, flags, store);
+    expect(await connectWhileSuspended(pid, port)).toBe(BURST);
   });
 });

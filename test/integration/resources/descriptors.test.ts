@@ -1,18 +1,18 @@
 // With more connections than file descriptors, each daemon refuses the surplus and keeps a reserve.
 
-import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { certificate } from '../../harness/certificates.js';
 import { Cluster } from '../../harness/cluster.js';
-import { ATLASD, type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
+import { ATLASD, type Daemon } from '../../harness/daemon.js';
 import { IdleConnections } from '../../harness/idle-connections.js';
 import { freePorts } from '../../harness/ports.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
+import { startMailProgram } from './mail-program.js';
 
 const LIMIT = 200;
 const UNDER_LIMIT = ['-c', `ulimit -n ${LIMIT} && exec "$@"`, 'sh'];
@@ -97,18 +97,7 @@ describe.skipIf(!existsSync('/proc/self/fd'))('under a low limit of open files',
     ['helios-policy', ['--policy-listen=127.0.0.1:PORT'], /^$/],
   ])('%s refuses surplus clients', async (program, flags, refusal) => {
     await awaitRelease();
-    const [port] = (await freePorts(1)) as [number];
-    const args = ['--metrics-port=0', ...flags.map((flag) => flag.replace('PORT', String(port)))];
-    const child = spawn('sh', [...UNDER_LIMIT, join(REPOSITORY, 'bin', program), ...args], {
-      env: {
-        ...process.env,
-        NODE_OPTIONS: END_WITH_PARENT,
-        VALKEY_URL: `valkey://127.0.0.1:${store.port}`,
-      },
-      stdio: ['pipe', 'ignore', 'inherit'],
-    });
-    onTestFinished(() => void child.kill('SIGKILL'));
-    (await eventually('the port opens', () => RespClient.connect('127.0.0.1', port, 1000))).close();
-    expect(await exhaust(child.pid!, port)).toMatch(refusal);
+    const { pid, port } = await startMailProgram(program, flags, store, ['sh', ...UNDER_LIMIT]);
+    expect(await exhaust(pid, port)).toMatch(refusal);
   });
 });

@@ -205,7 +205,7 @@ it('does not take back a shard that was removed while it was down', async () => 
   for (const shard of [first, second]) expect(await shard.ask(1, 'GROUPS LIST')).not.toContain(id);
 });
 
-it('gossip that is under way while a shard leaves does not bring it back', async () => {
+it('gossip that is in flight while a shard leaves does not bring it back', async () => {
   const news = vi.spyOn(Shards.prototype, 'news');
   onTestFinished(() => news.mockRestore());
   const shardsOf = (nodes: PartitionedNodes) =>

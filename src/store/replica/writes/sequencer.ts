@@ -54,7 +54,7 @@ export class Sequencer {
   }
 
   /**
-   * Call when a leadership ends. Origins resend the writes whose clients still wait. The others
+   * Call when the leader steps down. Origins resend the writes whose clients still wait. The rest
    * must not reach the log in a later term, where they could overwrite newer data.
    */
   clear(): void {
