@@ -151,7 +151,8 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
     return { image, file, what: 'deleted' };
   }
   if (choice === 1 && filesOf(join(twin, '..')).length > 0) {
-    const swapsDirectory = random.below(3) === 0;
+    // The entire data directory of another node is undamaged data.
+    const swapsDirectory = random.below(3) === 0 && file.includes('/');
     const from = join(twin, '..');
     if (swapsDirectory) {
       rmSync(join(path, '..'), { recursive: true });
