@@ -86,7 +86,10 @@ export const haraka: Application = {
     spawn(process.execPath, [join(MODULES, 'Haraka/bin/haraka'), '-c', directory], {
       stdio: ['ignore', log, log],
     });
-    await eventually('Haraka answers', async () => (await sendOne(PORT)) !== '');
+    // Haraka listens before its plugins have connected to the store, and limits nothing until then.
+    let probes = 0;
+    const usesStore = async () => (await sendTwice(setup, `probe${probes++}`)) === '';
+    await eventually('Haraka uses the store', usesStore);
     return (number) => sendTwice(setup, `sender${number}`);
   },
 };
