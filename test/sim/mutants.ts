@@ -526,7 +526,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'store/replica/membership/peer-check.ts',
     from: '!member.trusted && !this.#holdsMemberKey(member, row)) {',
     to: '!member.trusted && false) {',
-    profile: 'strangers',
+    profile: 'unauthorized-peers',
   },
   ...ABANDONED_MUTANTS,
   ...FEATURE_MUTANTS,

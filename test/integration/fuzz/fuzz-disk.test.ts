@@ -151,7 +151,7 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
     return { image, file, what: 'deleted' };
   }
   if (choice === 1 && filesOf(join(twin, '..')).length > 0) {
-    // The entire data directory of another node is undamaged data.
+    // For a top-level file, this would swap the whole data directory, which is not damage.
     const swapsDirectory = random.below(3) === 0 && file.includes('/');
     const from = join(twin, '..');
     if (swapsDirectory) {

@@ -332,7 +332,7 @@ const PROFILES = {
     faultEveryMs: 2 * options.electionMs,
   }),
   /** Another cluster, or a node without the member's key, answers at addresses of this one. */
-  strangers: (options, rng) => ({
+  'unauthorized-peers': (options, rng) => ({
     nodes: pick(rng, 2, 3, 3),
     hasForeignCluster: true,
     faults: ['misroute', 'misroute', 'impostor', 'impostor', 'heal', 'kill', 'isolateLeader'],

@@ -33,7 +33,7 @@ const CAN_RUN = hasPrograms('openssl');
 
 beforeAll(async () => {
   if (!CAN_RUN) return;
-  random = new RandomSource('fuzz-strangers');
+  random = new RandomSource('fuzz-unauthenticated');
   directory = temporaryDirectory();
   const { cert, key } = certificate(directory, 'server');
   tlsPort = await freePort();
