@@ -11,6 +11,7 @@ import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
 import { findDaemonProblem, residentBytes } from './harm.js';
 
 const GROWTH_MAX = 250 * 2 ** 20;
+const UNACCEPTED_CONNECTIONS_MAX = 100;
 
 let cluster: Cluster;
 let target: Daemon;
@@ -39,6 +40,19 @@ function connect(): RawClient {
   const client = new RawClient(target.port);
   open.push(client);
   return client;
+}
+
+/**
+ * Sends bytes and disconnects without reading. The kernel queues connections faster than a busy
+ * node serves them, so a PING on a new connection regularly waits for that queue to drain.
+ */
+async function sendAndDisconnect(bytes: Buffer): Promise<void> {
+  const client = connect();
+  await client.deliver(bytes);
+  client.destroy();
+  if (open.length % UNACCEPTED_CONNECTIONS_MAX === 0) {
+    expect(await ask(target.port, 'PING')).toBe('PONG');
+  }
 }
 
 function command(...words: (string | Buffer)[]): Buffer {
@@ -141,11 +155,7 @@ function randomCommand(): Buffer {
 
 describe('the RESP port', () => {
   it('survives random bytes', async () => {
-    await repeatUntilDeadline(async () => {
-      const client = connect();
-      await client.deliver(random.bytes(1 + random.below(2000)));
-      client.destroy();
-    });
+    await repeatUntilDeadline(() => sendAndDisconnect(random.bytes(1 + random.below(2000))));
   });
 
   it.each([
@@ -183,10 +193,8 @@ describe('the RESP port', () => {
 
   it('survives damaged commands in pipelines', async () => {
     await repeatUntilDeadline(async () => {
-      const client = connect();
       const pipeline = Buffer.concat(Array.from({ length: 20 }, randomCommand));
-      await client.deliver(random.damage(pipeline).bytes);
-      client.destroy();
+      await sendAndDisconnect(random.damage(pipeline).bytes);
     });
   });
 
