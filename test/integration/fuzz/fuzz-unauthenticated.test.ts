@@ -102,8 +102,8 @@ describe.skipIf(!CAN_RUN)('a node withstands an unauthenticated client that', ()
       const lines = Array.from({ length: 20 }, () => resp(...random.pick(commands).split(' ')));
       await client.deliver(random.damage(Buffer.from(lines.join(''))).bytes);
       await client.deliver(random.bytes(1 + random.below(500)));
-      expect(client.received).not.toContain('$1\r\n1\r\n');
-      client.destroy();
+      client.socket.end();
+      expect(await client.closed()).not.toContain('$1\r\n1\r\n');
     });
   });
 
