@@ -59,8 +59,9 @@ function failuresOf(
   return failures;
 }
 
+/** A node that closes a socket before it has read the command causes a TCP reset. */
 function isHarmless(error: string): boolean {
-  return isDefinite(error) || /^(?:cannot connect|connection closed)/.test(error);
+  return isDefinite(error) || /^(?:cannot connect|connection closed|read ECONNRESET)/.test(error);
 }
 
 async function termOf(port: number): Promise<string> {
