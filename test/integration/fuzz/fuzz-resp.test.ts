@@ -43,8 +43,8 @@ function connect(): RawClient {
 }
 
 /**
- * Sends bytes and disconnects without reading. The kernel queues connections faster than a busy
- * node serves them, so a PING on a new connection regularly waits for that queue to drain.
+ * Sends bytes and disconnects without reading. A loop of these calls would fill the accept queue of
+ * a busy node. The periodic PING applies backpressure, because its connection queues behind them.
  */
 async function sendAndDisconnect(bytes: Buffer): Promise<void> {
   const client = connect();

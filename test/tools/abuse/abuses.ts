@@ -27,7 +27,7 @@ export interface Abuse {
   readonly longest?: Command;
   /** Overrides the latency limit for well-behaved clients. */
   readonly waitMsMax?: number;
-  /** Clients of the follower may get errors that say that nothing was executed. */
+  /** Clients of the follower may be disconnected, or told that nothing was executed. */
   readonly followerMayRefuse?: true;
 }
 

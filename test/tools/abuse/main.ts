@@ -59,7 +59,7 @@ function failuresOf(
   return failures;
 }
 
-/** A node that closes a socket before it has read the command causes a TCP reset. */
+/** A TCP reset counts as a disconnect: closing a socket with an unread command sends one. */
 function isHarmless(error: string): boolean {
   return isDefinite(error) || /^(?:cannot connect|connection closed|read ECONNRESET)/.test(error);
 }
