@@ -176,5 +176,7 @@ export const COMPACT_SIZES_LEVEL = 6;
 export const DISK_HEALTH_LEVEL = 6;
 /** A leader sends its term history, but only to peers that support this level. */
 export const TERM_HISTORY_LEVEL = 6;
+/** Clock replies carry the saved clock lag, but only to peers that support this level. */
+export const CLOCK_LAG_LEVEL = 6;
 /** Every member survives a transaction whose replies do not fit into memory. */
 export const BOUNDED_REPLIES_LEVEL = 6;

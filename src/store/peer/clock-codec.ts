@@ -1,9 +1,9 @@
 // Frames for comparing the members' clocks, each with a CRC. A probe carries the sender's monotonic
 // time in microseconds. The reply echoes it and adds the responder's wall clock. A leader also adds
 // the log time and the reference time that the log time follows. These three are Unix times in ms,
-// or -1 if unknown. A reply without a log time has the responder's saved clock lag in place of the
-// reference time. Versions before 0.6.0 send -1 there and ignore the value.
+// or -1 if unknown. The responder's saved clock lag may follow; versions before 0.6.0 reject it.
 
+import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';
 
@@ -12,20 +12,26 @@ export interface ClockAnswer {
   readonly clock: number;
   readonly time: number;
   readonly goal: number;
-  /** How far cluster time was last behind the clocks, in ms. It is sent only without `time`. */
-  readonly lagMs: number;
+  /** NO_CLOCK_LAG is omitted from the frame. */
+  readonly lag: ClockLag;
 }
 
 const PROBE_BYTES = 8;
 const ANSWER_BYTES = 32;
+const ANSWER_WITH_LAG_BYTES = 48;
 
 export function encodeClockProbe(askedAt: number): Buffer {
   return crcFrame(FrameKind.clockProbe, PROBE_BYTES, (writer) => writer.number(askedAt));
 }
 
-export function encodeClockAnswer({ askedAt, clock, time, goal, lagMs }: ClockAnswer): Buffer {
-  return crcFrame(FrameKind.clockAnswer, ANSWER_BYTES, (writer) => {
-    for (const each of [askedAt, clock, time, time < 0 ? lagMs : goal]) writer.number(each);
+export function encodeClockAnswer({ askedAt, clock, time, goal, lag }: ClockAnswer): Buffer {
+  const hasLag = lag.measuredAt > 0;
+  const bytes = hasLag ? ANSWER_WITH_LAG_BYTES : ANSWER_BYTES;
+  return crcFrame(FrameKind.clockAnswer, bytes, (writer) => {
+    for (const each of [askedAt, clock, time, goal]) writer.number(each);
+    if (!hasLag) return;
+    writer.number(lag.ms);
+    writer.number(lag.measuredAt);
   });
 }
 
@@ -38,15 +44,14 @@ export function decodeClockProbe(body: Buffer): number | string {
 }
 
 export function decodeClockAnswer(body: Buffer): ClockAnswer | string {
-  const reader = openCrcFrame('clock', body, ANSWER_BYTES);
+  const hasLag = body.length > ANSWER_WITH_LAG_BYTES;
+  const reader = openCrcFrame('clock', body, hasLag ? ANSWER_WITH_LAG_BYTES : ANSWER_BYTES);
   if (typeof reader === 'string') return reader;
   const askedAt = reader.number();
   const clock = reader.number();
   const time = reader.number();
-  const goalOrLag = reader.number();
+  const goal = reader.number();
+  const lag = hasLag ? { ms: reader.number(), measuredAt: reader.number() } : NO_CLOCK_LAG;
   const isValid = reader.ok && askedAt >= 0 && clock >= 0;
-  if (!isValid) return 'clock reply has an invalid timestamp';
-  return time < 0
-    ? { askedAt, clock, time, goal: -1, lagMs: Math.max(0, goalOrLag) }
-    : { askedAt, clock, time, goal: goalOrLag, lagMs: 0 };
+  return isValid ? { askedAt, clock, time, goal, lag } : 'clock reply has an invalid timestamp';
 }

@@ -193,7 +193,7 @@ function makeReadWritePath(
   const { stable } = opened;
   const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
   const origin = originName(nodeId, opened.uuid);
-  const savedLag = createSavedClockLag(options);
+  const savedLag = createSavedClockLag(options, time);
   const clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
   const writes = new WritePath({
     ...context,
@@ -343,15 +343,19 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
 
 /** The cluster clock, which starts no earlier than the latest timestamp in the log. */
 function createClusterTime({ opened, platform }: AssemblyOptions): ClusterTime {
-  const time = new ClusterTime(platform.clock, opened.clockLagMs);
+  const time = new ClusterTime(platform.clock, opened.clockLag);
   time.note(opened.machine.time);
   for (const { body } of opened.entries) time.note(body.record.time);
   return time;
 }
 
-function createSavedClockLag({ opened, fatal }: AssemblyOptions): SavedClockLag {
-  const save = (ms: number): Promise<void> => opened.stable.saveClockLag(opened.uuid, ms);
-  return new SavedClockLag({ storedMs: opened.clockLagMs, save, fatal });
+function createSavedClockLag({ opened, fatal }: AssemblyOptions, time: ClusterTime): SavedClockLag {
+  return new SavedClockLag({
+    stored: opened.clockLag,
+    clusterTime: () => time.forEntry(),
+    save: (lag) => opened.stable.saveClockLag(opened.uuid, lag),
+    fatal,
+  });
 }
 
 function makeMembership(options: AssemblyOptions, context: GroupContext): MembershipParts {

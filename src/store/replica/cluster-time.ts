@@ -8,6 +8,7 @@
 // Clients compute absolute times (PEXPIREAT) by their own clocks. While the time of the log is far
 // from the clocks, `clocksAhead` says how far.
 
+import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
 import type { Clock } from '../../platform/clock.js';
 
 /** Smaller clock differences are corrected immediately, since clocks have 1 ms resolution. */
@@ -18,7 +19,7 @@ const REPORT_THRESHOLD_MS = 100;
 export class ClusterTime {
   readonly #clock: Pick<Clock, 'now' | 'monotonic'>;
   /** How far cluster time was behind the clocks before this node started. */
-  #storedLagMs: number;
+  #storedLag: ClockLag;
   /** Cluster time at the monotonic time #updatedAt, as fractional Unix ms. */
   #time = 0;
   /** When #time was last advanced, in monotonic ms. */
@@ -34,9 +35,9 @@ export class ClusterTime {
   /** Follower: offset of the quorum's clocks from the monotonic clock, in ms; null if unknown. */
   #goalOffset: number | null = null;
 
-  constructor(clock: Pick<Clock, 'now' | 'monotonic'>, storedLagMs = 0) {
+  constructor(clock: Pick<Clock, 'now' | 'monotonic'>, storedLag = NO_CLOCK_LAG) {
     this.#clock = clock;
-    this.#storedLagMs = storedLagMs;
+    this.#storedLag = storedLag;
     this.#updatedAt = clock.monotonic();
   }
 
@@ -56,7 +57,7 @@ export class ClusterTime {
 
   /** The cluster time that the local clock suggests after a start. */
   #byLocalClock(): number {
-    return this.#clock.now() - this.#storedLagMs;
+    return this.#clock.now() - this.#storedLag.ms;
   }
 
   /** Real milliseconds until cluster time reaches `moment`, allowing for slewing. */
@@ -73,9 +74,9 @@ export class ClusterTime {
     if (time > this.#time) this.#time = Math.max(time, this.#advance());
   }
 
-  /** Records the lag that another member has saved. The largest value expires no key early. */
-  noteLag(ms: number): void {
-    if (!this.isCurrent) this.#storedLagMs = Math.max(this.#storedLagMs, ms);
+  /** Records the lag that another member has saved. The newest measurement counts. */
+  noteLag(lag: ClockLag): void {
+    if (!this.isCurrent && lag.measuredAt > this.#storedLag.measuredAt) this.#storedLag = lag;
   }
 
   /** True once any entry has carried a timestamp. */

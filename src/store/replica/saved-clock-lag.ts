@@ -1,13 +1,16 @@
 // Keeps on disk how far cluster time is behind the voters' clocks while it slews. A full restart
 // steps cluster time forward by the downtime. Without this value, the step would include the lag,
 // and keys would expire early by that much. Members tell each other their values, because the new
-// leader may have been down when the lag arose.
+// leader may have been down when the lag arose or ended.
+
+import type { ClockLag } from '../../base/clock-lag.js';
 
 export interface SavedClockLagParts {
   /** The value that the last run saved. */
-  readonly storedMs: number;
+  readonly stored: ClockLag;
+  readonly clusterTime: () => number;
   /** Resolves when the value is durable. */
-  readonly save: (ms: number) => Promise<void>;
+  readonly save: (lag: ClockLag) => Promise<void>;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -20,27 +23,28 @@ const DECREASE_MS_MIN = 10_000;
 
 export class SavedClockLag {
   readonly #parts: SavedClockLagParts;
-  #ms: number;
+  #lag: ClockLag;
   #isSaving = false;
 
   constructor(parts: SavedClockLagParts) {
     this.#parts = parts;
-    this.#ms = parts.storedMs;
+    this.#lag = parts.stored;
   }
 
   /** The value that is on disk or is being saved. */
-  get ms(): number {
-    return this.#ms;
+  get lag(): ClockLag {
+    return this.#lag;
   }
 
   /** To be called often, with the current lag. It is negative if cluster time is ahead. */
   update(lagMs: number): void {
     const ms = lagMs < 0 || lagMs > LAG_MS_MAX ? 0 : lagMs - (lagMs % RESOLUTION_MS);
-    const isSmallDecrease = ms > 0 && ms < this.#ms && this.#ms - ms < DECREASE_MS_MIN;
-    if (ms === this.#ms || isSmallDecrease || this.#isSaving) return;
-    this.#ms = ms;
+    const savedMs = this.#lag.ms;
+    const isSmallDecrease = ms > 0 && ms < savedMs && savedMs - ms < DECREASE_MS_MIN;
+    if (ms === savedMs || isSmallDecrease || this.#isSaving) return;
+    this.#lag = { ms, measuredAt: this.#parts.clusterTime() };
     this.#isSaving = true;
-    this.#parts.save(ms).then(() => {
+    this.#parts.save(this.#lag).then(() => {
       this.#isSaving = false;
     }, this.#parts.fatal);
   }

@@ -2,7 +2,8 @@
 // members probe each other continuously, so a new leader already has measurements. Each measurement
 // stays valid until it is replaced.
 
-import { CLOCK_QUERY_LEVEL } from '../../base/feature-levels.js';
+import { NO_CLOCK_LAG } from '../../base/clock-lag.js';
+import { CLOCK_LAG_LEVEL, CLOCK_QUERY_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -133,16 +134,17 @@ export class VoterClocks {
     // Report only an established time: the peer adopts it, and keeps it if it becomes the leader.
     const leads = core.role === 'leader' && time.isCurrent;
     const log = { time: leads ? time.forEntry() : -1, goal: leads ? Math.floor(time.goal) : -1 };
-    const own = { clock: Math.max(0, clock.now()), lagMs: savedLag.ms };
+    const lag = this.#supports(from, CLOCK_LAG_LEVEL) ? savedLag.lag : NO_CLOCK_LAG;
+    const own = { clock: Math.max(0, clock.now()), lag };
     links.sendFrame(from, encodeClockAnswer({ askedAt, ...own, ...log }));
   }
 
-  onAnswer(from: string, { askedAt, clock, time, goal, lagMs }: ClockAnswer): void {
+  onAnswer(from: string, { askedAt, clock, time, goal, lag }: ClockAnswer): void {
     const { core } = this.#parts;
     const now = this.#parts.clock.monotonic();
     const tripMs = Math.max(0, now - askedAt / 1000);
     if (tripMs > TRIP_MS_MAX) return;
-    this.#parts.time.noteLag(lagMs);
+    this.#parts.time.noteLag(lag);
     if (from === core.leader && time >= 0) this.#parts.time.syncWithLeader(time, goal, tripMs);
     const offsetMs = clock + tripMs / 2 - now;
     const known = this.#peerOffsets.get(from);
@@ -173,7 +175,9 @@ export class VoterClocks {
       time.follow();
     }
     machine.clocksAhead = time.clocksAhead;
-    if (time.isCurrent && time.goal >= 0) savedLag.update(machine.clocksAhead);
+    // Without a leader the lag is only extrapolated, and must not supersede a real measurement.
+    const isMeasured = core.leader !== '' && time.isCurrent && time.goal >= 0;
+    if (isMeasured) savedLag.update(machine.clocksAhead);
     this.#logSkew(machine.clocksAhead);
   }
 
@@ -276,7 +280,10 @@ export class VoterClocks {
 
   /** True if the member is connected and supports clock probes. */
   #canProbe(id: string): boolean {
-    const { links } = this.#parts;
-    return links.isUp(id) && (links.identityOf(id)?.level ?? 0) >= CLOCK_QUERY_LEVEL;
+    return this.#parts.links.isUp(id) && this.#supports(id, CLOCK_QUERY_LEVEL);
+  }
+
+  #supports(id: string, level: number): boolean {
+    return (this.#parts.links.identityOf(id)?.level ?? 0) >= level;
   }
 }

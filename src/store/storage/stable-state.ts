@@ -5,6 +5,7 @@
 // that a damaged version number is not mistaken for a newer one. Decoding never throws: a line is
 // valid, torn or damaged.
 
+import type { ClockLag } from '../../base/clock-lag.js';
 import { isCount } from '../../base/numbers.js';
 import { crc32 } from '../../platform/checksum.js';
 import { DATA_FORMAT } from './data-format.js';
@@ -62,7 +63,7 @@ export interface StableState {
   /** Set from a clean shutdown to the next start. Versions before 0.6.0 drop it when they start. */
   readonly shutdown?: ShutdownMark | undefined;
   /** How far cluster time is behind the voters' clocks. Versions before 0.6.0 drop it too. */
-  readonly clockLagMs?: number | undefined;
+  readonly clockLag?: ClockLag | undefined;
 }
 
 export type FenceState = Pick<StableState, 'fence' | 'bootstrapped'>;
@@ -134,19 +135,24 @@ function fromJson(json: string): SealedState | null {
     return null;
   }
   const identity = { clusterId, nodeId, uuid };
-  const { fence, bootstrapped, diverged, shutdown, clockLagMs } = fields;
-  if (clockLagMs !== undefined && !isCount(clockLagMs)) return null;
+  const { fence, bootstrapped, diverged, shutdown, clockLag } = fields;
+  if (clockLag !== undefined && !isClockLag(clockLag)) return null;
   if (shutdown !== undefined && !isShutdownMark(shutdown)) return null;
   if (fence !== undefined && fence !== 'recovery' && fence !== 'duplicate') return null;
   if (bootstrapped !== undefined && typeof bootstrapped !== 'boolean') return null;
   const state = { hardState, identity, incarnation, membership, admitted, rejoining };
   const cause = diverged === true ? 'diverged' : fence;
-  return { counter, state: { ...state, fence: cause, bootstrapped, shutdown, clockLagMs } };
+  return { counter, state: { ...state, fence: cause, bootstrapped, shutdown, clockLag } };
 }
 
 function isShutdownMark(value: unknown): value is ShutdownMark {
   const { lastIndex, lastTerm, commitIndex } = (value ?? {}) as Record<string, unknown>;
   return isCount(lastIndex) && isCount(lastTerm) && isCount(commitIndex);
+}
+
+function isClockLag(value: unknown): value is ClockLag {
+  const { ms, measuredAt } = (value ?? {}) as Record<string, unknown>;
+  return isCount(ms) && isCount(measuredAt);
 }
 
 function crcOf(text: string): string {

@@ -5,6 +5,7 @@
 // a damaged last record. When neither copy is certain to hold the last save, opening fails with
 // E_STABLE. A save that rejects is fatal.
 
+import type { ClockLag } from '../../base/clock-lag.js';
 import { OperationalError } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
@@ -49,7 +50,7 @@ export interface StableStore {
   /** Sets or clears the mark. Like saveFence, it applies only to the data with this UUID. */
   saveShutdown(uuid: string, mark: ShutdownMark | undefined): Promise<void>;
   /** Like saveFence, it applies only to the data with this UUID. */
-  saveClockLag(uuid: string, ms: number): Promise<void>;
+  saveClockLag(uuid: string, lag: ClockLag): Promise<void>;
   /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
@@ -77,7 +78,7 @@ const NO_DATA_MARKS: Partial<StableState> = {
   fence: undefined,
   bootstrapped: undefined,
   shutdown: undefined,
-  clockLagMs: undefined,
+  clockLag: undefined,
 };
 const PLACEHOLDER_SEAL = Buffer.from('missing\n');
 /** 2020-01-01 in Unix ms. Incarnations start at the number of seconds since then. */
@@ -297,9 +298,8 @@ class SealedStore implements StableStore {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { shutdown } : {}));
   }
 
-  saveClockLag(uuid: string, ms: number): Promise<void> {
-    const clockLagMs = ms === 0 ? undefined : ms;
-    return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLagMs } : {}));
+  saveClockLag(uuid: string, clockLag: ClockLag): Promise<void> {
+    return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLag } : {}));
   }
 
   beginRejoin(nodeId: string, uuid: string): Promise<void> {

@@ -1,6 +1,7 @@
 // Opens the directories of one member and recovers its state: identity, hard state, snapshot and
 // log. Everything is read and checked before the node listens.
 
+import { type ClockLag, NO_CLOCK_LAG } from '../../../base/clock-lag.js';
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
@@ -98,7 +99,7 @@ export interface OpenedMember extends LoadedState {
   readonly members: readonly MemberAddress[];
   readonly incarnation: number;
   readonly storedCommitIndex: number;
-  readonly clockLagMs: number;
+  readonly clockLag: ClockLag;
   readonly hardState: BootState<LoggedRecord>['hardState'];
 }
 
@@ -287,7 +288,7 @@ async function openDirectories(
     incarnation,
     hardState,
     storedCommitIndex: storedCommitIndex(recovered, state),
-    clockLagMs: state.clockLagMs ?? 0,
+    clockLag: state.clockLag ?? NO_CLOCK_LAG,
     ...loaded,
     lostLog,
   };

@@ -149,6 +149,37 @@ it('a leader that was down when the clocks jumped learns the lag from a follower
   expect(await absent.client.pttl('session')).toBeGreaterThan(400_000);
 });
 
+it.each(['node-1', 'node-3'])(
+  'a lag that ended while node-3 was down does not return when %s leads after a full restart',
+  async (leaderId) => {
+    group = await start(3);
+    const ids = group.nodes.map(({ id }) => id);
+    const setClocks = async (ms: number) => {
+      for (const id of ids) clockOffsets.set(id, ms);
+      const isNoticed = ({ parts }: TestNode) => Math.abs(parts.machine.clocksAhead - ms) < 60_000;
+      await until(() => group.nodes.every(isNoticed));
+    };
+    const { client } = await makeLeader('node-1');
+    await client.set('lock', 'x', 'PX', 300_000);
+    await setClocks(HOUR);
+    await group.end('node-3');
+    await setClocks(0);
+    await group.end('node-2');
+    await group.end('node-1');
+
+    const downtime = 600_000;
+    for (const id of ids) clockOffsets.set(id, downtime);
+    const followerId = leaderId === 'node-1' ? 'node-3' : 'node-1';
+    // The follower votes, but does not start an election.
+    group.reconfigure(followerId, { raftElectionTimeout: 60_000 });
+    const [leader] = await Promise.all([group.run(leaderId), group.run(followerId)]);
+    await until(() => leader.parts.core.role === 'leader');
+    await leader.client.set('write', 'x');
+    expect(leader.parts.machine.clocksAhead).toBeLessThan(60_000);
+    expect(await leader.client.exists('lock')).toBe(0);
+  },
+);
+
 it('CLIENT PAUSE ends although the clock is set back', async () => {
   group = await start(1);
   const { client } = group.nodes[0]!;

@@ -1,6 +1,7 @@
 // Encoding of the frames with which members compare their clocks.
 
 import { expect, it } from 'vitest';
+import { NO_CLOCK_LAG } from '../../../../src/base/clock-lag.js';
 import {
   decodeClockAnswer,
   decodeClockProbe,
@@ -11,21 +12,18 @@ import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 
 it('clock probes and answers round-trip through the codec', () => {
   expect(decodeClockProbe(encodeClockProbe(123_456).subarray(BODY_OFFSET))).toBe(123_456);
-  const follower = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1, lagMs: 7000 };
-  const leader = { ...follower, time: 1_799_999_993_000, goal: 1_800_000_000_000, lagMs: 0 };
-  for (const answer of [follower, leader]) {
+  const lag = { ms: 7000, measuredAt: 1_799_999_990_000 };
+  const follower = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1, lag };
+  const leader = { ...follower, time: 1_799_999_993_000, goal: 1_800_000_000_000 };
+  const afterSlewing = { ...follower, lag: { ...lag, ms: 0 } };
+  for (const answer of [follower, leader, afterSlewing, { ...leader, lag: NO_CLOCK_LAG }]) {
     expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toEqual(answer);
   }
 });
 
-it('the answer of an older follower, which sends -1, has no lag', () => {
-  const frame = encodeClockAnswer({ askedAt: 1, clock: 1, time: -1, goal: -1, lagMs: -1 });
-  expect(decodeClockAnswer(frame.subarray(BODY_OFFSET))).toMatchObject({ goal: -1, lagMs: 0 });
-});
-
 it('rejects clock frames that are corrupt or out of range', () => {
   expect(decodeClockProbe(encodeClockProbe(-1).subarray(BODY_OFFSET))).toMatch(/invalid timestamp/);
-  const answer = { askedAt: 1, clock: -1, time: 1, goal: 1, lagMs: 0 };
+  const answer = { askedAt: 1, clock: -1, time: 1, goal: 1, lag: NO_CLOCK_LAG };
   expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toMatch(
     /invalid timestamp/,
   );

@@ -1,6 +1,7 @@
 // Which voters' clocks cluster time follows, and which members are probed.
 
 import { describe, expect, it } from 'vitest';
+import { NO_CLOCK_LAG } from '../../../../src/base/clock-lag.js';
 import {
   type ClockAnswer,
   decodeClockAnswer,
@@ -31,7 +32,9 @@ class Leader {
   readonly questions: string[] = [];
   /** The cluster times that it has sent to followers. */
   readonly syncWithLeader: number[] = [];
-  readonly core = { id: 'a', role: 'leader' as const, term: 1, leader: 'a' };
+  /** The size of its last clock reply to each member. */
+  readonly replyBytes: Record<string, number> = {};
+  readonly core = { id: 'a', role: 'leader' as 'leader' | 'follower', term: 1, leader: 'a' };
   readonly clocks: VoterClocks;
   readonly savedLags: number[] = [];
 
@@ -40,7 +43,7 @@ class Leader {
     levels: Readonly<Record<string, number>>,
     learners: readonly string[] = [],
     logTime = NOW - HOUR,
-    storedMs = 0,
+    stored = NO_CLOCK_LAG,
   ) {
     const membership = membershipOf(['a', ...Object.keys(levels)], learners);
     const links = {
@@ -48,6 +51,7 @@ class Leader {
       identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
       sendFrame: (to: string, frame: Buffer) => {
         if (frame[BODY_OFFSET - 1] === FrameKind.clockAnswer) {
+          this.replyBytes[to] = frame.length - BODY_OFFSET;
           this.syncWithLeader.push(
             (decodeClockAnswer(frame.subarray(BODY_OFFSET)) as ClockAnswer).time,
           );
@@ -58,20 +62,24 @@ class Leader {
         this.questions.push(to);
       },
     } as unknown as VoterClocksParts['links'];
-    this.time = new ClusterTime(this.clock, storedMs);
+    this.time = new ClusterTime(this.clock, stored);
     const { clock, time, machine } = this;
     const logger = { info() {}, warn: (text: string) => void this.warnings.push(text) };
-    const core = { ...this.core, membership };
-    const save = async (ms: number) => void this.savedLags.push(ms);
-    const savedLag = new SavedClockLag({ storedMs, save, fatal: () => expect.unreachable() });
+    const core = Object.assign(this.core, { membership });
+    const savedLag = new SavedClockLag({
+      stored,
+      clusterTime: () => time.forEntry(),
+      save: async ({ ms }) => void this.savedLags.push(ms),
+      fatal: () => expect.unreachable(),
+    });
     this.clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
     time.note(logTime);
     this.clocks.poll();
   }
 
-  answer(from: string, aheadMs: number, lagMs = 0): void {
+  answer(from: string, aheadMs: number, lag = NO_CLOCK_LAG): void {
     const clock = NOW + aheadMs;
-    this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1, lagMs });
+    this.clocks.onAnswer(from, { askedAt: 1000, clock, time: -1, goal: -1, lag });
   }
 
   /** Lets `ms` pass, and returns how far cluster time has advanced. */
@@ -101,8 +109,10 @@ it('a leader does not report cluster time before it has established it', () => {
 });
 
 describe('the lag behind the clocks', () => {
+  const measured = (ms: number, hoursAgo: number) => ({ ms, measuredAt: NOW - hoursAgo * HOUR });
+
   function established(storedMs = 0): Leader {
-    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, storedMs);
+    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, measured(storedMs, 1));
     leader.answer('b', 0);
     leader.answer('c', 0);
     return leader;
@@ -113,11 +123,31 @@ describe('the lag behind the clocks', () => {
     expect([leader.time.forEntry(), leader.savedLags]).toEqual([NOW - HOUR / 4, []]);
   });
 
-  it.each([0, HOUR / 8, HOUR / 2])('is the largest of the members, with its own at %d', (own) => {
-    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, own);
-    leader.answer('b', 0, HOUR / 4);
-    leader.answer('c', 0, 0);
-    expect(leader.time.forEntry()).toBe(NOW - Math.max(own, HOUR / 4));
+  it.each([0, HOUR / 4])('is taken from the member with the newest measurement: %d ms', (ms) => {
+    const lags = [measured(ms, 1), measured(HOUR / 2, 2), measured(0, 3)];
+    for (const first of [0, 1, 2]) {
+      const leader = new Leader({ b: 6, c: 6 }, [], NOW - HOUR, lags[first]);
+      leader.answer('b', 0, lags[(first + 1) % 3]);
+      leader.answer('c', 0, lags[(first + 2) % 3]);
+      expect(leader.time.forEntry()).toBe(NOW - ms);
+    }
+  });
+
+  it('is not sent to older members, which accept only replies of 36 bytes', () => {
+    const leader = new Leader({ b: 5, c: 6 }, [], NOW - HOUR, measured(HOUR, 1));
+    leader.clocks.onQuestion('b', 1000);
+    leader.clocks.onQuestion('c', 1000);
+    expect(leader.replyBytes).toEqual({ b: 36, c: 52 });
+  });
+
+  it('is not saved by a member that has no leader', () => {
+    const member = established(35_000);
+    Object.assign(member.core, { role: 'follower', leader: '' });
+    member.run(60_000);
+    expect([member.machine.clocksAhead, member.savedLags]).toEqual([0, []]);
+    member.core.leader = 'b';
+    member.clocks.poll();
+    expect(member.savedLags).toEqual([0]);
   });
 
   it('does not move cluster time back if the clocks were corrected during the downtime', () => {
