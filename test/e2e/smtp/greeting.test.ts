@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { ClientAdmission } from '../../../src/mail/receive/admission.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { authUser } from '../../harness/smtp-user.js';
@@ -76,11 +77,16 @@ test('a connection that closes before its greeting uses no quota and leaves no s
   await eventually('earlier sessions are closed', () => sessions.size === 0);
   const take = limits.take.bind(limits);
   const settle = vi.spyOn(limits, 'settle');
+  const connect = vi.spyOn(ClientAdmission.prototype, 'connect');
   const close = vi.spyOn(sessions, 'close');
   const check = SmtpClient.open(ports.relay, '127.0.0.1', '127.0.1.3');
   vi.spyOn(limits, 'take').mockImplementationOnce(async (...args) => {
     check.end();
-    await eventually('the node sees the close', () => close.mock.calls.length > 0);
+    // The rejected connection of the previous test may also close now.
+    const ownId = connect.mock.lastCall![0];
+    await eventually('the node sees the close', () =>
+      close.mock.calls.some(([id]) => id === ownId),
+    );
     return take(...args);
   });
   await eventually('the charge is refunded', () => settle.mock.calls.length > 0);
