@@ -4,6 +4,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sendOne } from '../../e2e/smtp/client.js';
+import { blockWith } from '../../harness/manual.js';
 import { eventually } from '../../harness/waiting.js';
 import { type Application, CACHE, type Setup } from './application.js';
 
@@ -37,13 +38,19 @@ max=0
 [result_awards]
 999 = drill | pass | equals | trusted | 20 | trusted sender
 `,
-  // Karma ignores clients with a private address.
+  // Karma ignores clients with a private address. It also sends commands without an error handler,
+  // and the BLPOP ensures that such a command is in flight when the leader is killed.
   'plugins/drill.js': `
 exports.hook_connect_init = (next, connection) => {
   connection.remote.is_private = false;
   next();
 };
 exports.hook_mail = function (next, connection) {
+  const { notes } = connection.server;
+  if (notes.redis && !notes.blocked) {
+    notes.blocked = notes.redis.duplicate().on('error', () => {});
+    notes.blocked.connect().then((client) => client.blPop('empty', 0));
+  }
   connection.results.add(this, { pass: 'trusted' });
   next();
 };
@@ -83,13 +90,16 @@ export const haraka: Application = {
     const files = { ...FILES, 'config/redis.ini': settings };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
     const log = openSync(join(directory, 'log'), 'a');
-    spawn(process.execPath, [join(MODULES, 'Haraka/bin/haraka'), '-c', directory], {
-      stdio: ['ignore', log, log],
-    });
+    const variable = blockWith('docs/use/load-balancer.md', 'NODE_OPTIONS=').trim();
+    const command = [process.execPath, join(MODULES, 'Haraka/bin/haraka'), '-c', directory];
+    spawn('env', [variable, ...command], { stdio: ['ignore', log, log] });
     // Haraka listens before its plugins have connected to the store, and limits nothing until then.
     let probes = 0;
     const usesStore = async () => (await sendTwice(setup, `probe${probes++}`)) === '';
     await eventually('Haraka uses the store', usesStore);
+    const isBlocked = async () =>
+      /^blocked_clients:1\b/m.test(await setup.store('INFO', 'clients'));
+    await eventually('the BLPOP is in flight', isBlocked);
     return (number) => sendTwice(setup, `sender${number}`);
   },
 };
