@@ -183,7 +183,12 @@ export class TlsMemberNet implements MemberNet {
     });
     const listener = await listenOn(server, at);
     this.#servers.add(server);
-    return listener;
+    const close = (): Promise<void> => {
+      // The caller cannot close a connection that it has not received yet.
+      for (const socket of handshakes.values()) socket.destroy();
+      return listener.close();
+    };
+    return { ...listener, close };
   }
 
   connect(to: { host: string; port: number }, opened: (proof: LinkProof) => void): Connection {
