@@ -184,7 +184,7 @@ export class TlsMemberNet implements MemberNet {
     const listener = await listenOn(server, at);
     this.#servers.add(server);
     const close = (): Promise<void> => {
-      // The caller cannot close a connection that it has not received yet.
+      // The listener waits for all of its sockets, but the caller closes only the accepted ones.
       for (const socket of handshakes.values()) socket.destroy();
       return listener.close();
     };

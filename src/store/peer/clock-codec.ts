@@ -44,6 +44,7 @@ export function decodeClockProbe(body: Buffer): number | string {
 }
 
 export function decodeClockAnswer(body: Buffer): ClockAnswer | string {
+  // The body includes the CRC, so it is longer than its fields.
   const hasLag = body.length > ANSWER_WITH_LAG_BYTES;
   const reader = openCrcFrame('clock', body, hasLag ? ANSWER_WITH_LAG_BYTES : ANSWER_BYTES);
   if (typeof reader === 'string') return reader;

@@ -16,7 +16,8 @@ it('clock probes and answers round-trip through the codec', () => {
   const follower = { askedAt: 123_456, clock: 1_800_000_000_000, time: -1, goal: -1, lag };
   const leader = { ...follower, time: 1_799_999_993_000, goal: 1_800_000_000_000 };
   const afterSlewing = { ...follower, lag: { ...lag, ms: 0 } };
-  for (const answer of [follower, leader, afterSlewing, { ...leader, lag: NO_CLOCK_LAG }]) {
+  const fromOlderMembers = [follower, leader].map((each) => ({ ...each, lag: NO_CLOCK_LAG }));
+  for (const answer of [follower, leader, afterSlewing, ...fromOlderMembers]) {
     expect(decodeClockAnswer(encodeClockAnswer(answer).subarray(BODY_OFFSET))).toEqual(answer);
   }
 });
