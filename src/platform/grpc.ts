@@ -15,8 +15,8 @@ import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/p
 import { reasonOf } from '../base/errors.js';
 import { limitClients } from './descriptors.js';
 import {
-  CLOSE_MS_MAX,
   Connections,
+  gracefulCloser,
   type HttpConnection,
   HttpError,
   type HttpListener,
@@ -91,27 +91,21 @@ export async function listenGrpc(
     socket.once('close', () => byPeer.delete(peer));
     injector.injectConnection(socket);
   };
-  const sockets = new Set<Socket>();
   const acceptor = createServer({ noDelay: true, keepAlive: true }, (socket) => {
-    sockets.add(socket);
-    socket.once('close', () => sockets.delete(socket));
     socket.on('error', () => {});
     if (options.tls) options.tls.begin(socket, accept, 'h2');
     else accept(socket);
   });
+  const closeAcceptor = gracefulCloser(acceptor);
   const listener = await listenOn(limitClients(acceptor), options);
   acceptor.on('error', (error) => options.onError?.(error));
   return {
     port: listener.port,
     async close() {
       closing.abort();
-      const limit = setTimeout(() => {
-        for (const socket of sockets) socket.destroy();
-      }, CLOSE_MS_MAX);
       // Sends GOAWAY; calls in progress still finish.
       injector.destroy();
-      await listener.close();
-      clearTimeout(limit);
+      await closeAcceptor();
     },
   };
 }

@@ -2,7 +2,7 @@
 // size of bodies and the time to receive a request are limited. Errors are JSON: {"error": "..."}.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import type { Server as NetServer, Socket } from 'node:net';
 import { limitClients } from './descriptors.js';
 import { LISTEN_BACKLOG } from './listen.js';
 import { remoteAddressOf } from './net.js';
@@ -126,6 +126,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
   });
   guardConnections(server, connections, options.tls ?? null);
   limitClients(server, options.tls ? '' : rawErrorResponse(503, TOO_MANY_CONNECTIONS));
+  const close = gracefulCloser(server);
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host: options.host, port: options.port, backlog: LISTEN_BACKLOG }, () => {
@@ -133,7 +134,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
       server.on('error', (error) => options.onError?.(error));
       const address = server.address();
       const port = typeof address === 'object' && address !== null ? address.port : options.port;
-      resolve({ port, close: () => closeGracefully(server) });
+      resolve({ port, close });
     });
   });
 }
@@ -161,15 +162,23 @@ function refuseConnection(socket: Socket): void {
   socket.end(rawErrorResponse(503, TOO_MANY_CONNECTIONS));
 }
 
-function closeGracefully(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    const limit = setTimeout(() => server.closeAllConnections(), CLOSE_MS_MAX);
-    server.close(() => {
-      clearTimeout(limit);
-      resolve();
-    });
-    server.closeIdleConnections();
+/**
+ * Returns a function that closes `server` and destroys the connections that outlast CLOSE_MS_MAX.
+ * It tracks the TCP sockets, because closeAllConnections() misses pending TLS handshakes.
+ */
+export function gracefulCloser(server: NetServer): () => Promise<void> {
+  const sockets = new Set<Socket>();
+  server.on('connection', (socket) => {
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
   });
+  return async () => {
+    const limit = setTimeout(() => {
+      for (const socket of sockets) socket.destroy();
+    }, CLOSE_MS_MAX);
+    await new Promise((resolve) => server.close(resolve));
+    clearTimeout(limit);
+  };
 }
 
 /** Enforces the connection limit of one port. */
