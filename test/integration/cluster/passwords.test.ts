@@ -50,7 +50,17 @@ function filesWith(where: string, ...texts: string[]): string[] {
   return files
     .filter((file) => file.isFile())
     .map((file) => join(file.parentPath, file.name))
-    .filter((path) => texts.some((text) => readFileSync(path).includes(text)));
+    .filter((path) => texts.some((text) => contentOf(path).includes(text)));
+}
+
+/** Empty if the file is gone: a running node renames its temporary files. */
+function contentOf(path: string): string {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return '';
+    throw error;
+  }
 }
 
 /** Runs the container health check. Returns the problem, or null if healthy. */
