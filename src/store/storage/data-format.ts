@@ -1,5 +1,7 @@
 // The format version of a data directory. The log, the snapshots and the stable store share one
 // number. Released formats are read (format-1.ts); a directory with another one is refused.
+// Invariant: all segments and records of a log have one format, because a migration replaces the
+// whole log. No checksum covers their version numbers, so a number that differs is damage.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, readStart } from '../../platform/disk.js';
@@ -13,6 +15,17 @@ export const FIRST_FORMAT = 1;
 
 const SEGMENT_START = /^#HELIOS-SEGMENT\/([1-9][0-9]{0,5}) /;
 const SEGMENT_START_BYTES = 24;
+const FIRST_RECORD = /^[^\n]*\n#HELIOS\/([1-9][0-9]{0,5}) /;
+/** Enough for a segment's first line and the start of its first record. */
+const FIRST_RECORD_BYTES = 512;
+
+export interface SegmentFormat {
+  readonly path: string;
+  /** The version in the first line. */
+  readonly format: number;
+  /** The rest of the log contradicts the version, and the first record does not confirm it. */
+  readonly isDamaged: boolean;
+}
 
 export function isReadable(format: number): boolean {
   return format === DATA_FORMAT || format === FIRST_FORMAT;
@@ -24,6 +37,27 @@ export function formatOfSegment(bytes: Buffer): number | null {
   return match === null ? null : Number(match[1]);
 }
 
+/** The formats of the segments of one log. Omits files that Helios did not write. */
+export async function formatsOfSegments(
+  disk: Disk,
+  paths: readonly string[],
+): Promise<SegmentFormat[]> {
+  const segments: { path: string; format: number; recordFormat: number }[] = [];
+  for (const path of paths) {
+    const start = await readStart(disk, path, FIRST_RECORD_BYTES);
+    const format = formatOfSegment(start);
+    const recordFormat = Number(FIRST_RECORD.exec(start.latin1Slice())?.[1] ?? 0);
+    if (format !== null) segments.push({ path, format, recordFormat });
+  }
+  const seen = segments.flatMap(({ format, recordFormat }) => [format, recordFormat]);
+  const logFormat = [DATA_FORMAT, FIRST_FORMAT].find((format) => seen.includes(format));
+  return segments.map(({ path, format, recordFormat }) => ({
+    path,
+    format,
+    isDamaged: logFormat !== undefined && format !== logFormat && format !== recordFormat,
+  }));
+}
+
 /**
  * The oldest format among the log segments in `directory`; null if there are none. Rejects with
  * E_FORMAT_VERSION for an older one that was never released.
@@ -31,18 +65,18 @@ export function formatOfSegment(bytes: Buffer): number | null {
 export async function oldestFormatIn(disk: Disk, directory: string): Promise<number | null> {
   let oldest: number | null = null;
   if (!(await disk.exists(directory))) return oldest;
-  for (const name of await disk.list(directory)) {
-    if (seqOfIncr(name) === null) continue;
-    const path = `${directory}/${name}`;
-    const format = formatOfSegment(await readStart(disk, path, SEGMENT_START_BYTES));
-    if (format === null) continue;
+  const names = (await disk.list(directory)).filter((name) => seqOfIncr(name) !== null);
+  const paths = names.map((name) => `${directory}/${name}`);
+  for (const { path, format, isDamaged } of await formatsOfSegments(disk, paths)) {
+    // Recovery reports the damage.
+    if (isDamaged) continue;
     if (format < DATA_FORMAT && !isReadable(format)) throw unknownFormat(path, format);
     oldest = Math.min(oldest ?? format, format);
   }
   return oldest;
 }
 
-/** `what`: a file, or an offset in a file. */
+/** `what` names the file. */
 export function unknownFormat(what: string, found: number): OperationalError {
   const advice =
     found > DATA_FORMAT

@@ -4,7 +4,13 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, readBytes, readStart } from '../../platform/disk.js';
-import { DATA_FORMAT, formatOfSegment, isReadable, unknownFormat } from './data-format.js';
+import {
+  DATA_FORMAT,
+  formatOfSegment,
+  formatsOfSegments,
+  isReadable,
+  unknownFormat,
+} from './data-format.js';
 import type { SegmentState, SnapshotFile } from './log-store.js';
 import { type LogExtent, UNAPPLIED_BYTES_MAX } from './log-tail.js';
 import type { Manifest } from './manifest.js';
@@ -67,9 +73,14 @@ export async function readLog(
   const windowBytes = Math.min(SEGMENT_WINDOW_BYTES, tailBytes);
   const segments: SegmentState[] = [];
   const lastSeq = await lastNonEmptySeq(disk, aof, incr);
+  const paths = incr.map(({ name }) => `${aof}/${name}`);
+  const damaged = (await formatsOfSegments(disk, paths)).find(({ isDamaged }) => isDamaged);
   let cut: TornWrite | null = null;
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
+    if (path === damaged?.path) {
+      throw new LogCorruptError(path, 0, assembler.next, 'its format version is damaged');
+    }
     const file = await disk.open(path, { create: false, readOnly: true });
     const { size } = file;
     const { end, ...indexes } = await assembler

@@ -15,15 +15,12 @@ export class HeaderReader {
   /** Offset after the last CRLF of the header. */
   end = 0;
   failed = false;
-  /** The format version when it is not the current one; 0 otherwise. */
-  version = 0;
 
   /** Finds the end of the header at `offset`. Returns 'whole', 'incomplete' or an error message. */
   begin(buffer: Buffer, offset: number, prefix: string): string {
     this.#buffer = buffer;
     this.at = offset;
     this.failed = false;
-    this.version = 0;
     const wrong = this.#checkPrefix(prefix);
     if (wrong !== '') return wrong;
     for (let line = offset; ; ) {
@@ -170,8 +167,7 @@ export class HeaderReader {
     const text = this.#buffer.latin1Slice(this.at, end);
     const match = /^#HELIOS\/([1-9][0-9]{0,5}) /.exec(text);
     if (match === null || prefix.startsWith(match[0])) return 'no record begins here';
-    this.version = Number(match[1]);
-    return `the record has format version ${this.version}`;
+    return `the record has format version ${match[1]}, unlike its segment`;
   }
 
   /**

@@ -37,10 +37,9 @@ const LINE_CONTINUATION = ' +\r\n';
 const KINDS: readonly EntryKind[] = ['batch', 'noop', 'config', 'tick', 'checkpoint'];
 const EMPTY: Uint8Array = Buffer.alloc(0);
 
-/** `corrupt` describes the error. `version` is not 0 when the record has another format version. */
+/** `corrupt` describes the error. */
 export interface CorruptRecord {
   readonly corrupt: string;
-  readonly version: number;
 }
 
 export interface DecodedRecord {
@@ -94,7 +93,7 @@ export function decodeRecord(
   const isFirst = format === FIRST_FORMAT;
   const state = beginHeader(buffer, offset, format);
   if (state === 'incomplete') return 'incomplete';
-  if (state !== 'whole') return corrupt(state, header.version);
+  if (state !== 'whole') return corrupt(state);
   const body = header.end;
   const crc = header.hexAt(offset + PREFIX.length);
   if (crc !== crc32(buffer.subarray(offset + CRC_START, body))) {
@@ -208,8 +207,8 @@ function isKind(word: string): word is EntryKind {
   return (KINDS as readonly string[]).includes(word);
 }
 
-function corrupt(reason: string, version = 0): CorruptRecord {
-  return { corrupt: reason, version };
+function corrupt(reason: string): CorruptRecord {
+  return { corrupt: reason };
 }
 
 function fixedFields(record: LogRecord, length: number, sum: number): string {

@@ -159,9 +159,6 @@ export class LogAssembler {
     if (found === 'incomplete' || 'record' in found) {
       return new LogCorruptError(file, offset, this.next, 'the record is incomplete');
     }
-    if (found.version !== 0) {
-      return unknownFormat(`${file} at offset ${offset}`, found.version);
-    }
     return new LogCorruptError(file, offset, this.next, found.corrupt);
   }
 

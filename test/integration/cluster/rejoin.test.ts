@@ -19,13 +19,22 @@ import { freePort } from '../../harness/ports.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
-/** Changes a byte in the middle of the log. */
-function damageLog({ dataDir }: Daemon): void {
+/** Flips a bit of the log's byte that `locate` finds. */
+function flipBit({ dataDir }: Daemon, locate: (bytes: Buffer) => number): void {
   const directory = join(dataDir, 'appendonlydir');
   const name = readdirSync(directory).find((file) => file.endsWith('.incr.aof'))!;
   const bytes = readFileSync(join(directory, name));
-  bytes[bytes.length >> 1]! ^= 1;
+  bytes[locate(bytes)]! ^= 1;
   writeFileSync(join(directory, name), bytes);
+}
+
+function damageLog(daemon: Daemon): void {
+  flipBit(daemon, (bytes) => bytes.length >> 1);
+}
+
+/** Damages the format version that follows the last `prefix` in the log. */
+function damageVersion(prefix: string): (daemon: Daemon) => void {
+  return (daemon) => flipBit(daemon, (bytes) => bytes.lastIndexOf(prefix) + prefix.length);
 }
 
 function damageVotes({ dataDir }: Daemon): void {
@@ -59,6 +68,12 @@ describe('three members', () => {
     ['lost its data directory', remove(''), ''],
     ['lost its log', remove('appendonlydir'), ''],
     ['a damaged log', damageLog, 'appendonlydir.discarded'],
+    ['a damaged version in a record', damageVersion('#HELIOS/'), 'appendonlydir.discarded'],
+    [
+      'a damaged version in a segment',
+      damageVersion('#HELIOS-SEGMENT/'),
+      'appendonlydir.discarded',
+    ],
     ['a damaged term and vote', damageVotes, 'raft/damaged-leveldb'],
     ['a term and vote that were set aside as damaged', setVotesAside, 'raft/damaged-leveldb'],
   ] as const)('readmit a member that has %s', async (_, damage, kept) => {

@@ -112,9 +112,9 @@ describe('corruption', () => {
         thrown = error;
       }
       if (!(thrown instanceof LogCorruptError)) {
-        expect(thrown, `bit ${bit}`).toMatchObject({
-          code: expect.stringMatching(/^E_(FORMAT_VERSION|FOREIGN_DATA)$/),
-        });
+        // readLog() checks the version in the first line against the rest of the log.
+        expect(bit >> 3, `bit ${bit}`).toBe('#HELIOS-SEGMENT/'.length);
+        expect(thrown, `bit ${bit}`).toMatchObject({ code: 'E_FORMAT_VERSION' });
         continue;
       }
       const start = RECORD_ENDS.findLastIndex((end) => end <= bit >> 3);
@@ -278,7 +278,7 @@ describe('opening a directory', () => {
   it('reports both versions when the format version is unknown', async () => {
     const opening = open((aof) => {
       const path = `${aof}/appendonly.aof.1.incr.aof`;
-      const text = readFileSync(path, 'latin1').replace(/#HELIOS\/\d /, '#HELIOS/99 ');
+      const text = readFileSync(path, 'latin1').replace(/(#HELIOS(?:-SEGMENT)?)\/\d /g, '$1/99 ');
       writeFileSync(path, text, 'latin1');
     });
     await expect(opening).rejects.toMatchObject({

@@ -126,7 +126,9 @@ describe('record codec', () => {
         .replace(/HELIOS\/\d/, 'HELIOS/7'),
       'latin1',
     );
-    expect(decodeRecord(bytes, 0)).toMatchObject({ version: 7 });
+    expect(decodeRecord(bytes, 0)).toEqual({
+      corrupt: 'the record has format version 7, unlike its segment',
+    });
   });
 
   it('decodes arbitrary bytes as incomplete or corrupt, without throwing', () => {

@@ -1,9 +1,10 @@
 // A data directory of an older or newer program is refused at start, with the file and both
 // versions in the message. Its checksums are right. LevelDB has its own test
-// (stable-store.test.ts).
+// (stable-store.test.ts). A single wrong version number in the log is damage instead.
 
 import {
   cpSync,
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -18,8 +19,13 @@ import { silentLogger } from '../../../../../src/observe/logger.js';
 import { crc32 } from '../../../../../src/platform/checksum.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { dataCommands } from '../../../../../src/store/commands/registry.js';
-import { openMember } from '../../../../../src/store/replica/boot/open-member.js';
+import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
+import {
+  type OpenedMember,
+  openMember,
+} from '../../../../../src/store/replica/boot/open-member.js';
 import { DATA_FORMAT } from '../../../../../src/store/storage/data-format.js';
+import { legacyDirectory } from '../../../../../src/store/storage/legacy-data.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 import { memberConfig } from '../../../../harness/settings.js';
 import { NodeGroup } from '../in-process-nodes.js';
@@ -58,10 +64,17 @@ function replaced(bytes: Buffer, from: RegExp, to: string): Buffer {
   return Buffer.from(text.replace(from, to), 'latin1');
 }
 
+function segmentsIn(directory: string): string[] {
+  const aof = join(directory, 'appendonlydir');
+  const names = readdirSync(aof).filter((name) => name.endsWith('.incr.aof'));
+  return names.sort().map((name) => join(aof, name));
+}
+
+const LOG_VERSIONS = /(?<=#HELIOS(?:-SEGMENT)?\/)\d(?= )/g;
+
 /** Returns the last segment that has records. The following segment is preallocated. */
 function lastSegment(directory: string): string {
-  const segments = join(directory, 'appendonlydir');
-  const last = lastFileWithSuffix(segments, '.incr.aof');
+  const last = segmentsIn(directory).at(-1)!;
   if (readFileSync(last, 'latin1').includes('#HELIOS/')) return last;
   return last.replace(/\d+(?=\.incr)/, (seq) => String(Number(seq) - 1));
 }
@@ -70,17 +83,17 @@ function lastSegment(directory: string): string {
 const FILE_KINDS: readonly [string, (directory: string, format: number) => void, string][] = [
   [
     'a log segment',
-    (dir, format) =>
-      edit(lastSegment(dir), (bytes) =>
-        replaced(bytes, /^#HELIOS-SEGMENT\/\d /, `#HELIOS-SEGMENT/${format} `),
-      ),
+    (dir, format) => edit(lastSegment(dir), (bytes) => replaced(bytes, LOG_VERSIONS, `${format}`)),
     'incr\\.aof',
   ],
   [
-    'a record of the log',
-    (dir, format) =>
-      edit(lastSegment(dir), (bytes) => replaced(bytes, /#HELIOS\/\d /, `#HELIOS/${format} `)),
-    'incr\\.aof at offset \\d+',
+    'the whole log',
+    (dir, format) => {
+      for (const path of segmentsIn(dir)) {
+        edit(path, (bytes) => replaced(bytes, LOG_VERSIONS, `${format}`));
+      }
+    },
+    'incr\\.aof',
   ],
   [
     'the base snapshot',
@@ -115,11 +128,11 @@ const FILE_KINDS: readonly [string, (directory: string, format: number) => void,
   ],
 ];
 
-function openIn(directory: string, alone: boolean): Promise<unknown> {
+function openIn(directory: string, alone: boolean): Promise<OpenedMember> {
   return openMember({
     config: memberConfig(directory, alone),
     commands: dataCommands,
-    level: 1,
+    level: FEATURE_LEVEL,
     platform: systemPlatform,
     logger: silentLogger,
     fatal: () => {},
@@ -158,5 +171,41 @@ describe('a data directory of another format', () => {
     const before = contents(directory);
     await expect(openIn(directory, true)).rejects.toThrow(/Nothing was changed/);
     expect(contents(directory)).toEqual(before);
+  });
+});
+
+describe.each([1, 3, 5])('a single version number that is damaged to %i', (format) => {
+  /** Copies of the image, each with one damaged number in a segment of this manifest type. */
+  function damagedCopies(type: 'i' | 'h'): string[] {
+    const manifest = readFileSync(join(image, 'appendonlydir/appendonly.aof.manifest'), 'latin1');
+    const names = manifest.match(new RegExp(`(?<=file )\\S+(?= seq \\d+ type ${type})`, 'g')) ?? [];
+    const copies = names.flatMap((name) => {
+      const text = readFileSync(join(image, 'appendonlydir', name), 'latin1');
+      return [...text.matchAll(LOG_VERSIONS)].map(({ index }) => {
+        const copy = mkdtempSync(join(root, `${name}-${index}-`));
+        cpSync(image, copy, { recursive: true });
+        edit(join(copy, 'appendonlydir', name), (bytes) =>
+          bytes.fill(`${format}`, index, index + 1),
+        );
+        return copy;
+      });
+    });
+    expect(copies.length).toBeGreaterThan(1);
+    return copies;
+  }
+
+  it('is reported as damage in the log', async () => {
+    for (const copy of damagedCopies('i')) {
+      await expect(openIn(copy, true), copy).rejects.toMatchObject({ code: 'E_LOG_CORRUPT' });
+    }
+  });
+
+  it('does not affect the start in a history segment', async () => {
+    for (const copy of damagedCopies('h')) {
+      const { store, stable } = await openIn(copy, true);
+      await store.close();
+      await stable.close();
+      expect(existsSync(legacyDirectory(copy)), 'migrated as an older format').toBe(false);
+    }
   });
 });
