@@ -23,7 +23,7 @@ export interface SegmentFormat {
   readonly path: string;
   /** The version in the first line. */
   readonly format: number;
-  /** The rest of the log contradicts the version, and the first record does not confirm it. */
+  /** The rest of the log contradicts an unconfirmed version, or nothing else has that version. */
   readonly isDamaged: boolean;
 }
 
@@ -37,10 +37,14 @@ export function formatOfSegment(bytes: Buffer): number | null {
   return match === null ? null : Number(match[1]);
 }
 
-/** The formats of the segments of one log. Omits files that Helios did not write. */
+/**
+ * The formats of the segments of one log. Omits files that Helios did not write. `snapshotFormat`
+ * can confirm the version of a log without records.
+ */
 export async function formatsOfSegments(
   disk: Disk,
   paths: readonly string[],
+  snapshotFormat = 0,
 ): Promise<SegmentFormat[]> {
   const segments: { path: string; format: number; recordFormat: number }[] = [];
   for (const path of paths) {
@@ -51,11 +55,11 @@ export async function formatsOfSegments(
   }
   const seen = segments.flatMap(({ format, recordFormat }) => [format, recordFormat]);
   const logFormat = [DATA_FORMAT, FIRST_FORMAT].find((format) => seen.includes(format));
-  return segments.map(({ path, format, recordFormat }) => ({
-    path,
-    format,
-    isDamaged: logFormat !== undefined && format !== logFormat && format !== recordFormat,
-  }));
+  return segments.map(({ path, format, recordFormat }) => {
+    if (format === logFormat || format === recordFormat) return { path, format, isDamaged: false };
+    const isRepeated = format === snapshotFormat || seen.indexOf(format) < seen.lastIndexOf(format);
+    return { path, format, isDamaged: logFormat !== undefined || !isRepeated };
+  });
 }
 
 /**

@@ -68,13 +68,15 @@ export async function readLog(
   owner: string | null,
   tailBytes = UNAPPLIED_BYTES_MAX,
 ): Promise<LogContents> {
-  const snapshot = base === null ? null : await readSnapshotInfo(disk, `${aof}/${base.name}`);
+  const header = base === null ? null : await readSnapshotHeader(disk, `${aof}/${base.name}`);
+  const snapshot = header?.snapshot ?? null;
   const assembler = new LogAssembler(snapshot?.index ?? 0, owner, tailBytes);
   const windowBytes = Math.min(SEGMENT_WINDOW_BYTES, tailBytes);
   const segments: SegmentState[] = [];
   const lastSeq = await lastNonEmptySeq(disk, aof, incr);
   const paths = incr.map(({ name }) => `${aof}/${name}`);
-  const damaged = (await formatsOfSegments(disk, paths)).find(({ isDamaged }) => isDamaged);
+  const formats = await formatsOfSegments(disk, paths, header?.format);
+  const damaged = formats.find(({ isDamaged }) => isDamaged);
   let cut: TornWrite | null = null;
   for (const { name, seq } of incr) {
     const path = `${aof}/${name}`;
@@ -133,14 +135,17 @@ export async function isWithoutRecords(disk: Disk, path: string): Promise<boolea
   return firstLine < 0 ? bytes.length <= HEADER_MAX : bytes.length === firstLine + 1;
 }
 
-async function readSnapshotInfo(disk: Disk, path: string): Promise<SnapshotFile> {
+async function readSnapshotHeader(
+  disk: Disk,
+  path: string,
+): Promise<{ snapshot: SnapshotFile; format: number }> {
   const { aux, bytes } = await readAux(disk, path);
   const index = Number(aux.get('helios-index'));
   const term = Number(aux.get('helios-term'));
   if (!Number.isSafeInteger(index) || !Number.isSafeInteger(term) || index < 0 || term < 0) {
     throw new OperationalError('E_RDB', `${path} has no valid log index and term.`);
   }
-  return { index, term, path, bytes };
+  return { snapshot: { index, term, path, bytes }, format: Number(aux.get('helios-format')) };
 }
 
 /** Decodes one segment up to any torn write. Throws E_FORMAT_VERSION or LogCorruptError. */

@@ -2,6 +2,7 @@
 // versions in the message. Its checksums are right. LevelDB has its own test
 // (stable-store.test.ts). A single wrong version number in the log is damage instead.
 
+import { execFileSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -27,6 +28,7 @@ import {
 import { DATA_FORMAT } from '../../../../../src/store/storage/data-format.js';
 import { legacyDirectory } from '../../../../../src/store/storage/legacy-data.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
+import { REPOSITORY } from '../../../../harness/repository.js';
 import { memberConfig } from '../../../../harness/settings.js';
 import { NodeGroup } from '../in-process-nodes.js';
 
@@ -139,6 +141,14 @@ function openIn(directory: string, alone: boolean): Promise<OpenedMember> {
   });
 }
 
+/** Opens and closes the directory. Returns what a test may still read. */
+async function startIn(directory: string, alone: boolean) {
+  const { store, stable, admission, machine } = await openIn(directory, alone);
+  await store.close();
+  await stable.close();
+  return { admission, keys: machine.keyspace.size };
+}
+
 /** Every file below a directory with its bytes. */
 function contents(directory: string): Map<string, string> {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort();
@@ -202,10 +212,64 @@ describe.each([1, 3, 5])('a single version number that is damaged to %i', (forma
 
   it('does not affect the start in a history segment', async () => {
     for (const copy of damagedCopies('h')) {
-      const { store, stable } = await openIn(copy, true);
-      await store.close();
-      await stable.close();
+      await startIn(copy, true);
       expect(existsSync(legacyDirectory(copy)), 'migrated as an older format').toBe(false);
     }
+  });
+});
+
+describe('a log that is a single segment without records', () => {
+  /** The directory after a first start, which imports the image's snapshot if `hasSnapshot`. */
+  async function withVersion(format: number, hasSnapshot: boolean): Promise<string> {
+    const directory = mkdtempSync(join(root, 'empty-'));
+    const snapshot = lastFileWithSuffix(join(image, 'appendonlydir'), '.base.rdb');
+    if (hasSnapshot) cpSync(snapshot, join(directory, 'dump.rdb'));
+    await startIn(directory, hasSnapshot);
+    const segments = segmentsIn(directory);
+    expect(segments.map((path) => readFileSync(path, 'latin1'))).toEqual([
+      expect.stringMatching(/^[^\n]*\n$/),
+    ]);
+    edit(segments[0]!, (bytes) => replaced(bytes, LOG_VERSIONS, `${format}`));
+    return directory;
+  }
+
+  it.each([3, 5])('is damaged if only that segment has version %i', async (format) => {
+    await expect(openIn(await withVersion(format, true), true)).rejects.toMatchObject({
+      code: 'E_LOG_CORRUPT',
+    });
+    const member = await withVersion(format, false);
+    await startIn(member, false);
+    expect(existsSync(join(member, 'appendonlydir.discarded'))).toBe(true);
+  });
+
+  it.each([3, 5])('is refused if the snapshot has version %i too', async (format) => {
+    const directory = await withVersion(format, true);
+    FILE_KINDS[2]![1](directory, format);
+    await expect(openIn(directory, false)).rejects.toMatchObject({ code: 'E_FORMAT_VERSION' });
+  });
+
+  it('keeps its data if the version is damaged to a released one', async () => {
+    const intact = await startIn(await withVersion(DATA_FORMAT, true), true);
+    expect(intact.keys).toBeGreaterThan(0);
+    expect(await startIn(await withVersion(1, true), true)).toEqual(intact);
+  });
+});
+
+describe.each([3, 4, 5])('a member of 0.1.0 with a version number damaged to %i', (format) => {
+  it.each([
+    ['its segment', 0],
+    ['its first record', 1],
+    ['its last record', -1],
+  ])('rejoins: %s', async (_, position) => {
+    const unpacked = mkdtempSync(join(root, 'released-'));
+    const archive = join(REPOSITORY, 'test/releases/fixtures/0.1.0-three.tgz');
+    execFileSync('tar', ['xzf', archive, '-C', unpacked]);
+    const directory = join(unpacked, 'three/node-1');
+    edit(segmentsIn(directory)[0]!, (bytes) => {
+      const { index } = [...bytes.latin1Slice().matchAll(LOG_VERSIONS)].at(position)!;
+      return bytes.fill(`${format}`, index, index + 1);
+    });
+    expect(await startIn(directory, false)).toEqual({ admission: 'joining', keys: 0 });
+    expect(existsSync(join(directory, 'appendonlydir.discarded'))).toBe(true);
   });
 });
