@@ -23,6 +23,13 @@ const WITH_UNDECLARED_KEY =
 /** The errors that cluster clients retry. */
 const RETRYABLE_ERROR = /^-(?:TRYAGAIN|MOVED|CLUSTERDOWN|LOADING) /;
 
+/** A shard when the run ends. */
+interface FinalState {
+  readonly machine: GroupParts['machine'];
+  /** Cluster time, in Unix ms. It is read once, because each reading advances a simulated clock. */
+  readonly time: number;
+}
+
 export function spareKey(tag: string): string {
   return `{${tag}}spare`;
 }
@@ -103,7 +110,8 @@ export class SlotClients {
   /** Runs after all migrations finish. `now` is in microseconds, or null if clocks have jumped. */
   verify(now: number | null): void {
     for (const [i, tag] of TAGS.entries()) {
-      const owner = this.#groups.find(({ owned }) => owned[i])!.mostCurrent!;
+      const { machine, time } = this.#groups.find(({ owned }) => owned[i])!.mostCurrent!;
+      const owner = { machine, time: time.now() };
       for (const key of [`{${tag}}list`, `{${tag}}watched`]) {
         this.#checkAppends(key, textAt(owner, key));
       }
@@ -118,7 +126,7 @@ export class SlotClients {
     }
   }
 
-  #checkScript(owner: GroupParts, tag: string, { plan, reply }: Operation): void {
+  #checkScript(owner: FinalState, tag: string, { plan, reply }: Operation): void {
     const [, , , key, token] = plan.commands[0]!;
     if (key !== `{${tag}}scripted` || reply === null) return;
     const times = textAt(owner, key).split(token!).length - 1;
@@ -159,7 +167,7 @@ export class SlotClients {
     }
   }
 
-  #checkPersistentKey(owner: GroupParts, { plan, reply }: Operation): void {
+  #checkPersistentKey(owner: FinalState, { plan, reply }: Operation): void {
     const key = plan.commands[0]![1]!;
     const isThere = textAt(owner, key) !== '';
     const deletions = this.history.filter(({ plan: { commands } }) => {
@@ -175,13 +183,13 @@ export class SlotClients {
   }
 
   #checkTtl(
-    owner: GroupParts,
+    owner: FinalState,
     { plan, reply, invokedAt, returnedAt }: Operation,
     now: number,
   ): void {
     const key = plan.commands[0]![1]!;
     if (reply !== '+OK\r\n') return;
-    const left = owner.machine.keyspace.database(0).expireAt(key) - owner.time.now();
+    const left = owner.machine.keyspace.database(0).expireAt(key) - owner.time;
     const [least, most] = [now - returnedAt, now - invokedAt].map((age) => TTL_MS - age / 1000);
     if (textAt(owner, key) === '') {
       if (most! > TTL_TOLERANCE_MS)
@@ -215,8 +223,8 @@ function resultOf(
   return { token, length: reply === '*1\r\n+OK\r\n' ? written.length : null };
 }
 
-function textAt({ machine, time }: GroupParts, key: string): string {
+function textAt({ machine, time }: FinalState, key: string): string {
   const args = ['GET', key];
-  const reply = machine.read(dataCommands.find(args)!, args, 0, time.now());
+  const reply = machine.read(dataCommands.find(args)!, args, 0, time);
   return typeof reply === 'string' ? reply : '';
 }
