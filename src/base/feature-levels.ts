@@ -180,3 +180,5 @@ export const TERM_HISTORY_LEVEL = 6;
 export const CLOCK_LAG_LEVEL = 6;
 /** Every member survives a transaction whose replies do not fit into memory. */
 export const BOUNDED_REPLIES_LEVEL = 6;
+
+// Level 7: version 0.7.0.

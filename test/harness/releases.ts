@@ -16,6 +16,7 @@ const COMMITS = {
   '0.3.0': 'd5a4145',
   '0.4.0': '6af7273',
   '0.5.0': '1b58ef0',
+  '0.6.0': 'fdb2248',
 } as const;
 
 export type Release = keyof typeof COMMITS;
