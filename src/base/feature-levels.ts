@@ -182,3 +182,13 @@ export const CLOCK_LAG_LEVEL = 6;
 export const BOUNDED_REPLIES_LEVEL = 6;
 
 // Level 7: version 0.7.0.
+
+/**
+ * Working memory is counted per element in every encoding, and released after each command
+ * (store/commands/working-memory.ts). A stored result must fit under the hard limit.
+ */
+export const WORKING_MEMORY_LEVEL = 7;
+/** Scripts that repeatedly exhaust their budget are suspended. */
+export const SCRIPT_SUSPENSION_LEVEL = 7;
+/** Members report the keys that their clients read to the leader, for eviction. */
+export const SHARED_READS_LEVEL = 7;
