@@ -20,6 +20,7 @@ const RELEASES = [
   { release: '0.3.0', levels: [2, 3] },
   { release: '0.4.0', levels: [4] },
   { release: '0.5.0', levels: [5] },
+  { release: '0.6.0', levels: [6] },
 ] as const;
 const CALLS_PER_COMMAND = 8;
 
@@ -205,8 +206,9 @@ for (const { release, levels } of RELEASES.slice(1)) {
     const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
     const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
     while (!writer.step(1000));
-    // These versions do not record the history of terms.
-    const { file, digest } = current.beginSnapshot('helios-terms')();
+    // Versions before 0.6.0 do not record the history of terms.
+    const omitted = release === '0.6.0' ? undefined : 'helios-terms';
+    const { file, digest } = current.beginSnapshot(omitted)();
     expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
     expect(digest).toBe(code.withState(release === '0.4.0' ? writer.digest : writer, aux));
   });

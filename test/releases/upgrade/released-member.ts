@@ -7,7 +7,12 @@ import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { releaseDirectory } from '../../harness/releases.js';
 
-const STORE_FOLDERS = { '0.3.0': 'dist', '0.4.0': 'dist/store', '0.5.0': 'dist/store' } as const;
+const STORE_FOLDERS = {
+  '0.3.0': 'dist',
+  '0.4.0': 'dist/store',
+  '0.5.0': 'dist/store',
+  '0.6.0': 'dist/store',
+} as const;
 const load = createRequire(import.meta.url);
 
 type ScriptingRelease = keyof typeof STORE_FOLDERS;

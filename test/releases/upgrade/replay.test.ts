@@ -1,6 +1,6 @@
-// Replays a log of 0.5.0 whose results depend on details of `apply`. After its snapshot, scripts
+// Replays released logs whose results depend on details of `apply`. After the snapshot, scripts
 // append random and first elements of collections to the list `choices`, a consumer reads three
-// events of a change feed, and `maxmemory` refuses part of 5,000 new sessions.
+// events of a change feed, and `maxmemory` refuses part of the new sessions.
 
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -19,9 +19,22 @@ function checksumOf(lines: readonly string[]): string {
     .digest('hex');
 }
 
-it('a replay of a 0.5.0 log makes the same choices and refuses the same writes', async () => {
+it.each([
+  {
+    release: '0.5.0',
+    sessions: 2713,
+    choices: '5808cdc208987aeb43ad91edeed2005af880fa5d7e07f38e58d12e1621ce1727',
+    events: '2219a6df3ef058397327ed786bf28f36b949c81f6cffcad4bdb36371f4b9de17',
+  },
+  {
+    release: '0.6.0',
+    sessions: 12066,
+    choices: '0151a7b0b7417bc4095d60f0eed225415499bddd30e84ef5a6e1fea3419e611f',
+    events: '78d04cc6b6c6a0e04640515fa038759f6643b57ffe67cd945437ca482439c50c',
+  },
+])('a replay of a $release log makes the same choices and refuses the same writes', async (log) => {
   const directory = temporaryDirectory();
-  const archive = join(REPOSITORY, 'test/releases/fixtures/0.5.0-replay.tgz');
+  const archive = join(REPOSITORY, `test/releases/fixtures/${log.release}-replay.tgz`);
   execFileSync('tar', ['-xzf', archive, '-C', directory]);
   const node = await startAlone(join(directory, 'replay'));
   const redis = new Redis({ port: node.port, protocol: 2 });
@@ -30,12 +43,8 @@ it('a replay of a 0.5.0 log makes the same choices and refuses the same writes',
     await node.kill();
     rmSync(directory, { recursive: true });
   });
-  expect(await redis.keys('session:*')).toHaveLength(2713);
-  expect(checksumOf(await redis.lrange('choices', 0, -1))).toBe(
-    '5808cdc208987aeb43ad91edeed2005af880fa5d7e07f38e58d12e1621ce1727',
-  );
-  expect(checksumOf((await redis.xrange('events', '-', '+')).flat(2))).toBe(
-    '2219a6df3ef058397327ed786bf28f36b949c81f6cffcad4bdb36371f4b9de17',
-  );
+  expect(await redis.keys('session:*')).toHaveLength(log.sessions);
+  expect(checksumOf(await redis.lrange('choices', 0, -1))).toBe(log.choices);
+  expect(checksumOf((await redis.xrange('events', '-', '+')).flat(2))).toBe(log.events);
   expect((await redis.xpending('events', 'readers')).at(-1)).toEqual([['ann', '3']]);
 });
