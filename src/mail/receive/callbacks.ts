@@ -196,6 +196,7 @@ export class SmtpCallbacks {
       config,
       session,
       () => this.hasCustomServer || !this.#options.lists.logins.isEmpty,
+      this.hasCustomServer || this.#options.tls !== null,
     );
     sessions.open(session.id, {
       node: config.nodeId,

@@ -47,10 +47,13 @@ export function hideUnusableAuth(
   { authUsers, listSecrets, authInsecure }: MailConfig,
   session: SMTPServerSession,
   hasLogins: () => boolean,
+  hasCertificate: boolean,
 ): void {
   if (listSecrets.length === 0 && (authUsers.length === 0 || authInsecure)) return;
+  // A session's list replaces the server's list.
+  const others = hasCertificate ? [] : ['STARTTLS'];
   const disabled = (): string[] =>
-    (session.secure || authInsecure) && hasLogins() ? [] : ['AUTH'];
+    (session.secure || authInsecure) && hasLogins() ? others : [...others, 'AUTH'];
   Object.defineProperty(session, 'disabledCommands', { get: disabled });
 }
 
