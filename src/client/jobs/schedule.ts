@@ -34,6 +34,8 @@ export interface ScheduleOptions {
   readonly everyMs: number;
   /** Which runs to catch up on if they are more than a minute overdue. Default: `latest` */
   readonly missed: 'latest' | 'all' | 'skip';
+  /** `skip` drops an occurrence while the previous job is waiting or running. Default: `allow` */
+  readonly overlap?: 'allow' | 'skip';
   /** Stops the schedule, like stop(). */
   readonly signal: AbortSignal;
   /** Called on store errors; the schedule keeps running. Default: emit a process warning */
@@ -52,6 +54,7 @@ const OPTION_KINDS: OptionKinds<ScheduleOptions> = {
   timeZone: aString,
   everyMs: numberFrom(100),
   missed: oneOf('latest', 'all', 'skip'),
+  overlap: oneOf('allow', 'skip'),
   signal: aSignal,
   onError: aFunction,
   clock: anObject,
@@ -73,6 +76,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   readonly #onError: (error: unknown) => void;
   readonly #clock: Clock;
   #timer: Timer | null = null;
+  #isStarting = true;
   #isStopped = false;
   readonly #stopSignals: readonly (AbortSignal | undefined)[];
   readonly #onAbort = (): void => this.stop();
@@ -136,8 +140,9 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   /** Resolves with the delay in ms until the next check, or null if the schedule has ended. */
   async #enqueueIfDue(): Promise<number | null> {
     const { slots } = this.#queue;
-    const slot = await slots.look(this.name, this.#plan);
-    const { now, last, isOver } = slot;
+    const slot = await slots.look(this.name, this.#plan, this.#isStarting);
+    this.#isStarting = false;
+    const { now, last, lastRun, isOver } = slot;
     if (isOver) return null;
     if (last === null || last > now + FUTURE_RUN_MS_MAX) {
       await slots.take(this.name, last, now);
@@ -146,7 +151,8 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     const next = this.#nextRunTime({ now, last });
     if (next === null) return null;
     if (next > now) return next - now;
-    await slots.take(this.name, last, next, this.#prepareJob(next));
+    const previousId = this.#plan.overlap === 'skip' ? jobIdForRun(this.name, lastRun ?? last) : '';
+    await slots.take(this.name, last, next, this.#prepareJob(next), previousId);
     return 0;
   }
 
@@ -176,7 +182,7 @@ export function nextRunAt({ plan, last }: ListedSlot, now: number): number | nul
 
 /** The timing fields of a schedule. */
 export type PlanTimes = {
-  readonly [K in 'cron' | 'timeZone' | 'everyMs' | 'missed']?: SchedulePlan[K] | undefined;
+  readonly [K in Exclude<keyof SchedulePlan, 'job'>]?: SchedulePlan[K] | undefined;
 };
 
 /** Builds the plan of a server-side schedule. Throws E_JOB if it is invalid. */

@@ -9,12 +9,15 @@ import type { QueueSteps } from './steps.js';
 import type { JobStore } from './store.js';
 
 const claimRunScript = queueScript('jobs_slot', lua.takeSlot, REFUSE_IF_FULL);
+const savePlanScript = queueScript('jobs_save_plan', lua.savePlan, REFUSE_IF_FULL);
 
 export interface ScheduleSlot {
   /** The store's current time in ms. */
   readonly now: number;
-  /** Time of the last run, or of the schedule's first start. Null for a new schedule. */
+  /** Occurrences up to this time are settled. Null for a new schedule. */
   readonly last: number | null;
+  /** Time of the last run, if an edit or a skipped occurrence has advanced `last` since. */
+  readonly lastRun?: number | undefined;
   /** True if this server-side schedule has been deleted or replaced. */
   readonly isOver: boolean;
 }
@@ -34,17 +37,37 @@ export interface SchedulePlan {
   readonly timeZone?: string;
   readonly everyMs?: number;
   readonly missed?: 'latest' | 'all' | 'skip';
+  readonly overlap?: 'allow' | 'skip';
   /** Present only in server-side schedules. */
   readonly job?: JobTemplate;
 }
 
-export interface ListedSlot {
+export interface ListedSlot extends Pick<ScheduleSlot, 'last' | 'lastRun'> {
   readonly name: string;
   readonly plan: SchedulePlan;
-  readonly last: number | null;
 }
 
 const PLAN_PREFIX = 'schedule:';
+
+function slotFields(name: string): string[] {
+  return [`slot:${name}`, `slot: ${name}`];
+}
+
+/** Parses the values of slotFields(); see lua/passing.lua. */
+function parsePosition(
+  values: readonly (string | null | undefined)[],
+): Pick<ScheduleSlot, 'last' | 'lastRun'> {
+  const [slot, passed] = values;
+  if (slot == null) return { last: null };
+  const [passedSlot, lastRun] = passed?.split(' ') ?? [];
+  return { last: Number(slot), lastRun: passedSlot === slot ? Number(lastRun) : undefined };
+}
+
+function hasSameTimes(known: string | null, plan: SchedulePlan): boolean {
+  const timesOf = ({ cron, timeZone = 'UTC', everyMs }: SchedulePlan): string =>
+    cron === undefined ? String(everyMs) : `${cron} ${timeZone}`;
+  return timesOf(parsePlan(known ?? '') ?? {}) === timesOf(plan);
+}
 
 function parseHashReply(settings: unknown): Map<string, string> {
   // ioredis converts HGETALL replies to objects.
@@ -71,9 +94,9 @@ export function parseSchedules(settings: unknown): ListedSlot[] {
     .filter(([field]) => field.startsWith(PLAN_PREFIX))
     .flatMap(([field, text]) => {
       const name = field.slice(PLAN_PREFIX.length);
-      const last = fields.get(`slot:${name}`);
+      const position = parsePosition(slotFields(name).map((each) => fields.get(each)));
       const plan = parsePlan(text);
-      return plan === null ? [] : [{ name, plan, last: last === undefined ? null : Number(last) }];
+      return plan === null ? [] : [{ name, plan, ...position }];
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -111,25 +134,34 @@ export class JobSlots {
     this.#registerScheduledQueue = enlist;
   }
 
-  /** Reads a schedule's state, and publishes a client-side `plan` so that operators can see it. */
-  async look(name: string, plan: SchedulePlan): Promise<ScheduleSlot> {
-    const fields = [`slot:${name}`, PLAN_PREFIX + name];
-    const [time, [last, known]] = await Promise.all([
-      this.#store.command('time') as Promise<[string, string]>,
-      this.#store.command('hmget', this.#settingsKey, ...fields) as Promise<(string | null)[]>,
-    ]);
-    const text = JSON.stringify(plan);
-    const isOver = plan.job !== undefined && known !== text;
-    if (known !== text && !isOver && parsePlan(known ?? '')?.job === undefined)
-      await this.#store.command('hset', this.#settingsKey, PLAN_PREFIX + name, text);
-    const now = Number(time[0]) * 1_000 + Math.floor(Number(time[1]) / 1_000);
-    return { now, last: last == null ? null : Number(last), isOver };
+  /**
+   * Reads a schedule's state, and publishes a client-side `plan` so that operators can see it.
+   * Different times count as an edit only if the schedule `isStarting`. Otherwise two releases that
+   * run side by side would cancel each other's occurrences.
+   */
+  async look(name: string, plan: SchedulePlan, isStarting = false): Promise<ScheduleSlot> {
+    const { known, ...slot } = await this.#read(name);
+    const isCurrent = known === JSON.stringify(plan);
+    if (plan.job !== undefined) return { ...slot, isOver: !isCurrent };
+    if (isCurrent || parsePlan(known ?? '')?.job !== undefined) return { ...slot, isOver: false };
+    await this.#savePlan(name, plan, isStarting && !hasSameTimes(known, plan));
+    const { now, last, lastRun } = await this.#read(name);
+    return { now, last, lastRun, isOver: false };
   }
 
-  /** Claims the run at time `at`. Returns false if another process has advanced past `last`. */
-  async take(name: string, last: number | null, at: number, job?: PreparedJob): Promise<boolean> {
+  /**
+   * Claims the run at time `at`, and adds `job` unless the job `previousId` is unfinished. Returns
+   * false if another process has advanced past `last`.
+   */
+  async take(
+    name: string,
+    last: number | null,
+    at: number,
+    job?: PreparedJob,
+    previousId = '',
+  ): Promise<boolean> {
     if (job !== undefined) await this.#registerQueue();
-    const args = [name, last ?? '', at, ...(job?.args ?? [])];
+    const args = [name, last ?? '', at, previousId, ...(job?.args ?? [])];
     return (await this.#steps.run(claimRunScript, args, job && this.#keys.of(job))) === '1';
   }
 
@@ -140,13 +172,28 @@ export class JobSlots {
   /** Creates or replaces a server-side schedule. */
   async keep(name: string, plan: SchedulePlan): Promise<void> {
     await this.#registerQueue();
-    await this.#store.command('hset', this.#settingsKey, PLAN_PREFIX + name, JSON.stringify(plan));
+    const known = await this.#store.command('hget', this.#settingsKey, PLAN_PREFIX + name);
+    await this.#savePlan(name, plan, !hasSameTimes(known as string | null, plan));
     await this.#registerScheduledQueue();
   }
 
   /** Deletes a schedule; false if it is unknown. A running JobSchedule registers itself again. */
   async forget(name: string): Promise<boolean> {
-    const fields = [PLAN_PREFIX + name, `slot:${name}`];
+    const fields = [PLAN_PREFIX + name, ...slotFields(name)];
     return Number(await this.#store.command('hdel', this.#settingsKey, ...fields)) > 0;
+  }
+
+  async #read(name: string): Promise<Omit<ScheduleSlot, 'isOver'> & { known: string | null }> {
+    const fields = [PLAN_PREFIX + name, ...slotFields(name)];
+    const [time, [known = null, ...position]] = await Promise.all([
+      this.#store.command('time') as Promise<[string, string]>,
+      this.#store.command('hmget', this.#settingsKey, ...fields) as Promise<(string | null)[]>,
+    ]);
+    const now = Number(time[0]) * 1_000 + Math.floor(Number(time[1]) / 1_000);
+    return { now, known, ...parsePosition(position) };
+  }
+
+  async #savePlan(name: string, plan: SchedulePlan, hasNewTimes: boolean): Promise<void> {
+    await this.#steps.run(savePlanScript, [name, JSON.stringify(plan), hasNewTimes ? 1 : 0]);
   }
 }

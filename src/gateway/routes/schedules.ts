@@ -25,12 +25,24 @@ const scheduleSchema = newJobSchema.omit({ delay_ms: true, idempotency_key: true
     .enum(['latest', 'all', 'skip'])
     .optional()
     .describe('Which missed runs are added after downtime; latest by default'),
+  overlap: z
+    .enum(['allow', 'skip'])
+    .optional()
+    .describe('Whether a run is added while the previous job is unfinished; allow by default'),
 });
 
 function scheduleText(slot: ListedSlot, now: number): string {
-  const { name, plan, last } = slot;
-  const { cron, timeZone: time_zone, everyMs: every_ms, missed, job } = plan;
-  const times = { cron, time_zone, every_ms, missed, last_at: last, next_at: nextRunAt(slot, now) };
+  const { name, plan, last, lastRun = last } = slot;
+  const { cron, timeZone: time_zone, everyMs: every_ms, missed, overlap, job } = plan;
+  const times = {
+    cron,
+    time_zone,
+    every_ms,
+    missed,
+    overlap,
+    last_at: lastRun,
+    next_at: nextRunAt(slot, now),
+  };
   if (job === undefined) return JSON.stringify({ name, ...times } satisfies Schedule);
   const { payloadText, attempts: max_retries, keepResult: keep_result, ...more } = job;
   const fields = JSON.stringify({ name, ...times, ...more, max_retries, keep_result });
@@ -66,12 +78,12 @@ export const scheduleRoutes: readonly Route[] = [
       input: scheduleSchema,
     },
     async ({ caller, input, services, text }) => {
-      const { name, cron, time_zone: timeZone, every_ms: everyMs, missed } = input;
+      const { name, cron, time_zone: timeZone, every_ms: everyMs, missed, overlap } = input;
       const { headers, priority, group, max_retries: tries, keep_result: keepResult } = input;
       const to = services.queues.of(caller!, input.queue, 'write');
       const payloadText = fieldOf(text, 'payload')!;
       const job = { payloadText, headers: headers ?? {}, priority, group, keepResult };
-      const times = { cron, timeZone, everyMs, missed };
+      const times = { cron, timeZone, everyMs, missed, overlap };
       await to.slots.keep(
         name,
         serverSidePlan(name, times, { ...job, attempts: Math.max(1, tries) }),

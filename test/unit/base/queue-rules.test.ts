@@ -65,7 +65,13 @@ it.each(scripts)('a full disk treats $name as it declares (%#)', ({ name, lua, r
 it('a low disk refuses only new mail', () => {
   const refusedAt = ({ all }: QueueKeys) =>
     scripts.filter(({ lua }) => rules.isNewMailScript(lua, all[0]!)).map(({ name }) => name);
-  expect(refusedAt(queue).sort()).toEqual(['change', 'claimRunScript', 'enqueue', 'handOver']);
+  expect(refusedAt(queue).sort()).toEqual([
+    'change',
+    'claimRunScript',
+    'enqueue',
+    'handOver',
+    'savePlanScript',
+  ]);
   expect(refusedAt(bodies)).toEqual(refusedAt(queue));
   expect(refusedAt(new QueueKeys('app:', 'reports'))).toEqual([]);
 });

@@ -76,6 +76,40 @@ describe('schedules', () => {
     expect(await drainJobTimes()).toEqual(expected);
   });
 
+  it.each([
+    [{ cron: '0 4 * * *' }, '29T04:00'],
+    [{ cron: '0 3 * * *', timeZone: 'America/New_York' }, '29T07:00'],
+    [{ everyMs: 24 * HOUR, missed: 'all' }, '29T00:00'],
+  ] as const)('apply the edit %j from the next occurrence', async (edit, next) => {
+    const before = startSchedule({ cron: '0 3 * * *' });
+    await clock.advance(12 * HOUR);
+    before.stop();
+    startSchedule(edit);
+    startSchedule(edit);
+    await clock.advance(DAY);
+    expect(await drainJobTimes()).toEqual(['28T03:00', next]);
+  });
+
+  it('lose no occurrence while two releases with different times run', async () => {
+    startSchedule({ cron: '0 3 * * *' });
+    await clock.advance(12 * HOUR);
+    startSchedule({ cron: '30 3 * * *' });
+    await clock.advance(DAY);
+    expect(await drainJobTimes()).toEqual(['28T03:00', '29T03:00', '29T03:30']);
+  });
+
+  it('can skip occurrences until the previous job completes or dies', async () => {
+    startSchedule({ everyMs: HOUR, overlap: 'skip' });
+    await clock.advance(3 * HOUR);
+    expect(await drainJobTimes()).toEqual(['28T01:00']);
+    await clock.advance(HOUR);
+    const [job] = await queue.lease({ leaseMs: DAY });
+    await clock.advance(2 * HOUR);
+    await queue.nack(job!, { reason: 'no', dead: true });
+    await clock.advance(HOUR);
+    expect(await drainJobTimes()).toEqual(['28T07:00']);
+  });
+
   it('enqueue no duplicate when the clock goes back, and recover from a clock far ahead', async () => {
     startSchedule({ everyMs: HOUR });
     await clock.advance(HOUR);
