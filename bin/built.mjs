@@ -30,12 +30,14 @@ const loaded = new Map();
 
 /** Imports a module from dist/. Exits with an explanation if Helios is not built. */
 export function built(path) {
+  refuseWindows();
   requireBuild();
   return import(new URL(`../dist/${path}`, import.meta.url));
 }
 
 /** Loads a bundled program and returns its exports. */
 export function program(name) {
+  if (name !== 'cli') refuseWindows();
   requireBuild();
   const file = `program-${name}.cjs`;
   // Node applies source maps only to modules that its own loader has loaded.
@@ -51,6 +53,12 @@ export function storeCode() {
 /** V8 checks a cache's version but not its CPU architecture, so the file name includes that. */
 function codeOf(name) {
   return join(PROGRAMS, `${name}.${process.arch}`);
+}
+
+function refuseWindows() {
+  if (process.platform !== 'win32') return;
+  process.stderr.write('helios: Windows is not supported. Run Helios in WSL 2 or in a container\n');
+  process.exit(1);
 }
 
 function requireBuild() {

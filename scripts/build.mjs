@@ -26,11 +26,15 @@ function bundle() {
   run(process.execPath, '-e', "import('./bin/built.mjs').then((built) => built.storeCode())");
 }
 
+function libraries() {
+  run(process.execPath, 'scripts/bundle-libraries.mjs');
+}
+
 function dashboard() {
   run(process.execPath, 'scripts/bundle-dashboard.mjs');
 }
 
-const STEPS = { compile, bundle, dashboard };
+const STEPS = { compile, bundle, libraries, dashboard };
 const selected = process.argv.slice(2);
 
 if (selected.length > 0) {

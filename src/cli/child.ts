@@ -54,19 +54,9 @@ export class Child {
   }
 
   start(): void {
-    const { spec } = this;
-    makeDirectory(spec.directory);
-    const log = openSync(spec.logFile, 'a');
-    const child = spawn(spec.program, spec.argv, {
-      stdio: ['pipe', log, log],
-      env: { ...cleanEnvironment(), ...spec.env },
-      detached: true,
-    });
-    closeSync(log);
+    const child = spawnChild(this.spec, cleanEnvironment());
     this.#process = child;
     this.#startedAt = performance.now();
-    // Ignore EPIPE after the child exits; the 'exit' event handles that case.
-    child.stdin?.on('error', () => {});
     child.once('error', (error) => this.#onExit(child, error.message));
     child.once('exit', (code, signal) => {
       this.#onExit(child, signal === null ? `status ${code}` : `signal ${signal}`);
@@ -102,12 +92,24 @@ export class Child {
   }
 }
 
-/**
- * Drops HELIOS_* variables, which would give every child the same settings, and puts the current
- * node binary first in PATH.
- */
+/** Starts the process once, with the current node binary first in its PATH. */
+export function spawnChild(spec: ChildSpec, inherited: NodeJS.ProcessEnv): ChildProcess {
+  makeDirectory(spec.directory);
+  const log = openSync(spec.logFile, 'a');
+  const path = [dirname(process.execPath), inherited.PATH].join(delimiter);
+  const child = spawn(spec.program, spec.argv, {
+    stdio: ['pipe', log, log],
+    env: { ...inherited, PATH: path, ...spec.env },
+    detached: true,
+  });
+  closeSync(log);
+  // Ignore EPIPE after the child exits; the 'exit' event handles that case.
+  child.stdin?.on('error', () => {});
+  return child;
+}
+
+/** Drops HELIOS_* variables, which would give every child the same settings. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('HELIOS_'));
-  const path = [dirname(process.execPath), process.env.PATH].join(delimiter);
-  return { ...Object.fromEntries(kept), PATH: path };
+  return Object.fromEntries(kept);
 }

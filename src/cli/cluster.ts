@@ -7,6 +7,7 @@ import { REDACTED } from '../config/kinds.js';
 import { infoText } from '../config/show.js';
 import { secretArguments } from '../config/sources.js';
 import { hideInProcessList } from '../platform/process.js';
+import { planCluster } from './assign-ports.js';
 import { Child, type ChildEvents } from './child.js';
 import {
   CLUSTER,
@@ -18,7 +19,6 @@ import {
   atlasSpec,
   type ClusterPlan,
   type Programs,
-  planCluster,
   programs,
   shardsOf,
   smtpSpec,

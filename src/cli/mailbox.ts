@@ -17,7 +17,7 @@ export interface Mailbox {
 /** Rejects if the port cannot be used. `onMail` is called with the name of each new file. */
 export async function openMailbox(
   at: { readonly host: string; readonly port: number; readonly directory: string },
-  onMail: (file: string) => void,
+  onMail: (file: string, recipients: readonly string[]) => void,
 ): Promise<Mailbox> {
   makeDirectory(at.directory);
   const server = new SMTPServer({
@@ -27,8 +27,9 @@ export async function openMailbox(
     banner: 'Helios mailbox',
     logger: false,
     onData(stream, session, done) {
+      const recipients = session.envelope.rcptTo.map(({ address }) => address);
       saveMessage(at.directory, stream, session).then((file) => {
-        onMail(file);
+        onMail(file, recipients);
         done();
       }, done);
     },

@@ -22,6 +22,16 @@ export async function probeStore(target: ProbeTarget): Promise<string | null> {
   return line === '' ? 'no answer' : line.replace(/^-/, '');
 }
 
+/** Whether a store node is the leader, and ready. */
+export async function probePrimary(target: ProbeTarget): Promise<boolean> {
+  return (await firstReplyLine(target, 'RAFT.PRIMARY\r\n')) === '+OK';
+}
+
+/** Whether a store node replies at all, even with an error. */
+export async function isListening(target: ProbeTarget): Promise<boolean> {
+  return (await firstReplyLine(target, 'PING\r\n')) !== '';
+}
+
 /** Whether an SMTP server sends its greeting. */
 export async function probeSmtp(host: string, port: number): Promise<boolean> {
   return (await firstReplyLine({ host, port }, '')).startsWith('220');

@@ -2,7 +2,7 @@
 // strict mode, and runs each documented equivalent of a Zetian.Clustering feature.
 
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { runInNewContext } from 'node:vm';
@@ -158,6 +158,42 @@ it('type-checks in strict mode, and the documented examples run', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, ['out/page.mjs'], options);
   expect(stdout).toContain('out of service\n');
   expect(stdout).toMatch(/The end\n$/);
+});
+
+it('gives CommonJS and ES modules the same values and types', async () => {
+  const libraries = ['jobs', 'jobs/testing', 'cluster', 'smtp', 'store', 'testing'];
+  const names = libraries.map((name) => `'helios-atlas/${name}'`);
+  const required = names.map((name, at) => `export * as library${at} from ${name};`);
+  const program = [
+    "import { strictEqual } from 'node:assert';",
+    "import * as required from './required.cjs';",
+    ...names.map((name, at) => `import * as library${at} from ${name};`),
+    `function expectSame<T extends object>(one: T, other: NoInfer<Omit<T, 'default'>>): void {
+      const values = Object.entries(one).filter(([name]) => name !== 'default');
+      for (const [name, value] of values) strictEqual(Reflect.get(other, name), value, name);
+      console.log(values.map(([name]) => name).join(' '));
+    }`,
+    ...names.map((_, at) => `expectSame(required.library${at}, library${at});`),
+    'strictEqual(library0.RedisJobStore, library2.RedisJobStore);',
+    // This line compiles only if the export has a real type.
+    'export const isTyped: unknown extends library0.Job["id"] ? false : true = true;',
+  ];
+  writeFileSync(join(directory, 'required.cts'), required.join('\n'));
+  writeFileSync(join(directory, 'both.mts'), program.join('\n'));
+  const tsc = join(REPOSITORY, 'node_modules/typescript/bin/tsc');
+  await compileExamples(tsc, directory, ['node16', 'node16'], 'both.mts');
+  // Like Jest's loader, Node cannot require an ES module with this flag.
+  const args = ['--no-experimental-require-module', 'out/both.mjs'];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: directory });
+  expect(stdout).toMatch(/JsonText LEFT .*NoResultError.*SharedMail.*startHelios/s);
+});
+
+it('tests a BullMQ application through a failover', async () => {
+  cpSync(join(REPOSITORY, 'examples/testing'), join(directory, 'app'), { recursive: true });
+  symlinkSync(join(REPOSITORY, 'node_modules/bullmq'), join(directory, 'node_modules/bullmq'));
+  const args = ['--test', 'app/node.test.mjs'];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: directory });
+  expect(stdout).toContain('pass 1');
 });
 
 it('reports the same version as the checkout', () => {

@@ -59,6 +59,15 @@ describe.skipIf(skipReason !== null)(
       await expectClusterStarts('project', cluster!);
     });
 
+    it.each([
+      ['npm', 'npm install'],
+      ['pnpm', 'npx --yes pnpm@10 add'],
+    ])('with %s in the testing example, whose tests pass', async (name, add) => {
+      await runIn('clone', `cp -R examples/testing ~/${name}`);
+      await runIn(name, `${add} --save-dev ~/helios-atlas-*.tgz`);
+      for (const runner of ['jest', 'vitest', 'node']) await runIn(name, `npm run test:${runner}`);
+    });
+
     it('globally from the package, as the error for a git URL advises', async () => {
       const global = `npm install -g --prefix ${join(home, 'global')}`;
       // `npm run --silent` passes its log level on, which would hide the error.

@@ -5,12 +5,13 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { planCluster } from '../../../src/cli/assign-ports.js';
 import {
   CLUSTER,
   type LocalClusterOptions,
   loadClusterOptions,
 } from '../../../src/cli/cluster-options.js';
-import { atlasSpec, planCluster, smtpSpec } from '../../../src/cli/cluster-plan.js';
+import { atlasSpec, smtpSpec } from '../../../src/cli/cluster-plan.js';
 import { prepareDataDirectory, resetDataDirectory } from '../../../src/cli/data-directory.js';
 import { readyScreen } from '../../../src/cli/screen.js';
 import { infoText } from '../../../src/config/show.js';

@@ -10,6 +10,16 @@ interface Declaration {
   readonly file: string;
 }
 
+/** The compiled ES module of each export of a checkout, by subpath such as `./jobs`. */
+export function exportedModules(root: string): Map<string, string> {
+  const { exports = {} } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
+    exports?: Record<string, string | { module: string }>;
+  };
+  return new Map(
+    Object.entries(exports).map(([name, to]) => [name, typeof to === 'string' ? to : to.module]),
+  );
+}
+
 /** `entry` is the name of the library, and `file` its declarations. */
 export function exportEntries(entry: string, file: string): ApiEntry[] {
   const names = [...statementsOf(file)].flatMap((text) => {

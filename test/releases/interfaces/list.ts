@@ -1,6 +1,6 @@
 // Builds the complete list of a checkout's public interfaces.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Program, Rows } from '../../../src/config/setting.js';
@@ -10,7 +10,7 @@ import { eventually } from '../../harness/waiting.js';
 import { type ApiEntry, apiEntry, formatEntry } from './api-entry.js';
 import { type Cli, cliEntries } from './cli.js';
 import { type Deployment, startDeployment, TOKEN } from './deployment.js';
-import { exportEntries } from './exports.js';
+import { exportEntries, exportedModules } from './exports.js';
 import {
   type HttpTarget,
   metricEntries,
@@ -34,9 +34,7 @@ const SETTINGS_TABLES = [
 
 /** The package's entry points and their declaration files. */
 function librariesOf(root: string): (readonly [name: string, file: string])[] {
-  const text = readFileSync(join(root, 'package.json'), 'utf8');
-  const { exports = {} } = JSON.parse(text) as { exports?: Readonly<Record<string, string>> };
-  return Object.entries(exports).map(([name, file]) => [
+  return [...exportedModules(root)].map(([name, file]) => [
     name.replace('./', 'helios-atlas/'),
     join(root, file.replace(/\.js$/, '.d.ts')),
   ]);

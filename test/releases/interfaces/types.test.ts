@@ -9,6 +9,7 @@ import { run } from '../../harness/programs.js';
 import { hasRelease, RELEASES, type Release, releaseDirectory } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { exportedModules } from './exports.js';
 
 type Edit = readonly [from: string | RegExp, to: string];
 
@@ -54,7 +55,7 @@ function copyDeclarations(checkout: string, target: string, edits: readonly Edit
 }
 
 function entryOf(checkout: string, library: string): string {
-  return JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).exports[`.${library}`];
+  return exportedModules(checkout).get(`.${library}`)!;
 }
 
 /** Generates one line of code per use of an export. It compiles only if that use still works. */

@@ -35,6 +35,7 @@ import { shapes } from './shapes.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
 import { stopTargets } from './targets.js';
+import { testCluster } from './test-cluster.js';
 import { freshWrites, pipelined, platform, reads, throttle, writes } from './throughput.js';
 import { tokenExpiry } from './token-expiry.js';
 import { workloads } from './workloads.js';
@@ -93,6 +94,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   bullmq: { about: 'jobs one by one, on the same nodes', run: bullmq, baseline: 'BullMQ' },
   idle: { about: 'CPU time of three lightly loaded nodes', run: idle, baseline: 'etcd' },
   'disk-writes': { about: 'much data, 10 writes per second', run: diskWrites, rounds: 1 },
+  'test-cluster': { about: 'startHelios() with one node', run: testCluster, baseline: 'budget' },
   growth: { about: 'cost of ten times the work', run: growth },
   tail: { about: 'latency of replicated SETs at a fixed rate', run: tail, rounds: 5 },
 };

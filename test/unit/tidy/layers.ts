@@ -53,6 +53,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
+  'testing/cluster': 'cli client/jobs/keys mail/address/domains base platform',
 };
 
 /** Additional allowed imports, by path prefix. */

@@ -141,6 +141,7 @@ const MAY_USE_SYSTEM = [
   /^src\/client\/connection\//,
   /^src\/mail\//,
   /^src\/cli\//,
+  /^src\/testing\/cluster\//,
   // Runs in a browser.
   /^src\/dashboard\//,
   // Reads the file named by -config, before anything else exists.

@@ -1,0 +1,45 @@
+// Bundles the package's exports as CommonJS into dist/library/. Node loads these files for both
+// `import` and `require`, so a process has one copy of each class and symbol. Bundlers use the ES
+// modules for both, through the `module` condition.
+
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import { build } from 'rolldown';
+
+/** Modules locate the package two levels above themselves. */
+const DIRECTORY = 'dist/library';
+const TYPES = join(DIRECTORY, 'types');
+
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+const libraries = Object.values(manifest.exports);
+
+/** Copies the declarations of a compiled module, and of all modules that they import. */
+function copyDeclarations(module) {
+  const source = module.replace(/\.js$/, '.d.ts');
+  const target = join(TYPES, relative('dist', source));
+  if (existsSync(target)) return;
+  cpSync(source, target);
+  for (const [, path] of readFileSync(source, 'utf8').matchAll(/['"](\.\.?\/[\w./-]+\.js)['"]/g)) {
+    copyDeclarations(join(dirname(source), path));
+  }
+}
+
+rmSync(DIRECTORY, { recursive: true, force: true });
+await build({
+  input: Object.fromEntries(libraries.map((each) => [basename(each.default, '.cjs'), each.module])),
+  platform: 'node',
+  external: Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`)),
+  output: {
+    dir: DIRECTORY,
+    format: 'cjs',
+    entryFileNames: '[name].cjs',
+    chunkFileNames: 'chunk-[name].cjs',
+    strict: true,
+    keepNames: true,
+    // Jest's default loader has no import().
+    dynamicImportInCjs: false,
+  },
+});
+for (const { module } of libraries) copyDeclarations(module);
+// TypeScript takes the format of a declaration file from the nearest package.json.
+writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }\n');

@@ -1,0 +1,94 @@
+// The public types of `helios-atlas/testing`.
+
+export interface HeliosOptions {
+  /** Number of store nodes, 1 to 9. A failover needs at least 3. Default: 1 */
+  readonly nodes?: number;
+  /** Also starts a mail node, which delivers all mail to `mailbox`. Default: false */
+  readonly mail?: boolean;
+  /** The password of the store, which `url` then contains. Default: none */
+  readonly password?: string;
+  /** More flags for each store node, such as `-maxmemory=10mb`. */
+  readonly args?: readonly string[];
+}
+
+export interface TestHelios extends AsyncDisposable {
+  /** A `redis://` URL that leads to the leader, before and after a failover. */
+  readonly url: string;
+  /** The host of all URLs. */
+  readonly host: string;
+  /** The port of `url`. */
+  readonly port: number;
+  /** An `smtp://` URL that needs no login. Throws without the option `mail`. */
+  readonly smtpUrl: string;
+  /** The port of `smtpUrl`. Throws without the option `mail`. */
+  readonly smtpPort: number;
+  /** Its methods reject without the option `mail`. */
+  readonly mailbox: TestMailbox;
+  readonly nodes: readonly TestNode[];
+  /** The temporary directory with the data and logs of the nodes. */
+  readonly directory: string;
+  /** Waits for a leader. Rejects if too few nodes are running to elect one. */
+  leader(): Promise<TestNode>;
+  /** Kills the leader and, if a quorum remains, waits for the failover. Returns the killed node. */
+  killLeader(): Promise<TestNode>;
+  /** Brings back killed and paused nodes, and empties all databases and the mailbox. */
+  reset(): Promise<void>;
+  /** Kills all nodes and deletes the directory. Idempotent. */
+  stop(): Promise<void>;
+}
+
+/** A store node. If a quorum runs after a call, the call also waits until those nodes are ready. */
+export interface TestNode {
+  readonly id: string;
+  /** A `redis://` URL of this node alone. */
+  readonly url: string;
+  readonly port: number;
+  /** Crashes the node with SIGKILL. The node stays down until restart() or reset(). */
+  kill(): Promise<void>;
+  /** Freezes the node with SIGSTOP. */
+  pause(): Promise<void>;
+  resume(): Promise<void>;
+  /** Starts the node with its data and port. Kills the node first if it is running. */
+  restart(): Promise<void>;
+}
+
+export interface TestMailbox {
+  /**
+   * Waits for the oldest unread message that matches, and marks it as read. With `to`, the message
+   * stays unread for its other recipients.
+   */
+  next(query?: MailQuery): Promise<ReceivedMail>;
+  /** Waits until all accepted mail is delivered, and returns all messages, read or not. */
+  all(): Promise<ReceivedMail[]>;
+}
+
+export interface MailQuery {
+  /** An envelope recipient, which includes Cc and Bcc. Case-insensitive. */
+  readonly to?: string;
+  /** The address in the From header. Case-insensitive. */
+  readonly from?: string;
+  /** The whole subject, or a pattern. */
+  readonly subject?: string | RegExp;
+  /** How long to wait before rejecting. Default: 10,000 */
+  readonly timeoutMs?: number;
+}
+
+/** A decoded message. A missing header or body is an empty string. */
+export interface ReceivedMail<Content = Buffer> {
+  /** The address in the From header. */
+  readonly from: string;
+  /** The envelope recipients, which include Cc and Bcc. */
+  readonly to: readonly string[];
+  readonly subject: string;
+  readonly text: string;
+  readonly html: string;
+  /** The first value of each header, by lower-case name. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly attachments: readonly ReceivedAttachment<Content>[];
+}
+
+export interface ReceivedAttachment<Content = Buffer> {
+  readonly filename: string;
+  readonly contentType: string;
+  readonly content: Content;
+}

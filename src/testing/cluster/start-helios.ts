@@ -1,0 +1,130 @@
+// Starts a test cluster, and builds the object through which the test controls it.
+
+import { types } from 'node:util';
+import { OperationalError } from '../../base/errors.js';
+import {
+  aBoolean,
+  aString,
+  checkOptions,
+  numberFrom,
+  type OptionKinds,
+} from '../../base/options.js';
+import type {
+  HeliosOptions,
+  MailQuery,
+  ReceivedMail,
+  TestHelios,
+  TestMailbox,
+  TestNode,
+} from './api.js';
+import { type EncodedMail, ERROR_CODE, HOST, NEEDS_MAIL, type StartedCluster } from './protocol.js';
+import { SupervisorLink } from './supervisor-link.js';
+
+const OPTION_KINDS: OptionKinds<HeliosOptions> = {
+  nodes: {
+    expected: 'an integer from 1 to 9',
+    fits: (value) => Number.isInteger(value) && numberFrom(1, 9).fits(value),
+  },
+  mail: aBoolean,
+  password: aString,
+  args: {
+    expected: 'an array of strings',
+    fits: (value) => Array.isArray(value) && value.every(aString.fits),
+  },
+};
+
+const QUERY_KINDS: OptionKinds<MailQuery> = {
+  to: aString,
+  from: aString,
+  subject: {
+    expected: 'a string or a RegExp',
+    fits: (value) => aString.fits(value) || types.isRegExp(value),
+  },
+  timeoutMs: numberFrom(0),
+};
+
+/**
+ * Starts real Helios processes on free loopback ports, and resolves once they are ready. The
+ * processes and their directory are removed by stop(), or when this process exits or is killed.
+ *
+ * @throws `E_TEST_CLUSTER` with the node's own error if a node fails to start.
+ * @example
+ * await using helios = await startHelios({ nodes: 3 });
+ * const redis = new Redis(helios.url);
+ * await helios.killLeader();
+ */
+export async function startHelios(options: HeliosOptions = {}): Promise<TestHelios> {
+  if (process.platform === 'win32') {
+    throw new OperationalError(ERROR_CODE, 'Windows is not supported; run the tests in WSL 2');
+  }
+  const given = checkOptions<HeliosOptions>(ERROR_CODE, options, OPTION_KINDS);
+  const link = new SupervisorLink();
+  try {
+    return controlsOf(link, await link.call('start', given), given.password ?? '');
+  } catch (error) {
+    await link.stop();
+    throw error;
+  }
+}
+
+function controlsOf(link: SupervisorLink, started: StartedCluster, password: string): TestHelios {
+  const login = password === '' ? '' : `:${encodeURIComponent(password)}@`;
+  const urlOf = (port: number): string => `redis://${login}${HOST}:${port}`;
+  const nodes = started.nodes.map(
+    ({ id, port }, at): TestNode => ({
+      id,
+      port,
+      url: urlOf(port),
+      kill: () => link.call('inject', 'kill', at),
+      pause: () => link.call('inject', 'pause', at),
+      resume: () => link.call('inject', 'resume', at),
+      restart: () => link.call('inject', 'restart', at),
+    }),
+  );
+  const leader = async (): Promise<TestNode> => nodes[await link.call('leader')]!;
+  const helios: TestHelios = {
+    url: urlOf(started.port),
+    host: HOST,
+    port: started.port,
+    get smtpPort() {
+      if (started.smtpPort === null) throw new OperationalError(ERROR_CODE, NEEDS_MAIL);
+      return started.smtpPort;
+    },
+    get smtpUrl() {
+      return `smtp://${HOST}:${helios.smtpPort}`;
+    },
+    mailbox: mailboxOf(link),
+    nodes,
+    directory: started.directory,
+    leader,
+    async killLeader() {
+      const node = await leader();
+      await node.kill();
+      return node;
+    },
+    reset: () => link.call('reset'),
+    stop: () => link.stop(),
+    [Symbol.asyncDispose]: () => link.stop(),
+  };
+  // Copying or printing the object must not call a getter that throws.
+  const visibility = { enumerable: started.smtpPort !== null };
+  return Object.defineProperties(helios, { smtpPort: visibility, smtpUrl: visibility });
+}
+
+function mailboxOf(link: SupervisorLink): TestMailbox {
+  return {
+    async next(query = {}) {
+      const given = checkOptions<MailQuery>(ERROR_CODE, query, QUERY_KINDS);
+      return decodeMail(await link.call('nextMail', given));
+    },
+    all: async () => (await link.call('allMail')).map(decodeMail),
+  };
+}
+
+function decodeMail(mail: EncodedMail): ReceivedMail {
+  const attachments = mail.attachments.map((attachment) => ({
+    ...attachment,
+    content: Buffer.from(attachment.content, 'base64'),
+  }));
+  return { ...mail, attachments };
+}
