@@ -14,6 +14,7 @@ import {
 } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
+import { HAS_LOOPBACK_NETWORK } from '../../harness/system-features.js';
 import { Dovecot, HAS_DOVECOT } from './dovecot.js';
 import { OutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
@@ -126,24 +127,27 @@ describe('a reused connection', () => {
 });
 
 describe('routes', () => {
-  it('give each sender its own login, source address and HELO name', async () => {
-    const hop = await rig.provider();
-    await rig.start(`host: "${hop.address}", helo: out.test,
+  it.skipIf(!HAS_LOOPBACK_NETWORK)(
+    'give each sender its own login, source address and HELO name',
+    async () => {
+      const hop = await rig.provider();
+      await rig.start(`host: "${hop.address}", helo: out.test,
       logins: ["127.0.0.1 all:pw0", "ann@a.test ann:pw1"],
       sender_routes: [{ sender: "@b.test", host: "${hop.address}",
         source_address: 127.0.0.7, helo: b.test }]`);
-    for (const [at, from] of ['x@a.test', 'Ann+shop@a.test', 'x@b.test'].entries()) {
-      await rig.send(1, { from });
-      await rig.logged('sent', at + 1);
-    }
-    expect(
-      hop.sessions.map(({ client, commands }) => [client, commands[0], decodeAuth(commands[1])]),
-    ).toEqual([
-      ['127.0.0.1', 'EHLO out.test', '\0all\0pw0'],
-      ['127.0.0.1', 'EHLO out.test', '\0ann\0pw1'],
-      ['127.0.0.7', 'EHLO b.test', '\0all\0pw0'],
-    ]);
-  });
+      for (const [at, from] of ['x@a.test', 'Ann+shop@a.test', 'x@b.test'].entries()) {
+        await rig.send(1, { from });
+        await rig.logged('sent', at + 1);
+      }
+      expect(
+        hop.sessions.map(({ client, commands }) => [client, commands[0], decodeAuth(commands[1])]),
+      ).toEqual([
+        ['127.0.0.1', 'EHLO out.test', '\0all\0pw0'],
+        ['127.0.0.1', 'EHLO out.test', '\0ann\0pw1'],
+        ['127.0.0.7', 'EHLO b.test', '\0all\0pw0'],
+      ]);
+    },
+  );
 
   it('pause only the login that was refused, on all nodes', async () => {
     const hop = await rig.provider((_verb, _, line) =>

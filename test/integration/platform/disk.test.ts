@@ -19,6 +19,7 @@ import { systemDisk } from '../../../src/platform/disk.js';
 import { DiskError } from '../../../src/platform/disk-fault.js';
 import { lockHolder } from '../../../src/platform/lock-file.js';
 import { append, diskConformance } from '../../harness/disk-conformance.js';
+import { HAS_DEV_FULL, HAS_PROC } from '../../harness/system-features.js';
 
 const directories: string[] = [];
 function makeTempDirectory(): string {
@@ -33,7 +34,7 @@ afterEach(() => {
 describe('the real disk', () => {
   diskConformance(async () => ({ disk: systemDisk, directory: makeTempDirectory() }));
 
-  it('reports a full device with advice', async () => {
+  it.skipIf(!HAS_DEV_FULL)('reports a full device with advice', async () => {
     const file = await systemDisk.open('/dev/full', { create: false });
     const writing = append(file, 'x');
     await expect(writing).rejects.toBeInstanceOf(DiskError);
@@ -106,7 +107,7 @@ describe('the lock file', () => {
     await (await systemDisk.lock(path)).release();
   });
 
-  it('is taken if its process exits while its /proc entry is open', async () => {
+  it.skipIf(!HAS_PROC)('is taken if its process exits while its /proc entry is open', async () => {
     const path = `${makeTempDirectory()}/lock`;
     const child = spawn(process.execPath, ['-e', lockHolderScript(), path], { stdio: 'pipe' });
     await once(child.stdout, 'data');
@@ -171,9 +172,10 @@ describe('the lock file', () => {
 function lockHolderScript(): string {
   return `
     const fs = require('node:fs');
-    const stat = fs.readFileSync('/proc/self/stat', 'latin1');
-    const start = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
-    const boot = fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
+    const read = (path) => (${HAS_PROC} ? fs.readFileSync(path, 'latin1') : '');
+    const stat = read('/proc/self/stat');
+    const start = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
+    const boot = read('/proc/sys/kernel/random/boot_id').trim();
     fs.writeFileSync(process.argv[1], process.pid + ' ' + start + ' ' + boot);
     console.log('held');
     setInterval(() => {}, 1000);`;

@@ -4,6 +4,7 @@ import { execSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { HAS_PROC } from '../../harness/system-features.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { type CheckOptions, ReleaseCheck, selectSteps } from './check.js';
@@ -105,18 +106,21 @@ it.each([
   expect(before.summarize(steps).lines.at(-1)).toContain('1 pending');
 });
 
-it('stops the processes of an interrupted step, and resumes with that step', async () => {
-  const controller = new AbortController();
-  const hang = `[ -e ../pid ] || timeout 100 sh -c 'echo $$ > ../pid; exec sleep 100'; true`;
-  const steps = [step('a'), step('b', hang), step('c')];
-  const interrupted = run(steps, { signal: controller.signal });
-  await eventually('the step starts', async () => read('pid') !== '');
-  controller.abort(new Error('interrupted'));
-  await expect(interrupted).rejects.toThrow('interrupted');
-  await eventually('its process exits', async () => !isRunning(read('pid')));
-  expect((await run(steps)).exitCode).toBe(0);
-  expect(read('ran')).toBe('abbc');
-});
+it.skipIf(!HAS_PROC)(
+  'stops the processes of an interrupted step, and resumes with that step',
+  async () => {
+    const controller = new AbortController();
+    const hang = `[ -e ../pid ] || timeout 100 sh -c 'echo $$ > ../pid; exec sleep 100'; true`;
+    const steps = [step('a'), step('b', hang), step('c')];
+    const interrupted = run(steps, { signal: controller.signal });
+    await eventually('the step starts', async () => read('pid') !== '');
+    controller.abort(new Error('interrupted'));
+    await expect(interrupted).rejects.toThrow('interrupted');
+    await eventually('its process exits', async () => !isRunning(read('pid')));
+    expect((await run(steps)).exitCode).toBe(0);
+    expect(read('ran')).toBe('abbc');
+  },
+);
 
 it('fails a step that hangs, even if it then exits with 0', async () => {
   const hang = "trap 'exit 0' TERM; while :; do sleep 0.1; done";

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { HAS_PROC } from '../../harness/system-features.js';
 
 export interface Requirement {
   /** Completes "needs ...". */
@@ -92,6 +93,14 @@ async function runShell(
 
 /** A signal to the process group would miss the children of timeout(1), which `.ci/run` uses. */
 function signalSession(leader: number, signal: NodeJS.Signals): void {
+  if (!HAS_PROC) {
+    try {
+      process.kill(-leader, signal);
+    } catch {
+      // The group has no process left.
+    }
+    return;
+  }
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     try {
       const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Spool } from '../../../src/cli/import/spool.js';
+import { HAS_DEV_FULL } from '../../harness/system-features.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
 async function readAll(spool: Spool, bytes: number): Promise<Buffer> {
@@ -28,7 +29,7 @@ it('the spool loses no data when a write overlaps the read of its last bytes', a
   await spool.close();
 });
 
-it('names the spool directory when the disk is full', async () => {
+it.skipIf(!HAS_DEV_FULL)('names the spool directory when the disk is full', async () => {
   const spool = await Spool.create('/dev/full');
   const message = /^no room for the copy in \/dev \(ENOSPC/;
   await expect(spool.write(Buffer.from('x'))).rejects.toThrow(message);

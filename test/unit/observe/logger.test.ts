@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { OperationalError } from '../../../src/base/errors.js';
 import { createLogger, formatText, type LogOutput } from '../../../src/observe/logger.js';
+import { HAS_DEV_FULL } from '../../harness/system-features.js';
 
 let directory: string;
 let file: string;
@@ -121,7 +122,7 @@ describe('output', () => {
     );
   });
 
-  it('drops lines instead of blocking when the disk is full', () => {
+  it.skipIf(!HAS_DEV_FULL)('drops lines instead of blocking when the disk is full', () => {
     const logger = createLogger({ level: 'info', format: 'text', file: '/dev/full' });
     logger.info('lost');
     logger.flush();
