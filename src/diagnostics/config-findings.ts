@@ -1,4 +1,4 @@
-// `doctor` checks for failed reloads, and for configured settings that are not in effect.
+// `doctor` checks for failed reloads, settings that are not in effect, and stale lists of hosts.
 
 import { type ConfigStatus, parseConfigStatus } from '../base/config-status.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
@@ -21,7 +21,10 @@ export async function mailConfigFindings(store: JobStore, namespace: string): Pr
     return nodes
       .filter(({ isRunning }) => isRunning)
       .flatMap(({ id, facts }) =>
-        findingsOf(parseConfigStatus((name) => facts[name])).map((finding) => ({
+        [
+          ...findingsOf(parseConfigStatus((name) => facts[name])),
+          ...staleHostFindings('store.url', facts.stale_store_hosts),
+        ].map((finding) => ({
           ...finding,
           member: '',
           what: `${program} ${id}: ${finding.what}`,
@@ -34,6 +37,18 @@ export async function mailConfigFindings(store: JobStore, namespace: string): Pr
     check('helios-proxy at', proxyReportPrefix(namespace)),
   ]);
   return found.flat();
+}
+
+export function staleHostFindings(list: string, hosts: unknown): Finding[] {
+  if (!Array.isArray(hosts) || hosts.length === 0) return [];
+  return [
+    {
+      level: 'warning',
+      member: '',
+      what: `${list} lists hosts that are not working members of the store: ${hosts.join(', ')}`,
+      advice: 'List the current members there. A program that starts tries only the listed hosts.',
+    },
+  ];
 }
 
 function findingsOf(status: ConfigStatus): Omit<Finding, 'member'>[] {

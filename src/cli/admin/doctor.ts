@@ -1,15 +1,22 @@
 // `doctor`: what is wrong with the cluster, and what to do about it.
 
 import { pluralize } from '../../base/quantities.js';
+import { formatEndpoint } from '../../config/endpoint.js';
+import type { StoreView } from '../../diagnostics/cluster-view.js';
+import { staleHostFindings } from '../../diagnostics/config-findings.js';
 import { CHECK_COUNT } from '../../diagnostics/findings.js';
 import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-watch.js';
+import { UnreachableError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
+import { NodeClient } from './node-client.js';
 import type { CliSession } from './session.js';
 import { atEachShard } from './shards/each-shard.js';
 import { summary } from './status.js';
 import { type Answer, STATUS, type Subcommand } from './subcommand.js';
 import { wrapText } from './table.js';
+
+const CONNECT_TIMEOUT_MS = 2_000;
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -23,15 +30,25 @@ export const DOCTOR_SUBCOMMAND: Subcommand = {
 
 function runDoctor(session: CliSession, _args: readonly string[], given: Flags): Promise<Answer> {
   return atEachShard(session, (there, isFirst) =>
-    diagnoseShard(there, isFirst ? mailKeyPrefix(given) : null),
+    diagnoseShard(there, isFirst ? mailKeyPrefix(given) : null, isFirst ? session.hosts : []),
   );
 }
 
-async function diagnoseShard(session: CliSession, namespace: string | null): Promise<Answer> {
+async function diagnoseShard(
+  session: CliSession,
+  namespace: string | null,
+  givenHosts: CliSession['hosts'],
+): Promise<Answer> {
   const watch = new ClusterWatch(session);
   try {
     const view = await watch.look();
-    const findings = await allFindings(session, view, namespace);
+    const findings = [
+      ...(await allFindings(session, view, namespace)),
+      ...staleHostFindings(
+        'the URL or profile of helios-cli',
+        await staleHosts(session, givenHosts, view),
+      ),
+    ];
     const found = findings.flatMap(({ level, member, what, advice }) => [
       '',
       ...wrapText(`${level.toUpperCase()}  ${member}${member && ': '}${what}`, 0),
@@ -45,4 +62,27 @@ async function diagnoseShard(session: CliSession, namespace: string | null): Pro
   } finally {
     watch.close();
   }
+}
+
+/** The hosts that cannot be reached, except members, which other checks report. */
+async function staleHosts(
+  session: CliSession,
+  hosts: CliSession['hosts'],
+  { members }: StoreView,
+): Promise<string[]> {
+  const unlisted = hosts.filter((at) =>
+    members.every(({ address }) => address !== formatEndpoint(at)),
+  );
+  const stale = await Promise.all(
+    unlisted.map(async (at) => {
+      const client = new NodeClient(at, session.access, CONNECT_TIMEOUT_MS);
+      const failure = await client.connect().then(
+        () => null,
+        (error: unknown) => error,
+      );
+      client.close();
+      return failure instanceof UnreachableError ? [formatEndpoint(at)] : [];
+    }),
+  );
+  return stale.flat();
 }

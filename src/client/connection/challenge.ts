@@ -64,7 +64,7 @@ export async function challengeNode(
   }
 }
 
-function readLine(socket: Socket): Promise<string> {
+export function readLine(socket: Socket): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = '';
     const onData = (chunk: Buffer): void => {

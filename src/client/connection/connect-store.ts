@@ -13,6 +13,8 @@ export type { StoreCredentials };
 export interface ConnectOptions {
   /** Prefer store nodes with this `availability_zone`. */
   readonly zone?: string | undefined;
+  /** Also fail over to Helios members that the URL does not list. Default: true */
+  readonly learnMembers?: boolean | undefined;
   /** The store's `discovery.secret`. Required for a `+mdns` URL. */
   readonly discoverySecret?: string | undefined;
   /** For `valkeys://`. Certificates and the key are PEM text. `verify` defaults to true. */
@@ -79,7 +81,7 @@ export async function connectStore(
     commandTimeoutMs,
     tls: { ca: tls.ca, cert: tls.cert, key: tls.key, verify: tls.verify ?? true },
     clientName: 'helios-library',
-    whenLost: 'Store lost',
+    learnsMembers: options.learnMembers ?? true,
     clock: systemClock,
     log,
     observe: () => {},

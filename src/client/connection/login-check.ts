@@ -53,7 +53,7 @@ export class LoginCheck {
     const { clock, commandTimeoutMs } = this.#options;
     const reasons = new Set<string>();
     await this.#clients.hosts.refresh();
-    for (const host of this.#clients.hosts.all) {
+    for (const host of this.#clients.entryHosts) {
       if (this.#isCancelled) break;
       const probe = this.#clients.single(host).on('error', (error) => reasons.add(reasonOf(error)));
       this.#probe = probe;

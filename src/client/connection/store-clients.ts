@@ -1,6 +1,7 @@
 // Opens the ioredis clients of one store: to one node at a time, or to all shards in cluster mode.
 
-import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import { connect as connectTcp, type Socket } from 'node:net';
+import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from 'node:tls';
 import { Cluster, Redis, type RedisOptions } from 'ioredis';
 import { hasErrorCode, isMemberDiskError, type NotExecutedCode } from '../../base/error-replies.js';
 import type { Logger } from '../../observe/logger.js';
@@ -53,16 +54,38 @@ type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 /** Error replies that make the client fail over to another host. */
 const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
 const LOOKUP_RETRY_MS = 500;
+const CONNECT_TIMEOUT_MS_MIN = 1_000;
 
 export class StoreClients {
   readonly hosts: StoreHosts;
   /** Known members of a sharded store. A cluster client that lost all connections tries them too. */
   members: readonly StoreHost[] = [];
+  /** The member that the last failover found. The URL may not list it. */
+  confirmedMember: StoreHost | null = null;
   #options: StoreClientOptions;
 
   constructor(options: StoreClientOptions) {
     this.#options = options;
     this.hosts = new StoreHosts(options.address, this.#createHostLookup(), options.log);
+  }
+
+  /** The hosts through which a new connection may reach the store. */
+  get entryHosts(): readonly StoreHost[] {
+    const { hosts, confirmedMember } = this;
+    const isUnlisted = confirmedMember !== null && hosts.indexOf(confirmedMember) < 0;
+    return isUnlisted ? [...hosts.all, confirmedMember] : hosts.all;
+  }
+
+  get connectTimeoutMs(): number {
+    return Math.max(this.#options.commandTimeoutMs, CONNECT_TIMEOUT_MS_MIN);
+  }
+
+  /** Opens a socket with the TLS checks of a client, but without a login. */
+  dial(at: StoreHost): Socket {
+    const { host, port } = at;
+    return this.#options.address.tls
+      ? connectTls({ ...this.#hostTls(at), host, port })
+      : connectTcp({ host, port });
   }
 
   /** Applies to every later connection, including the reconnections of open clients. */
@@ -124,7 +147,7 @@ export class StoreClients {
         return Math.min(50 * Math.ceil(times / hosts.all.length), 1_000);
       },
     });
-    this.#supplyCredentials(client, () => this.#tlsFor(current));
+    this.#supplyCredentials(client, () => this.#hostTls(current));
     const connect = async (): Promise<void> => {
       while (hosts.all.length === 0 && client.status !== 'end') {
         await hosts.refresh();
@@ -141,7 +164,7 @@ export class StoreClients {
   cluster(routes: ShardRoutes, timeoutMs = this.#options.commandTimeoutMs): Cluster {
     const redisOptions = this.#commonOptions(timeoutMs);
     const known = (): StoreHost[] =>
-      [...this.hosts.all, ...this.members].map(({ host, port }) => ({ host, port }));
+      [...this.entryHosts, ...this.members].map(({ host, port }) => ({ host, port }));
     // ioredis reads this array for each attempt.
     const seeds = known();
     const cluster = new Cluster(seeds, {
@@ -160,6 +183,10 @@ export class StoreClients {
     return cluster.on('+node', (node: Redis) =>
       this.#supplyCredentials(node, () => this.#memberTls(this.hostOf(node))),
     );
+  }
+
+  #hostTls(at: StoreHost | undefined): ConnectionOptions {
+    return at === undefined || this.hosts.indexOf(at) >= 0 ? this.#tlsFor(at) : this.#memberTls(at);
   }
 
   /** A member's certificate may name its own address or any configured host. */
@@ -186,7 +213,7 @@ export class StoreClients {
       db: address.db,
       connectionName: clientName,
       commandTimeout: timeoutMs,
-      connectTimeout: Math.max(timeoutMs, 1_000),
+      connectTimeout: Math.max(timeoutMs, CONNECT_TIMEOUT_MS_MIN),
       // If a host accepts the connection but does not respond, try the next one.
       socketTimeout: timeoutMs * 2,
       maxRetriesPerRequest: 0,

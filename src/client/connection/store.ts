@@ -4,8 +4,9 @@
 // twice; ioredis must not resend anything. The first MOVED reply switches to cluster mode.
 
 import { Cluster, type Redis } from 'ioredis';
-import { type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
+import { classifyReply, type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { keySlot } from '../../base/key-slot.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Script } from '../jobs/lua.js';
@@ -21,7 +22,7 @@ import {
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
-import { SlowNodeFailover } from './slow-node-failover.js';
+import { MemberFailover } from './member-failover.js';
 import {
   type StoreClient,
   type StoreClientOptions,
@@ -39,8 +40,8 @@ export interface StoreOptions extends StoreClientOptions {
   readonly cluster: boolean;
   /** Prefer nodes in this availability zone. */
   readonly zone?: string;
-  /** The log message when the store is lost. The default describes the effect on mail nodes. */
-  readonly whenLost?: string;
+  /** Also fail over to Helios members that a static URL does not list. Default: false */
+  readonly learnsMembers?: boolean;
   /** Called after each command with its name, its duration, and whether it failed. */
   readonly observe: (command: string, ms: number, failed: boolean) => void;
 }
@@ -64,7 +65,7 @@ export class Store implements JobStore {
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
   readonly #zonePreference: ZonePreference | null = null;
-  readonly #slowNodeFailover: SlowNodeFailover;
+  readonly #memberFailover: MemberFailover;
   readonly #gate = new CommandGate();
   #loginCheck: LoginCheck | null = null;
   #client: StoreClient;
@@ -76,7 +77,6 @@ export class Store implements JobStore {
   spreadAt: number | null = null;
   readonly #clock: Clock;
   #isUp = false;
-  #downSince: number;
   #isClosed = false;
   /** Connection errors already logged during the current outage. */
   readonly #loggedErrors = new Set<string>();
@@ -88,12 +88,19 @@ export class Store implements JobStore {
     const clients = new StoreClients(options);
     this.#options = options;
     this.#clock = clock;
-    this.#downSince = clock.monotonic();
     this.#clients = clients;
     this.#client = this.#attachListeners(cluster ? clients.cluster(new Map()) : clients.single());
     const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
       this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
-    this.#slowNodeFailover = new SlowNodeFailover({ clients, clock, log, move });
+    this.#memberFailover = new MemberFailover({
+      clients,
+      learnsMembers: options.learnsMembers === true && options.address.hosts.length > 0,
+      clock,
+      log,
+      current: () => this.#client,
+      replace: (from, to) => this.#trySwitchClient(from, to),
+      move,
+    });
     if (zone === '') return;
     this.#zonePreference = new ZonePreference({
       zone,
@@ -116,7 +123,10 @@ export class Store implements JobStore {
     const before = this.#client;
     this.#client = client;
     before.disconnect();
-    if (!this.#isUp) this.#onConnected();
+    // A frozen node never completes the close, and pending commands would wait for their timeout.
+    if (!(before instanceof Cluster || client instanceof Cluster)) before.stream?.destroy();
+    if (this.#isUp) this.#memberFailover.noteConnected();
+    else this.#onConnected();
   }
 
   /** The listeners ignore events while `client` is not the active client. */
@@ -127,7 +137,11 @@ export class Store implements JobStore {
       });
     };
     on('ready', () => this.#onConnected());
-    on('close', () => this.#onDisconnected('connection closed'));
+    on('close', () => {
+      // The first reconnection usually succeeds without a search.
+      if (this.#isUp) this.#onDisconnected('connection closed');
+      else this.#memberFailover.noteFailure();
+    });
     on('error', (error) => this.#logConnectionError(describeFailure(error)));
     return client;
   }
@@ -141,9 +155,28 @@ export class Store implements JobStore {
     return this.#client.isCluster;
   }
 
-  /** How long the store has been down; 0 if it is up. */
-  get downForMs(): number {
-    return this.#isUp ? 0 : this.#clock.monotonic() - this.#downSince;
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The hosts in the URL that no longer lead to a member. Empty without `learnsMembers`. */
+  get staleHosts(): readonly string[] {
+    return this.#memberFailover.staleHosts;
+  }
+
+  isSameShard(key: string, other: string): boolean {
+    const client = this.#client;
+    if (!(client instanceof Cluster)) return true;
+    const primaryOf = (name: string): string | undefined =>
+      client.slots[keySlot(Buffer.from(name).toString('latin1'))]?.[0];
+    return primaryOf(key) === primaryOf(other);
+  }
+
+  /** False if a failed command was certainly not executed. */
+  mayHaveRun({ code, cause }: StoreUnavailableError): boolean {
+    if (code === 'E_STORE_DOWN') return false;
+    // A cluster client resends commands, and reports only the last error.
+    return this.isCluster || classifyReply(cause) !== 'not-executed';
   }
 
   /** Applies to new connections; open ones stay logged in. Tests the login in the background. */
@@ -176,6 +209,7 @@ export class Store implements JobStore {
   /** Sends a command once. Rejects with StoreUnavailableError or the store's error reply. */
   async run<T>(name: string, send: (client: StoreClient) => Promise<T>): Promise<T> {
     const started = this.#clock.monotonic();
+    const client = this.#isUp ? this.#client : null;
     let failed = true;
     try {
       if (!this.#isUp)
@@ -183,14 +217,16 @@ export class Store implements JobStore {
       const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
       const reply = await this.#gate.run(attempt);
       failed = false;
+      this.#memberFailover.noteReply(this.#clock.monotonic() - started);
       return reply;
     } catch (error) {
-      if (isTemporary(error)) this.#zonePreference?.fallBack();
+      if (isTemporary(error)) {
+        this.#zonePreference?.fallBack();
+        if (client === this.#client) this.#memberFailover.noteFailure();
+      }
       throw classifyError(name, error);
     } finally {
-      const ms = this.#clock.monotonic() - started;
-      this.#options.observe(name, ms, failed);
-      this.#slowNodeFailover.noteCommand(this.#client, ms);
+      this.#options.observe(name, this.#clock.monotonic() - started, failed);
     }
   }
 
@@ -265,10 +301,11 @@ export class Store implements JobStore {
     return { main, client, waiter: createWaiter(client as RedisClient, this.#clock) };
   }
 
-  /** True if the main client was replaced, or if the waiter may have failed over out of the zone. */
+  /** True if the main client was replaced, or if the waiter has gone to a dead or distant node. */
   #isOutdated({ main, client }: BlockingConnection): boolean {
     if (main !== this.#client) return true;
-    if (this.#zonePreference === null || !this.#isUp || this.isCluster) return false;
+    if (!this.#isUp || this.isCluster) return false;
+    if (this.#zonePreference === null && client.status === 'ready') return false;
     const hostOf = (each: StoreClient): string => describeHost(this.#clients.hostOf(each as Redis));
     return hostOf(client) !== hostOf(main);
   }
@@ -307,7 +344,7 @@ export class Store implements JobStore {
     this.#isClosed = true;
     this.#loginCheck?.cancel();
     this.#zonePreference?.close();
-    this.#slowNodeFailover.close();
+    this.#memberFailover.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Pending waits have timers that would keep the process alive.
@@ -327,21 +364,16 @@ export class Store implements JobStore {
     this.#isUp = true;
     this.#loggedErrors.clear();
     this.#zonePreference?.connected();
+    this.#memberFailover.noteConnected();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
     for (const finish of this.#connectWaiters) finish();
   }
 
   #onDisconnected(reason: string): void {
-    if (!this.#isUp) return;
     this.#isUp = false;
-    this.#downSince = this.#clock.monotonic();
     if (this.#isClosed) return;
     const store = describeStore(this.#options.address);
-    const { whenLost = 'Store lost: mail is refused with 451 until it is up' } = this.#options;
-    this.#options.log.warn(whenLost, {
-      store,
-      reason,
-    });
+    this.#options.log.warn('Store lost', { store, reason });
   }
 }
 

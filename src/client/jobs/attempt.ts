@@ -48,6 +48,8 @@ export class Attempt<Payload, Result> {
   #leasedUntil: number;
   /** False from sending an extension until the store confirms one. */
   #isExtensionConfirmed = true;
+  /** `overdue`: the next extension became due while one was pending. */
+  #extension: 'none' | 'pending' | 'overdue' = 'none';
 
   constructor(
     queue: JobQueue<Payload, Result>,
@@ -161,6 +163,12 @@ export class Attempt<Payload, Result> {
     const sentAt = clock.monotonic();
     // The store has been unreachable for a whole lease, so another worker may have the job.
     if (!this.#isExtensionConfirmed && sentAt >= this.#leasedUntil) this.#onLeaseLost();
+    // Such workers keep their jobs during an outage, so their extensions would pile up.
+    if (this.#options.managesLeases && this.#extension !== 'none') {
+      this.#extension = 'overdue';
+      return;
+    }
+    this.#extension = 'pending';
     this.#isExtensionConfirmed = false;
     try {
       const ms = leaseMsOf(this.#job);
@@ -170,6 +178,13 @@ export class Attempt<Payload, Result> {
     } catch (error) {
       onError(error, this.#job);
     }
+    this.#finishExtension();
+  }
+
+  #finishExtension(): void {
+    const isOverdue = this.#extension === 'overdue';
+    this.#extension = 'none';
+    if (isOverdue && this.#isLeaseOpen) void this.#extendLease();
   }
 
   #onLeaseLost(): void {

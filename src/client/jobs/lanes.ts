@@ -13,6 +13,8 @@ export interface LanePolicy {
   avoidedGroups(): readonly string[];
   /** Delays the next lease, so that workers that avoid a group do not keep waking each other. */
   backOff(): Promise<void>;
+  /** Called before each lease request. The returned function receives the leased jobs. */
+  beforeLease?(): (jobs: readonly object[]) => void;
 }
 
 /** Encodes a lane as digits of a job's sort key. Names whose hashes collide share a lane. */

@@ -31,6 +31,8 @@ export class Presence {
   /** The latest possible lease expiry by job id, in monotonic ms. */
   readonly #leaseExpiries = new Map<string, number>();
   #tookJobSinceTick = false;
+  /** Keeps heartbeats from piling up while the store does not answer. */
+  #isAskingTime = false;
   #heartbeatTimer: Timer | null = null;
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock, name: string) {
@@ -77,7 +79,10 @@ export class Presence {
   }
 
   async #heartbeat(): Promise<void> {
+    if (this.#isAskingTime) return;
+    this.#isAskingTime = true;
     const now = await storeNow(this.#store).catch(() => null);
+    this.#isAskingTime = false;
     if (now === null || this.#heartbeatTimer === null) return;
     const jobs = [...this.#leaseExpiries.keys()].slice(0, LISTED_JOBS_MAX);
     await this.#tryWrite(

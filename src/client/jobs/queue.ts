@@ -495,7 +495,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
       : this.#steps.run(evenIfFull ? enqueueEvenIfFull : enqueue, args, keys, jobs);
     const words = (await adding).split(' ');
     // The script created the queue, so it may have been deleted since it was registered.
-    if (words.length > jobs.length) await this.#register(true);
+    // The jobs are added even if this fails, and the next enqueue then registers the queue.
+    if (words.length > jobs.length) await this.#register(true).catch(() => {});
     return words;
   }
 

@@ -28,6 +28,8 @@ type JobLoader = (
 ) => Promise<Job[]>;
 
 const JOBS_MAX = 1_000;
+/** In the mail queue, the time that workers have to reconnect and renew after an outage. */
+const RECLAIM_GRACE_MS = 5_000;
 
 export class SharedLeases {
   readonly #steps: QueueSteps;
@@ -79,13 +81,17 @@ export class SharedLeases {
   ): Promise<LeaseReply> {
     const args: (string | number)[] = [max, leaseMs, keepsWatching ? 1 : 0];
     if (maxBytes !== undefined) args.push('', maxBytes);
-    else if (this.#lanes !== undefined) args.push('', '', this.#lanes.avoidedGroups().join(' '));
+    else if (this.#lanes !== undefined) {
+      args.push('', '', this.#lanes.avoidedGroups().join(' '), Math.min(leaseMs, RECLAIM_GRACE_MS));
+    }
+    const onLeased = this.#lanes?.beforeLease?.();
     const reply = await this.#steps.lease(args);
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');
     if (ids.length === 0) return { jobs: [], dueMs: parseDueMs(firstLine) };
     const [token = '', wait = '0'] = firstLine.split(' ');
     const jobs = await this.#loadJobs(token, ids, states.length === 0 ? null : states);
+    onLeased?.(jobs);
     return { jobs, dueMs: parseDueMs(wait) };
   }
 }

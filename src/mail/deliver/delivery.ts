@@ -18,6 +18,7 @@ import type { DkimKeys } from '../message/dkim.js';
 import { type NotifyCondition, wantsNotice } from '../message/dsn.js';
 import { headerOf } from '../message/message-head.js';
 import { PartMissingError } from '../queue/bodies.js';
+import { LeaseLostError } from '../queue/lease-check.js';
 import {
   type Failures,
   factsFor,
@@ -149,6 +150,8 @@ export class Delivery {
       return reading;
     };
     try {
+      // The reply to the lease request may have been delayed by an outage.
+      await this.#options.queue.leases.confirm(job, this.leaseMsOf(job));
       const sessions: RecipientSessions = new Map();
       const result = await this.#sendToAll(job, message, head, sessions);
       if (result !== null && 'is' in result)
@@ -159,6 +162,10 @@ export class Delivery {
         ? await this.#abandon(job)
         : await this.#release(job);
     } catch (error) {
+      if (error instanceof LeaseLostError) {
+        this.#options.log.warn('Delivery aborted; the lease was lost', { id: job.id });
+        return 'lost';
+      }
       if (!(error instanceof StoreUnavailableError)) throw error;
       return this.#release(job);
     } finally {
@@ -231,7 +238,7 @@ export class Delivery {
     return Buffer.alloc(0);
   }
 
-  /** Null if aborted. Rejects with StoreUnavailableError if the body cannot be read. */
+  /** Null if aborted. Rejects with StoreUnavailableError or LeaseLostError if nothing was sent. */
   async #sendToAll(
     job: Job,
     { facts, attempt }: QueuedMessage,
@@ -321,16 +328,22 @@ export class Delivery {
         throw error;
       }
     }
+    const beforeEnd = (): Promise<void> =>
+      queue.leases.confirm(job, this.leaseMsOf(job)).catch((error: unknown) => {
+        storeError = error;
+        throw error;
+      });
     const onEnd = (): void => {
       this.#awaitingFinalReply.set(job.id, job);
       if (this.#isStopping) void this.#extendLease(job);
     };
-    const sent = await this.#dispatcher.send(request, { ...content, body, onEnd });
+    const sent = await this.#dispatcher.send(request, { ...content, body, beforeEnd, onEnd });
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#awaitingFinalReply.delete(job.id);
-    if (result.accepted.length === 0 && storeError instanceof StoreUnavailableError)
-      throw storeError;
+    const isInterrupted =
+      storeError instanceof StoreUnavailableError || storeError instanceof LeaseLostError;
+    if (result.accepted.length === 0 && isInterrupted) throw storeError;
     if (storeError !== null && !(storeError instanceof PartMissingError))
       return asStoreFault(result);
     if (result.accepted.length > 0 || result.refused.some(({ code }) => code !== 0)) return result;

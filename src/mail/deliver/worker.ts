@@ -1,13 +1,12 @@
 // Leases queued messages for delivery, and purges old failed messages.
 //
-// Messages are delivered at least once. A duplicate only occurs if the worker dies, or loses the
-// store for longer than its lease, between the next hop's acceptance and the ack. Receivers can
-// detect it by X-Helios-Queue-Id.
+// Messages are delivered at least once; docs/operate/failures.md lists when a duplicate can occur.
+// A delivery occupies its worker until the outcome is recorded, so an outage stops further leasing.
 
 import { reasonOf } from '../../base/errors.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Job } from '../../client/jobs/job.js';
 import { LEASE_EXPIRED } from '../../client/jobs/lua.js';
-import type { JobStore } from '../../client/jobs/store.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -20,7 +19,7 @@ import { SlotStore } from './scheduling/slot-store.js';
 
 export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;
-  readonly store: JobStore;
+  readonly calls: CallPolicy;
   readonly namespace: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
@@ -31,8 +30,6 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 const PURGE_EVERY_MS = 60_000;
 const INTERRUPTED_TEXT = 'Delivery interrupted; the message is retried when its lease expires';
 const ABORT_GRACE_MS = 2_000;
-/** How long the scheduler's steps are resent while the store is unavailable. */
-const SCRIPT_TIMEOUT_MS = 30_000;
 
 export class DeliveryWorker {
   readonly #options: DeliveryWorkerOptions;
@@ -43,9 +40,9 @@ export class DeliveryWorker {
 
   constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
-    const { store, namespace, clock, log, leaseMs, retryScheduleMs } = options;
-    const slots = new SlotStore(store, namespace, clock, {
-      timeoutMs: SCRIPT_TIMEOUT_MS,
+    const { calls, namespace, clock, log, leaseMs, retryScheduleMs } = options;
+    const slots = new SlotStore(calls.owed, namespace, clock, {
+      timeoutMs: Number.POSITIVE_INFINITY,
       onDamage: (key, reason) =>
         log.error('Moved unexpected data out of a queue key', { key, reason }),
     });
@@ -55,7 +52,7 @@ export class DeliveryWorker {
       groupHints: options.queue.groupHints,
       avoided: options.queue.avoided,
       nodeId: options.nodeId,
-      deliveringNodes: () => deliveringNodes(store, namespace),
+      deliveringNodes: () => deliveringNodes(calls.waiting, namespace),
       servers: options.nextHops.servers,
       clock,
       log,
@@ -148,7 +145,9 @@ export class DeliveryWorker {
   }
 
   async #purge(): Promise<void> {
-    const { queue, log } = this.#options;
+    const { calls, queue, log } = this.#options;
+    // These calls are owed, and would pile up during an outage.
+    if (!calls.owed.up) return;
     try {
       const count = await queue.purge();
       if (count > 0) log.info('Deleted old failed messages', { count });

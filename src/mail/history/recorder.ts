@@ -10,7 +10,7 @@ import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
+import { systemEntropy } from '../../platform/entropy.js';
 import { encodeEvent, safeText } from './events.js';
 import type { MailEventData } from './history-types.js';
 import * as lua from './lua/texts.js';
@@ -37,8 +37,6 @@ const append = script('history_append', lua.append);
 export const REFUSALS_MAX = 1_000;
 const UPKEEP_EVERY_MS = 60_000;
 const FLUSH_DELAY_MS = 200;
-/** The longest time that an SMTP reply waits for its events to be written. */
-const WRITE_WAIT_MS = 5_000;
 /** Refusals beyond this many per flush are dropped, so that a flood costs the store little. */
 const BUFFERED_REFUSALS_MAX = 200;
 
@@ -95,11 +93,9 @@ export class HistoryRecorder {
     this.#flushTimer ??= this.#options.clock.after(FLUSH_DELAY_MS, () => void this.flush());
   }
 
-  /** Writes events at once. Never rejects, and stops waiting if the store does not respond. */
+  /** Writes events at once. Never rejects. */
   async write(events: readonly MailEventData[]): Promise<void> {
-    const { namespace, clock } = this.#options;
-    const written = this.#appendTo(historyKeys(namespace).events, 0, this.encode(events));
-    await settledWithin(clock, written, WRITE_WAIT_MS);
+    await this.#appendTo(historyKeys(this.#options.namespace).events, 0, this.encode(events));
   }
 
   /**
@@ -133,8 +129,9 @@ export class HistoryRecorder {
   async #appendTo(key: string, lengthMax: number, entries: readonly string[]): Promise<void> {
     if (entries.length === 0) return;
     try {
-      // Sent only once, since a repeat after a lost reply would duplicate the events.
-      await this.#options.store.command('eval', append.lua, 1, key, lengthMax, ...entries);
+      const { store, namespace } = this.#options;
+      const marker = new QueueKeys(namespace, 'q').step(systemEntropy.uuid());
+      await store.command('eval', append.lua, 2, key, marker, lengthMax, ...entries);
     } catch {
       this.#lostEvents += entries.length;
     }

@@ -1,18 +1,35 @@
 // Sends limit checks to the store. Events that arrive while calls are in flight are batched into
-// the next call, which lowers the cost per event under load.
+// the next call, which lowers the cost per event under load. During an outage they wait here.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { settledWithin } from '../../platform/deadline.js';
 import type { LimitUnit } from './leases.js';
+import type { LimitSteps } from './limit-steps.js';
 import { takeUnits } from './scripts.js';
 import type { ApplicableLimit } from './uses.js';
 
 /** An event's charge to one limit. */
 export type LimitCharge = ApplicableLimit & LimitUnit;
 
+export interface ChargeRequest {
+  /** May be narrowed until the request is sent. */
+  units: readonly LimitCharge[];
+  readonly amount: number;
+  /** When the event was admitted without the store, in monotonic ms. It is charged unchecked. */
+  readonly admittedAt?: number;
+}
+
+/** The state of a limit's counter after an event. */
+export interface CounterUsage {
+  readonly used: number;
+  /** The rest of the lockout; 0 if there is none. */
+  readonly lockedMs: number;
+}
+
 export interface LimitDecision {
+  readonly units: readonly LimitCharge[];
+  /** For each unit; null if its counter was not read. */
+  readonly usage: readonly (CounterUsage | null)[];
   /** The first unit whose limit is exceeded; undefined if all were taken. */
   readonly exceeded: LimitCharge | undefined;
   /** Time until the exceeded limit allows the request. */
@@ -23,120 +40,112 @@ export interface LimitDecision {
   readonly foreign: string;
   /** True if this event is a duplicate that a sliding window has already counted. */
   readonly isRepeat: boolean;
-  /** The time of the decision, by the store's clock. */
+  /** The time of the charge, by the store's clock. */
   readonly time: number;
 }
 
-interface PendingCharge {
-  readonly units: readonly LimitCharge[];
-  readonly amount: number;
-  /** The deadline, in monotonic ms. */
-  readonly until: number;
-  /** The store must not charge the event after its deadline. */
-  readonly isStrict: boolean;
-  readonly resolve: (answer: LimitDecision | string) => void;
+/** The store's decision, or why there is none. */
+export type ChargeAnswer = LimitDecision | string;
+
+interface SentCharge extends Readonly<ChargeRequest> {
+  readonly resolve: (answer: ChargeAnswer) => void;
 }
 
-export const DEADLINE_PASSED = 'the deadline has passed';
+/** See ../lua/take-units.lua. */
+type EventReply = [number, number, number, string, number, number, ...number[]];
+
 /** Maximum concurrent script calls. Fewer would add latency while the store has capacity. */
 const CALLS_IN_FLIGHT_MAX = 4;
 /** Maximum events per call, which keeps each call within a few ms. */
 const EVENTS_PER_CALL_MAX = 50;
+/** Bounds the memory in a long outage, and the delay of the first checks after it. */
+const UNCHARGED_EVENTS_MAX = 10_000;
 
 export class ChargeBatcher {
-  readonly #store: Store;
+  readonly #steps: LimitSteps;
+  readonly #afterOutage: () => Promise<void>;
   readonly #clock: Clock;
-  #queuedCharges: PendingCharge[] = [];
+  readonly #queued = new Map<ChargeRequest, SentCharge['resolve']>();
   #callsInFlight = 0;
-  /** The store's clock minus this node's monotonic clock, as of the last reply. */
-  #storeClockOffsetMs = Number.POSITIVE_INFINITY;
   /** Whether the store supports CL.THROTTLE. Assumed until a reply says otherwise. */
   #hasThrottle = true;
 
-  constructor(store: Store, clock: Clock) {
-    this.#store = store;
+  constructor(steps: LimitSteps, afterOutage: () => Promise<void>, clock: Clock) {
+    this.#steps = steps;
+    this.#afterOutage = afterOutage;
     this.#clock = clock;
   }
 
-  /** Resolves with the decision, or with an error message. */
-  take(
-    units: readonly LimitCharge[],
-    amount: number,
-    withinMs: number,
-    isStrict: boolean,
-  ): Promise<LimitDecision | string> {
-    const until = this.#clock.monotonic() + withinMs;
+  /** Stays pending during an outage, unless the request is withdrawn. Never rejects. */
+  submit(request: ChargeRequest): Promise<ChargeAnswer> {
+    if (request.admittedAt !== undefined && this.#queued.size >= UNCHARGED_EVENTS_MAX) {
+      return Promise.resolve('too many events await their charge');
+    }
     return new Promise((resolve) => {
-      this.#queuedCharges.push({ units, amount, until, isStrict, resolve });
+      this.#queued.set(request, resolve);
       if (this.#callsInFlight < CALLS_IN_FLIGHT_MAX) void this.#drainQueue();
     });
   }
 
+  /** Does nothing if the request has been sent. */
+  withdraw(request: ChargeRequest): void {
+    this.#queued.get(request)?.('the request was withdrawn');
+    this.#queued.delete(request);
+  }
+
   async #drainQueue(): Promise<void> {
     this.#callsInFlight += 1;
-    while (this.#queuedCharges.length > 0) {
-      const now = this.#clock.monotonic();
-      const next = this.#queuedCharges.splice(0, EVENTS_PER_CALL_MAX);
-      const events = next.filter(({ until }) => until >= now);
-      for (const { until, resolve } of next) if (until < now) resolve(DEADLINE_PASSED);
-      if (events.length === 0) continue;
-      const withinMs = Math.max(...events.map(({ until }) => until - now));
-      await settledWithin(this.#clock, this.#sendBatch(events, withinMs), withinMs);
+    while (this.#queued.size > 0) {
+      await this.#afterOutage();
+      const events: SentCharge[] = [];
+      for (const [request, resolve] of this.#queued) {
+        this.#queued.delete(request);
+        if (events.push({ ...request, resolve }) === EVENTS_PER_CALL_MAX) break;
+      }
+      if (events.length > 0) await this.#sendBatch(events);
     }
     this.#callsInFlight -= 1;
   }
 
-  async #sendBatch(events: readonly PendingCharge[], withinMs: number): Promise<void> {
+  async #sendBatch(events: readonly SentCharge[]): Promise<void> {
     const keys = events.flatMap(({ units }) =>
       units.flatMap(({ key, limit }) => (limit.lockoutMs > 0 ? [key, `${key}:lockout`] : [key])),
     );
     const args = events.flatMap((event) => this.#argumentsOf(event));
     try {
-      const reply = await this.#store.script(
-        takeUnits,
-        keys,
-        [this.#hasThrottle ? 1 : 0, ...args],
-        withinMs,
-      );
-      const [time, hasThrottle, ...answers] = reply as [number, number, ...unknown[][]];
-      this.#storeClockOffsetMs = Number(time) - this.#clock.monotonic();
-      this.#hasThrottle = Number(hasThrottle) === 1;
-      for (const [at, { units, resolve }] of events.entries()) {
-        resolve(parseDecision(answers[at]!, units, Number(time)));
-      }
+      const reply = await this.#steps.run(takeUnits, keys, [this.#hasThrottle ? 1 : 0, ...args]);
+      const [hasThrottle, ...answers] = JSON.parse(reply) as [number, ...EventReply[]];
+      this.#hasThrottle = hasThrottle === 1;
+      for (const [at, event] of events.entries()) event.resolve(parseDecision(answers[at]!, event));
     } catch (error) {
       for (const { resolve } of events) resolve(reasonOf(error));
     }
   }
 
-  #argumentsOf({ units, amount, until, isStrict }: PendingCharge): (string | number)[] {
-    const time = until + this.#storeClockOffsetMs;
+  #argumentsOf({ units, amount, admittedAt }: SentCharge): (string | number)[] {
     const rows = units.flatMap(({ limit, member }) => {
       const { algorithm, max, perMs, burst, lockoutMs } = limit;
       return [member, algorithm, max, Math.ceil(perMs), burst, Math.ceil(lockoutMs)];
     });
-    return [
-      amount,
-      isStrict && Number.isFinite(time) ? Math.floor(time) : 0,
-      units.length,
-      ...rows,
-    ];
+    const ageMs = admittedAt === undefined ? '' : Math.floor(this.#clock.monotonic() - admittedAt);
+    return [amount, ageMs, units.length, ...rows];
   }
 }
 
-function parseDecision(
-  answer: readonly unknown[],
-  units: readonly LimitCharge[],
-  time: number,
-): LimitDecision | string {
-  const [exceeded = 0, retryMs = 0, pauseMs = 0] = answer.slice(0, 3).map(Number);
-  if (exceeded === -1) return DEADLINE_PASSED;
+function parseDecision(answer: EventReply, { units, amount }: SentCharge): LimitDecision {
+  const [exceeded, retryMs, pauseMs, foreign, isRepeat, time, ...counters] = answer;
+  const usage = units.map((_, at) => {
+    const [usedBefore = -1, lockedMs = 0] = counters.slice(2 * at);
+    return usedBefore < 0 ? null : { used: usedBefore + (exceeded === 0 ? amount : 0), lockedMs };
+  });
   return {
+    units,
+    usage,
     exceeded: units[exceeded - 1],
     retryMs,
     pauseMs,
-    foreign: String(answer[3]),
-    isRepeat: Number(answer[4]) === 1,
+    foreign,
+    isRepeat: isRepeat === 1,
     time,
   };
 }

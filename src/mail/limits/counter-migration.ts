@@ -3,7 +3,7 @@
 
 import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 
@@ -15,21 +15,21 @@ export interface CounterRename {
 }
 
 export class CounterMigration {
-  readonly #store: Store;
+  readonly #calls: CallPolicy;
   readonly #clock: Clock;
   readonly #log: Logger;
   /** Migrations by new key, kept while old counters may still exist. */
   readonly #migrations = new Map<string, Promise<void>>();
 
-  constructor(store: Store, clock: Clock, log: Logger) {
-    this.#store = store;
+  constructor(calls: CallPolicy, clock: Clock, log: Logger) {
+    this.#calls = calls;
     this.#clock = clock;
     this.#log = log;
   }
 
   /** Migrates these counters if necessary. Never rejects. */
   async carry(counters: readonly CounterRename[]): Promise<void> {
-    const { spreadAt } = this.#store;
+    const { spreadAt } = this.#calls.store;
     if (spreadAt === null) return;
     const now = this.#clock.monotonic();
     const recent = counters.filter(({ ms }) => now < spreadAt + ms);
@@ -50,7 +50,7 @@ export class CounterMigration {
 
   /** Safe to race: a slower node finds that the new key exists or that the old key is gone. */
   async #moveCounter({ before, key }: CounterRename): Promise<void> {
-    const store = this.#store;
+    const store = this.#calls.waiting;
     const [value, ms] = await Promise.all([
       store.run('dump', (client) => client.dumpBuffer(before)),
       store.run('pttl', (client) => client.pttl(before)),

@@ -6,7 +6,7 @@
 //   <ns>grey:{domain}:<hash>:passed   the pool has retried; only this sender and recipient pass
 
 import { createHash } from 'node:crypto';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { clientNetwork } from '../address/networks.js';
@@ -33,15 +33,14 @@ export interface GreylistRequest {
 interface GreylistSettings {
   readonly namespace: string;
   readonly greylistMs: number;
-  readonly commandTimeoutMs: number;
 }
 
 export class Greylist {
-  readonly #store: Store;
+  readonly #store: StoreCalls;
   readonly #settings: GreylistSettings;
   readonly #exemptions: GreylistExemptions;
 
-  constructor(store: Store, settings: GreylistSettings, exemptions: GreylistExemptions) {
+  constructor(store: StoreCalls, settings: GreylistSettings, exemptions: GreylistExemptions) {
     this.#store = store;
     this.#settings = settings;
     this.#exemptions = exemptions;
@@ -77,9 +76,9 @@ export class Greylist {
   }
 
   async #recordAttempt(keys: readonly string[]): Promise<number> {
-    const { greylistMs, commandTimeoutMs } = this.#settings;
+    const { greylistMs } = this.#settings;
     const args = [greylistMs, RETRY_WITHIN_MS, PASSED_TTL_MS];
-    return Number(await this.#store.script(greylistScript, keys, args, commandTimeoutMs));
+    return Number(await this.#store.script(greylistScript, keys, args));
   }
 }
 

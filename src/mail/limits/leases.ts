@@ -1,10 +1,11 @@
 // Renews the entries that open connections hold in concurrency limits, so that only a crashed
-// node's entries expire. A renewal also adds entries that were taken during a store outage.
+// node's entries expire. A renewal also restores entries that expired during a store outage.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { LEASE_MS } from './limit.js';
+import type { LimitSteps } from './limit-steps.js';
 import { renewUnits } from './scripts.js';
 
 export interface LimitUnit {
@@ -15,17 +16,19 @@ export interface LimitUnit {
 const BATCH_SIZE = 500;
 
 export class Leases {
-  readonly #store: Store;
+  readonly #steps: LimitSteps;
+  readonly #remove: (unit: LimitUnit) => void;
   readonly #log: Logger;
-  readonly #leaseMs: number;
   readonly #membersByKey = new Map<string, Set<string>>();
   readonly #timer: Timer;
+  #isRenewing = false;
 
-  constructor(store: Store, clock: Clock, log: Logger, leaseMs: number) {
-    this.#store = store;
+  /** `remove` deletes an entry from the store. */
+  constructor(steps: LimitSteps, remove: (unit: LimitUnit) => void, clock: Clock, log: Logger) {
+    this.#steps = steps;
+    this.#remove = remove;
     this.#log = log;
-    this.#leaseMs = leaseMs;
-    this.#timer = clock.every(leaseMs / 3, () => void this.#renew());
+    this.#timer = clock.every(LEASE_MS / 3, () => void this.#renew());
   }
 
   stop(): void {
@@ -57,21 +60,24 @@ export class Leases {
   }
 
   async #renew(): Promise<void> {
+    if (this.#isRenewing) return;
+    this.#isRenewing = true;
     const units = [...this.#membersByKey].flatMap(([key, members]) =>
       [...members].map((member) => ({ key, member })),
     );
     try {
-      for (let from = 0; from < units.length && this.#store.up; from += BATCH_SIZE) {
+      for (let from = 0; from < units.length; from += BATCH_SIZE) {
         const batch = units.slice(from, from + BATCH_SIZE).filter((unit) => this.#isHeld(unit));
         const members = batch.map(({ member }) => member);
         const keys = batch.map(({ key }) => key);
-        // A repeated renewal could bring back a unit that was released since.
-        if (keys.length > 0)
-          await this.#store.script(renewUnits, keys, [this.#leaseMs, ...members], 0);
+        if (keys.length > 0) await this.#steps.run(renewUnits, keys, [LEASE_MS, ...members]);
+        // The renewal may have run after the release of a unit.
+        for (const unit of batch) if (!this.#isHeld(unit)) this.#remove(unit);
       }
     } catch (error) {
       this.#log.debug('Failed to renew connection leases', { reason: reasonOf(error) });
     }
+    this.#isRenewing = false;
   }
 
   #isHeld({ key, member }: LimitUnit): boolean {

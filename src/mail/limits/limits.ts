@@ -1,26 +1,28 @@
 // Cluster-wide rate limits. Each event, such as a connection or a recipient, is charged atomically
-// to all matching limits, or to none if one rejects it. During a store outage, each limit follows
-// its `on_store_error` policy.
+// to all matching limits, or to none if one rejects it. While the store is down, each limit
+// follows its `on_store_error` policy, and the counters are corrected afterwards.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import { pause, settledWithin } from '../../platform/deadline.js';
 import type { SmtpReply } from '../smtp-reply.js';
 import {
+  type ChargeAnswer,
   ChargeBatcher,
-  DEADLINE_PASSED,
+  type ChargeRequest,
   type LimitCharge,
   type LimitDecision,
 } from './charge-batcher.js';
 import { CounterMigration } from './counter-migration.js';
-import { Leases } from './leases.js';
+import { Leases, type LimitUnit } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
+import { LimitSteps } from './limit-steps.js';
 import { LocalLimiter } from './local-limiter.js';
+import { LocalShares } from './local-shares.js';
 import type { OverrideCache } from './override-cache.js';
 import { exceedsCapacity, limitReachedReply, limitUnavailable } from './refusal.js';
-import { refundUnits, returnUnits } from './scripts.js';
+import { refundUnits } from './scripts.js';
 import { type ApplicableLimit, applicableLimits, type Caller } from './uses.js';
 
 /** The result of charging an event to the rate limits. */
@@ -34,13 +36,15 @@ export interface Taken {
 }
 
 /** A charge to one limit, recorded at `takenAt` by the store's clock. */
-export type Charge = LimitCharge & { readonly takenAt: number };
+export type Charge = LimitCharge & { readonly takenAt: number; readonly amount: number };
 
 export interface Receipt extends Taken {
   /** Empty if the event was refused, or decided without the store. */
   readonly charges: readonly Charge[];
   /** True if an event with the same idempotency key was already counted. */
   readonly isRepeat: boolean;
+  /** Returns the event's charges to all limits, once. Never rejects. */
+  readonly refund: (withinMs?: number) => Promise<void>;
 }
 
 type MessageOutcome = 'sent' | 'abandoned';
@@ -48,16 +52,16 @@ type MessageOutcome = 'sent' | 'abandoned';
 export interface LimitsOptions {
   readonly limits: readonly Limit[];
   readonly overrides?: OverrideCache;
-  readonly store: Store;
+  readonly calls: CallPolicy;
   readonly clock: Clock;
   readonly log: Logger;
   /** The current key prefix, which changes when the store becomes sharded. */
   readonly prefix: () => string;
   /** The key prefix on an unsharded store. */
   readonly ratePrefix: string;
+  readonly namespace: string;
   /** Prefix that makes this process's counter entries unique across nodes and restarts. */
   readonly owner: string;
-  readonly commandTimeoutMs: number;
   readonly nodeCount: () => number;
   readonly onReached: (limit: string) => void;
   /** Called for each decision made locally during a store outage. */
@@ -71,7 +75,7 @@ export interface LimitsOptions {
 export interface TakeOptions {
   /** Returns an idempotency key. A sliding window counts each key once, across all nodes. */
   readonly nameOf?: (of: Counted) => string;
-  /** Time limit before falling back to a local decision. Default: when the command fails. */
+  /** Time limit before falling back to a local decision. Default: the deadline of the store. */
   readonly withinMs?: number;
 }
 
@@ -81,6 +85,7 @@ const EMPTY_RECEIPT: Receipt = {
   giveBack: () => undefined,
   charges: [],
   isRepeat: false,
+  refund: () => Promise.resolve(),
 };
 /** How long a message's outcome is stored. An SMTP transaction is far shorter. */
 const OUTCOME_TTL_MS = 86_400_000;
@@ -88,18 +93,23 @@ const OUTCOME_TTL_MS = 86_400_000;
 const COUNTED_TTL_MS = 1_800_000;
 /** Minimum interval between log lines about the same client, user or domain. */
 const LOG_EVERY_MS = 60_000;
-/** How long a refund is retried. After that, the units are left to expire. */
-const REFUND_RETRY_MS = 60_000;
-/** Tolerated clock skew between store nodes. */
-const CLOCK_SKEW_MS = 500;
+/** A refund is repeated for the period of its limits, within these bounds. */
+const REFUND_MS_MIN = 60_000;
+const REFUND_MS_MAX = 3_600_000;
+const NO_ANSWER = 'no answer in time';
 
-/** Splits charges of `amount` into charges of 1, named as in a sliding window. */
-export function singleUnits<T extends LimitCharge>(charges: readonly T[], amount: number): T[] {
-  return charges.flatMap((charge) =>
-    Array.from({ length: amount }, (_, at) =>
-      at === 0 ? charge : { ...charge, member: `${charge.member}#${at + 1}` },
-    ),
-  );
+function isReleasable({ limit }: LimitCharge): boolean {
+  return limit.of === 'open-connections' || limit.of === 'failed-logins';
+}
+
+function chargesIn(answer: ChargeAnswer, amount: number): Charge[] {
+  if (typeof answer === 'string' || answer.exceeded !== undefined) return [];
+  return answer.units.map((unit) => ({ ...unit, takenAt: answer.time, amount }));
+}
+
+function refundMsOf(charges: readonly Charge[]): number {
+  const longest = charges.reduce((ms, { limit }) => Math.max(ms, limit.perMs), REFUND_MS_MIN);
+  return Math.min(longest, REFUND_MS_MAX);
 }
 
 export class RateLimits {
@@ -107,7 +117,7 @@ export class RateLimits {
   readonly #leases: Leases;
   readonly #batcher: ChargeBatcher;
   readonly #counterMigration: CounterMigration;
-  readonly #localLimiter = new LocalLimiter();
+  readonly #shares: LocalShares;
   readonly #logLimiter = new LocalLimiter();
   #sequence = 0;
   #isDecidingLocally = false;
@@ -116,9 +126,12 @@ export class RateLimits {
 
   constructor(options: LimitsOptions) {
     this.#options = options;
-    this.#leases = new Leases(options.store, options.clock, options.log, LEASE_MS);
-    this.#batcher = new ChargeBatcher(options.store, options.clock);
-    this.#counterMigration = new CounterMigration(options.store, options.clock, options.log);
+    const { calls, clock, log, prefix } = options;
+    const steps = new LimitSteps(options);
+    this.#leases = new Leases(steps, (unit) => this.#removeEntry(unit), clock, log);
+    this.#batcher = new ChargeBatcher(steps, () => calls.afterOutage(prefix()), clock);
+    this.#shares = new LocalShares(clock);
+    this.#counterMigration = new CounterMigration(calls, clock, log);
   }
 
   /** Replaces the limits. Existing counters are kept. */
@@ -145,68 +158,86 @@ export class RateLimits {
   ): Promise<Receipt> {
     const units = this.#unitsOf(of, caller, options.nameOf);
     if (units.length === 0) return EMPTY_RECEIPT;
-    if (this.#options.store.spreadAt !== null) await this.#migrateCounters(units);
+    const { calls, clock } = this.#options;
+    const deadline = clock.monotonic() + (options.withinMs ?? Number.POSITIVE_INFINITY);
+    if (calls.store.spreadAt !== null) {
+      await this.#waitFor(this.#migrateCounters(units), options.withinMs);
+    }
     const tooSmall = units.find(({ limit }) => amount > limit.burst);
     if (tooSmall !== undefined) {
       return this.#refuse(tooSmall, exceedsCapacity(tooSmall.limit, tooSmall.subject));
     }
-    const { store, clock, commandTimeoutMs } = this.#options;
-    // Do not wait for a store that has been down for a while.
-    if (store.downForMs > commandTimeoutMs) {
-      return this.#attachLeases(this.#decideLocally(units, amount, 'it is not connected'), units);
-    }
     for (const { member } of units) this.#pendingRefunds.delete(member);
-    const { withinMs } = options;
-    const deadline = clock.monotonic() + (withinMs ?? Number.POSITIVE_INFINITY);
-    const isStrict = withinMs !== undefined;
-    const asked = this.#batcher.take(units, amount, withinMs ?? commandTimeoutMs, isStrict);
-    const isLate = isStrict && !(await settledWithin(clock, asked, withinMs));
-    const answer = isLate ? DEADLINE_PASSED : await asked;
-    if (typeof answer !== 'string')
-      return this.#attachLeases(this.#toReceipt(answer, units), units);
+    const request = { units, amount };
+    const asked = this.#submit(request);
+    const answer = await this.#waitFor(asked, deadline - clock.monotonic());
+    if (answer === null) return this.#decideWithoutAnswer(request, asked);
+    if (typeof answer !== 'string') return this.#toReceipt(answer, amount);
     // The store became sharded and rejected the script, so retry with the new keys.
     if (this.#currentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
     }
-    const taken = this.#decideLocally(units, amount, answer);
-    if (taken.refusal !== null && isStrict) void this.#refundRejected(units, amount, deadline);
-    return this.#attachLeases(taken, units);
+    return this.#refuseLocally(request, answer) ?? this.#admit(units, Promise.resolve([]));
   }
 
   /**
-   * Records the outcome of a message and refunds `charges`, each of amount 1, unless the message
-   * is already settled. Resolves with the recorded outcome, or null if the store is too slow.
+   * Records the outcome of a message and refunds `charges`, unless the message is already settled.
+   * Resolves with the recorded outcome, or null if the store is too slow.
    */
   async settle(
     id: string,
     outcome: MessageOutcome,
     charges: readonly Charge[],
     withinMs: number,
-    ttlMs = OUTCOME_TTL_MS,
   ): Promise<MessageOutcome | null> {
-    const { store, prefix, clock, log, limits, commandTimeoutMs } = this.#options;
-    if (limits.length === 0 || store.downForMs > commandTimeoutMs) return null;
+    if (this.#options.limits.length === 0) return null;
+    return this.#waitFor(this.#settle(id, outcome, charges, OUTCOME_TTL_MS), withinMs);
+  }
+
+  async #settle(
+    id: string,
+    outcome: MessageOutcome,
+    charges: readonly Charge[],
+    ttlMs: number,
+  ): Promise<MessageOutcome | null> {
+    const { calls, prefix, log } = this.#options;
     // The underscore prevents a collision with the name of a configured limit.
     const keys = [`${prefix()}_settled:${id}`, ...charges.map(({ key }) => this.#currentKey(key))];
-    const units = charges.flatMap(({ member, limit, takenAt }) => [
+    const units = charges.flatMap(({ member, limit, takenAt, amount }) => [
       member,
       limit.algorithm,
       limit.max,
       Math.ceil(limit.perMs),
       takenAt,
+      amount,
     ]);
-    const recorded = store
-      .script(refundUnits, keys, [outcome, ttlMs, ...units], REFUND_RETRY_MS)
-      .then(
-        (reply) => reply as MessageOutcome,
-        (error: unknown) => {
-          log.debug('Rate limit adjustment failed; the message counts as sent', {
-            reason: reasonOf(error),
-          });
-          return null;
-        },
-      );
-    return (await settledWithin(clock, recorded, Math.max(0, withinMs))) ? recorded : null;
+    for (const { key, amount } of charges) this.#shares.noteRefund(key, amount);
+    try {
+      const store = calls.owedFor(refundMsOf(charges));
+      return (await store.script(refundUnits, keys, [outcome, ttlMs, ...units])) as MessageOutcome;
+    } catch (error) {
+      const reason = reasonOf(error);
+      log.debug('Rate limit adjustment failed; the message counts as sent', { reason });
+      return null;
+    }
+  }
+
+  async #refund(charges: readonly Charge[]): Promise<void> {
+    if (charges.length === 0) return;
+    const id = `${this.#options.owner}:${++this.#sequence}`;
+    await this.#settle(id, 'abandoned', charges, Math.ceil(2 * refundMsOf(charges)));
+  }
+
+  /** Null if the client cannot wait any longer. The work then continues in the background. */
+  async #waitFor<T>(work: Promise<T>, withinMs?: number): Promise<T | null> {
+    const { calls, prefix } = this.#options;
+    return (await calls.waitFor(work, prefix(), withinMs)) ? work : null;
+  }
+
+  async #submit(request: ChargeRequest): Promise<ChargeAnswer> {
+    const answer = await this.#batcher.submit(request);
+    if (typeof answer !== 'string') this.#shares.learn(answer);
+    return answer;
   }
 
   /** True if any limit counts these events of the caller. */
@@ -225,16 +256,18 @@ export class RateLimits {
     return (await this.#askAboutMark(withinMs, 'exists', id)) === 1;
   }
 
-  async #askAboutMark(
+  #askAboutMark(
     withinMs: number,
     command: string,
     id: string,
     ...args: (string | number)[]
   ): Promise<unknown> {
-    const { store, prefix, clock } = this.#options;
-    if (!store.up) return null;
-    const reply = store.command(command, `${prefix()}_counted:${id}`, ...args).catch(() => null);
-    return (await settledWithin(clock, reply, Math.max(0, withinMs))) ? reply : null;
+    const { calls, prefix } = this.#options;
+    const reply = calls.waiting.command(command, `${prefix()}_counted:${id}`, ...args);
+    return this.#waitFor(
+      reply.catch(() => null),
+      withinMs,
+    );
   }
 
   /**
@@ -242,7 +275,7 @@ export class RateLimits {
    * if the store is unavailable.
    */
   async takeOnce(subject: string, perMs: number): Promise<boolean> {
-    const { prefix, owner, commandTimeoutMs } = this.#options;
+    const { prefix, owner } = this.#options;
     const limit: Limit = {
       name: '_test',
       of: 'connections',
@@ -257,7 +290,9 @@ export class RateLimits {
     };
     const key = `${prefix()}${limit.name}:${subject}`;
     const unit = { limit, subject, key, member: `${owner}:${++this.#sequence}` };
-    const answer = await this.#batcher.take([unit], 1, commandTimeoutMs, false);
+    const request = { units: [unit], amount: 1 };
+    const answer = (await this.#waitFor(this.#batcher.submit(request))) ?? NO_ANSWER;
+    this.#batcher.withdraw(request);
     if (typeof answer === 'string') throw new Error(answer);
     return answer.exceeded === undefined;
   }
@@ -280,8 +315,8 @@ export class RateLimits {
   };
 
   /** Adopts a connection that another node has admitted, without checking the limits again. */
-  takeOver(of: readonly Counted[], caller: Caller): Taken {
-    return this.#attachLeases(EMPTY_RECEIPT, this.#unitsOf(of, caller));
+  takeOver(of: readonly Counted[], caller: Caller): Receipt {
+    return this.#admit(this.#unitsOf(of, caller), Promise.resolve([]));
   }
 
   #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): LimitCharge[] {
@@ -297,48 +332,94 @@ export class RateLimits {
     return [...units.filter(isWindow), ...units.filter((unit) => !isWindow(unit))];
   }
 
-  #attachLeases(taken: Receipt, units: readonly LimitCharge[]): Receipt {
-    if (taken.refusal !== null) return taken;
-    const open = units.filter(({ limit }) => limit.of === 'open-connections');
-    for (const unit of open) this.#leases.hold(unit);
-    return { ...taken, giveBack: () => this.#releaseUnits(units) };
+  /** `charged` resolves with what the store has counted in the end. Releases must follow it. */
+  #admit(units: readonly LimitCharge[], charged: Promise<readonly Charge[]>): Receipt {
+    for (const unit of units) if (unit.limit.of === 'open-connections') this.#leases.hold(unit);
+    let refunded: Promise<void> | undefined;
+    return {
+      ...EMPTY_RECEIPT,
+      giveBack: () => void this.#release(units.filter(isReleasable), charged),
+      refund: async (withinMs) => {
+        for (const unit of units) this.#shares.release(unit);
+        refunded ??= charged.then((charges) => this.#refund(charges));
+        await this.#waitFor(refunded, withinMs);
+      },
+    };
   }
 
-  #toReceipt(answer: LimitDecision, units: readonly LimitCharge[]): Receipt {
-    const { exceeded, retryMs, pauseMs, foreign, isRepeat, time } = answer;
+  #toReceipt(answer: LimitDecision, amount: number): Receipt {
+    const { units, exceeded, retryMs, pauseMs, foreign, isRepeat } = answer;
     const { log } = this.#options;
     if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
     if (this.#isDecidingLocally) log.info('Store available; shared rate limits resumed');
     this.#isDecidingLocally = false;
-    if (exceeded === undefined) {
-      const charges = units.map((unit) => ({ ...unit, takenAt: time }));
-      return { ...EMPTY_RECEIPT, pauseMs, charges, isRepeat };
+    if (exceeded !== undefined) {
+      return this.#refuse(exceeded, this.#limitReply(exceeded.limit, exceeded.subject, retryMs));
     }
-    return this.#refuse(exceeded, this.#limitReply(exceeded.limit, exceeded.subject, retryMs));
+    const charges = chargesIn(answer, amount);
+    return { ...this.#admit(units, Promise.resolve(charges)), pauseMs, charges, isRepeat };
   }
 
-  #decideLocally(uses: readonly LimitCharge[], amount: number, reason: string): Receipt {
-    const { clock, nodeCount, onLocalFallback, log } = this.#options;
+  /** Decides locally. Once the store has answered `asked`, its counters follow that decision. */
+  #decideWithoutAnswer(request: ChargeRequest, asked: Promise<ChargeAnswer>): Receipt {
+    const { units, amount } = request;
+    this.#batcher.withdraw(request);
+    const refused = this.#refuseLocally(request, NO_ANSWER);
+    if (refused !== null) {
+      void this.#refundRejected(request, asked);
+      return refused;
+    }
+    const debt: ChargeRequest = { units, amount, admittedAt: this.#options.clock.monotonic() };
+    const reduceDebt = (rest: readonly LimitCharge[]): void => {
+      debt.units = rest;
+      if (rest.length === 0) this.#batcher.withdraw(debt);
+    };
+    const charged = asked.then(async (answer) => {
+      const isSettled = chargesIn(answer, amount).length > 0 || debt.units.length === 0;
+      return chargesIn(isSettled ? answer : await this.#submit(debt), amount);
+    });
+    const { giveBack, refund } = this.#admit(units, charged);
+    return {
+      ...EMPTY_RECEIPT,
+      giveBack() {
+        reduceDebt(debt.units.filter((unit) => !isReleasable(unit)));
+        giveBack();
+      },
+      refund(withinMs) {
+        reduceDebt([]);
+        return refund(withinMs);
+      },
+    };
+  }
+
+  /** Null if every limit's `on_store_error` policy admits the event. */
+  #refuseLocally({ units, amount }: ChargeRequest, reason: string): Receipt | null {
+    const { nodeCount, onLocalFallback, log } = this.#options;
     const nodes = Math.max(1, nodeCount());
     onLocalFallback();
     if (!this.#isDecidingLocally) {
       log.warn('Store unavailable; rate limits fall back to on_store_error', { reason, nodes });
     }
     this.#isDecidingLocally = true;
-    for (const use of uses) {
-      const { limit, key, subject } = use;
-      if (limit.whenStoreIsAway === 'open') continue;
-      if (limit.whenStoreIsAway === 'closed') return this.#refuse(use, limitUnavailable(limit));
-      const max = Math.max(1, Math.floor(limit.max / nodes));
-      const isOpen = limit.of === 'open-connections';
-      if (isOpen && this.#leases.count(key) < max) continue;
-      const share = { max, windowMs: limit.perMs };
-      const wait = isOpen
-        ? 0
-        : this.#localLimiter.take(key, share, clock.monotonic(), Math.min(amount, max), use.member);
-      if (isOpen || wait > 0) return this.#refuse(use, this.#limitReply(limit, subject, wait));
+    for (const [at, unit] of units.entries()) {
+      const refusal = this.#takeLocally(unit, amount, nodes);
+      if (refusal === null) continue;
+      for (const taken of units.slice(0, at)) this.#shares.release(taken);
+      return this.#refuse(unit, refusal);
     }
-    return EMPTY_RECEIPT;
+    return null;
+  }
+
+  #takeLocally(unit: LimitCharge, amount: number, nodes: number): SmtpReply | null {
+    const { limit, key, subject } = unit;
+    if (limit.whenStoreIsAway === 'open') return null;
+    if (limit.whenStoreIsAway === 'closed') return limitUnavailable(limit);
+    if (limit.of === 'open-connections') {
+      const hasRoom = this.#leases.count(key) < Math.max(1, Math.floor(limit.max / nodes));
+      return hasRoom ? null : this.#limitReply(limit, subject, 0);
+    }
+    const waitMs = this.#shares.take(unit, amount, nodes);
+    return waitMs === 0 ? null : this.#limitReply(limit, subject, waitMs);
   }
 
   get #limitReply(): typeof limitReachedReply {
@@ -357,48 +438,37 @@ export class RateLimits {
     return { ...EMPTY_RECEIPT, refusal };
   }
 
-  #releaseUnits(units: readonly LimitCharge[]): void {
-    const { store, log } = this.#options;
-    for (const { limit, key: taken, member } of units) {
-      if (limit.of !== 'open-connections' && limit.of !== 'failed-logins') continue;
-      const key = this.#currentKey(taken);
-      this.#leases.release({ key, member });
-      this.#localLimiter.release(taken, member);
-      if (!store.up) continue;
-      store
-        .run('zrem', (client) => client.zrem(key, member))
-        // On failure the entry simply expires.
-        .catch((error: unknown) =>
-          log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
-        );
+  async #release(
+    units: readonly LimitCharge[],
+    charged: Promise<readonly Charge[]>,
+  ): Promise<void> {
+    for (const unit of units) {
+      this.#leases.release({ key: this.#currentKey(unit.key), member: unit.member });
+      this.#shares.release(unit);
     }
+    for (const { key } of (await charged).filter(isReleasable)) this.#shares.noteRefund(key, 1);
+    for (const unit of units) this.#removeEntry(unit, unit.limit.perMs);
   }
 
-  /**
-   * Refunds a locally rejected event, which the store may have counted without replying in time.
-   * Waits for the request's deadline first, since the request may still be in flight.
-   */
-  async #refundRejected(
-    units: readonly LimitCharge[],
-    amount: number,
-    deadline: number,
-  ): Promise<void> {
-    const { clock } = this.#options;
-    for (const { member } of units) this.#pendingRefunds.add(member);
-    await pause(clock, Math.max(0, deadline - clock.monotonic()) + CLOCK_SKEW_MS);
-    const windows = units.filter(
-      ({ limit, member }) =>
-        limit.algorithm === 'sliding-window' && this.#pendingRefunds.has(member),
-    );
-    for (const { member } of units) this.#pendingRefunds.delete(member);
-    if (windows.length === 0) return;
-    const entries = singleUnits(windows, amount);
-    const keys = entries.map(({ key }) => key);
-    const members = entries.map(({ member }) => member);
-    try {
-      await this.#options.store.script(returnUnits, keys, members, REFUND_RETRY_MS);
-    } catch (error) {
-      this.#options.log.debug('Failed to release rate limit entries', { reason: reasonOf(error) });
+  /** After `expiresInMs` the entry no longer counts anyway. */
+  #removeEntry({ key, member }: LimitUnit, expiresInMs = LEASE_MS): void {
+    const { calls, log } = this.#options;
+    calls
+      .owedFor(expiresInMs)
+      .command('zrem', this.#currentKey(key), member)
+      .catch((error: unknown) =>
+        log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
+      );
+  }
+
+  /** Refunds a locally rejected event if the store turns out to have counted it. */
+  async #refundRejected(request: ChargeRequest, asked: Promise<ChargeAnswer>): Promise<void> {
+    for (const { member } of request.units) this.#pendingRefunds.add(member);
+    const answer = await asked;
+    const isOwed = request.units.every(({ member }) => this.#pendingRefunds.has(member));
+    for (const { member } of request.units) this.#pendingRefunds.delete(member);
+    if (isOwed && typeof answer !== 'string' && !answer.isRepeat) {
+      await this.#refund(chargesIn(answer, request.amount));
     }
   }
 }

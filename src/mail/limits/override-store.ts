@@ -1,8 +1,8 @@
 // The overrides of limits in the store: a hash with a JSON value for each `<limit> <target>`. Its
 // field `version` changes with every write, so nodes poll that field only.
 
-import type { Store } from '../../client/connection/store.js';
 import { script } from '../../client/jobs/lua.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import { mailKeys } from '../keys.js';
 import * as lua from '../lua/texts.js';
@@ -12,21 +12,21 @@ const putOverride = script('limits_override', lua.putOverride);
 const WRITE_TIMEOUT_MS = 10_000;
 
 export class OverrideStore {
-  readonly #store: Store;
+  readonly #store: JobStore;
   readonly #key: string;
 
-  constructor(store: Store, namespace: string) {
+  constructor(store: JobStore, namespace: string) {
     this.#store = store;
     this.#key = mailKeys(namespace).limitOverrides;
   }
 
   version(): Promise<string | null> {
-    return this.#store.run('hget', (client) => client.hget(this.#key, 'version'));
+    return this.#store.command('hget', this.#key, 'version') as Promise<string | null>;
   }
 
   /** Sorted by limit and target. */
   async list(): Promise<Override[]> {
-    const hash = await this.#store.run('hgetall', (client) => client.hgetall(this.#key));
+    const hash = (await this.#store.command('hgetall', this.#key)) as Record<string, string>;
     return Object.keys(hash)
       .sort()
       .flatMap((field) => parseOverride(hash[field]!) ?? []);

@@ -8,6 +8,5 @@ import * as lua from '../lua/texts.js';
 export const PAUSE_MAX_MS = 10_000;
 
 export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS });
-export const returnUnits = script('limits_return', lua.returnUnits);
 export const renewUnits = script('limits_renew', lua.renewUnits);
 export const refundUnits = script('limits_refund', lua.refundUnits);

@@ -1,7 +1,7 @@
 // Assembles a node's side of the shared lists, and keeps their state across reloads.
 
 import type { Resolver } from 'node:dns/promises';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
@@ -54,7 +54,7 @@ const NAMES_SHOWN = 3;
 const PROOF_RENEWAL_MS = 3_600_000;
 
 export class SharedLists {
-  readonly #store: Store;
+  readonly #store: StoreCalls;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #activation: KeyActivation;
@@ -72,7 +72,7 @@ export class SharedLists {
   /** Null unless suppressions.enabled is set. */
   suppressions: SuppressionGuard | null = null;
 
-  constructor(files: ListFiles, store: Store, clock: Clock, log: Logger) {
+  constructor(files: ListFiles, store: StoreCalls, clock: Clock, log: Logger) {
     this.#store = store;
     this.#clock = clock;
     this.#log = log;

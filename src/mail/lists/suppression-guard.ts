@@ -5,7 +5,6 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
-import { within } from '../../platform/deadline.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -21,14 +20,10 @@ export interface SuppressionGuardParts {
   readonly log: Logger;
 }
 
-/** Longer than a failover of the store. */
-const LOOKUP_TIMEOUT_MS = 3_000;
 const PROBLEM_SHOWN_MS = 3_600_000;
 
 export class SuppressionGuard {
   readonly #parts: SuppressionGuardParts;
-  /** Lookups that have timed out and are still unanswered. Later recipients do not wait too. */
-  #overdueLookups = 0;
   #lookupProblem = '';
   #addProblem = { text: '', at: 0 };
 
@@ -43,25 +38,10 @@ export class SuppressionGuard {
   }
 
   async refusal(recipient: string): Promise<SmtpReply | null> {
-    if (this.#overdueLookups > 0) return null;
-    const lookup = this.#lookUp(recipient);
-    try {
-      const entry = await within(this.#parts.clock, lookup, LOOKUP_TIMEOUT_MS);
-      return entry && replyFor(entry);
-    } catch {
-      this.#overdueLookups += 1;
-      void lookup.then(() => {
-        this.#overdueLookups -= 1;
-      });
-      return null;
-    }
-  }
-
-  async #lookUp(recipient: string): Promise<Suppression | null> {
     try {
       const entry = await this.#parts.list.get(recipient);
       this.#lookupProblem = '';
-      return entry;
+      return entry && replyFor(entry);
     } catch (error) {
       if (error instanceof StoreUnavailableError) return null;
       const what = `suppressions are not checked: ${reasonOf(error)}`;

@@ -2,10 +2,11 @@
 --- calls change nothing. Returns the recorded outcome. Lockouts are never touched.
 ---
 --- KEYS the outcome, then the counter of each unit. ARGV the outcome, its ms to live, then for each
---- unit its name, algorithm, max, ms and the time at which it was taken. Older units come first.
+--- unit its name, algorithm, max, ms, the time at which it was taken, and its amount. Older units
+--- come first.
 --- role: adds
 local outcomeKey, outcome, outcomeTtlMs = KEYS[1], ARGV[1], ARGV[2]
-local FIRST_UNIT, UNIT_FIELDS = 3, 5
+local FIRST_UNIT, UNIT_FIELDS = 3, 6
 if not redis.call('SET', outcomeKey, outcome, 'NX', 'PX', outcomeTtlMs) then
   return redis.call('GET', outcomeKey)
 end
@@ -27,20 +28,22 @@ local buckets, refillMs = {}, {}
 local at = FIRST_UNIT
 for i = 2, #KEYS do
   local key = KEYS[i]
-  local unit, algorithm, max, per, takenAt = unpack(ARGV, at, at + UNIT_FIELDS - 1)
+  local unit, algorithm, max, per, takenAt, amount = unpack(ARGV, at, at + UNIT_FIELDS - 1)
   at = at + UNIT_FIELDS
   if algorithm == 'sliding-window' then
     redis.call('ZREM', key, unit)
+    for n = 2, tonumber(amount) do redis.call('ZREM', key, unit .. '#' .. n) end
   elseif algorithm == 'fixed-window' then
     local isSameWindow = math.floor(takenAt / per) == math.floor(now / per)
-    if isSameWindow and (tonumber(redis.call('GET', key)) or 0) > 0 then redis.call('DECR', key) end
+    local used = isSameWindow and tonumber(redis.call('GET', key)) or 0
+    if used > 0 then redis.call('DECRBY', key, math.min(used, tonumber(amount))) end
   else
     if not refillMs[key] then
       buckets[#buckets + 1] = key
       -- What the bucket has regained since is not refunded a second time.
       refillMs[key] = math.min(takenAt - now, 0)
     end
-    refillMs[key] = refillMs[key] + per / max
+    refillMs[key] = refillMs[key] + amount * per / max
   end
 end
 for _, key in ipairs(buckets) do refill(key, refillMs[key]) end

@@ -1,11 +1,11 @@
---- Keeps units from expiring. Each key is a sliding window; one unit per key follows `windowMs`.
+--- Keeps units from expiring. Each key after the step key is a sliding window, and one unit per
+--- window follows `windowMs`.
+--- include limit-step
 --- role: adds
-local windowMs = ARGV[1]
-local clock = redis.call('TIME')
-local now = tonumber(clock[1]) * 1000 + math.floor(tonumber(clock[2]) / 1000)
-for i, key in ipairs(KEYS) do
-  local unit = ARGV[i + 1]
-  redis.call('ZADD', key, now, unit)
-  redis.call('PEXPIRE', key, windowMs)
+local windowMs = ARGV[2]
+for i = 2, #KEYS do
+  local window, unit = KEYS[i], ARGV[i + 1]
+  redis.call('ZADD', window, now, unit)
+  redis.call('PEXPIRE', window, windowMs)
 end
-return 1
+return done('1')

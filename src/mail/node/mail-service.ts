@@ -2,7 +2,8 @@
 // delivery. Their state is shared with other nodes through the store.
 
 import { reasonOf } from '../../base/errors.js';
-import { Store, type StoreTls } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
+import type { Store, StoreTls } from '../../client/connection/store.js';
 import { storeRisks } from '../../client/connection/store-risks.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -50,8 +51,8 @@ import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
+import { openStore } from '../settings/open-store.js';
 import type { MailConfig } from '../settings/settings.js';
-import { storeAddressOf } from '../settings/store-address.js';
 import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
 import { logRemoved } from '../telemetry/mail-log.js';
@@ -106,6 +107,8 @@ export class MailService {
   #removalTimer: Timer | null = null;
   readonly metrics: SmtpMetrics;
   readonly refusals: RecentRefusals;
+  readonly calls: CallPolicy;
+  /** The connection. Calls of the mail path go through `calls`. */
   readonly store: Store;
   readonly sessions: SessionRegistry;
   readonly limits: RateLimits;
@@ -127,26 +130,24 @@ export class MailService {
     this.#routing = new Routing(config);
     this.metrics = new SmtpMetrics(config.nodeId);
     this.refusals = new RecentRefusals(clock);
-    this.store = this.#openStore();
-    const refreshTokens = new RefreshTokenStore(
-      this.store,
-      config.namespace,
-      log.child('delivery'),
-    );
+    this.calls = this.#openStore();
+    const { store, waiting, advisory } = this.calls;
+    this.store = store;
+    const refreshTokens = new RefreshTokenStore(waiting, config.namespace, log.child('delivery'));
     this.#oauthTokens = new OAuthTokens(clock, refreshTokens);
-    addDestinationMetrics(this.metrics.registry, this.store, config.namespace);
+    addDestinationMetrics(this.metrics.registry, advisory, config.namespace);
     this.sessions = new SessionRegistry({
-      store: this.store,
+      calls: this.calls,
       keys: mailKeys(config.namespace),
       clock,
       log: log.child('sessions'),
       ttlMs: config.sessionTtlMs,
     });
-    this.lists = new SharedLists(parts, this.store, clock, log.child('lists'));
+    this.lists = new SharedLists(parts, waiting, clock, log.child('lists'));
     this.limits = this.#createRateLimits();
     this.relay = new RelayPolicy(config);
     this.history = new HistoryService({
-      store: this.store,
+      store: waiting,
       config: () => this.#deps.config,
       metrics: this.metrics,
       clock,
@@ -154,7 +155,7 @@ export class MailService {
       random: parts.random,
     });
     this.capacity = new QueueCapacity({
-      store: this.store,
+      store: advisory,
       namespace: config.namespace,
       maxBytes: () => this.#deps.config.queueMaxBytes,
       withRoom: (write) => this.history.recorder.withRoom(write),
@@ -162,8 +163,9 @@ export class MailService {
       clock,
       log: log.child('queue'),
     });
-    this.queue = new MailQueue(this.store, config.namespace, {
+    this.queue = new MailQueue(this.calls, config.namespace, {
       ...config,
+      commitTimeoutMs: this.calls.commitMsMax,
       destinationOf: this.#destinationOf,
       history: this.history.recorder,
       onDamage: (id, reason) => {
@@ -232,7 +234,7 @@ export class MailService {
       queue: this.queue,
       history: this.history.recorder,
       nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),
-      store: this.store,
+      calls: this.calls,
       dkim: this.lists.dkim,
       onRcptRefused: (facts, refused) => void this.lists.suppressions?.learn(facts, refused),
       routing: this.#routing,
@@ -244,7 +246,7 @@ export class MailService {
       onRecovered: () => this.metrics.recovered.inc(),
       takeover: new LegacyMigration({
         ...config,
-        store: this.store,
+        store: this.calls.waiting,
         clock,
         log: log.child('queue'),
         destinationOf: this.#destinationOf,
@@ -259,7 +261,15 @@ export class MailService {
     const keyOf = mailKeys(namespace).stsPolicy;
     return new PublishedTls({
       dane: new Dane(new SecureDns(dns, DNS_TIMEOUT_MS)),
-      mtaSts: new MtaSts({ store: this.store, keyOf, dns, ca, port: HTTPS_PORT, clock, log }),
+      mtaSts: new MtaSts({
+        store: this.calls.waiting,
+        keyOf,
+        dns,
+        ca,
+        port: HTTPS_PORT,
+        clock,
+        log,
+      }),
       clock,
       log,
     });
@@ -280,14 +290,14 @@ export class MailService {
     this.limits.stop();
     this.lists.stop();
     this.#recipients.close();
-    await Promise.all([this.sessions.stop(), this.history.stop()]);
+    this.sessions.stop();
+    await this.history.stop();
   }
 
   async #logRemovals(): Promise<void> {
-    if (!this.store.up) return;
     const { config, log } = this.#deps;
     try {
-      const ids = await new Removals(this.store, config.namespace).take();
+      const ids = await new Removals(this.calls.advisory, config.namespace).take();
       for (const id of ids) logRemoved(log, id);
     } catch (error) {
       log.debug('Failed to fetch deleted message ids for the mail log', {
@@ -351,7 +361,7 @@ export class MailService {
 
   #createRecipientChecks(): KnownRecipients {
     const { config, recipientFile, clock } = this.#deps;
-    const { store, relay } = this;
+    const { calls, relay } = this;
     const log = this.#deps.log.child('recipients');
     const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
     const limits = phaseTimeouts(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
@@ -360,7 +370,7 @@ export class MailService {
       relay,
       file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
       asked: new RecipientVerification({
-        store,
+        store: calls.advisory,
         namespace,
         clock,
         log,
@@ -371,19 +381,13 @@ export class MailService {
     });
   }
 
-  #openStore(): Store {
-    const { config, storeTls, clock, log } = this.#deps;
-    return new Store({
-      address: storeAddressOf(config),
-      dns: config.storeDns,
-      discoverySecrets: config.storeDiscoverySecret,
-      zone: config.storeZone,
-      cluster: config.storeCluster,
-      commandTimeoutMs: config.commandTimeoutMs,
-      tls: storeTls,
-      clientName: `helios-smtp-${config.nodeId}`,
-      clock,
-      log: log.child('store'),
+  #openStore(): CallPolicy {
+    const { nodeId, namespace } = this.#deps.config;
+    const homeKey = `${namespace}{q}:probe`;
+    return openStore(this.#deps, {
+      clientName: `helios-smtp-${nodeId}`,
+      homeKey: () => homeKey,
+      whenDown: 'Store lost: mail is refused with 451 until it is up',
       observe: (command, ms, failed) => this.metrics.command(command, ms, failed),
     });
   }
@@ -392,19 +396,19 @@ export class MailService {
     const { config, clock, log } = this.#deps;
     return new RateLimits({
       limits: config.limits,
-      store: this.store,
+      calls: this.calls,
       clock,
       log: log.child('limits'),
       overrides: new OverrideCache(
-        new OverrideStore(this.store, config.namespace),
+        new OverrideStore(this.calls.advisory, config.namespace),
         clock,
         log.child('limits'),
         () => void this.lists.poll(),
       ),
+      namespace: config.namespace,
       ratePrefix: config.ratePrefix,
       prefix: () => limitPrefix(config.ratePrefix, this.store),
       owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
-      commandTimeoutMs: config.commandTimeoutMs,
       nodeCount: this.#nodeContext.nodeCount,
       onReached: (limit) => {
         this.metrics.rateLimitHits.inc({ limit });
@@ -431,7 +435,7 @@ export class MailService {
       clock,
       log: log.child('smtp'),
       dnsLists: new Dnsbls(config, clock, log.child('smtp')),
-      greylist: new Greylist(this.store, config, this.#deps.greylistExemptions),
+      greylist: new Greylist(this.calls.waiting, config, this.#deps.greylistExemptions),
       names: this.#clientNames,
       users: this.lists.logins,
       suppressions: this.lists.suppressions,
@@ -441,13 +445,13 @@ export class MailService {
 
   #callbackOptions(): CallbacksOptions {
     const { config, tls, clock } = this.#deps;
-    const { store, sessions, metrics, queue } = this;
+    const { calls, sessions, metrics, queue } = this;
     const log = this.#deps.log.child('smtp');
     const { hostname, maxMessageBytes } = config;
     return {
       config,
       tls,
-      store,
+      calls,
       sessions,
       metrics,
       clock,
@@ -461,7 +465,7 @@ export class MailService {
       aliases: this.#deps.aliases,
       testProbe: new TestProbe({
         config,
-        store,
+        store: calls.waiting,
         queue,
         limits: this.limits,
         admission: this.#admission,

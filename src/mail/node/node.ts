@@ -73,7 +73,7 @@ export class SmtpNode {
     });
     this.service = service;
     this.cluster = this.#openCluster(parts, configStatus, version);
-    const { callbacks, sessions, store } = service;
+    const { callbacks, sessions, calls } = service;
     this.#listener = new SmtpListener({
       config,
       callbacks,
@@ -90,18 +90,20 @@ export class SmtpNode {
       log,
     });
     this.#proxyPort = new ProxyPort({
-      key: new ProxyKey(store, mailKeys(config.namespace)),
+      key: new ProxyKey(calls.advisory, mailKeys(config.namespace)),
       clock,
       unready: () => this.#notReadyReasons(),
       accept: (socket, client) => this.#listener.serveProxied(socket, client),
       log: log.child('proxy'),
     });
-    this.#statusHandler = this.#buildHandler(new QueueControl(store, config.namespace, clock));
+    this.#statusHandler = this.#buildHandler(
+      new QueueControl(calls.waiting, config.namespace, clock),
+    );
     addClusterMetrics(this.metrics.registry, () => this.cluster.view);
     addConfigMetrics(this.metrics.registry, configStatus);
     addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
     this.metrics.watch({
-      storeUp: () => store.up,
+      storeUp: () => this.storeUp,
       activeConnections: () => this.#listener.active,
       activeDeliveries: () => this.#maintenance.deliveries,
       depth: () => service.queue.depth(),
@@ -121,7 +123,7 @@ export class SmtpNode {
   }
 
   get storeUp(): boolean {
-    return this.service.store.up;
+    return this.service.store.up && this.service.calls.isReady;
   }
 
   get state(): NodeState {
@@ -145,7 +147,7 @@ export class SmtpNode {
 
   /** Starts delivery only, without listening or joining the node registry. */
   async deliver(): Promise<void> {
-    await this.service.store.waitUntilUp(this.#config.commandTimeoutMs);
+    await this.service.calls.isAvailable(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
     await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
     if (this.#shutdown !== null) return;
@@ -156,7 +158,7 @@ export class SmtpNode {
   async #start(hasHttp: boolean): Promise<void> {
     try {
       if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#statusHandler);
-      if (!(await this.service.store.waitUntilUp(this.#config.commandTimeoutMs))) {
+      if (!(await this.service.calls.isAvailable(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
       await this.service.capacity.measure();
@@ -206,7 +208,7 @@ export class SmtpNode {
    */
   async want(state: WantedState): Promise<void> {
     const { nodeId, namespace } = this.#config;
-    await wantState(this.service.store, namespace, nodeId, state);
+    await wantState(this.service.calls.waiting, namespace, nodeId, state);
     await this.cluster.announce(this.#maintenance.state);
     await this.#maintenance.want(state);
   }
@@ -230,7 +232,7 @@ export class SmtpNode {
       this.#log.debug('Failed to deregister; the lease will expire', { reason: reasonOf(error) });
     });
     await this.#http?.close();
-    this.service.store.close();
+    await this.service.calls.close();
     this.#log.info('Stopped');
   }
 
@@ -242,7 +244,7 @@ export class SmtpNode {
     const startedAt = clock.now();
     const load = loadMeter();
     const { capacity } = this.service;
-    return new Cluster(this.service.store, config.nodeId, {
+    return new Cluster(this.service.calls.coordination, config.nodeId, {
       prefix: config.namespace,
       heartbeatMs: HEARTBEAT_MS,
       failureMs: HEARTBEAT_TIMEOUT_MS,
@@ -276,6 +278,7 @@ export class SmtpNode {
           lists: this.service.lists.facts,
           problems: this.service.problems,
           version,
+          stale_store_hosts: this.service.store.staleHosts,
           ...configStatusFields(configStatus()),
           at: clock.now(),
         };
@@ -294,13 +297,13 @@ export class SmtpNode {
   }
 
   #readCluster(): Promise<ClusterView> {
-    return lookAtCluster(this.service.store, this.#config.namespace);
+    return lookAtCluster(this.service.calls.waiting, this.#config.namespace);
   }
 
   /** A full queue is not listed: clients may still connect, and then get 452. */
   #notReadyReasons(): string[] {
     return [
-      ...(this.service.store.up ? [] : ['the store is not connected']),
+      ...(this.service.calls.isReady ? [] : ['the store is not connected']),
       ...(this.#shutdown === null ? [] : ['the node is stopping']),
       ...(this.#maintenance.state === 'active'
         ? []

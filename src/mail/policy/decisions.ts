@@ -8,7 +8,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import { AccessList } from '../address/access-list.js';
 import { isInNetworks } from '../address/networks.js';
 import type { Greylist } from '../limits/greylist.js';
-import { type Charge, type RateLimits, singleUnits } from '../limits/limits.js';
+import type { Charge, RateLimits, Receipt } from '../limits/limits.js';
 import { RecentNames } from '../limits/recent-names.js';
 import type { SmtpReply } from '../smtp-reply.js';
 import { type Mail, readMail } from './mail.js';
@@ -20,8 +20,6 @@ export interface DecisionsOptions {
   readonly config: Pick<PolicyConfig, 'trusted' | 'allow' | 'dryRun'>;
   readonly limits: RateLimits;
   readonly greylist: Greylist;
-  /** True during a prolonged store outage, when greylisting is skipped. */
-  readonly isStoreDown: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -39,14 +37,6 @@ const REFUNDED: Decision = {
 };
 /** Time budget for a decision. It is short, because an SMTP client is waiting. */
 const DECISION_BUDGET_MS = 1_900;
-/** The greylist's share of the budget. Rate limits get the rest. */
-const GREYLIST_BUDGET_MS = 900;
-/** How long a request waits for a refund, which then completes in the background. */
-const REFUND_WAIT_MS = 400;
-/** How long a request waits to learn whether another instance has counted its recipients. */
-const MARK_WAIT_MS = 400;
-/** How long the store deduplicates the refund of a refused request. */
-const REFUND_TTL_MS = 120_000;
 
 export class Decisions {
   #options: DecisionsOptions;
@@ -72,7 +62,7 @@ export class Decisions {
     const { clock, config, log } = this.#options;
     const deadline = clock.monotonic() + DECISION_BUDGET_MS;
     const mail = readMail(request, () => `unnamed ${++this.#fallbackIdCounter}`);
-    const isReserved = await reservations.begin(mail, REFUND_WAIT_MS);
+    const isReserved = await reservations.begin(mail, DECISION_BUDGET_MS);
     const decision = isReserved ? await this.#evaluate(mail, reservations, deadline) : REFUNDED;
     const result = config.dryRun ? 'passed' : decision.result;
     await reservations.end(mail, result, deadline - clock.monotonic());
@@ -100,7 +90,7 @@ export class Decisions {
     ) {
       return PASSED;
     }
-    const early = await this.#checkGreylist(mail);
+    const early = await this.#checkGreylist(mail, deadline);
     if (early !== null) {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
@@ -114,17 +104,17 @@ export class Decisions {
     return PASSED;
   }
 
-  async #checkGreylist(mail: Mail): Promise<SmtpReply | null> {
-    const { config, greylist, isStoreDown, clock, log } = this.#options;
+  async #checkGreylist(mail: Mail, deadline: number): Promise<SmtpReply | null> {
+    const { config, greylist, clock, log } = this.#options;
     const { client, user } = mail.caller;
-    if (mail.stage !== 'RCPT' || client === '' || user !== '' || isStoreDown()) return null;
+    if (mail.stage !== 'RCPT' || client === '' || user !== '') return null;
     if (this.#chargedKeys.has(mail.nameOf('recipients'))) return null;
     if (isInNetworks(config.trusted, client)) return null;
     const { sender, recipient } = mail;
     const clientName = mail.clientName === 'unknown' ? '' : mail.clientName;
     try {
       const asked = greylist.refusal({ client, clientName, sender, recipient });
-      return (await settledWithin(clock, asked, GREYLIST_BUDGET_MS)) ? await asked : null;
+      return (await settledWithin(clock, asked, deadline - clock.monotonic())) ? await asked : null;
     } catch (error) {
       log.debug('Greylist check failed', { client, reason: reasonOf(error) });
       return null;
@@ -141,24 +131,21 @@ export class Decisions {
     const { clock, limits } = this.#options;
     const leftMs = (): number => deadline - clock.monotonic();
     const charged: Charge[] = [];
+    const receipts: Receipt[] = [];
     const keys: string[] = [];
     for (const [of, amount] of mail.counts) {
       const left = of.filter((each) => !this.#chargedKeys.has(nameOf(each)));
       if (left.length === 0) continue;
       const isTotal = mail.stage !== 'RCPT' && of.includes('recipients');
       if (isTotal && !(await this.#needsCounting(mail, deadline))) continue;
-      const { refusal, charges } = await limits.take(left, caller, amount, {
-        nameOf,
-        withinMs: leftMs(),
-      });
-      if (refusal !== null) {
-        const id = `${mail.id}:${charged[0]?.takenAt}`;
-        if (charged.length > 0)
-          await limits.settle(id, 'abandoned', charged, leftMs(), REFUND_TTL_MS);
-        return refusal;
+      const receipt = await limits.take(left, caller, amount, { nameOf, withinMs: leftMs() });
+      if (receipt.refusal !== null) {
+        await Promise.all(receipts.map(({ refund }) => refund(leftMs())));
+        return receipt.refusal;
       }
+      receipts.push(receipt);
       // Bytes need no refund: they are charged last.
-      if (!of.includes('bytes')) charged.push(...singleUnits(charges, amount));
+      if (!of.includes('bytes')) charged.push(...receipt.charges);
       keys.push(...left.map(nameOf));
     }
     reservations.add(mail, charged);
@@ -169,7 +156,7 @@ export class Decisions {
   async #needsCounting({ id, caller }: Mail, deadline: number): Promise<boolean> {
     const { limits, clock } = this.#options;
     if (this.#countedMessages.has(id) || !limits.appliesTo('recipients', caller)) return false;
-    return !(await limits.isCounted(id, Math.min(MARK_WAIT_MS, deadline - clock.monotonic())));
+    return !(await limits.isCounted(id, deadline - clock.monotonic()));
   }
 
   /** The request for a later stage may reach another instance, or this one after a restart. */

@@ -6,7 +6,8 @@ import {
   configStatusFields,
 } from '../../base/config-status.js';
 import { reasonOf } from '../../base/errors.js';
-import { Store, type StoreTls, StoreUnavailableError } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
+import { type StoreTls, StoreUnavailableError } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { Logger } from '../../observe/logger.js';
@@ -30,7 +31,7 @@ import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
 import { readStoreFiles } from '../settings/key-files.js';
-import { storeAddressOf } from '../settings/store-address.js';
+import { openStore } from '../settings/open-store.js';
 import { planStoreReload } from '../settings/store-reload.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import { Decisions } from './decisions.js';
@@ -51,6 +52,7 @@ export interface PolicyParts {
 const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
   ...(['nodeId', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
   'storeZone',
+  'storeLearnsMembers',
   ...(['ratePrefix', 'namespace'] as const),
   ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
 ]);
@@ -59,7 +61,7 @@ const HEARTBEAT_TIMEOUT_MS = 8_000;
 
 export class PolicyServer {
   #deps: PolicyParts;
-  readonly #store: Store;
+  readonly #calls: CallPolicy;
   readonly #refusals: RecentRefusals;
   readonly #dryRunRefusals: RecentRefusals;
   readonly #metrics: PolicyMetrics;
@@ -75,11 +77,15 @@ export class PolicyServer {
     const { config, clock, log } = parts;
     const exemptions = readExemptions(config, log);
     this.#deps = parts;
-    this.#store = this.#openStore();
+    this.#calls = openStore(parts, {
+      clientName: `helios-policy-${config.nodeId}`,
+      homeKey: (store) => `${limitPrefix(config.ratePrefix, store)}_probe`,
+      whenDown: 'Store unavailable; limits follow on_store_error',
+    });
     this.#refusals = new RecentRefusals(clock);
     this.#dryRunRefusals = new RecentRefusals(clock);
     this.#metrics = new PolicyMetrics(config.nodeId, {
-      storeUp: () => this.#store.up,
+      storeUp: () => this.#calls.isReady && this.#calls.store.up,
       connections: () => this.#listener.connections,
     });
     this.#metrics.list(config.limits);
@@ -89,8 +95,7 @@ export class PolicyServer {
       limits: this.#limits,
       clock,
       log,
-      greylist: new Greylist(this.#store, config, exemptions),
-      isStoreDown: () => this.#store.downForMs > config.commandTimeoutMs,
+      greylist: new Greylist(this.#calls.waiting, config, exemptions),
     });
     this.#listener = new PolicyListener({
       listen: config.listen,
@@ -123,7 +128,7 @@ export class PolicyServer {
     const { config, log } = this.#deps;
     try {
       this.#http = await this.#listenHttp();
-      await this.#store.waitUntilUp(config.commandTimeoutMs);
+      await this.#calls.isAvailable(config.commandTimeoutMs);
       await this.#limits.loadOverrides();
       await this.#listener.listen();
     } catch (error) {
@@ -145,11 +150,14 @@ export class PolicyServer {
     const reload = planStoreReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
-    reload.updateCredentials(this.#store, readStoreFiles(config));
+    reload.updateCredentials(this.#calls.store, readStoreFiles(config));
     this.#deps = { ...this.#deps, config };
     this.#metrics.list(config.limits);
     this.#limits.use(config.limits);
-    this.#decisions.use({ config, greylist: new Greylist(this.#store, config, exemptions) });
+    this.#decisions.use({
+      config,
+      greylist: new Greylist(this.#calls.waiting, config, exemptions),
+    });
     logReload(log, reload);
     return reload.kept;
   }
@@ -170,7 +178,7 @@ export class PolicyServer {
   async #close(): Promise<void> {
     this.#limits.stop();
     await this.#http?.close();
-    this.#store.close();
+    await this.#calls.close();
   }
 
   async #answer(request: PolicyRequest, reservations: Reservations): Promise<string> {
@@ -181,40 +189,22 @@ export class PolicyServer {
     return decision.action;
   }
 
-  #openStore(): Store {
-    const { config, storeTls, clock, log } = this.#deps;
-    return new Store({
-      address: storeAddressOf(config),
-      dns: config.storeDns,
-      discoverySecrets: config.storeDiscoverySecret,
-      zone: config.storeZone,
-      cluster: config.storeCluster,
-      commandTimeoutMs: config.commandTimeoutMs,
-      tls: storeTls,
-      clientName: `helios-policy-${config.nodeId}`,
-      whenLost: 'Store unavailable; limits follow on_store_error',
-      clock,
-      log: log.child('store'),
-      observe: () => {},
-    });
-  }
-
   #createRateLimits(): RateLimits {
     const { config, clock, log } = this.#deps;
     return new RateLimits({
       limits: config.limits,
-      store: this.#store,
+      calls: this.#calls,
       clock,
       log: log.child('limits'),
       overrides: new OverrideCache(
-        new OverrideStore(this.#store, config.namespace),
+        new OverrideStore(this.#calls.advisory, config.namespace),
         clock,
         log.child('limits'),
       ),
+      namespace: config.namespace,
       ratePrefix: config.ratePrefix,
-      prefix: () => limitPrefix(config.ratePrefix, this.#store),
+      prefix: () => limitPrefix(config.ratePrefix, this.#calls.store),
       owner: `${config.nodeId}.${systemEntropy.bytes(6).toString('hex')}`,
-      commandTimeoutMs: config.commandTimeoutMs,
       nodeCount: () => this.#cluster.view.nodes.filter(({ isRunning }) => isRunning).length,
       onReached: (limit) => {
         this.#metrics.rateLimitHits.inc({ limit });
@@ -229,7 +219,7 @@ export class PolicyServer {
   #openCluster(configStatus: () => ConfigStatus): Cluster {
     const { config, clock, log } = this.#deps;
     const startedAt = clock.now();
-    return new Cluster(this.#store, config.nodeId, {
+    return new Cluster(this.#calls.coordination, config.nodeId, {
       prefix: policyPrefix(config.namespace),
       heartbeatMs: HEARTBEAT_MS,
       clock,
@@ -241,6 +231,7 @@ export class PolicyServer {
         refused: this.#refusals.counts,
         would_refuse: this.#dryRunRefusals.counts,
         limits: this.#deps.config.limits,
+        stale_store_hosts: this.#calls.store.staleHosts,
         ...configStatusFields(configStatus()),
       }),
       onError: (error) => {
@@ -261,7 +252,7 @@ export class PolicyServer {
 
   #notReadyReasons(): string[] {
     if (this.#isStopping) return ['the policy server is stopping'];
-    return this.#store.up ? [] : ['the store is not connected'];
+    return this.#calls.isReady ? [] : ['the store is not connected'];
   }
 }
 

@@ -37,6 +37,7 @@ export const policySettings = {
   storeDns,
   storeDiscoverySecret: mailSettings.storeDiscoverySecret,
   storeZone: mailSettings.storeZone,
+  storeLearnsMembers: mailSettings.storeLearnsMembers,
   storeCluster,
   commandTimeoutMs,
   ratePrefix,

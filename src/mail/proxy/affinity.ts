@@ -2,11 +2,11 @@
 // node is unavailable, normal load balancing applies.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
 
 export interface AffinityOptions {
-  readonly store: Store;
+  readonly store: StoreCalls;
   readonly namespace: string;
   /** How long after its last session a client is remembered, ms; 0: not at all. */
   readonly affinityMs: number;
@@ -23,13 +23,13 @@ export class Affinity {
   /** The id of the client's node; empty if there is none. */
   async nodeOf(client: string): Promise<string> {
     const { store, affinityMs } = this.#options;
-    if (affinityMs === 0 || !store.up) return '';
+    if (affinityMs === 0) return '';
     return (await this.#nullOnError(() => store.bytes(this.#key(client))))?.toString() ?? '';
   }
 
   async remember(client: string, node: string): Promise<void> {
     const { store, affinityMs } = this.#options;
-    if (affinityMs === 0 || !store.up) return;
+    if (affinityMs === 0) return;
     await this.#nullOnError(() => store.command('set', this.#key(client), node, 'PX', affinityMs));
   }
 

@@ -2,7 +2,8 @@
 // known nodes.
 
 import { reasonOf } from '../../base/errors.js';
-import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
@@ -12,7 +13,7 @@ import type { NodeConnector } from './connector.js';
 import type { NodeFacts, NodePool, ProxyNode } from './node-pool.js';
 
 export interface NodeWatchOptions {
-  readonly store: Store;
+  readonly store: StoreCalls;
   readonly namespace: string;
   readonly key: ProxyKey;
   readonly pool: NodePool;

@@ -2,7 +2,8 @@
 
 import type { SecureContext } from 'node:tls';
 import { CONFIG_IN_EFFECT, type ConfigStatus } from '../../base/config-status.js';
-import { Store, type StoreTls } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
+import type { StoreTls } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { HttpListener } from '../../platform/http.js';
@@ -19,8 +20,8 @@ import { logReload } from '../../service/reload.js';
 import { json } from '../../service/response.js';
 import { mailKeys } from '../keys.js';
 import { ProxyKey } from '../receive/proxy-link.js';
+import { openStore } from '../settings/open-store.js';
 import type { MailPort } from '../settings/ports.js';
-import { storeAddressOf } from '../settings/store-address.js';
 import { CREDENTIAL_SETTINGS, planStoreReload } from '../settings/store-reload.js';
 import { startProxyReports } from '../status/proxy-reports.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
@@ -52,7 +53,7 @@ const NEEDS_RESTART = new Set(
 export class SmtpProxy {
   #config: ProxyConfig;
   readonly #log: Logger;
-  readonly #store: Store;
+  readonly #calls: CallPolicy;
   readonly #pool: NodePool;
   readonly #nodeWatch: NodeWatch;
   readonly #listener: ProxyListener;
@@ -64,25 +65,18 @@ export class SmtpProxy {
   #isStopping = false;
 
   constructor(parts: ProxyParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
-    const { config, tls, storeTls, clock, log } = parts;
+    const { config, tls, clock, log } = parts;
     this.#config = config;
     this.#log = log;
     this.#clock = clock;
     this.#configStatus = configStatus;
-    this.#store = new Store({
-      address: storeAddressOf(config),
-      dns: config.storeDns,
-      discoverySecrets: config.storeDiscoverySecret,
-      zone: config.storeZone,
-      cluster: config.storeCluster,
-      commandTimeoutMs: config.commandTimeoutMs,
-      tls: storeTls,
+    this.#calls = openStore(parts, {
       clientName: 'helios-proxy',
-      clock,
-      log: log.child('store'),
-      observe: () => {},
+      homeKey: () => `${config.namespace}{cluster}:probe`,
+      whenDown: 'Store unavailable; using the last known SMTP nodes',
     });
-    const key = new ProxyKey(this.#store, mailKeys(config.namespace));
+    const store = this.#calls.advisory;
+    const key = new ProxyKey(store, mailKeys(config.namespace));
     this.#pool = new NodePool({
       balance: config.balance,
       chooser: parts.chooser,
@@ -98,7 +92,7 @@ export class SmtpProxy {
     });
     const connector = new NodeConnector({ ...config, key, pool: this.#pool, clock });
     this.#nodeWatch = new NodeWatch({
-      store: this.#store,
+      store,
       namespace: config.namespace,
       key,
       pool: this.#pool,
@@ -114,7 +108,7 @@ export class SmtpProxy {
       log,
       connector,
       pool: this.#pool,
-      affinity: new Affinity({ ...config, store: this.#store, log }),
+      affinity: new Affinity({ ...config, store, log }),
       waitTimeoutMs: config.waitTimeoutMs,
       onMove: () => this.#metrics.moves.inc(),
     });
@@ -138,7 +132,7 @@ export class SmtpProxy {
   async start(): Promise<void> {
     try {
       this.#http = await this.#listenHttp();
-      await this.#store.waitUntilUp(this.#config.commandTimeoutMs);
+      await this.#calls.isAvailable(this.#config.commandTimeoutMs);
       await this.#nodeWatch.start();
       await this.#listener.listen();
     } catch (error) {
@@ -146,7 +140,7 @@ export class SmtpProxy {
       throw error;
     }
     this.#reports = startProxyReports({
-      store: this.#store,
+      store: this.#calls.store,
       namespace: this.#config.namespace,
       id: `${systemProcess.hostname}:${this.smtpPort}`,
       status: this.#configStatus,
@@ -169,7 +163,7 @@ export class SmtpProxy {
     this.#config = reload.config;
     // A port with implicit TLS stays open until a restart, and needs a certificate.
     if (tls !== null) this.#listener.tls = tls;
-    reload.updateCredentials(this.#store, storeTls);
+    reload.updateCredentials(this.#calls.store, storeTls);
     logReload(this.#log, reload);
     return reload.kept;
   }
@@ -188,7 +182,7 @@ export class SmtpProxy {
   async #close(): Promise<void> {
     this.#nodeWatch.stop();
     await this.#http?.close();
-    this.#store.close();
+    await this.#calls.close();
   }
 
   #listenHttp(): Promise<HttpListener> {

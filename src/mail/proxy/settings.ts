@@ -15,6 +15,7 @@ export const proxySettings = {
   storeDns,
   storeDiscoverySecret: mailSettings.storeDiscoverySecret,
   storeZone: mailSettings.storeZone,
+  storeLearnsMembers: mailSettings.storeLearnsMembers,
   storeCluster,
   commandTimeoutMs,
   namespace,

@@ -62,6 +62,11 @@ export class BodyStore {
     }
   }
 
+  /** Replaces a stored part. Unlike a deletion and a put(), this is safe to repeat at any time. */
+  async replace(id: string, part: number, bytes: Buffer): Promise<void> {
+    await this.#store.command('set', this.#keys.part(id, part), bytes, 'XX', 'KEEPTTL');
+  }
+
   /** How many calls of put() one message may have in flight now. */
   get putWindow(): number {
     return this.#partsBeingStored < SHARED_PARTS ? WINDOW_PARTS : 1;

@@ -5,7 +5,8 @@
 
 import { hasErrorCode, isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { type Store, StoreUnavailableError } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { SmtpReply } from '../smtp-reply.js';
@@ -32,7 +33,7 @@ const SMALL_DESTINATION_SHARE = 0.05;
 const BOUNCE_SHARE = 1.25;
 
 export interface CapacityOptions {
-  readonly store: Store;
+  readonly store: StoreCalls;
   readonly namespace: string;
   /** queue.max_size: null for the default, 0 for no limit. */
   readonly maxBytes: () => number | null;

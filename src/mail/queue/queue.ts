@@ -4,6 +4,7 @@
 // Workers lease messages. If a worker dies, its lease expires and another node delivers the
 // message, so messages are delivered at least once.
 
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import { GroupCommit } from '../../client/jobs/group-commit.js';
 import type { Job, NewJob } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
@@ -20,6 +21,7 @@ import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { acceptedEvents, filterEvents } from './entry-events.js';
 import { GroupHints } from './group-hints.js';
+import { LeaseCheck } from './lease-check.js';
 import type { RetryProgress } from './retry.js';
 import { senderLane } from './sender-lane.js';
 
@@ -97,7 +99,7 @@ export interface QueueDepth {
 export interface QueueSettings {
   /** Recipients with the same destination share a job. The sender of a bounce is ''. */
   readonly destinationOf: (recipient: string, sender: string) => string;
-  /** How long a commit is repeated while its outcome is unknown. */
+  /** The longest time that a call takes while a client waits. */
   readonly commitTimeoutMs: number;
   /** Time after which the parts of an uncommitted message expire. */
   readonly orphanTtlMs: number;
@@ -127,8 +129,8 @@ export type MailJob = NewJob & {
 
 /** The job queue's maximum. Delivery enforces it itself, so that the sender gets a bounce. */
 export const ATTEMPTS_MAX = 1_000;
-/** How long recording a delivery's result is retried during a store outage. */
-const RESULT_RETRY_MS = 86_400_000;
+/** A delivery's outcome is never given up. */
+const NO_TIMEOUT_MS = Number.MAX_SAFE_INTEGER;
 /** Rewriting an inline body of up to this size costs less than storing it separately. */
 const KEEP_INLINE_BYTES_MAX = 1_024;
 
@@ -140,38 +142,53 @@ export function newQueueId(now: number): string {
   return `${now.toString(36).padStart(9, '0')}${random.toString(36).padStart(13, '0')}`;
 }
 
+type CallKind = 'waiting' | 'committing' | 'owed' | 'advisory';
+
 export class MailQueue {
   readonly #settings: QueueSettings;
   readonly #intakeQueue: JobQueue;
+  readonly #statistics: JobQueue['admin'];
   readonly #bodies: BodyStore;
+  readonly leases: LeaseCheck;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
   readonly groupHints: GroupHints;
   readonly avoided: AvoidedGroups;
 
-  constructor(store: JobStore, prefix: string, settings: QueueSettings) {
+  /** A plain store serves all kinds of calls. */
+  constructor(calls: CallPolicy | JobStore, prefix: string, settings: QueueSettings) {
     const { onDamage, commitTimeoutMs, history } = settings;
     this.#settings = settings;
-    const intake = { prefix, onDamage, timeoutMs: commitTimeoutMs };
-    const clock = store.clock ?? systemClock;
+    const storeFor = (kind: CallKind): JobStore => ('owed' in calls ? calls[kind] : calls);
+    const withRoom = (store: JobStore): JobStore => history?.makingRoomIn(store) ?? store;
+    const bounded = { prefix, onDamage, timeoutMs: commitTimeoutMs };
+    const clock = storeFor('owed').clock ?? systemClock;
     const timing = new GroupCommit(clock);
     this.groupHints = new GroupHints(clock);
     this.avoided = new AvoidedGroups(clock);
-    const intakeStore = history?.makingRoomIn(store) ?? store;
-    this.#intakeQueue = new JobQueue(intakeStore, 'q', intake, timing);
-    this.#bodies = new BodyStore(intakeStore, 'q', intake);
-    this.jobs = new JobQueue(
-      store,
-      'q',
-      { prefix, onDamage, timeoutMs: RESULT_RETRY_MS },
-      timing,
-      this.avoided,
+    this.#intakeQueue = new JobQueue(withRoom(storeFor('committing')), 'q', bounded, timing);
+    this.#statistics = new JobQueue(storeFor('advisory'), 'q', bounded).admin;
+    this.#bodies = new BodyStore(withRoom(storeFor('waiting')), 'q', bounded);
+    this.leases = new LeaseCheck(
+      new JobQueue(storeFor('waiting'), 'q', bounded),
+      () => !('owed' in calls) || calls.owed.up,
+      clock,
     );
+    const unbounded = { prefix, onDamage, timeoutMs: NO_TIMEOUT_MS };
+    this.jobs = new JobQueue(storeFor('owed'), 'q', unbounded, timing, {
+      avoidedGroups: () => this.avoided.avoidedGroups(),
+      backOff: () => this.avoided.backOff(),
+      beforeLease: () => this.leases.beforeLease(),
+    });
   }
 
   /** Stores a part of an uncommitted message. */
   putPart(id: string, part: number, bytes: Buffer): Promise<void> {
     return this.#bodies.put(id, part, bytes, this.#settings.orphanTtlMs);
+  }
+
+  replacePart(id: string, part: number, bytes: Buffer): Promise<void> {
+    return this.#bodies.replace(id, part, bytes);
   }
 
   /** How many calls of putPart() one message may have in flight now. */
@@ -186,8 +203,8 @@ export class MailQueue {
   /**
    * Makes the message visible. `body` is the whole message, or the number of parts already stored.
    * Resolves with its id, or with that of the message that came before with the same `once`.
-   * Rejects if the outcome is unknown after `commitTimeoutMs`; the message must not be accepted
-   * then. With `isHeld` the message is on hold until an operator releases it.
+   * Rejects if the store does not confirm it in time; the message must not be accepted then.
+   * With `isHeld` the message is on hold until an operator releases it.
    */
   async commit(
     id: string,
@@ -398,12 +415,12 @@ export class MailQueue {
   }
 
   async depth(): Promise<QueueDepth> {
-    const { ready, delayed, leased, dead } = await this.#intakeQueue.admin.stats();
+    const { ready, delayed, leased, dead } = await this.#statistics.stats();
     return { pending: ready + delayed, leased, failed: dead };
   }
 
   async failures(limit: number): Promise<Record<string, unknown>[]> {
-    const dead = await this.#intakeQueue.admin.list('dead', { limit, newestFirst: true });
+    const dead = await this.#statistics.list('dead', { limit, newestFirst: true });
     return dead.map(({ id, at, reason, payload }) => {
       const recipients = (payload as MailPayload | null)?.failures ?? [];
       return { id, failed_at: at ?? 0, reason, recipients };

@@ -44,24 +44,26 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
-/** How long the store deduplicates a refund. It only has to outlast the retries. */
-const REFUND_TTL_MS = 120_000;
-const REFUND_WAIT_MS = 1_000;
+/** Bounds the memory of a client that repeats RCPT. */
+const RECEIPTS_MAX = 2_000;
 
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allowlist: AccessList;
   readonly #denylist: AccessList;
   readonly #balancers: Balancers;
-  readonly #sessionCharges: Map<string, Promise<Taken | Receipt>>;
+  readonly #sessionCharges: Map<string, Promise<Receipt>>;
   /** The charge for MAIL by session, until the queue has room for one of its recipients. */
   readonly #messages: WeakMap<object, Receipt | 'refunded'>;
+  /** All charges of each session's current transaction. */
+  readonly #transactions: WeakMap<object, Receipt[]>;
   readonly #pendingLogins = new Map<string, Promise<SmtpReply | null>>();
 
   /** On reload, `before` is the previous instance, whose open connections are inherited. */
   constructor(options: AdmissionOptions, before?: ClientAdmission) {
     this.#sessionCharges = before === undefined ? new Map() : before.#sessionCharges;
     this.#messages = before === undefined ? new WeakMap() : before.#messages;
+    this.#transactions = before === undefined ? new WeakMap() : before.#transactions;
     this.#options = options;
     this.#allowlist = new AccessList(options.allow);
     this.#denylist = new AccessList(options.deny);
@@ -88,20 +90,19 @@ export class ClientAdmission {
     this.#sessionCharges.set(id, taken);
     const receipt = await taken;
     // A connection that closes before its greeting is a health check, and does not count.
-    if (!this.#sessionCharges.has(id)) await this.#refund(`connection:${id}`, receipt, 0);
+    if (!this.#sessionCharges.has(id)) void receipt.refund(0);
     return this.#applyReceipt(receipt);
   }
 
   /** Removes an open connection from the rate limits that have counted it. */
-  async refundConnection(id: string, withinMs: number): Promise<void> {
-    const taken = await this.#sessionCharges.get(id);
-    if (taken !== undefined && 'charges' in taken)
-      await this.#refund(`connection:${id}`, taken, withinMs);
+  async refundConnection(id: string): Promise<void> {
+    await (await this.#sessionCharges.get(id))?.refund();
   }
 
-  async #refund(id: string, { charges }: Receipt, withinMs: number): Promise<void> {
-    if (charges.length === 0) return;
-    await this.#options.limits.settle(id, 'abandoned', charges, withinMs, REFUND_TTL_MS);
+  /** The client will retry a message that the store could not take, and must not pay twice. */
+  refundTransaction(session: object): void {
+    for (const { refund } of this.#transactions.get(session)?.splice(0) ?? []) void refund(0);
+    this.#messages.set(session, 'refunded');
   }
 
   disconnect(id: string): void {
@@ -172,6 +173,7 @@ export class ClientAdmission {
     if (foreign !== null) return foreign;
     const receipt = await this.#charge(['messages'], { ...visitor, senderDomain });
     this.#messages.set(session, receipt);
+    this.#transactions.set(session, [receipt]);
     return this.#applyReceipt(receipt);
   }
 
@@ -203,14 +205,15 @@ export class ClientAdmission {
       return full;
     }
     if (this.#messages.get(session) === 'refunded') {
-      const overLimit = await this.#applyReceipt(
-        await this.#charge(['messages'], { ...visitor, senderDomain }),
-      );
+      const overLimit = await this.#chargeTransaction(session, 'messages', {
+        ...visitor,
+        senderDomain,
+      });
       if (overLimit !== null) return overLimit;
     }
     this.#messages.delete(session);
     const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
-    const refusal = await this.#applyReceipt(await this.#charge(['recipients'], caller));
+    const refusal = await this.#chargeTransaction(session, 'recipients', caller);
     return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
   }
 
@@ -227,14 +230,31 @@ export class ClientAdmission {
   /** Retries for a backlogged destination must not use up the sender's quota for other mail. */
   async #refundMessage(session: object): Promise<void> {
     const receipt = this.#messages.get(session);
-    if (typeof receipt !== 'object' || receipt.charges.length === 0) return;
+    if (typeof receipt !== 'object') return;
     this.#messages.set(session, 'refunded');
-    await this.#refund(`message:${receipt.charges[0]!.member}`, receipt, REFUND_WAIT_MS);
+    await receipt.refund();
   }
 
-  async data(visitor: ClientIdentity, from: string, bytes: number): Promise<SmtpReply | null> {
+  data(
+    visitor: ClientIdentity,
+    from: string,
+    bytes: number,
+    session: object,
+  ): Promise<SmtpReply | null> {
     const caller = { ...visitor, senderDomain: domainOf(from) };
-    return this.#applyReceipt(await this.#charge(['bytes'], caller, bytes));
+    return this.#chargeTransaction(session, 'bytes', caller, bytes);
+  }
+
+  async #chargeTransaction(
+    session: object,
+    of: Counted,
+    caller: Caller,
+    amount = 1,
+  ): Promise<SmtpReply | null> {
+    const receipt = await this.#charge([of], caller, amount);
+    const receipts = this.#transactions.get(session) ?? [];
+    if (receipt.refusal === null && receipts.length < RECEIPTS_MAX) receipts.push(receipt);
+    return this.#applyReceipt(receipt);
   }
 
   async #checkGreylist(

@@ -9,7 +9,7 @@ import type {
   SMTPServerSession,
 } from 'smtp-server';
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -43,7 +43,7 @@ import { AliasedEnvelopes } from './aliased-envelope.js';
 import { isBalancerSession } from './balanced-sockets.js';
 import type { ClientNames } from './client-names.js';
 import type { HiddenProxies } from './hidden-proxies.js';
-import { type IntakeOptions, receiveMessage } from './intake.js';
+import { type IntakeOptions, QUEUE_UNAVAILABLE, receiveMessage } from './intake.js';
 import { hideUnusableAuth, isText, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
 import type { SessionRegistry } from './sessions.js';
@@ -52,7 +52,7 @@ import { probeTokenIn, type TestProbe } from './test-probe.js';
 export interface CallbacksOptions {
   readonly config: MailConfig;
   readonly tls: { readonly cert: string; readonly key: string } | null;
-  readonly store: Store;
+  readonly calls: CallPolicy;
   readonly admission: ClientAdmission;
   readonly sessions: SessionRegistry;
   readonly names: ClientNames;
@@ -278,7 +278,7 @@ export class SmtpCallbacks {
     session: SMTPServerSession,
     needsLogin: boolean,
   ): Promise<SmtpReply | null> {
-    const { config, store, admission } = this.#options;
+    const { calls, admission } = this.#options;
     if (this.draining) return STOPPING_REPLY;
     if (!isText(address)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
     // smtp-server does not enforce a login while AUTH is hidden, as it is before STARTTLS.
@@ -286,11 +286,8 @@ export class SmtpCallbacks {
       return new SmtpReply(530, '5.7.0 Log in first, after STARTTLS');
     }
     const isRepeated = this.proxied.isRepeated(session.id);
-    // The store is down: refuse the message before the client sends its data.
-    if (store.downForMs > config.commandTimeoutMs) {
-      const text = '4.3.0 The mail queue is not available now, please try again later';
-      return new SmtpReply(451, text);
-    }
+    // If the store is down, refuse the message before the client sends its data.
+    if (!(await calls.isAvailable())) return QUEUE_UNAVAILABLE;
     this.#givenSenders.set(session, address.address);
     if (address.address !== '') address.address = this.#qualifyAddress(address.address);
     if (isRepeated) return null;
@@ -328,7 +325,7 @@ export class SmtpCallbacks {
     session: SMTPServerSession,
     count: number,
   ): Promise<SmtpReply | null> {
-    const { config, admission, aliases, capacity, log } = this.#options;
+    const { config, calls, admission, aliases, capacity, log } = this.#options;
     if (count >= config.maxRecipients) {
       const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
       return new SmtpReply(452, text);
@@ -358,6 +355,11 @@ export class SmtpCallbacks {
           targets,
         );
     if (refusal !== null) return refusal;
+    // The store went down after MAIL. Once a recipient is accepted, the client sends its data.
+    if (count === 0 && !(await calls.isAvailable())) {
+      admission.refundTransaction(session);
+      return QUEUE_UNAVAILABLE;
+    }
     address.address = full;
     if (targets !== null) this.#aliased.add(session.envelope, address, targets);
     return null;
@@ -388,7 +390,7 @@ export class SmtpCallbacks {
           // After a failover, the previous node may already have charged this message.
           (this.proxied.isMoved(session)
             ? null
-            : admission.data(identityOf(session), origin.envelope.from, sizeBytes)),
+            : admission.data(identityOf(session), origin.envelope.from, sizeBytes, session)),
       );
       metrics.accepted.inc();
       this.accepted += 1;
@@ -407,6 +409,7 @@ export class SmtpCallbacks {
       done(null, `2.0.0 Ok: queued as ${id}`);
     } catch (error) {
       if (state !== null) state.rejected += 1;
+      if (error === QUEUE_UNAVAILABLE) admission.refundTransaction(session);
       if (error instanceof SmtpReply) this.#refuse(done, { session, verb: 'DATA' }, error);
       // The client has disconnected and will not get this reply.
       else this.#sendRefusal(done, session, new SmtpReply(451, `4.3.0 ${reasonOf(error)}`));

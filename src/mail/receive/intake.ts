@@ -3,8 +3,8 @@
 // message is accepted only after the store has acknowledged it. After an error the rest of the data
 // is read and dropped, since the reply must follow the data.
 //
-// A client that gets 451 should send the message again. If the store had stored the message but the
-// acknowledgement was lost, the message is then in the queue twice, with two ids.
+// A client that gets 451 should send the message again. If the enqueue's outcome stayed unknown
+// for longer than the call policy pursues it, the message may then be in the queue twice.
 
 import { isAscii } from 'node:buffer';
 import type { Readable } from 'node:stream';
@@ -69,6 +69,10 @@ const SIGNED_HEADER_MAX = PART_BYTES - 4 * 1024;
 const EXTRA_MS_PER_BYTE = 10;
 const DATA_TIMEOUT_MS = 1_800_000;
 const CROWDED_TIMEOUT_MS = 60_000;
+export const QUEUE_UNAVAILABLE = new SmtpReply(
+  451,
+  '4.3.0 The mail queue is not available now, please try again later',
+);
 export const TOO_SLOW = '4.4.2 Message data is arriving too slowly';
 
 /** Tolerates long pauses, but stops clients that hold a connection by trickling data. */
@@ -204,8 +208,7 @@ class MessageWriter {
     const first = changeHeader(parts === 0 ? rest : await queue.part(id, 0), changes);
     this.#signature?.useHeader(headerOf(first));
     if (parts === 0) return first;
-    await queue.discard(id, 1);
-    await queue.putPart(id, 0, first);
+    await queue.replacePart(id, 0, first);
     return rest;
   }
 
@@ -367,6 +370,6 @@ export async function receiveMessage(
       throw NO_STORAGE;
     }
     options.log.warn('Message refused with 451', { reason: reasonOf(error) });
-    throw new SmtpReply(451, '4.3.0 The mail queue is not available now, please try again later');
+    throw QUEUE_UNAVAILABLE;
   }
 }

@@ -2,7 +2,7 @@
 // the store. The proxy sends one JSON line that describes the client, followed by ordinary SMTP.
 
 import type { ConnectionOptions } from 'node:tls';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
 import { systemEntropy } from '../../platform/entropy.js';
 import type { MailKeys } from '../keys.js';
@@ -54,11 +54,11 @@ const shareKey = script('share_key', lua.shareKey);
 
 /** The pre-shared key of all proxies and nodes that use one store. */
 export class ProxyKey {
-  readonly #store: Store;
+  readonly #store: StoreCalls;
   readonly #storeKey: string;
   #secret: Buffer | null = null;
 
-  constructor(store: Store, keys: MailKeys) {
+  constructor(store: StoreCalls, keys: MailKeys) {
     this.#store = store;
     this.#storeKey = keys.proxyKey;
   }
@@ -74,7 +74,7 @@ export class ProxyKey {
     const stored = await this.#store.command('get', this.#storeKey).catch(() => null);
     if (stored === this.#secret?.toString('hex')) return;
     const own = this.#secret ?? systemEntropy.bytes(KEY_BYTES);
-    const reply = await this.#store.script(shareKey, [this.#storeKey], [own.toString('hex')], 0);
+    const reply = await this.#store.script(shareKey, [this.#storeKey], [own.toString('hex')]);
     this.#secret = Buffer.from(String(reply), 'hex');
   }
 }

@@ -4,7 +4,7 @@
 // pending write. Passwords and messages are never stored here.
 
 import { reasonOf } from '../../base/errors.js';
-import type { Store } from '../../client/connection/store.js';
+import type { CallPolicy } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -40,6 +40,8 @@ interface LiveSession {
   dirty: boolean;
   /** True if the session index in the store has this session's current expiry time. */
   indexed: boolean;
+  /** True once a write may have reached the store. */
+  stored: boolean;
   writing: boolean;
   ended: boolean;
 }
@@ -50,7 +52,7 @@ const FLUSH_DELAY_MS = 100;
 const BULK_FLUSH_DELAY_MS = 1_000;
 
 export class SessionRegistry {
-  readonly #store: Store;
+  readonly #calls: CallPolicy;
   readonly #keys: MailKeys;
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -60,13 +62,13 @@ export class SessionRegistry {
   #refreshTimer: Timer | null = null;
 
   constructor(options: {
-    store: Store;
+    calls: CallPolicy;
     keys: MailKeys;
     clock: Clock;
     log: Logger;
     ttlMs: number;
   }) {
-    this.#store = options.store;
+    this.#calls = options.calls;
     this.#keys = options.keys;
     this.#clock = options.clock;
     this.#log = options.log;
@@ -83,19 +85,28 @@ export class SessionRegistry {
         session.indexed = false;
         this.#startWrite(session);
       }
+      void this.#pruneIndex();
     });
   }
 
   /** Removes this node's sessions. */
-  async stop(): Promise<void> {
+  stop(): void {
     this.#refreshTimer?.cancel();
     for (const { timer } of this.#flushesByDelay.values()) timer.cancel();
     this.#flushesByDelay.clear();
-    await Promise.all([...this.#openSessions.values()].map((session) => this.#endSession(session)));
+    for (const session of this.#openSessions.values()) this.#endSession(session);
   }
 
   open(id: string, state: SessionState): void {
-    const session = { id, state, dirty: false, indexed: false, writing: false, ended: false };
+    const session = {
+      id,
+      state,
+      dirty: false,
+      indexed: false,
+      stored: false,
+      writing: false,
+      ended: false,
+    };
     this.#openSessions.set(id, session);
     this.#startWrite(session);
   }
@@ -113,22 +124,45 @@ export class SessionRegistry {
 
   close(id: string): void {
     const session = this.#openSessions.get(id);
-    if (session !== undefined) void this.#endSession(session);
+    if (session !== undefined) this.#endSession(session);
   }
 
   /**
    * Up to 1000 sessions of all nodes, latest expiry first. Removes expired sessions from the index.
    */
   async list(): Promise<ListedSession[]> {
-    const index = this.#keys.sessions;
-    const ids = await this.#store.run('zrevrange', (client) =>
-      client.zrevrange(index, 0, LISTED_SESSIONS_MAX - 1),
+    const { sessions } = this.#keys;
+    const ids = await this.#calls.waiting.command(
+      'zrevrange',
+      sessions,
+      0,
+      LISTED_SESSIONS_MAX - 1,
     );
-    const found = await Promise.all(
-      ids.map((id) =>
-        this.#store.run('hgetall', (client) => client.hgetall(this.#keys.session(id))),
-      ),
-    );
+    return this.#load(ids as string[]);
+  }
+
+  /** Removes the index entries that crashed nodes and late writes have left. */
+  async #pruneIndex(): Promise<void> {
+    const range = ['-inf', this.#clock.now(), 'LIMIT', 0, LISTED_SESSIONS_MAX];
+    try {
+      const ids = await this.#calls.advisory.command(
+        'zrangebyscore',
+        this.#keys.sessions,
+        ...range,
+      );
+      await this.#load(ids as string[]);
+    } catch (error) {
+      this.#log.debug('Failed to prune the session index', { reason: reasonOf(error) });
+    }
+  }
+
+  /** Also removes the sessions that no longer exist from the index. */
+  async #load(ids: readonly string[]): Promise<ListedSession[]> {
+    const store = this.#calls.waiting;
+    // ioredis converts HGETALL replies to objects.
+    const found = (await Promise.all(
+      ids.map((id) => store.command('hgetall', this.#keys.session(id))),
+    )) as Record<string, string>[];
     const listed: ListedSession[] = [];
     const gone: string[] = [];
     ids.forEach((id, at) => {
@@ -136,7 +170,7 @@ export class SessionRegistry {
       if (Object.keys(fields).length === 0) gone.push(id);
       else listed.push({ ...fields, id });
     });
-    if (gone.length > 0) await this.#store.run('zrem', (client) => client.zrem(index, ...gone));
+    if (gone.length > 0) await store.command('zrem', this.#keys.sessions, ...gone);
     return listed;
   }
 
@@ -163,15 +197,17 @@ export class SessionRegistry {
   async #writeWhileDirty(session: LiveSession): Promise<void> {
     session.writing = true;
     try {
-      while (session.dirty && !session.ended && this.#store.up) {
+      while (session.dirty && !session.ended && this.#calls.advisory.up) {
+        session.stored = true;
         session.dirty = false;
         await this.#storeSession(session);
       }
     } catch (error) {
+      session.indexed = false;
       this.#log.debug('Failed to store a session', { id: session.id, reason: reasonOf(error) });
     } finally {
       session.writing = false;
-      if (session.ended) void this.#deleteFromStore(session.id);
+      if (session.ended) void this.#deleteFromStore(session);
     }
   }
 
@@ -180,30 +216,30 @@ export class SessionRegistry {
     for (const [name, value] of Object.entries(session.state)) {
       fields.push(toSnakeCase(name), String(value));
     }
-    const writes = [this.#store.script(putSession, [this.#keys.session(session.id)], fields, 0)];
+    const store = this.#calls.advisory;
+    const writes = [store.script(putSession, [this.#keys.session(session.id)], fields)];
     if (!session.indexed) {
       session.indexed = true;
       const expiry = this.#clock.now() + this.#ttlMs;
-      writes.push(
-        this.#store.run('zadd', (client) => client.zadd(this.#keys.sessions, expiry, session.id)),
-      );
+      writes.push(store.command('zadd', this.#keys.sessions, expiry, session.id));
     }
     await Promise.all(writes);
   }
 
-  async #endSession(session: LiveSession): Promise<void> {
+  #endSession(session: LiveSession): void {
     session.ended = true;
     this.#openSessions.delete(session.id);
     // A pending write would create the session again; #writeWhileDirty() removes it afterwards.
-    if (!session.writing) await this.#deleteFromStore(session.id);
+    if (!session.writing) void this.#deleteFromStore(session);
   }
 
-  async #deleteFromStore(id: string): Promise<void> {
-    if (!this.#store.up) return;
+  async #deleteFromStore({ id, stored }: LiveSession): Promise<void> {
+    if (!stored) return;
+    const store = this.#calls.owedFor(this.#ttlMs);
     try {
       await Promise.all([
-        this.#store.run('del', (client) => client.del(this.#keys.session(id))),
-        this.#store.run('zrem', (client) => client.zrem(this.#keys.sessions, id)),
+        store.command('del', this.#keys.session(id)),
+        store.command('zrem', this.#keys.sessions, id),
       ]);
     } catch (error) {
       this.#log.debug('Failed to remove a session; it will expire', {

@@ -3,7 +3,7 @@
 // command is always refused, so no message can follow.
 
 import type { SMTPServerSession } from 'smtp-server';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { mailKeys } from '../keys.js';
 import type { RateLimits } from '../limits/limits.js';
@@ -26,8 +26,8 @@ export interface ProbeReport {
 }
 
 export interface TestProbeParts {
-  readonly config: Pick<MailConfig, 'nodeId' | 'namespace' | 'ratePrefix' | 'commandTimeoutMs'>;
-  readonly store: Store;
+  readonly config: Pick<MailConfig, 'nodeId' | 'namespace' | 'ratePrefix'>;
+  readonly store: StoreCalls;
   readonly limits: RateLimits;
   readonly admission: ClientAdmission;
   readonly queue: Pick<MailQueue, 'depth'>;
@@ -67,7 +67,7 @@ export class TestProbe {
     const key = mailKeys(config.namespace).test(token);
     if ((await store.command('exists', key)) === 0) return UNKNOWN_TEST;
     // Real clients may share the address, for example behind a load balancer.
-    await admission.refundConnection(session.id, config.commandTimeoutMs);
+    await admission.refundConnection(session.id);
     const report: ProbeReport = {
       node: config.nodeId,
       clientAddress: canonicalIp(session.remoteAddress),

@@ -4,7 +4,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import { Semaphore } from '../../base/semaphore.js';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -22,7 +22,7 @@ export interface VerificationResult {
 }
 
 export interface VerificationOptions {
-  readonly store: Pick<Store, 'run'>;
+  readonly store: Pick<StoreCalls, 'bytes' | 'command'>;
   readonly namespace: string;
   /** The envelope sender of probes. It is fixed, so that a result holds for all mail. */
   readonly sender: string;
@@ -134,7 +134,7 @@ export class RecipientVerification {
   ): Promise<(VerificationResult & { readonly ageMs: number }) | null> {
     const { store, clock } = this.#options;
     try {
-      const text = await store.run('get', (client) => client.get(this.#cacheKey(address)));
+      const text = (await store.bytes(this.#cacheKey(address)))?.toString();
       const [, at = '', reason = ''] = /^(\d+) (.+)$/.exec(text ?? '') ?? [];
       const is = existenceOf(reason);
       // Ignore inconclusive entries: 0.3.0 nodes cache every 5xx reply.
@@ -151,7 +151,7 @@ export class RecipientVerification {
     const value = `${clock.now()} ${reason}`;
     const ms = is === 'known' ? POSITIVE_TTL_MS : NEGATIVE_TTL_MS;
     try {
-      await store.run('set', (client) => client.set(this.#cacheKey(address), value, 'PX', ms));
+      await store.command('set', this.#cacheKey(address), value, 'PX', ms);
     } catch (error) {
       log.debug('Failed to cache a verification result', { address, reason: reasonOf(error) });
     }

@@ -8,6 +8,7 @@ export const NEEDS_RESTART: ReadonlySet<keyof MailSettings> = new Set([
   'storeCluster',
   'storeDns',
   'storeZone',
+  'storeLearnsMembers',
   'commandTimeoutMs',
   'ratePrefix',
   'namespace',

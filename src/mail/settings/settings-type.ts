@@ -32,7 +32,9 @@ export interface SharedMailSettings {
     readonly discovery_secret?: Texts | undefined;
     /** Prefer store nodes with this availability_zone; empty: no preference. */
     readonly zone?: string | undefined;
-    /** Timeout of a store command. Default: 1s */
+    /** Also fail over to Helios members that store.url does not list. Default: true */
+    readonly learn_members?: boolean | undefined;
+    /** A store command that takes longer is repeated, on another member if possible. Default: 1s */
     readonly command_timeout?: Duration | undefined;
     /** Prefix of rate limit keys. Default: elemta:ratelimit: */
     readonly rate_limit_prefix?: string | undefined;
@@ -187,7 +189,9 @@ export interface SharedMailSettings {
      * Messages per minute to one smarthost or provider, across all nodes; 0: no limit. Default: 0
      */
     readonly destination_rate?: number | string | undefined;
-    /** How long a message waits for the store before 451. Default: 5s */
+    /**
+     * How long clients wait for the store before it counts as down and mail gets 451. Default: 5s
+     */
     readonly commit_timeout?: Duration | undefined;
     /** How long the parts of an incomplete message are kept. Default: 30m */
     readonly orphan_ttl?: Duration | undefined;

@@ -145,11 +145,17 @@ export const mailSettings = {
     '',
     'prefer store nodes with this availability_zone; empty: no preference',
   ),
+  storeLearnsMembers: setting(
+    'store.learn_members',
+    boolean(),
+    'true',
+    'also fail over to Helios members that store.url does not list',
+  ),
   commandTimeoutMs: setting(
     'store.command_timeout',
     duration('10ms', '1m'),
     '1s',
-    'timeout of a store command',
+    'a store command that takes longer is repeated, on another member if possible',
   ),
   ratePrefix: setting(
     'store.rate_limit_prefix',
@@ -391,7 +397,7 @@ export const mailSettings = {
     'queue.commit_timeout',
     duration('100ms', '5m'),
     '5s',
-    'how long a message waits for the store before 451',
+    'how long clients wait for the store before it counts as down and mail gets 451',
   ),
   orphanTtlMs: setting(
     'queue.orphan_ttl',

@@ -1,10 +1,10 @@
 // Lets `doctor` see the reload status of proxies, which have no heartbeat. A proxy writes to the
-// store only while its configuration is not in effect.
+// store only while its configuration is not in effect, or lists stale store hosts.
 
 import { type ConfigStatus, configStatusFields } from '../../base/config-status.js';
 import { reasonOf } from '../../base/errors.js';
+import type { Store } from '../../client/connection/store.js';
 import { Cluster } from '../../client/coordination/cluster.js';
-import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 
@@ -12,7 +12,7 @@ const HEARTBEAT_MS = 2_000;
 const HEARTBEAT_TIMEOUT_MS = 8_000;
 
 interface ReporterOptions {
-  readonly store: JobStore;
+  readonly store: Store;
   readonly namespace: string;
   readonly id: string;
   readonly status: () => ConfigStatus;
@@ -36,13 +36,14 @@ export function startProxyReports(options: ReporterOptions): Timer {
   };
   const timer = clock.every(HEARTBEAT_MS, () => {
     const { reloadError, needsRestart, needsReload } = status();
-    if (reloadError === '' && needsRestart.length + needsReload.length === 0) withdraw();
+    const count = needsRestart.length + needsReload.length + store.staleHosts.length;
+    if (reloadError === '' && count === 0) withdraw();
     else if (registration === null) {
       registration = new Cluster(store, id, {
         prefix: proxyReportPrefix(namespace),
         heartbeatMs: HEARTBEAT_MS,
         failureMs: HEARTBEAT_TIMEOUT_MS,
-        facts: () => configStatusFields(status()),
+        facts: () => ({ ...configStatusFields(status()), stale_store_hosts: store.staleHosts }),
         clock,
         onError,
       });

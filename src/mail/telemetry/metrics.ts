@@ -1,7 +1,7 @@
 // Metrics of an SMTP node. Their names match Elemta's, and all have the label node_id.
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { Store } from '../../client/connection/store.js';
+import type { StoreCalls } from '../../client/connection/call-policy.js';
 import type { QueueUsage } from '../queue/capacity.js';
 import { restrictedDestinations } from '../queue/destination-status.js';
 import type { QueueDepth } from '../queue/queue.js';
@@ -166,14 +166,18 @@ export function addCapacityMetrics(registry: Registry, use: () => QueueUsage): v
   );
 }
 
-export function addDestinationMetrics(registry: Registry, store: Store, namespace: string): void {
+export function addDestinationMetrics(
+  registry: Registry,
+  store: StoreCalls,
+  namespace: string,
+): void {
   new Gauge({
     name: 'delivery_destination_restricted',
     help: '1 for each destination of the cluster that is throttled or paused',
     labelNames: ['destination', 'state', 'cause'],
     registers: [registry],
     async collect() {
-      const found = store.up ? await restrictedDestinations(store, namespace).catch(() => []) : [];
+      const found = await restrictedDestinations(store, namespace).catch(() => []);
       this.reset();
       for (const { name, state, cause } of found) {
         // Metrics need no password, so they do not reveal logins or senders.

@@ -1,8 +1,7 @@
 // The limits of three nodes, each with its own connection, in Helios and in a redis-server.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { Store } from '../../../src/client/connection/store.js';
-import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
+import type { Store } from '../../../src/client/connection/store.js';
 import { type LimitsOptions, RateLimits, type Taken } from '../../../src/mail/limits/limits.js';
 import { takeUnits } from '../../../src/mail/limits/scripts.js';
 import { silentLogger } from '../../../src/observe/logger.js';
@@ -12,7 +11,15 @@ import { HAS_REDIS } from '../../harness/redis-server.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { type LogLine, recordingLogger } from './node.js';
-import { emptyStore, removeStore, startRedis, startStore, storeClient, urlOf } from './store.js';
+import {
+  connectCalls,
+  emptyStore,
+  removeStore,
+  startRedis,
+  startStore,
+  storeClient,
+  urlOf,
+} from './store.js';
 
 const client = '192.0.2.1';
 
@@ -40,27 +47,17 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
 
   /** Opens the rate limits as a mail node does. */
   const open = async (rows: string, more: Partial<LimitsOptions> = {}): Promise<RateLimits> => {
-    const store = new Store({
-      address: parseStoreUrl(urlOf(daemon)) as StoreAddress,
-      cluster: false,
-      commandTimeoutMs: 10_000,
-      tls: { ca: undefined, cert: undefined, key: undefined, verify: true },
-      clientName: 'limits',
-      clock: systemClock,
-      log: silentLogger,
-      observe: () => undefined,
-    });
-    stores.push(store);
-    await store.waitUntilUp(10_000);
+    const calls = await connectCalls(urlOf(daemon));
+    stores.push(calls.store);
     const limits = new RateLimits({
       limits: mailConfigOf(`limits: [${rows}]`).limits,
-      store,
+      calls,
       clock: systemClock,
       log: silentLogger,
       prefix: () => 'elemta:ratelimit:',
+      namespace: 'helios:mail:',
       ratePrefix: 'elemta:ratelimit:',
       owner: `node-${all.length}`,
-      commandTimeoutMs: 10_000,
       nodeCount: () => 3,
       onReached: () => undefined,
       onLocalFallback: () => undefined,
@@ -228,7 +225,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     };
     const counts: Record<string, number> = {};
     for (const [name, row] of Object.entries(rows)) {
-      const limits = await open(row, { onLocalFallback, commandTimeoutMs: 0 });
+      const limits = await open(row, { onLocalFallback });
       stores.at(-1)?.close();
       await eventually('it is away', () => stores.at(-1)?.up === false);
       const taken: Taken[] = [];
@@ -258,9 +255,12 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     const slow = stores.at(-1)!;
     const script = slow.script.bind(slow);
     let isSlow = true;
+    const lateReplies: (() => void)[] = [];
     slow.script = async (...step) => {
       const answer = await script(...step);
-      return isSlow && step[0] === takeUnits ? new Promise(() => undefined) : answer;
+      if (isSlow && step[0] === takeUnits)
+        await new Promise<void>((send) => lateReplies.push(send));
+      return answer;
     };
     const take = (name: string, withinMs: number): Promise<Taken> =>
       limits.take(['messages'], { client }, 1, { nameOf: () => name, withinMs });
@@ -271,6 +271,7 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     await eventually('both are counted', async () => (await members()).length === 2);
     isSlow = false;
     expect(isAllowed(await take('repeated', 10_000))).toBe(true);
+    for (const send of lateReplies) send();
     await eventually('the other is not counted', async () => (await members()).length === 1);
     expect(await members()).toEqual(['repeated']);
     redis.disconnect();

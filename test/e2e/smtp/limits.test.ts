@@ -193,6 +193,14 @@ describe('limits of SMTP nodes', () => {
     expect(text).toMatch(/rate_limit_local_fallback_total\{node_id="node-1"\} 5/);
     expect(text).toMatch(/valkey_up\{node_id="node-1"\} 0/);
     await store.start();
+    const redis = storeClient(store);
+    const counter = `${RATE_PREFIX}ip:127.0.0.1`;
+    await eventually(
+      'the admitted connections are charged',
+      async () => (await redis.zcard(counter)) === 3,
+    );
+    await redis.del(counter);
+    redis.disconnect();
     await eventually('the shared counters apply again', async () =>
       (await sendOne(portOf(0))).startsWith('250 '),
     );

@@ -3,8 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Store } from '../../../src/client/connection/store.js';
-import { parseStoreUrl, type StoreAddress } from '../../../src/client/connection/store-url.js';
+import type { Store } from '../../../src/client/connection/store.js';
 import { limitPrefix } from '../../../src/mail/keys.js';
 import { RateLimits } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
@@ -13,7 +12,7 @@ import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { at } from '../../integration/cli/run-cli.js';
-import { urlOf } from './store.js';
+import { connectCalls, urlOf } from './store.js';
 
 const LIMITS = `limits:
   - { name: all, of: connections, by: cluster, max: 6, per: 720h }
@@ -40,23 +39,17 @@ afterAll(async () => {
 });
 
 async function openLimits(): Promise<void> {
-  const common = { clock: systemClock, log: silentLogger, commandTimeoutMs: 10_000 };
-  const store = new Store({
-    ...common,
-    address: parseStoreUrl(urlOf(first)) as StoreAddress,
-    cluster: false,
-    tls: { ca: undefined, cert: undefined, key: undefined, verify: true },
-    clientName: 'limits',
-    observe: () => undefined,
-  });
+  const calls = await connectCalls(urlOf(first));
+  const { store } = calls;
   stores.push(store);
-  await store.waitUntilUp(10_000);
   const limits = new RateLimits({
-    ...common,
+    clock: systemClock,
+    log: silentLogger,
     limits: mailConfigOf(LIMITS).limits,
-    store,
+    calls,
     owner: `node-${limiters.length}`,
     prefix: () => limitPrefix(PREFIX, store),
+    namespace: 'helios:mail:',
     ratePrefix: PREFIX,
     nodeCount: () => 2,
     onReached: () => undefined,

@@ -4,9 +4,14 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
+import type { CallPolicy } from '../../../src/client/connection/call-policy.js';
+import { openStore } from '../../../src/mail/settings/open-store.js';
+import { silentLogger } from '../../../src/observe/logger.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { RedisCluster } from '../../harness/redis-cluster.js';
 import { RedisServer } from '../../harness/redis-server.js';
+import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
 const DURABLE_FLAGS = ['--appendonly', 'yes', '--appendfsync', 'always'];
@@ -66,4 +71,17 @@ export async function emptyStore(store: Daemon): Promise<void> {
   const redis = storeClient(store);
   await redis.flushall();
   redis.disconnect();
+}
+
+/** Connects as a mail node with these flags does. */
+export async function connectCalls(url: string, ...flags: string[]): Promise<CallPolicy> {
+  const config = mailConfigOf('store: { command_timeout: 10s }', [`--valkey-url=${url}`, ...flags]);
+  const storeTls = { ca: undefined, cert: undefined, key: undefined, verify: true };
+  const homeKey = `${config.namespace}{q}:probe`;
+  const calls = openStore(
+    { config, storeTls, clock: systemClock, log: silentLogger },
+    { clientName: 'test', homeKey: () => homeKey, whenDown: 'Store down' },
+  );
+  await calls.afterOutage(homeKey);
+  return calls;
 }

@@ -52,7 +52,7 @@ const scripts = await findScripts();
 it('finds every script that declares a role', () => {
   const declaring = sources.filter(({ text }) => /^--- role: /m.test(text)).map(({ path }) => path);
   expect(new Set(scripts.map(({ file }) => file))).toEqual(new Set(declaring));
-  expect(scripts.length).toBeGreaterThan(50);
+  expect(scripts.length).toBeGreaterThanOrEqual(50);
 });
 
 it.each(scripts)('a full disk treats $name as it declares (%#)', ({ name, lua, role }) => {

@@ -16,9 +16,31 @@ local function expire(id)
   end
   -- Otherwise it is a message of a mail node of 0.1.0, which has other keys too.
 end
+-- After an outage of the store, live workers hold expired leases too. With `graceMs`, a lease is
+-- therefore reclaimed only if it was already seen expired that long ago. Returns the latest expiry
+-- to reclaim, or nil.
+local function latestReclaimable()
+  if not graceMs then return now end
+  local oldest = tonumber(call('ZRANGE', LEASED, 0, 0, 'WITHSCORES')[2] or '')
+  if not oldest or oldest > now then return nil end
+  local GRACE, ROUNDS_MAX, TTL_MS = keyOf('grace'), 3, 86400000
+  local seenAt, round = match(call('GET', GRACE) or '', '^(%d+) (%d+)$')
+  seenAt, round = tonumber(seenAt or 0), tonumber(round or 0)
+  local isNew = oldest > seenAt or seenAt > now
+  -- No worker came back in time: the store failed again, or all workers are busy.
+  local isInterrupted = now > seenAt + 2 * graceMs and round < ROUNDS_MAX
+  if isNew or isInterrupted then
+    seenAt = now
+    call('SET', GRACE, format('%.0f %d', now, isNew and 1 or round + 1), 'PX', TTL_MS)
+  end
+  graceEndsAt = seenAt + graceMs
+  return graceEndsAt <= now and seenAt or nil
+end
 local function expireLeases()
+  local latest = latestReclaimable()
+  if not latest then return end
   local most = 100
-  for _, ending in ipairs(call('ZRANGEBYSCORE', LEASED, '-inf', now, 'LIMIT', 0, most)) do
+  for _, ending in ipairs(call('ZRANGEBYSCORE', LEASED, '-inf', latest, 'LIMIT', 0, most)) do
     local token, ids = match(ending, '^ (.*)'), { ending }
     if token then ids = call('ZRANGEBYSCORE', TOKENS, token, token, 'LIMIT', 0, most) end
     for _, id in ipairs(ids) do expire(id) end

@@ -4,6 +4,7 @@
 --- `bytesLeft` optionally limits the total size of the jobs, but the first job always fits.
 --- `avoided` is given for a queue with lanes (lanes.lua): the groups to leave to other workers,
 --- separated by spaces. Jobs without a group are never avoided.
+--- `graceMs` optionally delays the reclaiming of expired leases (due.lua).
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
@@ -13,7 +14,8 @@
 --- role: drains
 local max, leaseMs, keepsWatching = tonumber(ARGV[2]), ARGV[3], ARGV[4] == '1'
 local wasBusy, bytesLeft = ARGV[5] == 'busy', ARGV[6] and tonumber(ARGV[6])
-local avoided = ARGV[7]
+local avoided, graceMs = ARGV[7], ARGV[8] and tonumber(ARGV[8])
+local graceEndsAt = 0
 local SMALL_BATCH, AVOIDED_POLL_MS = 32, 250
 local paused, whole, usual, listening =
   unpack(call('HMGET', SETTINGS, 'paused', 'limit:', 'limit: group', 'listened'))
@@ -124,6 +126,7 @@ local function nextDue()
   local wait = visits == 0 and 0 or skipped > 0 and AVOIDED_POLL_MS or -1
   for _, key in ipairs(isTimed and { DELAYED, LEASED, HELD } or {}) do
     local time = call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
+    if time and key == LEASED then time = math.max(tonumber(time), graceEndsAt) end
     if time and (wait < 0 or time - now < wait) then wait = math.max(0, math.ceil(time - now)) end
   end
   return tostring(wait)

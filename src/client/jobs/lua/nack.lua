@@ -24,6 +24,8 @@ end
 if hasNewJob and add(FIRST_KEY + 1, NEW_JOB, call('INCR', SEQ)) == '?' then return done('?') end
 -- A lease that has expired was counted then.
 local counted = not token or action == 'release'
+-- An operator may have held the job after its lease expired.
+local isHeld = not token and tonumber(call('ZSCORE', DELAYED, id) or 0) >= HELD_UNTIL
 leave(id, job)
 job.token = 0
 local delay = 0
@@ -33,6 +35,7 @@ if action ~= 'release' then
   delay = math.floor(math.min(backoffMs * 2 ^ (job.tries - 1), backoffMaxMs) * jitter)
   call('HINCRBY', COUNTS, 'nacked', 1)
 end
+if isHeld then delay = HELD_UNTIL end
 if data ~= '' then
   local isInline = #data <= INLINE_BYTES_MAX
   if job.data == '' and isInline then call('DEL', key) end

@@ -314,8 +314,9 @@ export class Scheduler {
       clock.after(SLOT_POLL_MS, () => this.#recentlyFull.delete(limits.name));
     }
     // Grants that a failover held up would otherwise all start at once.
-    const isStale =
-      reply.is === 'granted' && limits.rate > 0 && clock.monotonic() - askedAt > STALE_GRANT_MS;
+    // Without a rate limit, a grant is stale only if its lease may end before the next renewal.
+    const staleMs = limits.rate > 0 ? STALE_GRANT_MS : this.#options.leaseMs / 2;
+    const isStale = reply.is === 'granted' && clock.monotonic() - askedAt > staleMs;
     if (isStale) reply = await this.#requestSlot(request, permit);
     if (reply.is === 'granted') {
       this.#pool.hold(slot);

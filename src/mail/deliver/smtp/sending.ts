@@ -36,6 +36,8 @@ export interface OutgoingMessage {
   readonly isRetry?: boolean;
   /** Called for each transmission; yields the message from its start. */
   readonly body: () => AsyncIterable<Buffer>;
+  /** Called right before the end of the data. If it rejects, the transmission is aborted. */
+  readonly beforeEnd?: () => Promise<void>;
   /** Called when the end of the data is sent. From then on the server may accept the message. */
   readonly onEnd: () => void;
   /** Called before each transaction, with the recipients that it offers. */
@@ -277,6 +279,7 @@ export class MailTransaction {
       const canSendAsIs =
         this.#message.isAscii || this.#smtp.offers('8BITMIME') || (await isSevenBit(body()));
       yield* canSendAsIs ? body() : toSevenBit(body());
+      await this.#message.beforeEnd?.();
     } catch (error) {
       throw error instanceof MimeNestingError ? error : new UnreadableBodyError(reasonOf(error));
     }

@@ -1,6 +1,7 @@
 // The sections of INFO about the replicated group: replication (in the terms of Redis), raft,
 // persistence and keyspace.
 
+import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies } from '../../replica/group.js';
 import { type ConnectedClient, hostFor } from '../instruments/client-port.js';
@@ -155,6 +156,16 @@ export function raftFields(server: Server): InfoField[] {
     ...latencyFields('raft_replication_usec', latencies.commit),
     ...latencyFields('raft_apply_usec', latencies.apply),
   ];
+}
+
+/** Where this client can reach each member (client/connection/learned-members.ts). */
+export function endpointFields(server: Server, client: ConnectedClient): InfoField[] {
+  const uuids = new Map(server.group.membership().members.map(({ id, uuid }) => [id, uuid]));
+  const members = server.topology.seenBy(client).members.filter(({ id }) => uuids.has(id));
+  return members.map((member, i) => [
+    `raft_endpoint${i}`,
+    `uuid=${uuids.get(member.id)},addr=${formatEndpoint(member)}`,
+  ]);
 }
 
 function linkFields({ links }: GroupStatus, now: number): InfoField[] {

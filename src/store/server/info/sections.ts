@@ -4,7 +4,13 @@
 import type { ConnectedClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { formatSections, type InfoField, type SectionTitle } from './format.js';
-import { keyspaceFields, persistenceFields, raftFields, replicationFields } from './group.js';
+import {
+  endpointFields,
+  keyspaceFields,
+  persistenceFields,
+  raftFields,
+  replicationFields,
+} from './group.js';
 import { clientFields, cpuFields, memoryFields, serverFields } from './process.js';
 
 interface Section extends SectionTitle {
@@ -18,7 +24,12 @@ const SECTIONS: readonly Section[] = [
   { name: 'persistence', title: 'Persistence', in: 'default', fields: persistenceFields },
   { name: 'stats', title: 'Stats', in: 'default', fields: statsFields },
   { name: 'replication', title: 'Replication', in: 'default', fields: replicationFields },
-  { name: 'raft', title: 'Raft', in: 'default', fields: raftFields },
+  {
+    name: 'raft',
+    title: 'Raft',
+    in: 'default',
+    fields: (server, client) => [...raftFields(server), ...endpointFields(server, client)],
+  },
   { name: 'cpu', title: 'CPU', in: 'default', fields: cpuFields },
   { name: 'modules', title: 'Modules', in: 'default', fields: () => [] },
   { name: 'commandstats', title: 'Commandstats', in: 'all', fields: commandStatsFields },

@@ -431,16 +431,13 @@ for (const { name, start, isMissing } of STORES) {
   });
 }
 
-it.each([
-  ['fails', () => Promise.reject(new Error('OOM'))],
-  ['hangs', () => new Promise<never>(() => {})],
-])('lets the SMTP reply proceed if an immediate write %s', async (_, respond) => {
-  const command = vi.fn(respond);
+it('lets the SMTP reply proceed if an immediate write fails', async () => {
+  const command = vi.fn(() => Promise.reject(new Error('OOM')));
   const recorder = new HistoryRecorder({
     store: { ...store, command },
     namespace: 'unused:',
     settings: () => ({ historyEnabled: true, historyMaxAgeMs: DAY_MS, historyMaxBytes: 1e9 }),
-    clock: { ...clock, after: (_ms, run) => clock.after(1, run) },
+    clock,
     log,
   });
   await recorder.write([eventOf('discarded', 1)]);

@@ -1,0 +1,210 @@
+// Moves a client to a ready Helios member when its own node is slow, silent or gone. ioredis alone
+// reacts only to a closed connection, and tries the configured hosts one timeout after another.
+
+import { Cluster, type Redis } from 'ioredis';
+import { hasErrorCode } from '../../base/error-replies.js';
+import { reasonOf } from '../../base/errors.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import { readLine } from './challenge.js';
+import { identityIn, type LearnedMember, LearnedMembers } from './learned-members.js';
+import { type StoreClient, type StoreClients, waitForReady } from './store-clients.js';
+import { describeHost, type StoreHost } from './store-url.js';
+
+export interface MemberFailoverParts {
+  readonly clients: StoreClients;
+  readonly learnsMembers: boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** The client in use. */
+  readonly current: () => StoreClient;
+  /** Replaces `from` with the connected client `to`. False if `to` was not adopted. */
+  readonly replace: (from: StoreClient, to: StoreClient) => boolean;
+  /** Like `replace`, but lets the running commands finish first. */
+  readonly move: (from: StoreClient, to: StoreClient) => Promise<boolean>;
+}
+
+const SLOW_COMMAND_MS = 200;
+const SLOW_CHECK_INTERVAL_MS = 3_000;
+const SEARCH_INTERVAL_MS = 250;
+const CONNECT_TIMEOUT_MS = 3_000;
+/** How long configured hosts may take to answer before learned members are asked too. */
+const HEAD_START_MS = 200;
+
+export class MemberFailover {
+  readonly #parts: MemberFailoverParts;
+  readonly #learned: LearnedMembers | null;
+  /** The probe connections that are open, each with the function that closes it. */
+  readonly #probes = new Map<object, () => void>();
+  /** In monotonic ms; infinite while a check or search is running. */
+  #nextSlowCheckAt = 0;
+  #nextSearchAt = 0;
+  /** The socket on which a command has failed, unless one has succeeded since. */
+  #failedSocket: Redis['stream'] | null = null;
+  #isClosed = false;
+
+  constructor(parts: MemberFailoverParts) {
+    const { clients, clock, current, learnsMembers } = parts;
+    const isReady = (host: StoreHost): Promise<boolean> => this.#isReadyNode(host);
+    this.#parts = parts;
+    this.#learned = learnsMembers ? new LearnedMembers({ clients, clock, current, isReady }) : null;
+  }
+
+  get staleHosts(): readonly string[] {
+    return this.#learned?.staleHosts ?? [];
+  }
+
+  /** Call for each new connection. */
+  noteConnected(): void {
+    this.#learned?.connected();
+  }
+
+  /** Call after each reply with the command's duration. */
+  noteReply(ms: number): void {
+    const { clock } = this.#parts;
+    this.#failedSocket = null;
+    if (ms < SLOW_COMMAND_MS || clock.monotonic() < this.#nextSlowCheckAt) return;
+    this.#nextSlowCheckAt = Number.POSITIVE_INFINITY;
+    void this.#leaveIfNotReady().finally(() => {
+      this.#nextSlowCheckAt = clock.monotonic() + SLOW_CHECK_INTERVAL_MS;
+    });
+  }
+
+  /** Call when a command or a connection attempt has failed. */
+  noteFailure(): void {
+    const { clock, current } = this.#parts;
+    const client = current();
+    if (client.status === 'ready' && !(client instanceof Cluster))
+      this.#failedSocket = client.stream;
+    if (this.#isClosed || clock.monotonic() < this.#nextSearchAt) return;
+    this.#nextSearchAt = Number.POSITIVE_INFINITY;
+    const search = client instanceof Cluster ? this.#findShards(client) : this.#leaveFailed(client);
+    void search.finally(() => {
+      this.#nextSearchAt = clock.monotonic() + SEARCH_INTERVAL_MS;
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#learned?.close();
+    for (const close of this.#probes.values()) close();
+  }
+
+  get #hasOthers(): boolean {
+    return this.#parts.clients.hosts.mayHaveOthers || (this.#learned?.others.length ?? 0) > 0;
+  }
+
+  /** A node with a slow disk causes neither an error nor a disconnect, but reports it if asked. */
+  async #leaveIfNotReady(): Promise<void> {
+    const { clients, current, log, move } = this.#parts;
+    const client = current();
+    if (client.status !== 'ready' || this.#isClosed) return;
+    // A leader with a slow disk hands over, but does not redirect its clients.
+    if (client instanceof Cluster) return client.refreshSlotsCache();
+    if (!this.#hasOthers) return;
+    const host = clients.hostOf(client);
+    // On a new connection, no slow command is ahead.
+    const own = this.#openProbe(host);
+    const reason = await this.#readinessOf(own);
+    this.#closeProbe(own);
+    if (!hasErrorCode(reason, 'CLUSTERDOWN')) return;
+    await clients.hosts.refresh();
+    if (await this.#offerReadyMember(host, (next) => move(client, next))) {
+      log.warn('Left a slow store node', { node: describeHost(host), reason });
+    }
+  }
+
+  async #leaveFailed(client: Redis): Promise<void> {
+    if (!this.#hasOthers) return;
+    const { clients, replace } = this.#parts;
+    const failed = client.status === 'ready' ? clients.hostOf(client) : null;
+    await this.#offerReadyMember(failed, (next) => {
+      const isStillFailing = client.status !== 'ready' || client.stream === this.#failedSocket;
+      return isStillFailing && replace(client, next);
+    });
+  }
+
+  /** A cluster client finds the members itself, once it has reached any of them. */
+  async #findShards(client: Cluster): Promise<void> {
+    if (client.status === 'ready') client.refreshSlotsCache();
+    else if (this.#learned?.others.length) await this.#offerReadyMember(null, () => false);
+  }
+
+  /** Passes a connection to the first ready member to `adopt`. True if it was adopted. */
+  async #offerReadyMember(
+    except: StoreHost | null,
+    adopt: (next: Redis) => boolean | Promise<boolean>,
+  ): Promise<boolean> {
+    const { clients, clock } = this.#parts;
+    const isOther = ({ host, port }: StoreHost): boolean =>
+      host !== except?.host || port !== except.port;
+    const attempts = clients.hosts.all.filter(isOther).map((host) => this.#connectIfReady(host));
+    const firstReady = (): Promise<Redis | null> => Promise.any(attempts).catch(() => null);
+    const configured = firstReady();
+    if (!(await settledWithin(clock, configured, HEAD_START_MS)) || (await configured) === null) {
+      const learned = this.#learned?.others.filter(isOther) ?? [];
+      attempts.push(...learned.map((member) => this.#connectIfConfirmed(member)));
+    }
+    const next = await firstReady();
+    if (next !== null) clients.confirmedMember = clients.hostOf(next);
+    const isAdopted = next !== null && (await adopt(next));
+    if (isAdopted) this.#probes.delete(next);
+    for (const attempt of attempts)
+      attempt.then(
+        (probe) => this.#closeProbe(probe),
+        () => {},
+      );
+    return isAdopted;
+  }
+
+  async #connectIfReady(host: StoreHost): Promise<Redis> {
+    if (this.#isClosed) throw new Error('the store is closed');
+    const probe = this.#openProbe(host);
+    const reply = await this.#readinessOf(probe);
+    if (reply === 'OK') return probe;
+    this.#closeProbe(probe);
+    throw new Error(reply);
+  }
+
+  /** Behind a tunnel or a load balancer, an advertised address may belong to any other server. */
+  async #connectIfConfirmed(member: LearnedMember): Promise<Redis> {
+    if (!(await this.#isReadyNode(member))) throw new Error('not a ready Helios node');
+    const probe = await this.#connectIfReady(member);
+    if (identityIn(await probe.info('raft').catch(() => '')) === member.identity) return probe;
+    this.#closeProbe(probe);
+    throw new Error('not the expected member');
+  }
+
+  /** Asks without logging in, so that an unrelated server never receives the password. */
+  async #isReadyNode(host: StoreHost): Promise<boolean> {
+    if (this.#isClosed) return false;
+    const { clients } = this.#parts;
+    try {
+      const socket = clients.dial(host);
+      this.#probes.set(socket, () => socket.destroy());
+      socket.setTimeout(clients.connectTimeoutMs, () => socket.destroy());
+      socket.write('RAFT.READY\r\n');
+      return (await readLine(socket).finally(() => this.#closeProbe(socket))) === '+OK';
+    } catch {
+      return false;
+    }
+  }
+
+  #openProbe(host: StoreHost): Redis {
+    const probe = this.#parts.clients.single(host).on('error', () => {});
+    this.#probes.set(probe, () => probe.disconnect());
+    return probe;
+  }
+
+  #closeProbe(probe: object): void {
+    this.#probes.get(probe)?.();
+    this.#probes.delete(probe);
+  }
+
+  /** The reply to RAFT.READY, or the error. */
+  async #readinessOf(probe: Redis): Promise<string> {
+    if (!(await waitForReady(probe, this.#parts.clock, CONNECT_TIMEOUT_MS))) return '';
+    return probe.call('raft.ready').then(String, reasonOf);
+  }
+}

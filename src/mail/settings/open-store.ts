@@ -1,0 +1,69 @@
+// Connects a mail program to the store that its settings name.
+
+import { CallPolicy } from '../../client/connection/call-policy.js';
+import { Store, type StoreOptions, type StoreTls } from '../../client/connection/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import type { MailConfig } from './settings.js';
+import { storeAddressOf } from './store-address.js';
+
+type CommonSetting =
+  | 'storeUrl'
+  | 'storePassword'
+  | 'storeDns'
+  | 'storeDiscoverySecret'
+  | 'storeZone'
+  | 'storeCluster'
+  | 'storeLearnsMembers'
+  | 'commandTimeoutMs'
+  | 'namespace';
+
+interface ProgramParts {
+  readonly config: Pick<MailConfig, CommonSetting> &
+    Partial<Pick<MailConfig, 'ratePrefix' | 'commitTimeoutMs'>>;
+  readonly storeTls: StoreTls;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface StoreUse {
+  readonly clientName: string;
+  /** A key in the shard without which the program is not ready. It need not exist. */
+  readonly homeKey: (store: Store) => string;
+  /** The log message when the store begins to count as down. */
+  readonly whenDown: string;
+  readonly observe?: StoreOptions['observe'];
+}
+
+/** The deadline of programs without `queue.commit_timeout`, in command timeouts. */
+const DEADLINE_TIMEOUTS = 5;
+
+export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
+  const { config, storeTls, clock } = parts;
+  const { commandTimeoutMs, namespace, ratePrefix = namespace } = config;
+  const log = parts.log.child('store');
+  const store = new Store({
+    address: storeAddressOf(config),
+    dns: config.storeDns,
+    discoverySecrets: config.storeDiscoverySecret,
+    zone: config.storeZone,
+    cluster: config.storeCluster,
+    learnsMembers: config.storeLearnsMembers,
+    commandTimeoutMs,
+    tls: storeTls,
+    clientName: use.clientName,
+    clock,
+    log,
+    observe: use.observe ?? (() => {}),
+  });
+  return new CallPolicy({
+    store,
+    commandTimeoutMs,
+    deadlineMs: config.commitTimeoutMs ?? DEADLINE_TIMEOUTS * commandTimeoutMs,
+    homeKey: () => use.homeKey(store),
+    keyPrefixes: [namespace, ratePrefix],
+    whenDown: use.whenDown,
+    clock,
+    log,
+  });
+}
