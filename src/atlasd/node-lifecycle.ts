@@ -3,6 +3,7 @@
 // clients and closes the files. A final snapshot, which leaves a plain Redis directory, can be slow
 // and is taken only on request. node.ts handles restarts.
 
+import { CONDITION } from '../base/conditions.js';
 import type { ConfigStatus } from '../base/config-status.js';
 import { Rng } from '../base/rng.js';
 import { sha1Hex } from '../base/sha1.js';
@@ -206,7 +207,13 @@ export class NodeLifecycle {
     shared: SharedSettings,
   ): Promise<boolean> {
     while (!this.#stopping) {
-      if (shared.ready && (await readiness.tryLoaded())) return true;
+      if (shared.ready && (await readiness.tryLoaded())) {
+        const { health, replica } = this.parts!;
+        health.declare(CONDITION.loading, false);
+        health.publish();
+        replica.schedule();
+        return true;
+      }
       await pause(clock, READY_POLL_MS);
     }
     return false;

@@ -339,8 +339,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'promoted-without-catching-up',
     file: 'store/replica/membership/membership-plan.ts',
-    from: '?? false) && alive && caughtUp;',
-    to: '?? false) && alive;',
+    from: '?? false) && standing.acknowledges && caughtUp;',
+    to: '?? false) && standing.acknowledges;',
     profile: 'spares',
   },
   {

@@ -48,14 +48,14 @@ export const VALUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'member-serves-with-missing-values',
     file: 'store/replica/server-port.ts',
-    from: 'externalValues.dropped > 0',
-    to: 'externalValues.dropped < 0',
+    from: 'return refusalFor(this.conditions & REFUSES_DATA);',
+    to: "return refusalFor(this.conditions & REFUSES_DATA & ~CONDITION['values-dropped']);",
     profile: 'bodies',
   },
   {
     name: 'missing-values-are-not-fetched',
     file: 'store/replica/value-maintenance.ts',
-    from: 'diskMonitor.othersCanLead()',
+    from: 'health.isQuorum(health.votersWithout(0))',
     to: 'false',
     profile: 'bodies',
   },

@@ -54,14 +54,14 @@ export const ZONE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'priority-is-ignored',
-    file: 'store/replica/membership/leader-changes.ts',
-    from: 'this.#preferred.handOver(facts);',
-    to: '',
+    file: 'store/replica/health/leadership.ts',
+    from: 'this.#followPriority();',
+    to: 'return;',
     profile: 'zones',
   },
   {
     name: 'handover-without-backoff',
-    file: 'store/replica/membership/preferred-leader.ts',
+    file: 'store/replica/health/leadership.ts',
     from: 'if (backoff === undefined) return true;',
     to: 'return true;',
     profile: 'zones',
@@ -69,8 +69,8 @@ export const ZONE_MUTANTS: readonly Mutant[] = [
   {
     name: 'handover-to-a-full-disk',
     file: 'store/replica/membership/own-placement.ts',
-    from: 'this.#parts.isHealthy() && !declinesToLead && reached',
-    to: 'reached',
+    from: 'isFit && ',
+    to: '',
     profile: 'zones',
   },
   {

@@ -49,7 +49,7 @@ export const CLUSTER_ROWS: readonly MetricRow[] = [
   gauge(
     'helios_raft_voters_connected',
     'Voters that this node reaches, including itself',
-    ({ server }) => server.topology.responsiveVoters,
+    ({ server }) => server.topology.acknowledgingVoters,
   ),
   gauge(
     'helios_slot_migration_blocked',

@@ -6,7 +6,7 @@ import { crc32 } from '../../platform/checksum.js';
 import { FieldReader, FieldWriter } from './fields.js';
 import { BODY_OFFSET, type FrameKindCode, frameHead } from './frame.js';
 
-const CRC_BYTES = 4;
+export const CRC_BYTES = 4;
 
 /** Makes a frame with `bytes` bytes of fields, written by `write`. */
 export function crcFrame(

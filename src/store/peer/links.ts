@@ -22,7 +22,6 @@ import {
   encodeDigest,
   encodeSnapshotWanted,
 } from './digest-codec.js';
-import { type DiskState, decodeDiskState, encodeDiskState } from './disk-codec.js';
 import type { EntryBuffers } from './entry-buffers.js';
 import { FrameKind } from './frame.js';
 import {
@@ -32,6 +31,7 @@ import {
   type MemberIdentity,
   unknownHost,
 } from './handshake.js';
+import { decodeHealth, encodeHealth, type HealthReport } from './health-codec.js';
 import { decodeTermHistory, encodeTermHistory } from './history-codec.js';
 import { LinkOutbox } from './link-outbox.js';
 import { decodeLiveness } from './liveness-codec.js';
@@ -66,7 +66,7 @@ export interface LinkEvents {
   onDigest(from: string, note: DigestMessage): void;
   /** A quarantined member needs a snapshot at `index` or later. */
   onSnapshotWanted(from: string, index: number): void;
-  onDiskState(from: string, state: DiskState): void;
+  onHealth(from: string, report: HealthReport): void;
   onTermHistory(from: string, history: TermHistory): void;
   onSubscribers(from: string, note: SubscriberUpdate): void;
   onClockProbe(from: string, askedAt: number): void;
@@ -300,9 +300,10 @@ export class PeerLinks {
     if (isSupported) this.#enqueue(to, [encodeTermHistory(history)]);
   }
 
-  sendDiskState(to: string, state: DiskState): void {
-    const dialer = this.#dialers.get(to);
-    if (dialer?.up) this.#enqueue(to, [encodeDiskState(state, dialer.peer?.level)]);
+  broadcastHealth(report: HealthReport): void {
+    for (const [id, { up, peer }] of this.#dialers) {
+      if (up) this.#enqueue(id, [encodeHealth(report, peer?.level)]);
+    }
   }
 
   /** Writes the queued frames, with one system call for each member. */
@@ -469,9 +470,9 @@ export class PeerLinks {
           events.onSnapshotWanted(from, at),
         );
       case FrameKind.diskState:
-        return deliverDecoded(decodeDiskState(body), (state) => {
-          if (state.failure !== undefined) this.#faults.noteFailure(from, state.failure);
-          events.onDiskState(from, state);
+        return deliverDecoded(decodeHealth(body), (report) => {
+          if (report.failure !== undefined) this.#faults.noteFailure(from, report.failure);
+          events.onHealth(from, report);
         });
       case FrameKind.termHistory:
         return deliverDecoded(decodeTermHistory(body), (terms) =>

@@ -3,8 +3,8 @@
 
 import type { Clock } from '../../platform/clock.js';
 import type { Dialer } from './dialer.js';
-import type { DiskFailure } from './disk-codec.js';
 import { type HandshakeRefusal, type Hello, refusalOf } from './handshake.js';
+import type { DiskFailure } from './health-codec.js';
 
 export type PeerFault = DiskFailure | 'disk-blocked' | 'cloned';
 

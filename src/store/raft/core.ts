@@ -477,13 +477,24 @@ export class RaftCore<B> {
   }
 
   /** Leader: names a successor and steps down at once. False for the only voter. */
-  resign(): boolean {
-    return this.#state.fault === '' && resign(this.#state);
+  resign(successor?: string): boolean {
+    return this.#state.fault === '' && resign(this.#state, successor);
   }
 
   /** Starts a campaign as if the election timeout had passed. */
   campaign(): void {
     if (this.#state.fault === '') campaign(this.#state);
+  }
+
+  /** True if this node leads, or has heard from its leader within an election timeout. */
+  get hearsLeader(): boolean {
+    const { role, leader, hasRecentLeader } = this.#state;
+    return role === 'leader' || (leader !== '' && hasRecentLeader);
+  }
+
+  /** True if the next Ready has a `change`. */
+  get hasRoleChange(): boolean {
+    return this.#reporter.hasRoleChange;
   }
 
   /** Returns the driver's pending work, or null. */

@@ -59,9 +59,9 @@ export function stepDownRemoved<B>(state: RaftState<B>): void {
  * leader's disk did not take may never be committed. The successor campaigns with what it has
  * acknowledged. False, and no change, for the only voter.
  */
-export function resign<B>(state: RaftState<B>): boolean {
+export function resign<B>(state: RaftState<B>, to?: string): boolean {
   if (state.role !== 'leader' || state.soleVoter) return false;
-  const successor = mostCaughtUp(state);
+  const successor = to === undefined ? mostCaughtUp(state) : state.progress.get(to);
   if (successor !== undefined && state.log.termAt(successor.match) >= 0) {
     sendTimeoutNow(state, successor, successor.match);
   }

@@ -158,9 +158,14 @@ export class Reporter<B> {
     return from > log.lastIndex ? [] : log.slice(from, log.lastIndex);
   }
 
+  get hasRoleChange(): boolean {
+    const { role, term, leader, fault } = this.#state;
+    return fault === '' && (role !== this.#role || term !== this.#term || leader !== this.#leader);
+  }
+
   #takeRoleChange(): RoleChange | null {
+    if (!this.hasRoleChange) return null;
     const { role, term, leader } = this.#state;
-    if (role === this.#role && term === this.#term && leader === this.#leader) return null;
     this.#role = role;
     this.#term = term;
     this.#leader = leader;

@@ -1,6 +1,7 @@
 // Constructs the parts of one Raft group in dependency order and wires them together. A part
 // receives the group's infrastructure (group-context.ts), and everything else by name.
 
+import { CONDITION, type ConditionSet } from '../../base/conditions.js';
 import { LOW_DISK_LEVEL, SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
@@ -19,11 +20,14 @@ import { electionTicksOf, type ReplicationLimits, startCore, tickMsOf } from './
 import { Capacities } from './capacity.js';
 import { ClusterTime } from './cluster-time.js';
 import { DirectoryWatch } from './directory-watch.js';
-import { DiskHandover } from './disk-handover.js';
-import { DiskMonitor } from './disk-monitor.js';
-import { DIRECTORY_DELETED, NODE_LAGGING, QUARANTINED } from './errors.js';
-import { FlushLatency } from './flush-latency.js';
+import { NODE_LAGGING, refusalFor } from './errors.js';
 import type { GroupContext } from './group-context.js';
+import { DiskMonitor } from './health/disk-monitor.js';
+import { FlushLatency } from './health/flush-latency.js';
+import { GroupHealth } from './health/group-health.js';
+import { Leadership } from './health/leadership.js';
+import { senseConditions } from './health/own-conditions.js';
+import { StandingTimes } from './health/standing-times.js';
 import { LagMonitor } from './lag-monitor.js';
 import { Administration } from './membership/administration.js';
 import { Applicants } from './membership/applicants.js';
@@ -31,7 +35,6 @@ import type { Fence } from './membership/fence.js';
 import { Formation } from './membership/formation.js';
 import { LeaderChanges } from './membership/leader-changes.js';
 import { formatAddress } from './membership/member-addresses.js';
-import { MemberHealth } from './membership/member-health.js';
 import { Members, type MembersParts } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
@@ -89,8 +92,8 @@ export interface AssemblyOptions {
   readonly fatal: (error: unknown) => void;
 }
 
+type AssemblyContext = GroupContext & Pick<GroupParts, 'health'> & Pick<MembersParts, 'times'>;
 type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
-type DiskParts = Pick<GroupParts, 'diskMonitor' | 'diskHandover' | 'directory'>;
 type DataPathParts = Pick<
   GroupParts,
   | 'clocks'
@@ -101,7 +104,8 @@ type DataPathParts = Pick<
   | 'applier'
   | 'backpressure'
   | 'integrity'
-  | keyof DiskParts
+  | 'diskMonitor'
+  | 'directory'
   | 'time'
   | 'staleness'
   | 'subscribers'
@@ -128,7 +132,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
   const maker = new EntryMaker(time, platform.entropy);
   const firstRoster: LeaderChanges['firstRoster'] = (initial) =>
     membership.changes.firstRoster(initial);
-  const context: GroupContext = {
+  const infrastructure: GroupContext = {
     nodeId: config.raftNodeId,
     core: startCore({ config, limits, platform, opened, settled, maker, firstRoster }),
     machine: opened.machine,
@@ -141,6 +145,8 @@ export function assemble(options: AssemblyOptions): GroupParts {
     schedule: () => replica.schedule(),
     fatal,
   };
+  const health = new GroupHealth(infrastructure, () => senseConditions(driven, replica));
+  const context = { ...infrastructure, health, times: new StandingTimes(infrastructure, health) };
   listenToMachine(context);
   const membership = makeMembership(options, context);
   const dataPath = makeReadWritePath(options, context, time, maker);
@@ -185,13 +191,13 @@ export function assemble(options: AssemblyOptions): GroupParts {
 
 function makeReadWritePath(
   options: AssemblyOptions,
-  context: GroupContext,
+  context: AssemblyContext,
   time: ClusterTime,
   maker: EntryMaker,
 ): DataPathParts {
   const { opened } = options;
   const { stable } = opened;
-  const { nodeId, core, machine, store, links, clock, logger, schedule, fatal } = context;
+  const { nodeId, core, machine, store, links, clock, logger, schedule, fatal, health } = context;
   const origin = originName(nodeId, opened.uuid);
   const savedLag = createSavedClockLag(options, time);
   const clocks = new VoterClocks({ core, links, clock, time, savedLag, machine, logger });
@@ -203,6 +209,7 @@ function makeReadWritePath(
     time,
     clocks,
     onReturn: options.onReturn,
+    isQuorumElecting: () => health.isQuorumElecting,
     acceptedConnections: options.acceptedConnections,
   });
   machine.on('longScript', () => writes.absence.noteLongScript());
@@ -213,13 +220,15 @@ function makeReadWritePath(
     appendRecords: (records, done) => store.append(records, done),
     fatal,
   });
-  const onQuarantine = (): void => {
+  const failRequests = (cause: ConditionSet): void => {
+    health.refresh();
     writes.proposals.failAll();
-    reads.failAll(QUARANTINED);
+    reads.failAll(refusalFor(cause)!);
     options.onGap();
     schedule();
   };
   const onBehind = (): void => {
+    health.refresh();
     writes.proposals.refuseQueued(NODE_LAGGING);
     reads.failAll(NODE_LAGGING);
   };
@@ -234,62 +243,55 @@ function makeReadWritePath(
     lag: new LagMonitor({ core, machine, clock, logger, schedule, onBehind }),
     applier: new Applier(core, machine, opened.entryApplier, writes.proposals, clock),
     backpressure: new ApplyBackpressure(core, links, options.limits.unappliedBytesMax),
-    integrity: new Integrity({ ...context, onQuarantine }),
-    ...makeDiskParts(options, context, { durable, writes, reads }),
+    integrity: new Integrity({
+      ...context,
+      onQuarantine: () => failRequests(CONDITION.quarantined),
+    }),
+    directory: new DirectoryWatch({
+      ...context,
+      sealPath: `${options.config.raftDataDir}/${SEAL_FILE}`,
+      onDeleted: () => failRequests(CONDITION['directory-deleted']),
+    }),
+    diskMonitor: makeDiskMonitor(options, context, durable),
   };
 }
 
-function makeDiskParts(
-  { config, opened, fence, onGap }: AssemblyOptions,
-  context: GroupContext,
-  { durable, writes, reads }: Pick<GroupParts, 'durable' | 'writes' | 'reads'>,
-): DiskParts {
-  const { core, machine, store, links, logger, schedule } = context;
-  const directory = new DirectoryWatch({
+function makeDiskMonitor(
+  { config, opened }: AssemblyOptions,
+  context: AssemblyContext,
+  durable: DurableStream,
+): DiskMonitor {
+  const { store } = context;
+  return new DiskMonitor({
     ...context,
-    sealPath: `${config.raftDataDir}/${SEAL_FILE}`,
-    onDeleted: () => {
-      writes.proposals.failAll();
-      reads.failAll(DIRECTORY_DELETED);
-      onGap();
-      schedule();
-    },
-  });
-  const diskMonitor = new DiskMonitor({
-    core,
-    logger,
     space: opened.space,
     latency: new FlushLatency(store, tickMsOf(config)),
-    lacksValues: () => machine.keyspace.externalValues.dropped > 0,
-    isDeleted: () => directory.isDeleted,
-    isFenced: () => fence.isUp,
     flush: () => (durable.oldest === null ? null : durable.oldest + store.steps),
     stallTicks: electionTicksOf(config),
-    isUp: (id) => links.isUp(id),
-    tellPeer: (to, state) => links.sendDiskState(to, state),
   });
-  return { directory, diskMonitor, diskHandover: new DiskHandover(context, diskMonitor) };
 }
 
 function makeAdministration(
   options: AssemblyOptions,
-  context: GroupContext,
+  context: AssemblyContext,
   { members, capacities, changes }: MembershipParts,
-  { lag, integrity, diskMonitor, time }: DataPathParts,
-): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation'> {
+  { writes, diskMonitor, time }: DataPathParts,
+): Pick<GroupParts, 'administration' | 'applicants' | 'ownCluster' | 'formation' | 'leadership'> {
   const { settled, peerCheck, reset } = options;
   const { nodeId, core, clock, logger } = context;
-  const isHealthy = (): boolean => {
-    const { full, stalled } = diskMonitor.own;
-    return !(full || stalled || integrity.quarantined || lag.behind || lag.unsure);
-  };
+  const leadership = new Leadership({
+    ...context,
+    disks: diskMonitor,
+    facts: changes.facts,
+    electionMs: options.config.raftElectionTimeout,
+    appendProbe: () => writes.proposeEmpty('tick'),
+  });
   const administration = new Administration({
     ...context,
     members,
     capacities,
     changes,
-    isHealthy,
-    hasDiskHandicap: () => diskMonitor.handicap !== null,
+    leadership,
     time,
     reset,
     replaceKey: options.replaceKey,
@@ -302,6 +304,7 @@ function makeAdministration(
   const without = options.config.raftFormWithout;
   return {
     administration,
+    leadership,
     applicants: new Applicants({ ...context, administration, members }),
     ownCluster: new OwnCluster({ ...context, settled, administration, reset }),
     formation: new Formation({ nodeId, core, peerCheck, clock, logger, known, without }),
@@ -310,8 +313,8 @@ function makeAdministration(
 
 function makeValueMaintenance(
   { opened, reload, reloadBackoff }: AssemblyOptions,
-  context: GroupContext,
-  { integrity, applier, diskMonitor }: DataPathParts,
+  context: AssemblyContext,
+  { integrity, applier }: DataPathParts,
   transfer: StateTransfer,
 ): ValueMaintenance {
   return new ValueMaintenance({
@@ -320,7 +323,6 @@ function makeValueMaintenance(
     space: opened.space,
     integrity,
     applier,
-    diskMonitor,
     isReceiving: () => transfer.receiver.isReceiving || transfer.isStaging,
     reload,
     reloadBackoff,
@@ -358,7 +360,7 @@ function createSavedClockLag({ opened, fatal }: AssemblyOptions, time: ClusterTi
   });
 }
 
-function makeMembership(options: AssemblyOptions, context: GroupContext): MembershipParts {
+function makeMembership(options: AssemblyOptions, context: AssemblyContext): MembershipParts {
   const { config, platform, opened, settled, profile, peerCheck } = options;
   const { advertiseAddr, raftAdvertiseAddr } = config;
   const shared: MembersParts = {
@@ -369,7 +371,6 @@ function makeMembership(options: AssemblyOptions, context: GroupContext): Member
     respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
     raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
     known: settled.members,
-    health: new MemberHealth(context),
     peerCheck,
     timelines: options.timelines,
     fence: options.fence,
@@ -384,7 +385,7 @@ function makeMembership(options: AssemblyOptions, context: GroupContext): Member
 
 function makeSnapshots(
   { config, limits, opened, peerCheck, profile, timelines, onGap }: AssemblyOptions,
-  context: GroupContext,
+  context: AssemblyContext,
   { members, capacities }: MembershipParts,
   { reads, writes, integrity, applier, lag, durable, time, directory }: DataPathParts,
 ): SnapshotParts {

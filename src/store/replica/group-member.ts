@@ -9,8 +9,8 @@ import { listenOrExplain } from '../../platform/listen.js';
 import type { Platform } from '../../platform/platform.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import type { DiskFailure } from '../peer/disk-codec.js';
 import type { MemberIdentity, MemberProfile } from '../peer/handshake.js';
+import type { DiskFailure } from '../peer/health-codec.js';
 import { PeerLinks } from '../peer/links.js';
 import { PeerNet } from '../peer/peer-net.js';
 import { allMembers, membershipOf } from '../raft/membership.js';
@@ -136,6 +136,7 @@ export class GroupMember {
     this.#fence = new Fence({
       nodeId,
       save: (change) => this.#openedMember!.stable.saveFence(this.#openedMember!.uuid, change),
+      onChange: () => this.parts?.health.refresh(),
       now: () => clock.monotonic(),
       logger: logger.child('raft'),
       fatal: (error) => this.#handleFatalError(error),
@@ -275,9 +276,9 @@ export class GroupMember {
     this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();
     if (this.parts === null) return;
-    const { core, replica, clock, administration } = this.parts;
+    const { core, replica, clock, administration, leadership } = this.parts;
     administration.announceShutdown();
-    if (core.role !== 'leader' || !core.transferLeadership(null)) return;
+    if (core.role !== 'leader' || leadership.transfer(null) !== null) return;
     replica.schedule();
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
     const given = await waitUntil(clock, HAND_OVER_MS_MAX, followsOther);
@@ -513,7 +514,7 @@ export class GroupMember {
     if (this.#isAnnouncingFailure) return;
     const { fatal, platform } = this.#options;
     const links = this.#links;
-    this.parts?.diskMonitor.announceFailure(diskFailureOf(error));
+    this.parts?.health.announceFailure(diskFailureOf(error));
     links?.flush();
     // A shutdown in progress must not complete meanwhile, because it would exit with status 0.
     if (this.parts === null || links === null || links.isDrained || this.#stopping) {

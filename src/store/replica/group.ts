@@ -1,6 +1,7 @@
 // The server's interface to the Raft group, implemented by server-port.ts. Callbacks run in call
 // order, and never synchronously.
 
+import type { Condition, ConditionSet } from '../../base/conditions.js';
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { CertificateExpiry } from '../../platform/member-keys.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
@@ -63,6 +64,10 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   readonly connected: boolean;
   /** Connected, but the leader gets no replies. Missing before version 0.5.0. */
   readonly unresponsive?: boolean;
+  /** Missing in the list of a leader before 0.7.0, so read them with `listedStanding`. */
+  readonly conditions?: readonly Condition[];
+  /** True if clients should not be sent to the member, even if it is connected. */
+  readonly withdrawn?: boolean;
   /** Milliseconds since the member was last heard from; null if never. */
   readonly silentMs: number | null;
   /** The replication state on the leader; `unknown` on other nodes. */
@@ -91,8 +96,8 @@ export interface GroupStatus {
   readonly firstIndex: number;
   /** This node is catching up and refuses clients (lag-monitor.ts). */
   readonly behind: boolean;
-  /** True while this node does not know whether it is lagging. Writes wait meanwhile. */
-  readonly unsure: boolean;
+  /** See PeerInfo. */
+  readonly withdrawn: boolean;
   readonly voters: number;
   readonly peers: readonly PeerInfo[];
   /** Number of client writes forwarded to each leader. */
@@ -267,6 +272,8 @@ export interface GroupRequests {
 
 /** This node's view of the group. */
 export interface GroupView {
+  /** This node's conditions. */
+  readonly conditions: ConditionSet;
   readonly leads: boolean;
   /** When this leader sent the last heartbeat known to have reached a quorum, in monotonic ms. */
   readonly confirmedAt: number;

@@ -2,6 +2,7 @@
 // reports these values. Commands that need more wait (server/connection/loading.ts).
 
 import { AssertionError } from '../../base/assert.js';
+import { CONDITION } from '../../base/conditions.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Catalogue } from '../commands/catalogue.js';
 import { Machine } from '../machine/machine.js';
@@ -36,6 +37,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
 
 function emptyView(nodeId: string, clock: Clock): GroupView {
   return {
+    conditions: CONDITION.loading | CONDITION['lag-unknown'],
     leads: false,
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
@@ -61,7 +63,7 @@ function emptyView(nodeId: string, clock: Clock): GroupView {
       lastIndex: 0,
       firstIndex: 0,
       behind: true,
-      unsure: true,
+      withdrawn: true,
       voters: 0,
       peers: [],
       elections: 0,

@@ -8,13 +8,13 @@ import type { AcceptedLink } from '../peer/acceptor.js';
 import type { AdminRequest, AdminResponse } from '../peer/admin-codec.js';
 import type { ClockAnswer } from '../peer/clock-codec.js';
 import type { DigestMessage } from '../peer/digest-codec.js';
-import type { DiskState } from '../peer/disk-codec.js';
 import {
   type AuthenticatedPeer,
   type HandshakeRefusal,
   type Hello,
   refusalOf,
 } from '../peer/handshake.js';
+import type { HealthReport } from '../peer/health-codec.js';
 import type { LinkEvents } from '../peer/links.js';
 import type { ForwardedBatch, ProposeNack } from '../peer/proposal-codec.js';
 import type { PeerMessage } from '../peer/raft-codec.js';
@@ -112,8 +112,9 @@ export class PeerPort implements LinkEvents {
     this.running?.served.sendForRebuild(from, index);
   }
 
-  onDiskState(from: string, state: DiskState): void {
-    this.running?.diskMonitor.onPeer(from, state);
+  onHealth(from: string, report: HealthReport): void {
+    this.running?.health.onReport(from, report);
+    this.running?.diskMonitor.checkGroupSpace();
   }
 
   onTermHistory(from: string, history: TermHistory): void {
@@ -168,7 +169,7 @@ export class PeerPort implements LinkEvents {
     running.members.stopping.delete(nodeId);
     announceHistory(running, [nodeId]);
     running.integrity.onLinkUp(nodeId);
-    running.diskMonitor.onLinkUp(nodeId);
+    running.health.onLinkUp();
     running.subscribers.onLinkUp(nodeId);
     running.replica.timers.stayAwake();
     running.clocks.ask(nodeId);
@@ -181,7 +182,7 @@ export class PeerPort implements LinkEvents {
     if (running === null) return;
     // The peer resends this state only when it reconnects, so keep it while the inbound link is up.
     if (way === 'in') {
-      running.diskMonitor.onLinkDown(nodeId);
+      running.health.onLinkDown(nodeId);
       running.subscribers.onLinkDown(nodeId);
     }
     running.replica.timers.catchUp();

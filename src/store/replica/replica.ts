@@ -1,10 +1,12 @@
 // Drives one Raft group on this node: feeds input to the core and executes the core's output. Work
-// is batched in turns, which run at the end of an event-loop iteration. A turn forwards and appends
-// new writes, requests a read index, executes each Ready, applies committed entries, flushes
-// replies, and runs pending reads speculatively. A turn never blocks; completed disk or network I/O
-// starts the next turn. Only messages that another member's reads wait for are sent between turns.
+// is batched in turns, which run at the end of an event-loop iteration. A turn handles a role
+// change, forwards and appends new writes, requests a read index, executes each Ready, applies
+// committed entries, flushes replies, and runs pending reads speculatively. A turn never blocks;
+// completed disk or network I/O starts the next turn. Only messages that another member's reads
+// wait for are sent between turns.
 // While requests arrive one at a time, a turn runs right after its input (turn-pace.ts).
 
+import { assert } from '../../base/assert.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -18,10 +20,11 @@ import type { StableStore } from '../storage/stable-store.js';
 import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { DirectoryWatch } from './directory-watch.js';
-import type { DiskHandover } from './disk-handover.js';
-import type { DiskMonitor } from './disk-monitor.js';
 import { lostLogError } from './errors.js';
 import type { GroupContext } from './group-context.js';
+import type { DiskMonitor } from './health/disk-monitor.js';
+import type { GroupHealth } from './health/group-health.js';
+import type { Leadership } from './health/leadership.js';
 import { announceHistory } from './history-check.js';
 import type { LagMonitor } from './lag-monitor.js';
 import type { Administration } from './membership/administration.js';
@@ -71,7 +74,8 @@ export interface ReplicaParts extends GroupContext {
   readonly applier: Applier;
   readonly backpressure: ApplyBackpressure;
   readonly diskMonitor: DiskMonitor;
-  readonly diskHandover: DiskHandover;
+  readonly health: GroupHealth;
+  readonly leadership: Leadership;
   readonly directory: DirectoryWatch;
   readonly fence: Fence;
   readonly lag: LagMonitor;
@@ -160,6 +164,7 @@ export class Replica {
 
   /** Call once the links and the storage are ready. */
   start(): void {
+    this.#parts.health.refresh();
     this.timers.start();
     this.schedule();
   }
@@ -244,11 +249,8 @@ export class Replica {
     this.#inTurn = true;
     try {
       const now = this.#clock.monotonic();
-      const { lag } = this.#parts;
-      lag.turn(now, this.timers.asleep);
-      this.#writes.beginTurn(now, this.requestTimeoutMs);
-      if (!lag.unsure) this.#writes.forward();
-      this.#writes.append(now);
+      if (this.#core.hasRoleChange) this.#processReady();
+      this.#submitWrites(now);
       this.#processReady();
       if (this.#readPace.shouldRequest(this.#reads.waiting, this.#reads.isAsking, now)) {
         this.#reads.dispatch(this.#awakeMs);
@@ -260,15 +262,28 @@ export class Replica {
       this.#parts.subscribers.flush();
       if (!this.#holdsNotices(now)) this.#links.flush();
       this.#members.updateLinks();
+      assert(!this.#core.hasRoleChange, 'a role change is handled before entries are applied');
       this.#applyCommitted();
+      this.#parts.health.refresh();
       this.#inTurn = false;
       this.#parts.onTurnEnd();
       if (!this.#isDataReplaced) this.#reads.runEarly(this.#machine.appliedIndex);
-      if (this.timers.asleep) this.#parts.diskMonitor.noteFlush();
+      if (this.timers.asleep) this.#parts.diskMonitor.timeFlush(0);
       this.timers.endTurn();
     } catch (error) {
       this.#parts.fatal(error);
     }
+  }
+
+  #submitWrites(now: number): void {
+    const { lag } = this.#parts;
+    const { lastIndex, role } = this.#core;
+    assert(!this.#core.hasRoleChange, 'a role change is handled before writes are submitted');
+    lag.turn(now, this.timers.asleep);
+    this.#writes.beginTurn(now, this.requestTimeoutMs);
+    if (!lag.unsure) this.#writes.forward();
+    this.#writes.append(now);
+    assert(role === 'leader' || this.#core.lastIndex === lastIndex, 'only a leader appends writes');
   }
 
   /** True if at most commit notifications are queued, and they can wait for the next entry. */
@@ -374,6 +389,7 @@ export class Replica {
     const applied = this.#machine.appliedIndex;
     if (integrity.applied(applied)) this.#writes.quarantineEnded();
     if (applied === before) return;
+    assert(applied <= this.#core.applicableIndex, 'applied entries are committed and durable');
     this.#writes.applied(applied);
     this.#reads.applied(applied);
     this.#snapshotIfDue();
@@ -425,7 +441,9 @@ export class Replica {
       this.quorumContact.beforeHeartbeat(this.#clock.monotonic());
     }
     for (let tick = 0; tick < ticks && !rests; tick++) this.#core.tick();
-    this.#parts.diskMonitor.tick(asleep ? Math.min(ticks, DISK_TICKS_MAX) : ticks);
+    const diskTicks = asleep ? Math.min(ticks, DISK_TICKS_MAX) : ticks;
+    this.#parts.diskMonitor.tick(diskTicks);
+    this.#parts.leadership.tick(diskTicks * this.#parts.tickMs);
     this.#links.tick(this.#core.term, this.#core.leader);
     if (!asleep) this.schedule();
   }
@@ -441,7 +459,9 @@ export class Replica {
     this.#writes.poll(this.#awakeMs, before, this.leaderless);
     this.#snapshotIfDue();
     own.trimMemory();
-    if (this.#members.poll()) {
+    const wasRemoved = this.#members.poll();
+    this.#parts.health.refresh();
+    if (wasRemoved) {
       this.#writes.proposals.failAll();
       this.#parts.onGap();
     }
@@ -453,7 +473,8 @@ export class Replica {
     administration.poll();
     this.#parts.ownCluster.poll();
     this.#parts.values.poll();
-    this.#parts.diskHandover.poll(now);
+    this.#parts.health.poll(now);
+    this.#parts.leadership.poll(now);
     this.#parts.directory.poll(now);
     this.schedule();
   }

@@ -1,26 +1,20 @@
 // Implements Group (group.ts) for the server: accepts or refuses reads and writes, and reports the
 // group's status.
 
+import {
+  CONDITION,
+  type ConditionSet,
+  hasAny,
+  REFUSES_DATA,
+  REFUSES_READ_INDEX,
+  REFUSES_WRITES,
+} from '../../base/conditions.js';
 import { waitUntil } from '../../platform/wait-until.js';
 import type { Machine } from '../machine/machine.js';
 import type { RaftStatus } from '../raft/types.js';
 import type { ErrorReply } from '../resp/reply.js';
 import type { GroupParts } from './assemble.js';
-import {
-  BUSY,
-  CLUSTER_DOWN,
-  DIRECTORY_DELETED,
-  DISK_BLOCKED,
-  DISK_FULL,
-  DIVERGED,
-  NODE_LAGGING,
-  QUARANTINED,
-  REMOVED,
-  REPLICA_TOO_SMALL,
-  SHUTTING_DOWN,
-  TOO_STALE,
-  VALUES_DROPPED,
-} from './errors.js';
+import { DISK_FULL, REMOVED, refusalFor, TOO_STALE } from './errors.js';
 import type {
   EntryPolicy,
   Group,
@@ -33,13 +27,11 @@ import type {
   PersistenceStatus,
   Reports,
 } from './group.js';
+import { WAITING_BYTES_MAX } from './health/own-conditions.js';
 import type { Members } from './membership/members.js';
 import type { Reads } from './reads.js';
 import type { Replica } from './replica.js';
 import type { WritePath } from './writes/write-path.js';
-
-/** Bytes of clients' writes that may wait on this node; beyond them new writes are refused. */
-const WAITING_BYTES_MAX = 512 * 2 ** 20;
 
 /** During shutdown, stop waiting for pending writes after this long without a leader. */
 const LEADERLESS_DRAIN_MS = 500;
@@ -55,7 +47,6 @@ export class ServerPort implements Group {
   readonly #writes: WritePath;
   readonly #reads: Reads;
   readonly #members: Members;
-  #stopping = false;
 
   constructor(parts: GroupParts) {
     this.machine = parts.machine;
@@ -139,12 +130,16 @@ export class ServerPort implements Group {
     return verdict === 'unknown' ? 'waits' : TOO_STALE;
   }
 
+  get conditions(): ConditionSet {
+    const { own } = this.#parts.health;
+    // A value can be dropped in the middle of an entry, and a queued read may run right after it.
+    return this.machine.keyspace.externalValues.dropped > 0
+      ? own | CONDITION['values-dropped']
+      : own;
+  }
+
   get quarantine(): ErrorReply | null {
-    const { integrity, ownCluster, capacities } = this.#parts;
-    if (this.#parts.fence.cause === 'diverged') return DIVERGED;
-    if (capacities.outgrown) return REPLICA_TOO_SMALL;
-    if (this.machine.keyspace.externalValues.dropped > 0) return VALUES_DROPPED;
-    return integrity.quarantined ? QUARANTINED : ownCluster.refusal;
+    return refusalFor(this.conditions & REFUSES_DATA);
   }
 
   get valueFileBytes(): number {
@@ -158,10 +153,13 @@ export class ServerPort implements Group {
   write(write: PendingWrite): void {
     this.#replica.scheduleRequest();
     this.#writes.add(write);
+    if (this.waitingBytes > WAITING_BYTES_MAX) this.#parts.health.refresh();
   }
 
   read(read: PendingRead): void {
-    const refusal = this.#readRefusal;
+    // A leader without a directory has no successor, so its memory may hold the only copy.
+    const excused = this.leads ? CONDITION['directory-deleted'] : 0;
+    const refusal = refusalFor(this.conditions & REFUSES_READ_INDEX & ~excused);
     if (refusal !== null) {
       this.#parts.clock.endOfTurn(() => {
         read.onFailed(refusal);
@@ -173,27 +171,14 @@ export class ServerPort implements Group {
     this.#reads.add(read);
   }
 
-  get #readRefusal(): ErrorReply | null {
-    if (this.#members.gone) return REMOVED;
-    if (this.#parts.directory.isDeleted && !this.leads) return DIRECTORY_DELETED;
-    return this.#parts.lag.behind ? NODE_LAGGING : null;
-  }
-
   refusal(): ErrorReply | null {
-    if (this.#stopping) return SHUTTING_DOWN;
-    if (this.quarantine !== null) return this.quarantine;
-    if (this.#parts.directory.isDeleted) return DIRECTORY_DELETED;
-    if (this.#parts.space.blocked) return DISK_BLOCKED;
-    if (this.#members.gone) return REMOVED;
-    if (this.#parts.lag.behind) return NODE_LAGGING;
-    if (this.waitingBytes > WAITING_BYTES_MAX) return BUSY;
-    return this.#replica.leaderless ? CLUSTER_DOWN : null;
+    return refusalFor(this.conditions & REFUSES_WRITES);
   }
 
   status(): GroupStatus {
     this.#replica.updateLeaseClock();
     const { core, nodeId, respAddress, links, members } = this.#parts;
-    const { diskMonitor, space, integrity, lag, applicants } = this.#parts;
+    const { diskMonitor, space, integrity, health, applicants } = this.#parts;
     const status = core.status();
     const { term, leader, commitIndex, appliedIndex, lastIndex, firstIndex, lease } = status;
     return {
@@ -209,8 +194,8 @@ export class ServerPort implements Group {
       lastIndex,
       firstIndex,
       lease,
-      behind: lag.behind,
-      unsure: lag.unsure,
+      behind: hasAny(health.own, CONDITION.behind),
+      withdrawn: health.isWithdrawn(nodeId),
       voters: status.membership.voters.length,
       peers: members.list().filter(({ id }) => id !== nodeId),
       forwarded: this.#writes.forwarded,
@@ -245,7 +230,7 @@ export class ServerPort implements Group {
    * latest after `limitMs`, or earlier if there is no leader any more.
    */
   async drain(limitMs: number): Promise<void> {
-    this.#stopping = true;
+    this.#parts.health.declare(CONDITION.stopping, true);
     const { clock, core } = this.#parts;
     let ledAt = clock.monotonic();
     await waitUntil(clock, limitMs, () => {
@@ -258,7 +243,7 @@ export class ServerPort implements Group {
 
   /** Refuses new writes, and fails pending writes with an unknown outcome. */
   abandon(): void {
-    this.#stopping = true;
+    this.#parts.health.declare(CONDITION.stopping, true);
     this.#writes.proposals.failAll();
     this.#parts.onTurnEnd();
   }

@@ -5,9 +5,9 @@ import { pause } from '../../platform/deadline.js';
 import type { ExternalValues } from '../keyspace/external-values.js';
 import type { DiskSpace } from '../storage/disk-space.js';
 import type { ValueFile } from '../storage/value-file.js';
-import type { DiskMonitor } from './disk-monitor.js';
 import { DrainWatch } from './drain-watch.js';
 import type { GroupContext } from './group-context.js';
+import type { GroupHealth } from './health/group-health.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import type { Integrity } from './snapshots/integrity.js';
 import type { Applier } from './writes/applier.js';
@@ -17,7 +17,7 @@ export interface ValueMaintenanceParts extends GroupContext {
   readonly space: Pick<DiskSpace, 'spareBytes'>;
   readonly integrity: Pick<Integrity, 'quarantined' | 'replaceData'>;
   readonly applier: Pick<Applier, 'isBlocked'>;
-  readonly diskMonitor: Pick<DiskMonitor, 'othersCanLead'>;
+  readonly health: GroupHealth;
   /** True while a snapshot from another member is being received, loaded or installed. */
   readonly isReceiving: () => boolean;
   /** Restarts the member within the process, from its own snapshot and log. */
@@ -132,7 +132,7 @@ export class ValueMaintenance {
 
   /** The member's own files are preferred. Another member's snapshot helps if the queue shrank. */
   #recoverDropped(): void {
-    const { space, file, store, machine, integrity, diskMonitor, reload } = this.#parts;
+    const { space, file, store, machine, integrity, health, reload } = this.#parts;
     const { totalBytes, externalBytes } = machine.keyspace;
     if (this.#parts.applier.isBlocked) {
       // There may be no leader, or its snapshot may not fit.
@@ -141,10 +141,11 @@ export class ValueMaintenance {
       return;
     }
     if (integrity.quarantined) return;
+    const othersCanLead = health.isQuorum(health.votersWithout(0));
     const storedBytes = (store.snapshot?.bytes ?? 0) + store.logBytes;
     if (space.spareBytes + file.bytes > Math.max(storedBytes, externalBytes)) {
       reload('the disk has room for the mail queue again');
-    } else if (space.spareBytes > totalBytes + externalBytes && diskMonitor.othersCanLead()) {
+    } else if (space.spareBytes > totalBytes + externalBytes && othersCanLead) {
       integrity.replaceData('mail bodies did not fit on the disk', machine.appliedIndex);
     }
   }

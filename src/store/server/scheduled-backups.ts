@@ -66,7 +66,9 @@ export function backupMember(
 ): string | null {
   const leader = members.find((member) => member.leader);
   if (leader === undefined) return null;
-  const others = members.filter(({ connected, id }) => connected && id !== leader.id);
+  const others = members.filter(
+    ({ connected, withdrawn, id }) => connected && !withdrawn && id !== leader.id,
+  );
   const isVoter = ({ role }: MemberInfo): boolean => role === 'voter';
   const learners = others.filter((member) => !isVoter(member));
   const idsOf = (some: readonly MemberInfo[]): string[] => some.map(({ id }) => id).sort();

@@ -128,7 +128,11 @@ async function recoverLog(
   );
   await refuseUnlisted(options, aof, manifest);
   const lastTerm = records.at(-1)?.record.term ?? 0;
-  checkEnd(options, lastIndex, lastTerm);
+  const mismatch = endMismatch(options, lastIndex, lastTerm);
+  if (mismatch !== null) {
+    if (cut !== null || options.onOtherEnd === undefined) throw mismatch;
+    options.onOtherEnd(lastIndex);
+  }
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
@@ -150,14 +154,19 @@ async function recoverLog(
   return { store: new LogStore(options, state), snapshot, readPrefix, records, cut };
 }
 
-function checkEnd({ directory, expectedEnd }: LogStoreOptions, index: number, term: number): void {
-  if (expectedEnd === undefined) return;
+function endMismatch(
+  { directory, expectedEnd }: LogStoreOptions,
+  index: number,
+  term: number,
+): Error | null {
+  if (expectedEnd === undefined) return null;
   const { lastIndex, lastTerm } = expectedEnd;
-  if (index !== lastIndex) throw truncatedLog(directory, `${index}`, `${lastIndex}`);
+  if (index !== lastIndex) return truncatedLog(directory, `${index}`, `${lastIndex}`);
   // Truncation revives overwritten entries, which may end at the same index.
   if (term !== 0 && term < lastTerm) {
-    throw truncatedLog(directory, `${index} of term ${term}`, `${index} of term ${lastTerm}`);
+    return truncatedLog(directory, `${index} of term ${term}`, `${index} of term ${lastTerm}`);
   }
+  return null;
 }
 
 /**

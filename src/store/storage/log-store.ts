@@ -33,6 +33,8 @@ export interface LogStoreOptions {
   readonly used?: boolean;
   /** Where the log ended at a clean shutdown. A log that ends elsewhere is damaged. */
   readonly expectedEnd?: { readonly lastIndex: number; readonly lastTerm: number } | undefined;
+  /** If set, an intact log that ends elsewhere is accepted, and this is called with its end. */
+  readonly onOtherEnd?: ((lastIndex: number) => void) | undefined;
   readonly fsync: FsyncPolicy;
   /** A new segment begins when the current one exceeds this size. Default SEGMENT_BYTES_MAX. */
   readonly segmentBytesMax?: number;

@@ -72,7 +72,7 @@ it('a member with writes that a rolled-back quorum has lost is fenced, and both 
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-it('a single node refuses a log that was truncated after its shutdown, and names the way out', async () => {
+it('a single node refuses a log that was cut within a record after its shutdown, and names the way out', async () => {
   const cluster = await started(Cluster.start(1), /E_LOG_CORRUPT/);
   const [node] = cluster.daemons as [Daemon];
   const log = join(node.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof');
@@ -80,9 +80,29 @@ it('a single node refuses a log that was truncated after its shutdown, and names
   const { size } = statSync(log);
   await ask(node.port, 'SET order 2');
   await node.end('SIGTERM');
-  truncateSync(log, size);
+  truncateSync(log, size + 10);
   await expect(node.start()).rejects.toThrow(/when this node shut down.*helios-cli restore/);
   expect(await readFromRestored(cluster, node, 'order')).toBe('1');
+});
+
+it('a single node accepts saved copies of its log, with a warning', async () => {
+  const cluster = await started(Cluster.start(1));
+  const [node] = cluster.daemons as [Daemon];
+  const log = join(node.dataDir, 'appendonlydir');
+  for (const order of ['1', '2']) {
+    if (!node.running) await node.start();
+    await ask(node.port, `SET order ${order}`);
+    await node.end('SIGTERM');
+    cpSync(log, join(cluster.directory, order), { recursive: true });
+  }
+  for (const order of ['1', '2']) {
+    rmSync(log, { recursive: true });
+    cpSync(join(cluster.directory, order), log, { recursive: true });
+    await node.start();
+    expect(await ask(node.port, 'SET order 3 GET')).toBe(order);
+    expect(node.output).toContain('The log was replaced since the last shutdown');
+    await node.end('SIGTERM');
+  }
 });
 
 it('a single node whose directory was deleted refuses writes, and still serves reads', async () => {

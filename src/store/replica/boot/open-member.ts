@@ -300,7 +300,14 @@ function logStoreOptions(
   state: StableState,
   owner: string,
 ): LogStoreOptions {
-  const { config, platform } = options;
+  const { config, platform, logger } = options;
+  // An operator may put a saved log back, unless other members rely on what this one acknowledged.
+  const { members } = parseRoster(state.membership);
+  const acceptSavedLog = (lastIndex: number): void =>
+    logger.warn('The log was replaced since the last shutdown; later writes are lost', {
+      lastIndex,
+      lastIndexAtShutdown: state.shutdown?.lastIndex,
+    });
   return {
     disk: platform.disk,
     clock: platform.clock,
@@ -308,6 +315,7 @@ function logStoreOptions(
     owner,
     used: state.admitted || state.membership !== null,
     expectedEnd: state.shutdown,
+    onOtherEnd: members.length > 0 && isAlone(config, state) ? acceptSavedLog : undefined,
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,

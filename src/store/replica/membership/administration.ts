@@ -20,6 +20,8 @@ import { type WantedRole, wantedRole } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, MembershipRefusal } from '../../raft/types.js';
 import type { Capacities } from '../capacity.js';
+import type { Leadership } from '../health/leadership.js';
+import type { StandingTimes } from '../health/standing-times.js';
 import { declaredPlacement } from './declared-placement.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
@@ -57,7 +59,9 @@ import { reasonNotToWipe } from './returning-member.js';
 export interface AdministrationParts
   extends OwnOperationsParts,
     RecoveryParts,
-    Pick<OwnPlacementParts, 'profile' | 'isHealthy' | 'hasDiskHandicap'> {
+    Pick<OwnPlacementParts, 'profile' | 'health'> {
+  readonly times: StandingTimes;
+  readonly leadership: Leadership;
   readonly capacities: Capacities;
   readonly changes: LeaderChanges;
 }
@@ -243,7 +247,7 @@ export class Administration {
       return;
     }
     if (words[0] === HEALTH_REQUEST) {
-      this.#parts.changes.health.onReport(from, words[1] === 'yes');
+      this.#parts.times.onReport(from, words[1] === 'yes');
       return;
     }
     const isReport = words[0] === REPORT_REQUEST;
@@ -276,7 +280,7 @@ export class Administration {
 
   linkDown(nodeId: string): void {
     this.#requests.linkDown(nodeId);
-    this.#parts.changes.health.onReport(nodeId, false);
+    this.#parts.times.onReport(nodeId, false);
   }
 
   poll(): void {
@@ -392,7 +396,8 @@ export class Administration {
     const node = await this.#askToJoin(to);
     const committed = core.committedMembership;
     if (typeof node === 'string' || !committed.roster.removed.includes(node.uuid)) return node;
-    const isAlive = (id: string): boolean => core.role === 'leader' && changes.facts(id).alive;
+    const isAlive = (id: string): boolean =>
+      core.role === 'leader' && changes.facts(id).standing.acknowledges;
     const refusal = reasonNotToWipe(node, members.identity(), committed, isAlive);
     return refusal ?? this.#askToJoin(to, node.uuid);
   }
@@ -410,7 +415,10 @@ export class Administration {
 
   async change(plan: (membership: Membership, facts: MemberLookup) => Plan): Promise<AdminOutcome> {
     const { core, changes, schedule, clock } = this.#parts;
-    await waitUntil(clock, ALL_ALIVE_WAIT_MS, () => changes.allAlive());
+    const isDependable = (id: string): boolean => changes.facts(id).standing.dependable;
+    await waitUntil(clock, ALL_ALIVE_WAIT_MS, () =>
+      allMembers(core.membership).every(isDependable),
+    );
     if (core.role !== 'leader') return NOT_LEADER;
     if (isJoint(core.membership)) return refused(CORE_REFUSALS['another change is in progress']);
     const planned = plan(core.membership, changes.facts);
@@ -440,11 +448,10 @@ export class Administration {
   }
 
   async transfer(to: string | null): Promise<AdminOutcome> {
-    const { core, clock, schedule, nodeId, changes } = this.#parts;
-    const fault = changes.transferFault(to);
+    const { core, clock, schedule, nodeId, leadership } = this.#parts;
+    const fault = leadership.transfer(to);
     if (fault !== null) return refused(fault);
     const { term } = core;
-    if (!core.transferLeadership(to)) return refused('no other voter can be reached');
     const target = core.status().transferee;
     schedule();
     await waitUntil(clock, COMMIT_WAIT_MS, () => {

@@ -9,6 +9,7 @@ export interface FenceParts {
   readonly nodeId: string;
   /** Resolves when the change is durable. */
   readonly save: (change: FenceState) => Promise<void>;
+  readonly onChange?: () => void;
   /** Monotonic ms. */
   readonly now: () => number;
   readonly logger: Pick<Logger, 'warn'>;
@@ -93,12 +94,14 @@ export class Fence {
     }
     this.#bootstrapped = false;
     this.cause = undefined;
+    this.#parts.onChange?.();
     this.#parts.logger.warn('An operator lifted the fence');
   }
 
   #enforce(cause: FenceCause, reason: string): void {
     const { nodeId, logger } = this.#parts;
     this.cause = cause;
+    this.#parts.onChange?.();
     if (cause === 'recovery') {
       logger.warn('The cluster was recovered without this node', { reason });
       return;

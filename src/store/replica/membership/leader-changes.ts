@@ -7,13 +7,12 @@ import { withVouchers } from '../../raft/roster.js';
 import type { Membership, PeerStatus, Roster } from '../../raft/types.js';
 import type { Config } from '../../settings/load.js';
 import type { Capacities } from '../capacity.js';
+import { STEADY_MS } from '../health/standing-times.js';
 import { declaredPlacement } from './declared-placement.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
-import { type MemberHealth, STEADY_MS } from './member-health.js';
 import type { Members, MembersParts } from './members.js';
 import { firstRoster, planChange } from './membership-plan.js';
-import { PreferredLeader } from './preferred-leader.js';
 import { planReplacement, wantedVoters } from './voter-plan.js';
 
 export interface LeaderChangesParts extends MembersParts {
@@ -43,37 +42,14 @@ export class LeaderChanges {
   readonly #replacementBlockers = new Map<string, string>();
   /** End of the cooldown after a replacement, monotonic ms. */
   #replaceAt = 0;
-  readonly #preferred: PreferredLeader;
-  readonly health: MemberHealth;
 
   constructor(parts: LeaderChangesParts) {
-    this.#preferred = new PreferredLeader(parts);
-    this.health = parts.health;
     this.#parts = parts;
     this.#learnersCheckedAt = parts.clock.monotonic();
   }
 
   /** Looks up a member's current state. */
   readonly facts: MemberLookup = (id) => this.#memberLookup(this.#parts.core.status().peers)(id);
-
-  /** Leader: every member was heard within an election timeout. */
-  allAlive(): boolean {
-    const { core } = this.#parts;
-    const facts = this.#memberLookup(core.status().peers);
-    return allMembers(core.membership).every((id) => facts(id).alive);
-  }
-
-  /** Why leadership cannot be transferred to `to` (null: to any voter); null if it can. */
-  transferFault(to: string | null): string | null {
-    const { core, nodeId } = this.#parts;
-    const { voters, learners } = core.membership;
-    if (to === null) return voters.length > 1 ? null : 'there is no other voter';
-    if (to === nodeId) return `${nodeId} is the leader already`;
-    if (learners.includes(to)) return `${to} is a learner, which cannot lead`;
-    if (!voters.includes(to)) return `${to} is not a member; the voters are ${voters.join(', ')}`;
-    if (core.status().transferee !== '') return 'leadership is being transferred already';
-    return this.facts(to).alive ? null : `${to} cannot be reached`;
-  }
 
   /** Builds the roster for the first entry of a new log. */
   firstRoster(initial: Membership): Roster {
@@ -98,8 +74,7 @@ export class LeaderChanges {
     const led = this.#isLeader;
     this.#isLeader = core.role === 'leader';
     const peers = this.#isLeader ? core.status().peers : [];
-    this.health.observe(peers);
-    this.#preferred.observe();
+    this.#parts.times.observe(peers);
     if (!this.#isLeader) return;
     if (!led) {
       this.#caughtUpLearners = new Set();
@@ -113,7 +88,6 @@ export class LeaderChanges {
     const change = planChange(core.membership, facts);
     if (change !== null) this.#tryPropose(change);
     this.#replaceLostVoter(facts);
-    this.#preferred.handOver(facts);
   }
 
   /** False if the core refuses the change for now. */
@@ -134,7 +108,7 @@ export class LeaderChanges {
     const afterMs = config.raftReplaceAfter;
     if (roster.replication === undefined || afterMs === 0 || !core.membershipSettled) return;
     if (clock.monotonic() < this.#replaceAt) return;
-    const lost = wantedVoters(roster).filter((id) => (facts(id).unreachableMs ?? 0) >= afterMs);
+    const lost = wantedVoters(roster).filter((id) => (facts(id).lostMs ?? 0) >= afterMs);
     if (lost.length === 0) this.#replacementBlockers.clear();
     for (const member of lost) {
       const plan = planReplacement(core.membership, facts, member);
@@ -191,11 +165,12 @@ export class LeaderChanges {
   #factsOf(id: string, peer: PeerStatus | undefined): MemberFacts {
     const { nodeId, uuid, level, raftAddress, members, peerCheck, links, clock, net } = this.#parts;
     const knownAddress = members.addressOf(id);
+    const standing = this.#parts.health.standingOf(id, peer?.alive ?? false);
     if (id === nodeId) {
       const own = { uuid, key: net.key, address: raftAddress };
       const declared = declaredPlacement(this.#parts.profile);
       const seen = { ...own, admitted: true, level, fresh: true, declared };
-      return { seen, alive: true, caughtUp: true, reachedAt: '', knownAddress };
+      return { seen, standing, caughtUp: true, reachedAt: '', knownAddress };
     }
     const greeting = peerCheck.lastGreeting(id);
     const seen = greeting && {
@@ -207,15 +182,14 @@ export class LeaderChanges {
       declared: greeting.declared,
       fresh: clock.monotonic() - greeting.at < GREETING_TTL_MS,
     };
-    const alive = links.isUp(id) && (peer?.alive ?? false);
     const endpoint = links.endpointOf(id);
     const reachedAt = endpoint === null ? '' : formatAddress(endpoint.host, endpoint.port);
     const tooSmall = this.#parts.capacities.refusal(id);
-    const times = this.health.timesOf(id);
+    const times = this.#parts.times.timesOf(id);
     // Under load, a member behind a long link is always a round trip behind.
     const caughtUp = this.#caughtUpLearners.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
     const healthyMs = tooSmall || members.stopping.has(id) ? null : times.healthyMs;
-    return { ...times, healthyMs, seen, alive, caughtUp, tooSmall, reachedAt, knownAddress };
+    return { ...times, healthyMs, seen, standing, caughtUp, tooSmall, reachedAt, knownAddress };
   }
 }
 

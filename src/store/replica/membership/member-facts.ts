@@ -1,15 +1,16 @@
 // The input and the output of the functions that plan membership changes.
 
+import type { Standing } from '../../../base/conditions.js';
 import type { Roster } from '../../raft/types.js';
+import type { HealthTimes } from '../health/standing-times.js';
 import type { DeclaredPlacement } from './declared-placement.js';
-import type { HealthTimes } from './member-health.js';
 
 /** What a leader knows of a member, or of itself. */
 export interface MemberFacts extends Partial<HealthTimes> {
   /** Data from the member's last handshake; null if it never connected. */
   readonly seen: SeenMember | null;
-  /** The member with the roster's UUID was heard within an election timeout. */
-  readonly alive: boolean;
+  /** The standing of the member with the roster's UUID. */
+  readonly standing: Standing;
   /** True if the member has replicated the log as of the previous check. */
   readonly caughtUp: boolean;
   /** Why the data does not fit into its memory, if it does not. */

@@ -1,5 +1,6 @@
 // The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
 
+import { conditionNames } from '../../../base/conditions.js';
 import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { MemberProfile } from '../../peer/handshake.js';
@@ -10,7 +11,8 @@ import { priorityOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
-import type { MemberHealth } from './member-health.js';
+import type { GroupHealth } from '../health/group-health.js';
+import type { StandingTimes } from '../health/standing-times.js';
 
 export interface ListSources {
   readonly nodeId: string;
@@ -19,7 +21,8 @@ export interface ListSources {
   readonly profile: MemberProfile;
   readonly core: RaftCore<LoggedRecord>;
   readonly links: PeerLinks;
-  readonly health: MemberHealth;
+  readonly health: GroupHealth;
+  readonly times: StandingTimes;
 }
 
 /** Additional state of a member, tracked by Members. */
@@ -31,7 +34,7 @@ export interface TrackedMemberState {
 
 /** Replication progress is available only on the leader. */
 export function listMembers(
-  { nodeId, respAddress, profile, core, links, health }: ListSources,
+  { nodeId, respAddress, profile, core, links, health, times }: ListSources,
   known: (id: string) => TrackedMemberState,
 ): MemberInfo[] {
   const { membership } = core;
@@ -48,6 +51,7 @@ export function listMembers(
       tlsPort = '',
       zone = '',
     } = (own ? profile : links.identityOf(id)) ?? {};
+    const conditions = conditionNames(health.standingOf(id, progress?.alive).conditions);
     const match = own ? status.durableIndex : (progress?.match ?? 0);
     return {
       id,
@@ -65,13 +69,15 @@ export function listMembers(
       zone: membership.roster.level >= ZONES_LEVEL ? (row?.zone ?? '') : zone,
       priority: priorityOf(membership.roster, id),
       connected,
-      unresponsive: connected && progress?.alive === false,
+      unresponsive: conditions.includes('unresponsive'),
+      conditions,
+      withdrawn: health.isWithdrawn(id),
       stopped: announcedShutdown && !connected,
       silentMs: own ? 0 : silentMs(links, id),
       state: own ? 'self' : (progress?.state ?? 'unknown'),
       match,
       lag: own || progress !== undefined ? Math.max(0, status.lastIndex - match) : 0,
-      lagMs: own && id === status.leader ? 0 : progress && health.lagMs(progress),
+      lagMs: own && id === status.leader ? 0 : progress && times.lagMs(progress),
     };
   });
 }

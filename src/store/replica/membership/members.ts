@@ -9,9 +9,10 @@ import { rosterMember } from '../../raft/roster.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
 import type { GroupContext } from '../group-context.js';
+import type { GroupHealth } from '../health/group-health.js';
+import type { StandingTimes } from '../health/standing-times.js';
 import type { Fence } from './fence.js';
 import { formatAddress, formatMembers, parseAddress } from './member-addresses.js';
-import type { MemberHealth } from './member-health.js';
 import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
 import type { TimelineGuard } from './timeline-guard.js';
@@ -28,7 +29,8 @@ export interface MembersParts extends GroupContext {
   /** The configured peers. Their addresses are dialed in addition to those in the roster. */
   readonly known: readonly MemberAddress[];
   readonly peerCheck: PeerCheck;
-  readonly health: MemberHealth;
+  readonly health: GroupHealth;
+  readonly times: StandingTimes;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
   /** Called when a roster is committed. */

@@ -59,9 +59,9 @@ export function planChange(membership: Membership, facts: MemberLookup): Planned
 function planIdentity(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
-    const { seen, reachedAt, alive } = facts(row.id);
+    const { seen, reachedAt, standing } = facts(row.id);
     // Without a connection the greeting may be older than the roster.
-    if (seen === null || seen.uuid !== row.uuid || !alive) continue;
+    if (seen === null || seen.uuid !== row.uuid || !standing.reachable) continue;
     const moved = seen.address !== row.address && reachedAt !== row.address;
     if (!moved && seen.key === row.key) continue;
     const address = moved ? seen.address : row.address;
@@ -79,8 +79,8 @@ function planIdentity(membership: Membership, facts: MemberLookup): PlannedChang
 function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   for (const row of roster.members) {
-    const { seen, alive, tooSmall } = facts(row.id);
-    if (seen === null || !seen.fresh || seen.admitted || alive || tooSmall) continue;
+    const { seen, standing, tooSmall } = facts(row.id);
+    if (seen === null || !seen.fresh || seen.admitted || standing.reachable || tooSmall) continue;
     if (seen.uuid === row.uuid || roster.removed.includes(seen.uuid)) continue;
     const staying = voters.filter((id) => id !== row.id);
     if (!hasQuorum(staying, facts)) continue;
@@ -101,9 +101,9 @@ function planNewDirectory(membership: Membership, facts: MemberLookup): PlannedC
 function planPromotion(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const ready = learners.find((id) => {
-    const { alive, caughtUp, tooSmall } = facts(id);
+    const { standing, caughtUp, tooSmall } = facts(id);
     if (tooSmall) return false;
-    return (rosterMember(roster, id)?.promote ?? false) && alive && caughtUp;
+    return (rosterMember(roster, id)?.promote ?? false) && standing.acknowledges && caughtUp;
   });
   if (ready === undefined) return null;
   return {
@@ -133,8 +133,8 @@ function commonLevel(members: readonly RosterMember[], facts: MemberLookup): num
   return Math.min(...levels);
 }
 
-/** Whether a majority of these voters is alive. */
+/** Whether a majority of these voters acknowledges entries. */
 function hasQuorum(voters: readonly string[], facts: MemberLookup): boolean {
-  const alive = voters.filter((id) => facts(id).alive).length;
-  return voters.length > 0 && alive >= majority(voters.length);
+  const working = voters.filter((id) => facts(id).standing.acknowledges).length;
+  return voters.length > 0 && working >= majority(voters.length);
 }

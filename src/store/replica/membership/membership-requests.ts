@@ -1,6 +1,7 @@
 // Plans the membership changes that an operator requests, or explains a refusal. A change is
 // refused if the live voters would not form a quorum afterwards.
 
+import { CONDITION, conditionNames, standingOf } from '../../../base/conditions.js';
 import { REPLY_PHRASES } from '../../../base/error-replies.js';
 import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
@@ -167,10 +168,10 @@ export function planPromote(membership: Membership, facts: MemberLookup, id: str
     if (row.promote) return `${id} is a voter already`;
     return { ...same(membership, withRole(row, 'voter')), what: 'Voter will not be demoted' };
   }
-  const { alive, caughtUp, tooSmall } = facts(id);
+  const { standing, caughtUp, tooSmall } = facts(id);
   if (tooSmall) return tooSmall;
-  if (!alive) return `${id} cannot be reached at ${row.address}: bring it back first`;
-  if (!caughtUp) {
+  if (!standing.reachable) return `${id} cannot be reached at ${row.address}: bring it back first`;
+  if (!caughtUp || !standing.acknowledges) {
     if (row.promote) return `${id} is not caught up; it becomes a voter by itself when it is`;
     return {
       ...same(membership, withRole(row, 'voter')),
@@ -289,7 +290,9 @@ export function planReplace(
   const next = voters.map((voter) => (voter === old ? id : voter));
   // The new node has no data yet: the others must be a majority without it.
   const withoutNew: MemberLookup = (member) =>
-    member === id ? { ...facts(member), alive: false } : facts(member);
+    member === id
+      ? { ...facts(member), standing: standingOf(CONDITION.unreachable) }
+      : facts(member);
   const lost = validateVoters(membership, next, withoutNew, `with ${id}, still empty, for ${old}`);
   if (lost !== null) return `${lost}. Or add ${id} first, and remove ${old} when it is a voter`;
   return {
@@ -311,12 +314,21 @@ function validateVoters(
     const [last] = membership.voters;
     return `${last} is the last voter: add another first, or delete the cluster with RAFT.RESET on that node`;
   }
-  const away = next.filter((id) => !facts(id).alive);
+  // A shard that already depends on weak voters, such as full ones, must be able to replace them.
+  const dependable = membership.voters.filter((id) => facts(id).standing.dependable);
+  const required =
+    dependable.length >= majority(membership.voters.length) ? 'dependable' : 'acknowledges';
+  const unfit = next.filter((id) => !facts(id).standing[required]);
   const needed = majority(next.length);
-  if (next.length - away.length >= needed) return null;
+  if (next.length - unfit.length >= needed) return null;
+  const away = unfit.filter((id) => !facts(id).standing.reachable);
+  const reasons = unfit
+    .filter((id) => !away.includes(id))
+    .map((id) => `${id} is degraded (${conditionNames(facts(id).standing.conditions).join(', ')})`);
+  if (away.length > 0) reasons.push(`${away.join(', ')} cannot be reached`);
   return (
     `${how} the voters would be ${next.join(', ')}, of which ${needed} are needed, and ` +
-    `${away.join(', ')} cannot be reached: the cluster would stop. Bring them back first`
+    `${reasons.join(', and ')}: the cluster would stop. Bring them back first`
   );
 }
 

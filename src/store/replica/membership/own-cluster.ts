@@ -7,8 +7,6 @@ import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import type { MemberAddress } from '../../peer/links.js';
 import type { RaftCore } from '../../raft/core.js';
-import type { ErrorReply } from '../../resp/reply.js';
-import { PEERS_UNKNOWN } from '../errors.js';
 import type { GroupContext } from '../group-context.js';
 import type { Administration } from './administration.js';
 
@@ -34,14 +32,13 @@ export class OwnCluster {
     this.#state = parts.settled.newPeers.length === 0 ? 'decided' : 'alone';
   }
 
-  /** The error for every command that uses data; null once the members are known. */
-  get refusal(): ErrorReply | null {
-    return this.#state === 'decided' ? null : PEERS_UNKNOWN;
+  get awaitsPeers(): boolean {
+    return this.#state !== 'decided';
   }
 
   /** True if this node is about to add `id` to its cluster. */
   awaits(id: string): boolean {
-    return this.#state !== 'decided' && this.#parts.settled.newPeers.some((peer) => peer.id === id);
+    return this.awaitsPeers && this.#parts.settled.newPeers.some((peer) => peer.id === id);
   }
 
   poll(): void {
@@ -59,6 +56,7 @@ export class OwnCluster {
     const { outcome, text } = await administration.addAll(newPeers);
     const now = clock.monotonic();
     this.#state = outcome === 'done' ? 'decided' : 'alone';
+    this.#parts.schedule();
     this.#nextQueryAt = now + PEER_QUERY_INTERVAL_MS;
     if (outcome === 'done') {
       logger.info('This node has data; adding its peers to its cluster', {

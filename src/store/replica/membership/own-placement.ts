@@ -6,9 +6,9 @@ import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import type { LogFields } from '../../../observe/logger.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import { DEFAULT_PRIORITY, priorityOf, wantedRole, zoneOf } from '../../raft/placement.js';
-import { majority } from '../../raft/quorum.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { GroupContext } from '../group-context.js';
+import type { GroupHealth } from '../health/group-health.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
 
 /** `health yes|no` has no response. `place ID ZONE PRIORITY` is a membership change. */
@@ -20,10 +20,7 @@ const ROSTER_CHECK_INTERVAL_MS = 500;
 
 export interface OwnPlacementParts extends GroupContext {
   readonly profile: MemberProfile;
-  /** This node is not full, stalled, quarantined or catching up. */
-  readonly isHealthy: () => boolean;
-  /** This node would give leadership away again because of its disk (disk-handover.ts). */
-  readonly hasDiskHandicap: () => boolean;
+  readonly health: GroupHealth;
   readonly askLeader: (words: readonly string[]) => Promise<unknown>;
   readonly notify: (to: string, words: readonly string[]) => void;
 }
@@ -47,7 +44,7 @@ export class OwnPlacement {
     const now = clock.monotonic();
     this.#reportHealth(now);
     // A node that is catching up has an outdated roster.
-    if (now < this.#nextRosterCheckAt || !this.#parts.isHealthy()) return;
+    if (now < this.#nextRosterCheckAt || !this.#parts.health.standingOf(nodeId).inSync) return;
     this.#nextRosterCheckAt = now + ROSTER_CHECK_INTERVAL_MS;
     const declared = declaredPlacement(profile);
     if (!core.isAlone) this.#warnIfIgnored(declared);
@@ -56,16 +53,15 @@ export class OwnPlacement {
 
   /** Below ZONES_LEVEL no member is a candidate, so older leaders get no reports. */
   #reportHealth(now: number): void {
-    const { core, nodeId, links, notify } = this.#parts;
+    const { core, nodeId, links, health, notify } = this.#parts;
     const { roster, voters } = core.membership;
     const isCandidate = voters.includes(nodeId)
       ? priorityOf(roster, nodeId) > priorityOf(roster, core.leader)
       : rosterMember(roster, nodeId)?.spare;
     if (!isCandidate || !links.isUp(core.leader)) return;
-    const reached = voters.filter((id) => id === nodeId || links.isUp(id));
-    const declinesToLead = voters.includes(nodeId) && this.#parts.hasDiskHandicap();
-    const isHealthy =
-      this.#parts.isHealthy() && !declinesToLead && reached.length >= majority(voters.length);
+    const { mayLead, dependable, inSync } = health.standingOf(nodeId);
+    const isFit = inSync && (voters.includes(nodeId) ? mayLead : dependable);
+    const isHealthy = isFit && health.isQuorum(health.votersWithout(0));
     if (isHealthy === this.#wasHealthy && now < this.#nextReportAt) return;
     this.#wasHealthy = isHealthy;
     this.#nextReportAt = now + HEALTH_REPORT_INTERVAL_MS;

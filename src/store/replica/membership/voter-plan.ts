@@ -1,12 +1,12 @@
 // Plans which members vote under a replication factor: the voters of a new cluster, promotions of
-// spare replicas, and the replacement of unreachable voters.
+// spare replicas, and the replacement of lost voters.
 
 import { priorityOf, withRole, zoneOf } from '../../raft/placement.js';
 import { majority } from '../../raft/quorum.js';
 import { rosterMember, withMember } from '../../raft/roster.js';
 import type { Membership, Roster } from '../../raft/types.js';
+import { STEADY_MS } from '../health/standing-times.js';
 import type { MemberLookup, PlannedChange } from './member-facts.js';
-import { STEADY_MS } from './member-health.js';
 
 /** In a new cluster, the members beyond the replication factor become spare replicas. */
 export function withFirstSpares(roster: Roster, existingVoters: readonly string[] = []): Roster {
@@ -60,7 +60,7 @@ export function planVacancy(membership: Membership, facts: MemberLookup): Planne
   };
 }
 
-/** Swaps the roles of an unreachable voter and a spare replica, or says why that is impossible. */
+/** Swaps the roles of a lost voter and a spare replica, or says why that is impossible. */
 export function planReplacement(
   membership: Membership,
   facts: MemberLookup,
@@ -129,6 +129,8 @@ function countInZoneOf(roster: Roster, voters: readonly string[], member: string
 }
 
 function canCommit(voters: readonly string[], facts: MemberLookup): boolean {
-  const ready = voters.map(facts).filter(({ alive, caughtUp }) => alive && caughtUp);
+  const ready = voters
+    .map(facts)
+    .filter(({ standing, caughtUp }) => standing.acknowledges && caughtUp);
   return ready.length >= majority(voters.length);
 }

@@ -14,6 +14,8 @@ export interface AbsenceParts {
   readonly clock: Pick<Clock, 'monotonic' | 'endOfTurn'>;
   /** The number of client connections that this node has accepted. */
   readonly acceptedConnections: () => number;
+  /** True while a quorum is known to have no leader. */
+  readonly isQuorumElecting: () => boolean;
   /** Schedules a turn. */
   readonly schedule: () => void;
   /**
@@ -23,7 +25,7 @@ export interface AbsenceParts {
   readonly onReturn: (absentMs: number) => void;
 }
 
-/** A longer time without a turn or a leader is an absence. An idle replica has turns more often. */
+/** A longer time without a turn or contact is an absence. An idle replica has turns more often. */
 const ABSENCE_MS_MIN = 800;
 /** A resumed member learns of a new term within this time, or loses contact with its leader. */
 const NEW_TERM_MS_MAX = 5000;
@@ -45,7 +47,7 @@ interface InputReading {
 
 export class Absence {
   readonly #parts: AbsenceParts;
-  /** The last turn in which a leader was known, in monotonic ms, and that leader's term. */
+  /** The last turn with a leader or in an election, in monotonic ms, and the last leader's term. */
   #contactAt = Number.POSITIVE_INFINITY;
   #term = 0;
   /** When the last absence ended, and its length. */
@@ -71,11 +73,18 @@ export class Absence {
   /** Call at the beginning of each turn, before writes are given to the leader. */
   turn(now: number, writeTimeoutMs: number): void {
     if (this.#parts.core.leader !== '') this.#noteContact(now, writeTimeoutMs);
+    else if (this.#takesPartInElection(now)) this.#contactAt = Math.max(this.#contactAt, now);
     this.#ranLongScript = false;
     const reading = this.#reading;
     if (reading === null || !reading.isComplete) return;
     this.#reading = null;
     if (reading.reportsReturn) this.#parts.onReturn(this.#absentMs);
+  }
+
+  /** However slow an election is, the cluster does not continue meanwhile. It ends no absence. */
+  #takesPartInElection(now: number): boolean {
+    const wasAbsent = now - this.#contactAt > ABSENCE_MS_MIN || this.#isRecent(now);
+    return !wasAbsent && this.#parts.isQuorumElecting();
   }
 
   #noteContact(now: number, writeTimeoutMs: number): void {

@@ -26,7 +26,7 @@ import { lostWritesError } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 import type { GroupContext } from '../group-context.js';
 import type { VoterClocks } from '../voter-clocks.js';
-import { Absence } from './absence.js';
+import { Absence, type AbsenceParts } from './absence.js';
 import { CommitTimer } from './commit-timer.js';
 import type { EntryMaker } from './entry-maker.js';
 import { EntryPace } from './entry-pace.js';
@@ -38,17 +38,15 @@ import { OwnDiskPace } from './own-disk-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
 
-export interface WritePathParts extends GroupContext {
+export interface WritePathParts
+  extends GroupContext,
+    Pick<AbsenceParts, 'onReturn' | 'acceptedConnections' | 'isQuorumElecting'> {
   /** This node's name among the origins of writes. */
   readonly origin: string;
   readonly incarnation: number;
   readonly maker: EntryMaker;
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
-  /** Called when this node is back in a cluster that has continued without it (absence.ts). */
-  readonly onReturn: (absentMs: number) => void;
-  /** The number of client connections that this node has accepted. */
-  readonly acceptedConnections: () => number;
 }
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
@@ -94,10 +92,7 @@ export class WritePath {
     this.#machine = parts.machine;
     this.timer = new CommitTimer(parts.clock);
     this.absence = new Absence({
-      core: parts.core,
-      clock: parts.clock,
-      acceptedConnections: parts.acceptedConnections,
-      schedule: parts.schedule,
+      ...parts,
       onReturn: (absentMs) => {
         parts.onReturn(absentMs);
         this.proposals.abandonEnded();

@@ -37,7 +37,7 @@ function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
 function clusterSlots(server: Server, client: Client): Reply {
   const rows = shardsSeenBy(server, client).flatMap(({ members, ranges }) => {
     const nodes = members
-      .filter(({ connected }, i) => connected || i === 0)
+      .filter(({ isAdvertised }, i) => isAdvertised || i === 0)
       .map(
         ({ host, port, name, zone }): Reply => [
           host,
@@ -63,7 +63,7 @@ function clusterShards(server: Server, client: Client): Reply {
         endpoint: member.host,
         role: i === 0 ? 'master' : 'replica',
         'replication-offset': member.match,
-        health: member.connected ? 'online' : 'fail',
+        health: member.isAdvertised ? 'online' : 'fail',
         'availability-zone': member.zone || undefined,
       }),
     );
@@ -82,9 +82,9 @@ function mapOfDefined(fields: Readonly<Record<string, Reply | undefined>>): MapR
 function shardNodeLines({ members, ranges }: ViewedShard, epoch: number): string[] {
   const [leader] = members;
   return members.map((member) => {
-    const { name, host, port, peerPort, isSelf, connected } = member;
+    const { name, host, port, peerPort, isSelf, hasLink, isAdvertised } = member;
     const leads = member === leader;
-    const flags = [isSelf ? 'myself' : '', leads ? 'master' : 'slave', connected ? '' : 'fail'];
+    const flags = [isSelf ? 'myself' : '', leads ? 'master' : 'slave', isAdvertised ? '' : 'fail'];
     const owned = leads
       ? ranges.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`))
       : [];
@@ -96,7 +96,7 @@ function shardNodeLines({ members, ranges }: ViewedShard, epoch: number): string
       0,
       0,
       epoch,
-      connected ? 'connected' : 'disconnected',
+      hasLink ? 'connected' : 'disconnected',
       ...owned,
     ].join(' ');
   });
@@ -143,7 +143,7 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
 /** The connections that this node has opened to other members. */
 function clusterLinks(server: Server, client: Client): Reply {
   return ownMembers(server, client)
-    .filter(({ isSelf, connected }) => connected && !isSelf)
+    .filter(({ isSelf, hasLink }) => hasLink && !isSelf)
     .map(({ name }) => mapReply({ direction: 'to', node: name }));
 }
 
@@ -154,7 +154,7 @@ function countFailureReports(server: Server, client: Client, args: readonly stri
     .flatMap(({ members }) => members)
     .find(({ name }) => name === wanted);
   if (member === undefined) return refusal(`Unknown node ${args[2]}`);
-  return member.connected ? 0 : 1;
+  return member.isAdvertised ? 0 : 1;
 }
 
 type ClusterHandler = (server: Server, client: Client, args: readonly string[]) => Reply;

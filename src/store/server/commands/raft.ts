@@ -65,7 +65,8 @@ function formatMember(member: Member, client: Client, server: Server): Reply {
   return (
     `id=${id} role=${shown}${stays} addr=${address} resp=${addressFor(member, client, server)} ` +
     `connected=${connected ? 'yes' : 'no'}${stopped ? ' stopped=yes' : ''} state=${state} match=${match} lag=${lag} uuid=${uuid} ` +
-    `key=${key}${placementFields(member)}${member.unresponsive ? ' unresponsive=yes' : ''}`
+    `key=${key}${placementFields(member)}${member.unresponsive ? ' unresponsive=yes' : ''}` +
+    (member.conditions?.length ? ` conditions=${member.conditions.join()}` : '')
   );
 }
 

@@ -23,16 +23,18 @@ import { ADMIN, ALWAYS, mapReply, refusal, rowsOf } from './row.js';
 /** The fields that all instances have; values are texts, as in Redis. */
 function instanceFields(
   server: Server,
-  { id, host, port, connected }: TopologyMember,
+  { id, host, port, hasLink, isAdvertised }: TopologyMember,
   name: string,
   role: 'master' | 'slave' | 'sentinel',
 ): Record<string, Reply> {
+  // A degraded member still answers SENTINEL.
+  const isUp = role === 'sentinel' ? hasLink : isAdvertised;
   return {
     name,
     ip: host,
     port: String(port),
     runid: sha1Hex(id),
-    flags: connected ? role : `${role},s_down,disconnected`,
+    flags: `${role}${isUp ? '' : ',s_down'}${hasLink ? '' : ',disconnected'}`,
     'link-pending-commands': '0',
     'link-refcount': '1',
     'last-ping-sent': '0',
@@ -106,8 +108,7 @@ function sentinels(client: Client, _args: readonly string[], server: Server): Re
 
 function checkQuorum(_client: Client, _args: readonly string[], server: Server): Reply {
   const { voters } = server.group.status();
-  const members = server.group.membership().members.filter(({ role }) => role !== 'learner');
-  const usable = members.filter(({ connected }) => connected).length;
+  const usable = server.topology.acknowledgingVoters;
   if (usable < majorityOf(voters)) {
     return new ErrorReply(
       `NOQUORUM ${usable} usable Sentinels. Not enough available Sentinels to ` +
@@ -137,7 +138,7 @@ function sentinelConfig(client: Client, args: readonly string[], server: Server)
 function isDown(client: Client, args: readonly string[], server: Server): Reply {
   const { members } = server.topology.seenBy(client);
   const asked = members.find(({ host, port }) => host === args[2] && String(port) === args[3]);
-  return [asked !== undefined && !asked.connected ? 1 : 0, '*', 0];
+  return [asked !== undefined && !asked.hasLink ? 1 : 0, '*', 0];
 }
 
 function reset(_client: Client, args: readonly string[], server: Server): Reply {

@@ -1,11 +1,11 @@
 // The sections of INFO about the replicated group: replication (in the terms of Redis), raft,
 // persistence and keyspace.
 
+import { conditionNames, standingOf } from '../../../base/conditions.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies } from '../../replica/group.js';
 import { type ConnectedClient, hostFor } from '../instruments/client-port.js';
-import type { Topology } from '../instruments/topology.js';
 import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
 
@@ -22,7 +22,7 @@ export function replicationFields(server: Server, client: ConnectedClient): Info
   const kept = replication?.keptBytes ?? Math.max(0, lastIndex - firstIndex + 1);
   return [
     ['role', isMaster ? 'master' : 'slave'],
-    ...(isMaster ? [] : masterFields(topology, status, client)),
+    ...(isMaster ? [] : masterFields(server, status, client)),
     ...replicaFields(server, client),
     ['master_failover_state', 'no-failover'],
     ['master_replid', replication?.id ?? instruments.identity.replicationId],
@@ -45,10 +45,10 @@ export function replicasOf(
   const ahead = replication === null ? 0 : replication.offset - group.status().lastIndex;
   return [
     ...members.map((member): ReplicaStatus => {
-      const { port, connected, match } = member;
+      const { port, isAdvertised, match } = member;
       const host = hostFor(client, member);
-      const state = connected ? 'online' : 'wait_bgsave';
-      return { host, port, state, offset: match + ahead, lagSeconds: connected ? 0 : 1 };
+      const state = isAdvertised ? 'online' : 'wait_bgsave';
+      return { host, port, state, offset: match + ahead, lagSeconds: isAdvertised ? 0 : 1 };
     }),
     ...(replication?.replicas ?? []),
   ];
@@ -57,7 +57,7 @@ export function replicasOf(
 function replicaFields(server: Server, client: ConnectedClient): InfoField[] {
   const rows = replicasOf(server, client);
   const members = server.topology.isMaster ? server.topology.members : [];
-  const away = members.filter(({ isSelf, connected }) => !isSelf && !connected).length;
+  const away = members.filter(({ isSelf, isAdvertised }) => !isSelf && !isAdvertised).length;
   return [
     ['connected_slaves', rows.length - away],
     ...rows.map(({ host, port, state, offset, lagSeconds }, i): InfoField => {
@@ -68,16 +68,17 @@ function replicaFields(server: Server, client: ConnectedClient): InfoField[] {
 }
 
 function masterFields(
-  { leader }: Topology,
+  { topology, readiness }: Server,
   status: GroupStatus,
   client: ConnectedClient,
 ): InfoField[] {
+  const { leader } = topology;
   // After a reconnect some clients (node-redis 3) send nothing before the link is up.
-  const down = status.leaderId === '' || status.behind || status.unsure;
+  const { inSync } = standingOf(readiness.conditions);
   return [
     ['master_host', hostFor(client, leader)],
     ['master_port', leader.port],
-    ['master_link_status', down ? 'down' : 'up'],
+    ['master_link_status', inSync ? 'up' : 'down'],
     ['master_last_io_seconds_ago', status.leaderId === '' ? -1 : 0],
     ['master_sync_in_progress', status.behind ? 1 : 0],
     ['slave_read_repl_offset', status.lastIndex],
@@ -138,6 +139,7 @@ export function raftFields(server: Server): InfoField[] {
     }),
     ...linkFields(status, server.clock.now()),
     ['raft_clocks_ahead_ms', server.group.machine.clocksAhead],
+    ['raft_conditions', conditionNames(server.readiness.conditions).join()],
     ['raft_behind', status.behind ? 1 : 0],
     ['raft_quarantined', status.integrity.quarantine === '' ? 0 : 1],
     ['raft_quarantine_reason', status.integrity.quarantine],

@@ -1,6 +1,13 @@
 // The readiness check behind RAFT.READY and /readyz, which the container health check and
 // helios-cluster use.
 
+import {
+  CONDITION,
+  type ConditionSet,
+  conditionNames,
+  EFFECTS,
+  UNREADY,
+} from '../../../base/conditions.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { GroupRequests, GroupView } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
@@ -10,19 +17,6 @@ const CHECK_TIMEOUT_MS = 1000;
 
 const NOT_READABLE = new ErrorReply(
   'CLUSTERDOWN This node cannot answer reads: it has no leader, or is still catching up',
-);
-
-const LOADING = new ErrorReply('LOADING This node is loading its data or catching up');
-
-const NO_SPACE = new ErrorReply(
-  'LOADING This node is waiting for disk space to start; the command was not executed',
-);
-
-/** With slower flushes, clients are better off on another node, although moving interrupts them. */
-const FLUSH_MS_MAX = 200;
-
-const SLOW_DISK = new ErrorReply(
-  'CLUSTERDOWN The disk of this node is much slower than those of a quorum. Connect to another node',
 );
 
 export class Readiness {
@@ -51,15 +45,22 @@ export class Readiness {
     return this.#group.refusal() === null || this.#group.status().behind;
   }
 
+  /** This node's conditions, including those from before its Raft group has started. */
+  get conditions(): ConditionSet {
+    const loading = this.loading ? CONDITION.loading : 0;
+    const space = this.waitsForSpace() ? CONDITION['awaiting-space'] : 0;
+    return (this.#group.conditions & ~CONDITION.loading) | loading | space;
+  }
+
   /** Set if loading cannot continue until an operator acts. */
   get obstacle(): ErrorReply | null {
-    return this.waitsForSpace() ? NO_SPACE : null;
+    return firstReply(this.conditions & CONDITION['awaiting-space']);
   }
 
   /** Null if it accepts writes and answers linearizable reads; otherwise the reason. */
   check(): Promise<ErrorReply | null> {
-    if (this.loading) return Promise.resolve(this.obstacle ?? this.#group.refusal() ?? LOADING);
-    return this.#hasSlowDisk ? Promise.resolve(SLOW_DISK) : this.#checkReady();
+    const problem = firstReply(this.conditions & UNREADY);
+    return problem === null ? this.#checkReady() : Promise.resolve(problem);
   }
 
   /** Runs a check, and ends the loading state if it succeeds. */
@@ -68,11 +69,6 @@ export class Readiness {
     this.loading = false;
     this.onLoaded();
     return true;
-  }
-
-  /** Such a node still serves the clients that have no other address. */
-  get #hasSlowDisk(): boolean {
-    return !this.#group.leads && (this.#group.status().disk.slowFlushMs ?? 0) > FLUSH_MS_MAX;
   }
 
   #checkReady(): Promise<ErrorReply | null> {
@@ -94,4 +90,9 @@ export class Readiness {
       this.#group.read({ onReadable: () => end(null), onFailed: end });
     });
   }
+}
+
+function firstReply(conditions: ConditionSet): ErrorReply | null {
+  const [first] = conditionNames(conditions);
+  return first === undefined ? null : new ErrorReply(EFFECTS[first].reply!);
 }

@@ -1,6 +1,7 @@
 // The leader and the members' client addresses. ROLE, INFO replication, HELLO, SENTINEL and CLUSTER
 // all use this view, so they never contradict each other.
 
+import { listedStanding } from '../../../base/conditions.js';
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import type { Clock } from '../../../platform/clock.js';
@@ -9,7 +10,11 @@ import type { Settings } from '../settings/settings.js';
 import { asSeenByClient, type ConnectedClient, isLocalhost } from './client-port.js';
 
 /** A member with its client address. */
-export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'connected' | 'match'> {
+export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'match'> {
+  /** The state of the Raft link. It does not say whether the member is usable. */
+  readonly hasLink: boolean;
+  /** True if clients may be sent to the member. */
+  readonly isAdvertised: boolean;
   /** The Raft port. */
   readonly peerPort: number;
   /** The TLS port for clients; 0 for none. */
@@ -94,7 +99,9 @@ export class Topology {
    */
   get primary(): TopologyMember {
     const { leader } = this;
-    return !leader.connected && this.reachesQuorum ? this.members[0]! : leader;
+    const primary = !leader.hasLink && this.reachesQuorum ? this.members[0]! : leader;
+    // Clients have no alternative to the primary, so only a lost link marks it as down.
+    return { ...primary, isAdvertised: primary.hasLink };
   }
 
   /** The primary and the members, with the addresses that this client can reach. */
@@ -105,30 +112,18 @@ export class Topology {
   }
 
   get reachesQuorum(): boolean {
-    return 2 * this.connectedVoters > this.#group.status().voters;
-  }
-
-  /** Excludes connected voters from which this node, as the leader, gets no replies. */
-  get responsiveVoters(): number {
-    const { members } = this.#group.membership();
-    const silent = members.filter(({ role, unresponsive }) => role === 'voter' && unresponsive);
-    return this.connectedVoters - silent.length;
+    return 2 * this.acknowledgingVoters > this.#group.status().voters;
   }
 
   /** Includes this node if it votes. Read replicas do not count. */
-  get connectedVoters(): number {
-    const { nodeId, peers } = this.#group.status();
-    const reached = new Set(peers.filter(({ connected }) => connected).map(({ id }) => id));
-    reached.add(nodeId);
-    for (const { id, role } of this.#group.membership().members) {
-      if (role !== 'voter') reached.delete(id);
-    }
-    return reached.size;
+  get acknowledgingVoters(): number {
+    const voters = this.#group.membership().members.filter(({ role }) => role === 'voter');
+    return voters.filter((voter) => listedStanding(voter).acknowledges).length;
   }
 
   /** This node first, then the others whose address for clients is known. */
   get members(): readonly TopologyMember[] {
-    const { nodeId: id, appliedIndex: match, peers } = this.#group.status();
+    const { nodeId: id, appliedIndex: match, peers, withdrawn } = this.#group.status();
     const {
       advertiseAddr,
       raftAdvertiseAddr,
@@ -137,7 +132,17 @@ export class Topology {
     } = this.#settings.values;
     const peerPort = raftAdvertiseAddr.port;
     const members = [
-      { ...advertiseAddr, id, match, peerPort, tlsPort, zone, connected: true, isSelf: true },
+      {
+        ...advertiseAddr,
+        id,
+        match,
+        peerPort,
+        tlsPort,
+        zone,
+        hasLink: true,
+        isAdvertised: !withdrawn,
+        isSelf: true,
+      },
       ...peers.flatMap((peer) => {
         const place = parseEndpoint(peer.respAddress, false);
         return place instanceof InvalidValue ? [] : [{ ...place, ...peerFields(peer) }];
@@ -184,5 +189,14 @@ function peerFields(peer: PeerInfo): Omit<TopologyMember, keyof Endpoint | 'uses
   const { id, connected, match, address, tlsPort, zone = '' } = peer;
   const place = parseEndpoint(address, false);
   const peerPort = place instanceof InvalidValue ? 0 : place.port;
-  return { id, connected, match, peerPort, tlsPort: Number(tlsPort), zone, isSelf: false };
+  return {
+    id,
+    hasLink: connected,
+    isAdvertised: connected && !peer.withdrawn,
+    match,
+    peerPort,
+    tlsPort: Number(tlsPort),
+    zone,
+    isSelf: false,
+  };
 }

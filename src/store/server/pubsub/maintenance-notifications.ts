@@ -56,7 +56,7 @@ export class MaintenanceNotifications {
    */
   async moveClients(): Promise<void> {
     const { clients, clock, settings, topology } = this.#server;
-    const isOther = ({ isSelf, connected }: TopologyMember): boolean => connected && !isSelf;
+    const isOther = ({ isSelf, isAdvertised }: TopologyMember): boolean => isAdvertised && !isSelf;
     if (!topology.members.some(isOther)) return;
     this.#sequence++;
     let next = 0;

@@ -1,6 +1,7 @@
 // min-replicas-to-write: refuses writes while too few members and Redis replicas are connected. It
 // is for data that needs more copies than a quorum.
 
+import { listedStanding } from '../../../base/conditions.js';
 import type { Timer } from '../../../platform/clock.js';
 import { ErrorReply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
@@ -24,9 +25,11 @@ export function followReplicas(server: Server): void {
   check();
 }
 
-/** Counts connected members and online Redis replicas. */
+/** Counts online Redis replicas, and members unless they have stored nothing for a while. */
 function countReplicas({ group, replication }: Server): number {
-  const members = group.status().peers.filter(({ connected }) => connected);
+  const members = group
+    .status()
+    .peers.filter((peer) => (peer.withdrawn ? listedStanding(peer).acknowledges : peer.connected));
   const replicas = replication?.replicas.filter(({ state }) => state === 'online') ?? [];
   return members.length + replicas.length;
 }

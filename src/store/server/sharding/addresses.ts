@@ -25,8 +25,8 @@ export function leaderFirst(
 }
 
 function locationOf(member: TopologyMember): MemberLocation {
-  const { id, host, port, tlsPort, peerPort, zone, connected, usesReachedHost } = member;
-  return { id, host, port, tlsPort, peerPort, zone, isDown: !connected, usesReachedHost };
+  const { id, host, port, tlsPort, peerPort, zone, isAdvertised, usesReachedHost } = member;
+  return { id, host, port, tlsPort, peerPort, zone, isDown: !isAdvertised, usesReachedHost };
 }
 
 /** Resolves the loopback defaults in a location that was received from the machine `host`. */

@@ -12,7 +12,7 @@ import { Shards } from './shards.js';
 
 export interface ViewedMember
   extends MemberLocation,
-    Pick<TopologyMember, 'match' | 'connected' | 'isSelf'> {
+    Pick<TopologyMember, 'match' | 'hasLink' | 'isAdvertised' | 'isSelf'> {
   /** The node id that CLUSTER shows. */
   readonly name: string;
   /** Undefined if the member accepts only TLS. `port` is the one that the client should use. */
@@ -47,7 +47,8 @@ export function shardsSeenBy(server: Server, client: ConnectedClient): readonly 
   const shards = [view(self, leaderFirst(topology.primary, topology.members))];
   for (const { id, members, isUnreachable } of map?.shards.values() ?? []) {
     const withHealth = members.map((member) => {
-      return { ...member, match: 0, connected: !isUnreachable && !member.isDown, isSelf: false };
+      const isUp = !isUnreachable && !member.isDown;
+      return { ...member, match: 0, hasLink: isUp, isAdvertised: isUp, isSelf: false };
     });
     if (members.length > 0) shards.push(view(id, withHealth));
   }
@@ -82,7 +83,7 @@ export function clusterInfo(server: Server) {
       .flatMap((id) => rangesOwnedBy(map, id))
       .reduce((sum, [first, last]) => sum + last - first + 1, 0);
   const owners = [self, ...others.map(({ id }) => id)].filter((id) => countSlots([id]) > 0);
-  const hasLeader = group.leaderId !== '' && topology.leader.connected;
+  const hasLeader = group.leaderId !== '' && topology.leader.hasLink;
   const isDown = !hasLeader && !topology.reachesQuorum;
   const assigned = countSlots(owners);
   const failed = countSlots(

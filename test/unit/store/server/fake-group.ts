@@ -47,7 +47,7 @@ export const LEADER: GroupStatus = {
   lastIndex: 42,
   firstIndex: 1,
   behind: false,
-  unsure: false,
+  withdrawn: false,
   voters: 3,
   peers: [
     {
@@ -177,6 +177,7 @@ export class FakeGroup implements Group {
     },
   } satisfies GroupServices;
   automatic: boolean;
+  conditions = 0;
   leads = true;
   confirmedAt = Number.NEGATIVE_INFINITY;
   waitingBytes = 0;

@@ -110,8 +110,8 @@ export class ShardReporter {
 export function localNodes({ group, topology }: Server): readonly ShardNode[] {
   const silent = group.membership().members.filter(({ silentMs }) => (silentMs ?? 0) >= SILENT_MS);
   const nodes = topology.members.map((member) => {
-    const { id, connected } = member;
-    const alive = connected && !silent.some((each) => each.id === id);
+    const { id, isAdvertised } = member;
+    const alive = isAdvertised && !silent.some((each) => each.id === id);
     return { id, address: formatEndpoint(member), leader: alive && id === group.leaderId, alive };
   });
   const rank = ({ leader, alive }: ShardNode): number => Number(leader) + Number(alive);

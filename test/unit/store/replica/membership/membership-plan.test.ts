@@ -3,6 +3,7 @@
 // leave the voters without a majority.
 
 import { describe, expect, it } from 'vitest';
+import { CONDITION, standingOf } from '../../../../../src/base/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type {
@@ -28,10 +29,12 @@ function membership(voters: string, learners = '', rows?: RosterMember[], remove
   return membershipOf([...voters], [...learners], roster);
 }
 
+const DOWN = standingOf(CONDITION.unreachable);
+
 /** All members are alive with the roster's UUIDs, except for `overrides`. */
 function factsFor(overrides: Readonly<Record<string, Partial<MemberFacts>>> = {}) {
   return (id: string): MemberFacts => {
-    const known = { seen: seenMember(id), alive: true, caughtUp: true, reachedAt: '' };
+    const known = { seen: seenMember(id), standing: standingOf(0), caughtUp: true, reachedAt: '' };
     return { ...known, knownAddress: `${id}:0`, ...overrides[id] };
   };
 }
@@ -40,7 +43,7 @@ const plan = (of: Membership, overrides = {}) => planChange(of, factsFor(overrid
 
 describe('the first roster', () => {
   it('has all members, with the UUIDs of those that were seen', () => {
-    const facts = factsFor({ b: { seen: null, alive: false } });
+    const facts = factsFor({ b: { seen: null, standing: DOWN } });
     expect(firstRoster(membershipOf(['a', 'b'], []), facts, 'C')).toEqual({
       clusterId: 'C',
       members: [rosterMember('a'), { ...rosterMember('b', ''), key: '', address: 'b:0' }],
@@ -79,7 +82,7 @@ describe('a leader', () => {
   });
 
   it('does not replace the key of a disconnected member with the one from its outdated greeting', () => {
-    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), alive: false } };
+    const changed = { b: { seen: seenMember('b', 'b-1', { key: 'old' }), standing: DOWN } };
     expect(plan(membership('abc'), changed)).toBeNull();
   });
 
@@ -99,7 +102,7 @@ describe('a leader', () => {
     expect(plan(membership('abc'), { b: elsewhere })).toBeNull();
   });
 
-  const withLostDisk = { seen: seenMember('c', 'c-2', { admitted: false }), alive: false };
+  const withLostDisk = { seen: seenMember('c', 'c-2', { admitted: false }), standing: DOWN };
 
   it('adds a member that lost its disk again as a learner, and removes its old UUID', () => {
     expect(plan(membership('abc'), { c: withLostDisk })).toMatchObject({
@@ -125,7 +128,7 @@ describe('a leader', () => {
     [
       'the old instance is still running',
       membership('abc'),
-      { c: { ...withLostDisk, alive: true } },
+      { c: { ...withLostDisk, standing: standingOf(0) } },
     ],
     [
       'it does not run any more',
@@ -138,7 +141,7 @@ describe('a leader', () => {
       { c: { ...withLostDisk, seen: seenMember('c', 'c-2') } },
     ],
     ['its UUID was removed', membership('abc', '', undefined, ['c-2']), { c: withLostDisk }],
-    ['the others have no majority', membership('abc'), { c: withLostDisk, b: { alive: false } }],
+    ['the others have no majority', membership('abc'), { c: withLostDisk, b: { standing: DOWN } }],
   ])('does not readmit a member with a new disk if %s', (_, of, differ) => {
     expect(plan(of, differ)).toBeNull();
   });
@@ -161,7 +164,8 @@ describe('a leader', () => {
 
   it.each<[string, Partial<MemberFacts>, boolean]>([
     ['is behind', { caughtUp: false }, true],
-    ['is silent', { alive: false }, true],
+    ['has a stalled disk', { standing: standingOf(CONDITION['disk-stalled']) }, true],
+    ['is silent', { standing: DOWN }, true],
     ['is a permanent learner', {}, false],
   ])('does not promote a learner that %s', (_, differ, promote) => {
     const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', promote)]);

@@ -1,6 +1,7 @@
 // Which members vote, given their zones and roles and the replication factor.
 
 import { describe, expect, it } from 'vitest';
+import { standingOf } from '../../../../../src/base/conditions.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { rosterFrom } from '../../../../../src/store/raft/membership-json.js';
 import { wantedRole } from '../../../../../src/store/raft/placement.js';
@@ -36,7 +37,14 @@ function node(id: string, replication = 0): Required<Newcomer> {
 
 function healthy(id: string, replication = 0, level = 4): MemberFacts {
   const seen = { ...node(id, replication), admitted: true, fresh: true, level };
-  return { seen, alive: true, caughtUp: true, healthyMs: 5000, reachedAt: '', knownAddress: '' };
+  return {
+    seen,
+    standing: standingOf(0),
+    caughtUp: true,
+    healthyMs: 5000,
+    reachedAt: '',
+    knownAddress: '',
+  };
 }
 
 /** The cluster after its replicas have been demoted. */

@@ -8,7 +8,7 @@ const FOLLOWER = { role: 'follower', isAlone: false, newTerm: false, script: fal
 
 /** A member whose event loop accepts one connection of its backlog per iteration. */
 function startMember(role = 'follower', isAlone = false) {
-  const core = { role, isAlone, term: 1, leader: 'a' };
+  const core = { role, isAlone, term: 1, leader: 'a', isQuorumElecting: false };
   const returns: number[] = [];
   const immediates: (() => void)[] = [];
   const listener = { backlog: 0, accepted: 0 };
@@ -17,6 +17,7 @@ function startMember(role = 'follower', isAlone = false) {
     core,
     clock: { monotonic: () => now, endOfTurn: (run) => immediates.push(run) },
     acceptedConnections: () => listener.accepted,
+    isQuorumElecting: () => core.isQuorumElecting,
     schedule: () => {},
     onReturn: (ms) => returns.push(ms),
   });
@@ -71,4 +72,21 @@ test('a follower whose every turn is slow still releases its writes', () => {
   const { iterate } = startMember();
   const holds = Array.from({ length: 6 }, () => iterate(1000));
   expect(holds).toEqual([true, true, true, true, false, true]);
+});
+
+test.each([
+  ['is no absence', 0, 0, 0],
+  ['does not hide a partition before it', 0, 2000, 1],
+  ['does not hide a freeze before it', 2000, 0, 1],
+])('a slow election %s', (_name, frozenMs, partitionedMs, returnCount) => {
+  const { core, returns, iterate } = startMember();
+  iterate(frozenMs);
+  core.leader = '';
+  for (let ms = 0; ms < partitionedMs + 7000; ms += 10) {
+    core.isQuorumElecting = ms >= partitionedMs;
+    iterate(10);
+  }
+  Object.assign(core, { leader: 'b', term: 2 });
+  for (let ms = 0; ms < 1000; ms++) iterate(1);
+  expect(returns.length).toBe(returnCount);
 });

@@ -96,7 +96,6 @@ test('a leader does not append writes that were still waiting when an earlier te
 
   Object.assign(core, { role: 'follower', leader: 'c' });
   writes.roleChanged();
-  // The turn after an election appends before it handles the change of role.
   Object.assign(core, { role: 'leader', leader: 'a' });
   isTransferring = false;
   writes.append(60_000);

@@ -1,6 +1,7 @@
 // INFO: its sections, fields, and the names that dashboards read.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { CONDITION } from '../../../../../src/base/conditions.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { humanBytes } from '../../../../../src/store/server/info/format.js';
 import { infoText } from '../../../../../src/store/server/info/sections.js';
@@ -126,7 +127,8 @@ describe('INFO fields', () => {
   });
 
   it('show the link as down while a member may be behind', () => {
-    server.group.current = { ...LEADER, role: 'Follower', unsure: true };
+    server.group.current = { ...LEADER, role: 'Follower' };
+    server.group.conditions = CONDITION['lag-unknown'];
     expect(field('master_link_status')).toBe('down');
     expect(field('master_sync_in_progress')).toBe('0');
     server.group.current = { ...LEADER, role: 'Follower', behind: true };

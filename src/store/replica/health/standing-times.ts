@@ -1,10 +1,11 @@
-// The leader's view of each member over time: its lag, and how long it has been unreachable or
+// The leader's view of each member over time: its lag, and how long it has been lost or
 // healthy. These times restart with each term and after a pause of this node, so a leader never
 // acts on old observations.
 
 import type { PeerStatus } from '../../raft/types.js';
 import type { GroupContext } from '../group-context.js';
-import { LogAges } from './log-ages.js';
+import { LogAges } from '../membership/log-ages.js';
+import type { GroupHealth } from './group-health.js';
 
 /** A member must be healthy for this long before it gets leadership or a voter's place. */
 export const STEADY_MS = 3000;
@@ -17,7 +18,8 @@ const GAP_MS_MAX = 2000;
 
 /** Each is the time for which a state has lasted, or null if the member is not in that state. */
 export interface HealthTimes {
-  readonly unreachableMs: number | null;
+  /** The member acknowledges nothing, while a quorum does. */
+  readonly lostMs: number | null;
   /** The member follows the log with little lag. */
   readonly keepsUpMs: number | null;
   /** The member keeps up and reports good health. */
@@ -27,20 +29,22 @@ export interface HealthTimes {
 /** All times are in monotonic ms. */
 interface MemberTimestamps {
   readonly since: number;
-  unreachableSince: number | null;
+  lostSince: number | null;
   keepsUpSince: number | null;
   healthySince: number | null;
   reportExpiresAt: number;
 }
 
-export class MemberHealth {
+export class StandingTimes {
   readonly #context: GroupContext;
+  readonly #health: GroupHealth;
   readonly #logAges = new LogAges();
   readonly #members = new Map<string, MemberTimestamps>();
   #term = 0;
   #observedAt = 0;
 
-  constructor(context: GroupContext) {
+  constructor(context: GroupContext, health: GroupHealth) {
+    this.#health = health;
     this.#context = context;
   }
 
@@ -55,7 +59,8 @@ export class MemberHealth {
     for (const id of this.#members.keys()) {
       if (!peers.some((peer) => peer.id === id)) this.#members.delete(id);
     }
-    for (const peer of peers) this.#observePeer(peer, now);
+    const hasQuorum = this.#health.isQuorum(this.#health.votersWithout(0));
+    for (const peer of peers) this.#observePeer(peer, now, hasQuorum);
   }
 
   onReport(id: string, isHealthy: boolean): void {
@@ -70,7 +75,7 @@ export class MemberHealth {
     const elapsed = (since: number | null = null): number | null =>
       since === null ? null : this.#observedAt - since;
     return {
-      unreachableMs: elapsed(member?.unreachableSince),
+      lostMs: elapsed(member?.lostSince),
       keepsUpMs: elapsed(member?.keepsUpSince),
       healthyMs: elapsed(member?.healthySince),
     };
@@ -87,20 +92,24 @@ export class MemberHealth {
     return Math.round(Number.isFinite(silence) ? Math.max(silence, waited) : waited);
   }
 
-  #observePeer({ id, alive, state, admitted, match }: PeerStatus, now: number): void {
+  #observePeer(
+    { id, alive, state, admitted, match }: PeerStatus,
+    now: number,
+    hasQuorum: boolean,
+  ): void {
     const member = this.#members.get(id) ?? {
       since: now,
-      unreachableSince: null,
+      lostSince: null,
       keepsUpSince: null,
       healthySince: null,
       reportExpiresAt: 0,
     };
     this.#members.set(id, member);
-    const isReachable = alive && this.#context.links.isUp(id);
-    const follows = isReachable && admitted && state === 'replicate';
+    const { acknowledges } = this.#health.standingOf(id, alive);
+    const follows = acknowledges && admitted && state === 'replicate';
     const keepsUp = follows && this.#logAges.ageAfter(match, now) <= LAG_MS_MAX;
     const isHealthy = keepsUp && now < member.reportExpiresAt;
-    member.unreachableSince = isReachable ? null : (member.unreachableSince ?? now);
+    member.lostSince = acknowledges || !hasQuorum ? null : (member.lostSince ?? now);
     member.keepsUpSince = keepsUp ? (member.keepsUpSince ?? now) : null;
     member.healthySince = isHealthy ? (member.healthySince ?? now) : null;
   }

@@ -2,7 +2,7 @@
 // for long commands, which delay the completion callback. So the estimate counts the ticks during
 // which a flush is pending: ticks do not pile up while the event loop is busy.
 
-import type { LogStore } from '../storage/log-store.js';
+import type { LogStore } from '../../storage/log-store.js';
 
 const WINDOW_MS = 1000;
 /** A latency is sustained if this many consecutive windows have it. */
