@@ -46,6 +46,7 @@ import { MovedConnection } from '../store/server/connection/moved-connection.js'
 import { RespServer } from '../store/server/connection/resp-server.js';
 import { MemoryPolicy } from '../store/server/eviction/memory-policy.js';
 import { MemoryWarnings } from '../store/server/eviction/memory-warnings.js';
+import { SHUTDOWN_GATE } from '../store/server/instruments/gates.js';
 import { Instruments } from '../store/server/instruments/instruments.js';
 import { announceLeaders } from '../store/server/pubsub/failover-notifications.js';
 import { KeyspaceNotifications } from '../store/server/pubsub/keyspace-notifications.js';
@@ -399,7 +400,7 @@ export class NodeLifecycle {
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
-    if (this.#server !== null) this.#server.holdsPops = true;
+    this.#server?.gates.close(SHUTDOWN_GATE);
     await Promise.all([this.#server?.balancers.leave(), this.#member.awaitAcceptedWrites()]);
     const isBehindBalancer = this.#server?.balancers.hasDiverted === true;
     let clientsGone = false;

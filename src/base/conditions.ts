@@ -191,22 +191,22 @@ const TABLE = {
   },
 } as const satisfies Record<string, ConditionEffects>;
 
-export type Condition = keyof typeof TABLE;
+export type MemberCondition = keyof typeof TABLE;
 /** A bit mask of at most 31 conditions. The bits are valid only within one process. */
 export type ConditionSet = number;
 
-export const EFFECTS: Readonly<Record<Condition, ConditionEffects>> = TABLE;
-export const CONDITIONS = Object.keys(TABLE) as readonly Condition[];
+export const EFFECTS: Readonly<Record<MemberCondition, ConditionEffects>> = TABLE;
+export const CONDITIONS = Object.keys(TABLE) as readonly MemberCondition[];
 export const CONDITION = Object.fromEntries(
   CONDITIONS.map((name, bit) => [name, 1 << bit]),
-) as Readonly<Record<Condition, ConditionSet>>;
+) as Readonly<Record<MemberCondition, ConditionSet>>;
 
 /** Ignores unknown names, which a later version may send. */
 export function conditionSet(names: readonly string[]): ConditionSet {
   return CONDITIONS.reduce((set, name) => (names.includes(name) ? set | CONDITION[name] : set), 0);
 }
 
-export function conditionNames(set: ConditionSet): Condition[] {
+export function conditionNames(set: ConditionSet): MemberCondition[] {
   return CONDITIONS.filter((name) => hasAny(set, CONDITION[name]));
 }
 

@@ -1,7 +1,7 @@
 // The server's interface to the Raft group, implemented by server-port.ts. Callbacks run in call
 // order, and never synchronously.
 
-import type { Condition, ConditionSet } from '../../base/conditions.js';
+import type { ConditionSet, MemberCondition } from '../../base/conditions.js';
 import type { MemoryLimits } from '../../base/log-entry.js';
 import type { CertificateExpiry } from '../../platform/member-keys.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
@@ -65,7 +65,7 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   /** Connected, but the leader gets no replies. Missing before version 0.5.0. */
   readonly unresponsive?: boolean;
   /** Missing in the list of a leader before 0.7.0, so read them with `listedStanding`. */
-  readonly conditions?: readonly Condition[];
+  readonly conditions?: readonly MemberCondition[];
   /** True if clients should not be sent to the member, even if it is connected. */
   readonly withdrawn?: boolean;
   /** Milliseconds since the member was last heard from; null if never. */

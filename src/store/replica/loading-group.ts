@@ -15,6 +15,7 @@ const NO_LATENCIES = { count: 0, p50: 0, p99: 0, max: 0 };
 export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock): Group {
   return {
     ...emptyView(nodeId, clock),
+    conditions: CONDITION.loading | CONDITION['lag-unknown'],
     machine: new Machine({ node: nodeId, incarnation: 0 }, null, commands),
     appliedIndex: 0,
     now: () => clock.now(),
@@ -35,9 +36,8 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
   };
 }
 
-function emptyView(nodeId: string, clock: Clock): GroupView {
+function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> {
   return {
-    conditions: CONDITION.loading | CONDITION['lag-unknown'],
     leads: false,
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,

@@ -77,7 +77,7 @@ export class PeerPort implements LinkEvents {
     replica.timers.catchUp();
     replica.updateLeaseClock();
     core.step(message);
-    if (message.type === 'readIndex') running.writes.noticePace.expedite();
+    if (message.type === 'readIndex') running.writes.pace.noteFollowerRead();
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;

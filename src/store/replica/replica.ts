@@ -4,7 +4,7 @@
 // committed entries, flushes replies, and runs pending reads speculatively. A turn never blocks;
 // completed disk or network I/O starts the next turn. Only messages that another member's reads
 // wait for are sent between turns.
-// While requests arrive one at a time, a turn runs right after its input (turn-pace.ts).
+// While requests arrive one at a time, a turn runs right after its input (writes/write-pace.ts).
 
 import { assert } from '../../base/assert.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
@@ -43,7 +43,6 @@ import type { ServedSnapshots } from './snapshots/served-snapshots.js';
 import type { StateTransfer } from './snapshots/state-transfer.js';
 import { FIRST_PROBE_ID, type Staleness } from './staleness.js';
 import type { SubscriberCounts } from './subscriber-counts.js';
-import { TurnPace } from './turn-pace.js';
 import type { ValueMaintenance } from './value-maintenance.js';
 import type { VoterClocks } from './voter-clocks.js';
 import type { Applier } from './writes/applier.js';
@@ -117,7 +116,6 @@ export class Replica {
   readonly #writes: WritePath;
   readonly #reads: Reads;
   readonly #readPace = new ReadPace();
-  readonly #turnPace = new TurnPace();
   readonly #onTurn = (): void => {
     this.#turnScheduled = false;
     this.#runTurn();
@@ -186,7 +184,7 @@ export class Replica {
 
   /** Schedules a turn for a client's read or write. Call it before queuing the request. */
   scheduleRequest(): void {
-    this.#turnPace.noteRequest(this.#writes.proposals.bytes > 0 || this.#hasReads);
+    this.#writes.pace.noteRequest(this.#writes.proposals.bytes > 0 || this.#hasReads);
     // A sole voter may answer without I/O, so early turns could starve the event loop.
     if (this.#core.membership.voters.length > 1) this.scheduleEarly();
     else this.schedule();
@@ -196,7 +194,7 @@ export class Replica {
   scheduleEarly(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
-    if (this.#turnPace.isSerial && !this.#inTurn) this.#clock.soon(this.#onTurn);
+    if (this.#writes.pace.isSerial && !this.#inTurn) this.#clock.soon(this.#onTurn);
     else this.#clock.endOfTurn(this.#onTurn);
   }
 
@@ -218,7 +216,7 @@ export class Replica {
     this.#inTurn = true;
     try {
       this.#processReady();
-      if (this.#links.hasUrgentFrames || !this.#writes.noticePace.isHolding) this.#links.flush();
+      if (this.#links.hasUrgentFrames || !this.#writes.pace.isHoldingNotices) this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
       this.timers.endTurn();
@@ -260,7 +258,8 @@ export class Replica {
       this.#parts.backpressure.release();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      if (!this.#holdsNotices(now)) this.#links.flush();
+      const holdsNotices = this.#writes.pace.holdsNotices(now, this.#parts.subscribers.hasRemote);
+      if (this.#links.hasUrgentFrames || !holdsNotices) this.#links.flush();
       this.#members.updateLinks();
       assert(!this.#core.hasRoleChange, 'a role change is handled before entries are applied');
       this.#applyCommitted();
@@ -284,15 +283,6 @@ export class Replica {
     if (!lag.unsure) this.#writes.forward();
     this.#writes.append(now);
     assert(role === 'leader' || this.#core.lastIndex === lastIndex, 'only a leader appends writes');
-  }
-
-  /** True if at most commit notifications are queued, and they can wait for the next entry. */
-  #holdsNotices(now: number): boolean {
-    const expectsEntry =
-      this.#turnPace.isSerial &&
-      !this.#parts.subscribers.hasRemote &&
-      this.#writes.expectsEntry(now);
-    return !this.#links.hasUrgentFrames && (expectsEntry || this.#writes.holdsNotices);
   }
 
   /** Executes each Ready until the core has none left. */
@@ -398,7 +388,7 @@ export class Replica {
 
   /** False if a turn would only execute the core's output, or do what can wait for a poll. */
   get #needsTurn(): boolean {
-    if (!this.#turnPace.isSerial || this.#writes.hasQueued || this.#hasReads) return true;
+    if (!this.#writes.pace.isSerial || this.#writes.hasQueued || this.#hasReads) return true;
     if (this.#core.commitIndex > this.#machine.appliedIndex) return true;
     const { lag, backpressure } = this.#parts;
     return lag.unsure || backpressure.isHolding;

@@ -1,12 +1,13 @@
 // CLIENT PAUSE: for some time all commands wait, or only those that may write.
 
-import type { Gate, Server } from './server.js';
+import type { Gate, GatedCommand } from './instruments/gates.js';
+import type { Server } from './server.js';
 
 /** Commands that go through the log here, but are not writes in Redis. */
 const WRITE_PAUSE_EXEMPT: readonly string[] = ['script|load'];
 
 class Pause implements Gate {
-  readonly stopsExpiry = true;
+  readonly name = 'pause';
   readonly until: number;
   readonly mode: 'all' | 'write';
 
@@ -15,7 +16,7 @@ class Pause implements Gate {
     this.mode = mode;
   }
 
-  holds(name: string, mayWrite: boolean): boolean {
+  holds({ name }: GatedCommand, mayWrite: boolean): boolean {
     if (name === 'client|unpause') return false;
     if (this.mode === 'all') return true;
     // Redis treats PFCOUNT as a possible write.
@@ -26,7 +27,8 @@ class Pause implements Gate {
 /** Never shortens or weakens a pause that is under way. */
 export function pauseClients(server: Server, ms: number, mode: 'all' | 'write'): void {
   const now = server.clock.monotonic();
-  const current = server.gate instanceof Pause && server.gate.until > now ? server.gate : null;
+  const gate = server.gates.find('pause');
+  const current = gate instanceof Pause && gate.until > now ? gate : null;
   const until = Math.max(current?.until ?? 0, now + ms);
-  server.setGate(new Pause(until, current?.mode === 'all' ? 'all' : mode));
+  server.gates.close(new Pause(until, current?.mode === 'all' ? 'all' : mode));
 }

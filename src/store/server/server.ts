@@ -8,6 +8,7 @@ import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { Client, SubscriptionCounts } from './client.js';
 import type { BalancerChecks } from './instruments/balancer-checks.js';
+import type { Gates } from './instruments/gates.js';
 import type { Instruments } from './instruments/instruments.js';
 import type { MasterNames } from './instruments/master-names.js';
 import type { MemberWatch } from './instruments/members.js';
@@ -65,16 +66,6 @@ export interface Replication {
   readonly replicas: readonly ReplicaStatus[];
 }
 
-/** Makes commands wait for some time: CLIENT PAUSE, or maxmemory. */
-export interface Gate {
-  /** Monotonic ms. */
-  readonly until: number;
-  /** `name`: lower case; a subcommand is `parent|child`. */
-  holds(name: string, mayWrite: boolean): boolean;
-  /** If true, key expiry pauses too. */
-  readonly stopsExpiry?: boolean;
-}
-
 export interface Server {
   readonly clock: Clock;
   readonly group: Group;
@@ -101,22 +92,15 @@ export interface Server {
   readonly clients: Map<number, Client>;
   readonly stats: ServerStats;
   readonly commands: Catalogue;
-  readonly gate: Gate | null;
+  readonly gates: Gates;
   /** Keys do not expire before this node reads something (DEBUG SET-ACTIVE-EXPIRE 0). */
   expiresOnRead: boolean;
   /** The error for writes of clients while min-replicas-to-write is not met; else null. */
   tooFewReplicas: ErrorReply | null;
   /** True during shutdown, when new clients are redirected to the leader. */
   redirects: boolean;
-  /**
-   * True during shutdown, when no pop may start. A load balancer cuts a node's connections soon
-   * after its port closes, and an element is lost if its reply is cut.
-   */
-  holdsPops: boolean;
   /** The local client whose write is being applied, if any. */
   writer: Client | null;
-  /** Replaces the gate; commands that wait are checked again. */
-  setGate(gate: Gate | null): void;
   /** Called for each client command while MONITOR is active; otherwise null. */
   onCommand: ((client: Client, args: readonly string[]) => void) | null;
   /**

@@ -188,7 +188,12 @@ describe('the key browser', () => {
   it('deletes under memory backpressure, but not during CLIENT PAUSE', async () => {
     await run('SET k v', 'CLIENT PAUSE 100000 WRITE');
     expect(await change('delete', { key: 'k' })).toBe(503);
-    gateway.server.setGate({ until: systemClock.monotonic() + 100_000, holds: () => true });
+    gateway.server.gates.open('pause');
+    gateway.server.gates.close({
+      name: 'memory',
+      until: systemClock.monotonic() + 100_000,
+      holds: () => true,
+    });
     expect(await change('delete', { key: 'k' })).toBe(200);
   });
 

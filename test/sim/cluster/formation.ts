@@ -167,7 +167,7 @@ export class FormationRun extends BaseRun {
   #observe(): void {
     const serving = this.#nodes.flatMap(({ host }) => {
       const parts = host.active?.parts;
-      return parts?.core.membershipSettled && parts.ownCluster.refusal === null ? [parts] : [];
+      return parts?.core.membershipSettled && !parts.ownCluster.awaitsPeers ? [parts] : [];
     });
     for (const parts of serving) this.#checkData(parts);
     for (const [i, one] of serving.entries()) {

@@ -1,6 +1,7 @@
 // The meaning of error replies. Literal texts are those of Redis or of released versions.
 
 import { describe, expect, it } from 'vitest';
+import { CONDITION } from '../../../src/base/conditions.js';
 import {
   classifyReply,
   errorCodeOf,
@@ -36,7 +37,7 @@ describe('classifyReply', () => {
     ['NOREPLICAS Not enough good replicas to write.', 'not-executed'],
     ["READONLY You can't write against a read only replica.", 'not-executed'],
     ['TRYAGAIN slot 0 is migrating', 'not-executed'],
-    [replicaErrors.DISK_BLOCKED.text, 'not-executed'],
+    [replicaErrors.refusalFor(CONDITION['disk-exhausted'])!.text, 'not-executed'],
     ['UNKNOWN outcome: the cluster did not answer in time', 'unknown'],
     [CLOSED, 'unknown'],
     [replicaErrors.DISK_FULL.text, 'permanent'],
@@ -96,11 +97,14 @@ describe('an older server', () => {
 });
 
 it.each([
-  [replicaErrors.DISK_BLOCKED.text, [isMemberDiskError, isStoreFull]],
-  [replicaErrors.DIRECTORY_DELETED.text, [isMemberDiskError, isStoreFull]],
-  [replicaErrors.VALUES_DROPPED.text, [isMemberDiskError]],
+  [replicaErrors.refusalFor(CONDITION['disk-exhausted'])!.text, [isMemberDiskError, isStoreFull]],
+  [
+    replicaErrors.refusalFor(CONDITION['directory-deleted'])!.text,
+    [isMemberDiskError, isStoreFull],
+  ],
+  [replicaErrors.refusalFor(CONDITION['values-dropped'])!.text, [isMemberDiskError]],
   [replicaErrors.DISK_FULL.text, [isStoreFull]],
-  [replicaErrors.QUARANTINED.text, []],
+  [replicaErrors.refusalFor(CONDITION.quarantined)!.text, []],
   ['OOM the script cache is full', [isOutOfMemory, isStoreFull]],
   [`${SCRIPT_ERROR} -OOM command not allowed when used memory`, [isOutOfMemory, isStoreFull]],
   [`${SCRIPT_ERROR} WRONGTYPE Operation against a key`, [isWrongTypeError]],

@@ -29,14 +29,11 @@ import type { VoterClocks } from '../voter-clocks.js';
 import { Absence, type AbsenceParts } from './absence.js';
 import { CommitTimer } from './commit-timer.js';
 import type { EntryMaker } from './entry-maker.js';
-import { EntryPace } from './entry-pace.js';
 import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
-import { LongLinkPace } from './long-link-pace.js';
-import { NoticePace } from './notice-pace.js';
-import { OwnDiskPace } from './own-disk-pace.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
+import { WritePace } from './write-pace.js';
 
 export interface WritePathParts
   extends GroupContext,
@@ -56,22 +53,17 @@ export class WritePath {
   readonly proposals = new Proposals();
   readonly timer: CommitTimer;
   readonly absence: Absence;
-  readonly noticePace: NoticePace;
+  readonly pace: WritePace;
   /** The out-of-memory flag for new entries. */
   outOfMemory = false;
   /** The memory limits for new entries. */
   memoryLimits: MemoryLimits | undefined;
-  /** True if this turn's commit notifications can wait for the next entry. */
-  holdsNotices = false;
   readonly #parts: WritePathParts;
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
   readonly #sequencer = new Sequencer();
   readonly #expiryTicker: ExpiryTicker;
   readonly #forwarded: ForwardedWrites;
-  readonly #pace = new EntryPace();
-  readonly #longLinkPace: LongLinkPace;
-  readonly #ownDiskPace: OwnDiskPace;
   #activeExpiry = true;
   /** Index of the last tick entry that `expireNow` appended. */
   #tickIndex = 0;
@@ -98,17 +90,15 @@ export class WritePath {
         this.proposals.abandonEnded();
       },
     });
-    this.noticePace = new NoticePace(parts.clock, parts.schedule);
+    this.pace = new WritePace(parts);
     this.#forwarded = new ForwardedWrites(parts.nodeId);
-    this.#ownDiskPace = new OwnDiskPace(parts.core);
-    this.#longLinkPace = new LongLinkPace(parts.clock, parts.schedule);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
 
   /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
-    if (write.isQuick !== true) this.#pace.expediteCommits();
+    if (write.isQuick !== true) this.pace.noteUrgentWrite();
     this.proposals.add(write, this.#lastPollAt);
   }
 
@@ -148,9 +138,7 @@ export class WritePath {
   /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
   append(now: number): void {
     this.#releaseBuffers();
-    const gathers = this.#shouldDelayEntry(now);
-    this.holdsNotices = gathers && this.#pace.commitsMayWait;
-    if (gathers || this.#parts.clocks.awaited) return;
+    if (this.pace.gathers(this.#sequencer.bytes, now) || this.#parts.clocks.awaited) return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
@@ -180,18 +168,9 @@ export class WritePath {
       // Frames with forwarded writes have been copied into the entry.
       for (const chunk of content.chunks) buffers.release(chunk);
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
-      this.#pace.made(writes, content.bytes);
-      this.#longLinkPace.made(content.bytes, now);
-      this.noticePace.made(now);
+      this.pace.noteEntry(writes, content.bytes, now);
       this.timer.appended(entry.index);
     }
-  }
-
-  /** Leader: true if an entry should follow soon enough to replace the commit notifications. */
-  expectsEntry(now: number): boolean {
-    const { role, commitIndex, lastIndex, isAlone } = this.#core;
-    if (role !== 'leader' || isAlone || commitIndex < lastIndex) return false;
-    return this.#pace.areEntriesCheap && this.noticePace.holds(now);
   }
 
   /** True if writes wait to be forwarded or appended. */
@@ -227,7 +206,7 @@ export class WritePath {
       return;
     }
     this.timer.queued();
-    this.#pace.expediteCommits();
+    this.pace.noteUrgentWrite();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
     const bytes = payload.length;
@@ -313,8 +292,7 @@ export class WritePath {
   poll(now: number, before: number, leaderless: boolean): void {
     this.#lastPollAt = now;
     this.#parts.links.buffers.poll();
-    if (this.#core.role === 'leader')
-      this.#longLinkPace.roundTripMs = this.#parts.clocks.quorumTripMs;
+    if (this.#core.role === 'leader') this.pace.noteRoundTrip(this.#parts.clocks.quorumTripMs);
     this.proposals.expire(before, leaderless);
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
@@ -335,8 +313,7 @@ export class WritePath {
   }
 
   stop(): void {
-    this.noticePace.stop();
-    this.#longLinkPace.stop();
+    this.pace.stop();
     this.#expiryTicker.stop();
   }
 
@@ -387,22 +364,7 @@ export class WritePath {
     return { term: this.#core.term, deadline: Math.max(0, Math.floor(start + lifetimeMs)) };
   }
 
-  /**
-   * True to wait for more writes. Clients answered in this turn are about to send some, and a
-   * shared entry saves each member an fsync.
-   */
-  #shouldDelayEntry(now: number): boolean {
-    const { membership, commitIndex, lastIndex } = this.#core;
-    if (membership.voters.length > 1 && this.#ownDiskPace.awaitsApply(now)) return true;
-    if (commitIndex < lastIndex || !this.#pace.awaitsMore(this.#sequencer.bytes, now)) return false;
-    this.#parts.schedule();
-    return true;
-  }
-
   #pipelineFull(): boolean {
-    const inFlight = this.#core.lastIndex - this.#core.commitIndex;
-    const waitingBytes = this.proposals.queuedBytes + this.#sequencer.bytes;
-    if (this.#pace.allows(inFlight, waitingBytes)) return false;
-    return waitingBytes === 0 || !this.#longLinkPace.admits(inFlight);
+    return !this.pace.admitsEntry(this.proposals.queuedBytes + this.#sequencer.bytes);
   }
 }

@@ -126,9 +126,8 @@ export class BlockedClients {
 
   /** False while writes are refused or paused. */
   get #canWrite(): boolean {
-    const { group, gate, clock, holdsPops } = this.#server;
-    if (holdsPops || group.refusal() !== null) return false;
-    return gate === null || clock.monotonic() >= gate.until || !gate.holds('', true);
+    const { group, gates } = this.#server;
+    return group.refusal() === null && gates.holding({ name: '', isPop: true }, true) === null;
   }
 
   /** Starts attempts for as many waiters as the key can serve, in FIFO order. */
@@ -210,7 +209,7 @@ export class BlockedClients {
     this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
       if (waiter.ended) return;
       if (queue === null) otherwise();
-      else if (this.#server.holdsPops && !waiter.reads) this.#keepWaiting(waiter);
+      else if (this.#server.gates.find('shutdown') && !waiter.reads) this.#keepWaiting(waiter);
       else this.#attempt(waiter, queue, waiter.args);
     });
   }

@@ -117,7 +117,7 @@ function pause(client: Client, args: readonly string[], server: Server): ServerR
 }
 
 function unpause(_client: Client, _args: readonly string[], server: Server): Reply {
-  server.setGate(null);
+  server.gates.open('pause');
   return OK;
 }
 

@@ -5,6 +5,7 @@
 
 import type { RequestDecoder } from '../../resp/decoder.js';
 import type { ErrorReply } from '../../resp/reply.js';
+import type { GateName } from '../instruments/gates.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD, type Hold } from './hold.js';
 import {
@@ -41,6 +42,8 @@ export class Backpressure implements SlicedConnection {
   readsRefused = false;
   /** The command just decoded has not been dispatched yet. */
   postponed = false;
+  /** The gate at which the postponed command waits. */
+  gate: GateName | null = null;
   /** The HOLD bits that are set. Commands run only while there are none. */
   #holdBits = 0;
   readonly #owner: BackpressureOwner;
@@ -81,6 +84,17 @@ export class Backpressure implements SlicedConnection {
   postpone(why: Hold): void {
     this.postponed = true;
     this.#holdBits |= why;
+  }
+
+  waitAt(gate: GateName): void {
+    this.gate = gate;
+    this.postpone(HOLD.GATE);
+  }
+
+  leaveGate(gate: GateName): void {
+    if (this.gate !== gate) return;
+    this.gate = null;
+    this.release(HOLD.GATE);
   }
 
   /** Called when no reply is pending any more. */

@@ -17,6 +17,7 @@ import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
 import { recordDenial } from '../acl/denials.js';
 import { DEFERRED, NO_REPLY } from '../command.js';
+import type { GateName } from '../instruments/gates.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
 import { CLIENT_LEFT } from './departure.js';
@@ -77,7 +78,7 @@ export function dispatch(server: SessionServer, session: Session): void {
   }
   if (server.readiness.loading && entry !== null && isLoggedIn(server, session)) {
     const outcome = waitsForData(server, session, entry);
-    if (outcome === 'waits') session.backpressure.postpone(HOLD.GATE);
+    if (outcome === 'waits') session.backpressure.waitAt('loading');
     else if (outcome !== null) reject(server, session, entry, outcome);
     if (outcome !== null) return;
   }
@@ -88,20 +89,20 @@ export function dispatch(server: SessionServer, session: Session): void {
   }
   if (server.group.machine.slots.map !== null) {
     const place = checkSlotRouting(session, entry!);
-    if (place === 'waits') session.backpressure.postpone(HOLD.GATE);
+    if (place === 'waits') session.backpressure.waitAt('migration');
     else if (place !== null) rejectWrongShard(server, session, entry!, place);
     if (place !== null) return;
   } else if (entry!.mayCrossSlots) {
     recordCrossSlotUse(session, entry!);
   }
-  const isHeldPop = server.holdsPops && entry!.isPop;
-  if (isHeldPop || (server.gate !== null && isHeldByGate(server, session, entry!, request))) {
-    session.backpressure.postpone(HOLD.GATE);
+  const gate = server.gates.areOpen ? null : holdingGate(server, session, entry!, request);
+  if (gate !== null) {
+    session.backpressure.waitAt(gate);
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
   if (stale === null) routeCommand(server, session, entry!, request);
-  else if (stale === 'waits') session.backpressure.postpone(HOLD.GATE);
+  else if (stale === 'waits') session.backpressure.waitAt('staleness');
   else reject(server, session, entry, stale);
 }
 
@@ -333,20 +334,20 @@ function rejectWrongShard(
   session.replies.add(error);
 }
 
-function isHeldByGate(
+function holdingGate(
   server: SessionServer,
   session: Session,
   entry: CommandEntry,
   request: RequestDecoder,
-): boolean {
-  const { gate, clock, group } = server;
+): GateName | null {
+  const { gates, group } = server;
   const { scripting } = group.machine;
   const writes = (args: readonly string[]): boolean => scripting?.isReadOnly(args) !== true;
   const mayWrite =
     entry.route === 'exec'
       ? session.multi.transaction?.someMayWrite(writes) === true
       : entry.mayWrite && (!entry.runsScript || writes(request.arguments()));
-  return gate?.holds(entry.name, mayWrite) === true && clock.monotonic() < gate.until;
+  return gates.holding(entry, mayWrite);
 }
 
 function queueInTransaction(

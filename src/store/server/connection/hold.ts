@@ -7,7 +7,7 @@ export const HOLD = {
   PENDING_REPLIES: 2,
   /** The client is not reading its replies. */
   OUTPUT: 4,
-  /** The server's gate holds the next command back (CLIENT PAUSE). */
+  /** The next command waits at a gate (instruments/gates.ts). */
   GATE: 8,
   /** The next command waits for the next slice of time (time-slices.ts). */
   SLICE: 16,

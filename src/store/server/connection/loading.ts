@@ -3,7 +3,6 @@
 
 import { ErrorReply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
-import { HOLD } from './hold.js';
 import type { Session, SessionServer } from './session.js';
 
 /** How long commands wait before they are refused. */
@@ -46,6 +45,6 @@ export function releaseTimedOut(server: SessionServer, sessions: Iterable<Sessio
   for (const session of sessions) {
     const { loadWaitStartedAt } = session;
     if (loadWaitStartedAt !== null && loadWaitStartedAt <= before)
-      session.backpressure.release(HOLD.GATE);
+      session.backpressure.leaveGate('loading');
   }
 }

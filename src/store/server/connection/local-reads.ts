@@ -12,7 +12,7 @@ export function limitStaleness(server: Server, staleness: Staleness): void {
   server.settings.onChange(({ readMaxStaleness }) => {
     staleness.limitMs = readMaxStaleness;
   });
-  staleness.onKnown = () => server.setGate(server.gate);
+  staleness.onKnown = () => server.gates.recheck('staleness');
 }
 
 /** For a connection with local reads. Null if the command can be dispatched. */

@@ -16,6 +16,7 @@ import { memberReport } from '../info/report.js';
 import { INFO_REPORT, infoReport } from '../info/sections.js';
 import { ACTIVITY_REPORT, activityReport } from '../inspect/member-queries.js';
 import { BalancerChecks } from '../instruments/balancer-checks.js';
+import { type GateName, Gates } from '../instruments/gates.js';
 import { type Instruments, SAMPLE_INTERVAL_MS } from '../instruments/instruments.js';
 import { MASTER_NAMES_REPORT, MasterNames } from '../instruments/master-names.js';
 import { MemberWatch } from '../instruments/members.js';
@@ -23,7 +24,7 @@ import { Readiness } from '../instruments/readiness.js';
 import { ReleasedMemory } from '../instruments/released-memory.js';
 import { ServerStats } from '../instruments/stats.js';
 import { Topology } from '../instruments/topology.js';
-import type { BackupStatus, Gate, Server, TrackingCounts } from '../server.js';
+import type { BackupStatus, Server, TrackingCounts } from '../server.js';
 import { Access } from '../settings/access.js';
 import type { Settings } from '../settings/settings.js';
 import { Arrivals } from './arrivals.js';
@@ -31,7 +32,6 @@ import { ClientMemory, clientMemoryLimit } from './client-memory.js';
 import { CommandTable } from './command-table.js';
 import { dispatch } from './dispatch.js';
 import { Executor } from './executor.js';
-import { HOLD } from './hold.js';
 import { releaseTimedOut } from './loading.js';
 import type { MovedConnection } from './moved-connection.js';
 import { ScriptForecasts } from './script-forecast.js';
@@ -94,11 +94,10 @@ export class RespServer implements SessionServer {
   backups: BackupStatus | null = null;
   replication: Server['replication'] = null;
   waits: Server['waits'] = { keys: 0, groupKeys: 0 };
-  gate: Gate | null = null;
+  readonly gates: Gates;
   expiresOnRead = false;
   tooFewReplicas: ErrorReply | null = null;
   redirects = false;
-  holdsPops = false;
   writer: Session | null = null;
   onCommand: Server['onCommand'] = null;
   onAction: Server['onAction'] = null;
@@ -113,7 +112,6 @@ export class RespServer implements SessionServer {
   readonly #sampleTimer: Timer;
   readonly #lastHour: LastHour;
   readonly #options: RespServerOptions;
-  #gateTimer: Timer | null = null;
   #sampleCount = 0;
   #nextClientId: number;
   #limits: RequestLimits = DEFAULT_LIMITS;
@@ -135,7 +133,14 @@ export class RespServer implements SessionServer {
     this.instruments = options.instruments;
     this.#idleCollector = new ReleasedMemory(options.instruments.process);
     this.readiness = new Readiness(options.group, options.clock);
-    this.readiness.onLoaded = () => this.setGate(this.gate);
+    this.gates = new Gates(options.clock, {
+      release: (name) => this.#releaseWaiters(name),
+      onChange: (name, isClosed) => {
+        if (name === 'pause') this.#setExpiryPaused(isClosed);
+        if (!isClosed) options.onGateLifted?.();
+      },
+    });
+    this.readiness.onLoaded = () => this.gates.recheck('loading');
     this.balancers = new BalancerChecks(options.clock);
     this.members = new MemberWatch(options.group, options.clock);
     this.topology = new Topology(options.group, options.clock, options.settings);
@@ -291,7 +296,7 @@ export class RespServer implements SessionServer {
   /** Flushes and closes all connections. The caller closes the listeners. */
   close(): void {
     this.#sampleTimer.cancel();
-    this.#gateTimer?.cancel();
+    this.gates.stop();
     this.undecided.stop();
     this.flushOutputs();
     for (const session of [...this.clients.values()]) session.close('soon');
@@ -347,18 +352,11 @@ export class RespServer implements SessionServer {
     this.clock.endOfTurn(this.#endTurn);
   }
 
-  setGate(gate: Gate | null): void {
-    const isChange = gate !== this.gate;
-    this.gate = gate;
-    if (isChange) this.#armGateTimer();
-    if (isChange && gate === null) this.#options.onGateLifted?.();
-    this.#setExpiryPaused(gate?.stopsExpiry === true);
-    const waiting = [...this.clients.values()].filter((session) =>
-      session.backpressure.isHeld(HOLD.GATE),
-    );
+  #releaseWaiters(gate: GateName): void {
+    const waiting = [...this.clients.values()].filter((each) => each.backpressure.gate === gate);
     // The gate may close again, so release the clients with the oldest last write first.
     waiting.sort((a, b) => a.lastWriteIndex - b.lastWriteIndex);
-    for (const session of waiting) session.backpressure.release(HOLD.GATE);
+    for (const session of waiting) session.backpressure.leaveGate(gate);
   }
 
   /** Pauses expiry only on a single node, because other members would serve expired keys. */
@@ -370,24 +368,12 @@ export class RespServer implements SessionServer {
     if (inTime) group.entries.expireNow();
   }
 
-  /** Sets a timer if the gate expires before the next sample. A gate may extend its deadline. */
-  #armGateTimer(): void {
-    const msLeft = (): number =>
-      (this.gate?.until ?? Number.POSITIVE_INFINITY) - this.clock.monotonic();
-    this.#gateTimer?.cancel();
-    if (msLeft() > SAMPLE_INTERVAL_MS) return;
-    this.#gateTimer = this.clock.after(Math.max(1, Math.ceil(msLeft())), () => {
-      if (msLeft() > 0) this.#armGateTimer();
-      else this.setGate(null);
-    });
-  }
-
   #sample(): void {
     const now = this.executor.beginTurn();
     if (this.readiness.loading) releaseTimedOut(this, this.clients.values());
     const { bytes } = this.group.machine.keyspace;
     this.instruments.sample(this.stats, this.clock.monotonic(), bytes);
-    this.#armGateTimer();
+    this.gates.armTimer();
     if (this.#sampleCount++ % SAMPLES_PER_SECOND !== 0) return;
     this.#lastHour.sample();
     for (const session of [...this.clients.values()]) session.check(now);

@@ -90,9 +90,9 @@ class TrialRead implements PendingRead {
 
   #refusal(): ErrorReply | null {
     const { session, entry } = this.#proposal;
-    const { group, returns, holdsPops } = session.server;
+    const { group, returns, gates } = session.server;
     if (session.hasEnded && returns !== this.#returnsAtArrival) return CLIENT_LEFT;
-    return holdsPops && entry.isPop ? POPS_STOPPED : group.refusal();
+    return entry.isPop && gates.find('shutdown') ? POPS_STOPPED : group.refusal();
   }
 
   /** Returns undefined if the command needs the log. */

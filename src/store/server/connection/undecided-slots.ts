@@ -66,7 +66,7 @@ export class UndecidedSlots {
 
   #recheck(): void {
     this.#isCheckScheduled = false;
-    const { clock, group, gate } = this.#server;
+    const { clock, group, gates } = this.#server;
     const { slots } = group.machine;
     if (!slots.isUndecided) {
       this.#timer?.cancel();
@@ -86,7 +86,6 @@ export class UndecidedSlots {
       if (isOpen && this.mayWait) this.#heldReplies.push(each);
       else each.answer((slot < 0 ? null : slots.guard.refusalOf(slot, false)) ?? each.refused);
     }
-    // Commands that wait are dispatched again.
-    this.#server.setGate(gate);
+    gates.recheck('migration');
   }
 }

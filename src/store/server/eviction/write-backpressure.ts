@@ -2,7 +2,8 @@
 // writes that are not yet applied and makes further ones wait. Writes also wait while they outrun a
 // snapshot, which has to keep the old value of every key that they change.
 
-import type { Gate, Server } from '../server.js';
+import type { Gate, GatedCommand } from '../instruments/gates.js';
+import type { Server } from '../server.js';
 
 /** Writes wait once the data exceeds its limit by both this share and SLACK_BYTES_MIN. */
 const SLACK_SHARE = 1 / 64;
@@ -17,6 +18,7 @@ const TRICKLE_BYTES_PER_MS = 2048;
 const UNGATED_BYTES = 64 * 2 ** 20;
 
 export class WriteBackpressure implements Gate {
+  readonly name = 'memory';
   /** The gate opens after write_timeout, so that writes fail rather than hang without a leader. */
   until = 0;
   readonly #server: Server;
@@ -32,7 +34,7 @@ export class WriteBackpressure implements Gate {
     this.#server = server;
   }
 
-  holds(_name: string, mayWrite: boolean): boolean {
+  holds(_command: GatedCommand, mayWrite: boolean): boolean {
     if (!mayWrite || this.#server.group.waitingBytes <= this.#waitingBytesMax) return false;
     this.#hasHeldWrite = true;
     return true;
@@ -45,22 +47,22 @@ export class WriteBackpressure implements Gate {
 
   /** `excess` is the data size above `limit`. `evicts` is true if any key can be evicted. */
   update(excess: number, limit: number, evicts: boolean): void {
-    const { gate, group, clock, settings } = this.#server;
+    const { gates, group, clock, settings } = this.#server;
     const isBacklogged = this.#isBacklogged(limit);
-    // CLIENT PAUSE uses the same gate and takes precedence.
-    if (gate !== null && gate !== this) return;
+    const isClosed = gates.find(this.name) !== undefined;
     const allowed = isBacklogged ? -1 : this.#allowedWaitingBytes(excess, limit, evicts);
     // Far from the hard limit, commands do not pay for the gate.
     if (settings.values.maxmemory === 0 && allowed - group.waitingBytes > UNGATED_BYTES) {
-      if (gate === this) this.#server.setGate(null);
+      if (isClosed) gates.open(this.name);
       return;
     }
     this.#waitingBytesMax = group.refusal() === null ? allowed : Number.POSITIVE_INFINITY;
-    if (gate === this && this.#hasHeldWrite && group.waitingBytes > this.#waitingBytesMax) return;
+    if (isClosed && this.#hasHeldWrite && group.waitingBytes > this.#waitingBytesMax) return;
     this.until = clock.monotonic() + settings.values.writeTimeout;
-    if (gate === this && !this.#hasHeldWrite) return;
+    if (isClosed && !this.#hasHeldWrite) return;
     this.#hasHeldWrite = false;
-    this.#server.setGate(this);
+    if (isClosed) gates.recheck(this.name);
+    else gates.close(this);
   }
 
   #isBacklogged(limit: number): boolean {

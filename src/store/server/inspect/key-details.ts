@@ -77,7 +77,7 @@ export function readValue(
 /** Resolves with false if the key is missing. The write runs as the user, so ACLs apply. */
 export async function changeKey(viewer: Viewer, query: KeyChange): Promise<boolean> {
   const { server, user } = viewer;
-  const { group, gate, clock } = server;
+  const { group, gates } = server;
   const found = findKey(viewer, query);
   if (found === null) return false;
   const { db, key } = found;
@@ -85,8 +85,8 @@ export async function changeKey(viewer: Viewer, query: KeyChange): Promise<boole
     throw new RefusedError('DENIED queue, feed and coordination keys are read-only here');
   }
   const command = commandFor(key, query.change);
-  // Only CLIENT PAUSE stops expiry. Memory backpressure must not prevent a deletion.
-  if (gate?.stopsExpiry && clock.monotonic() < gate.until) {
+  // Memory backpressure must not prevent a deletion.
+  if (gates.find('pause') !== undefined) {
     throw new RefusedError('BUSY writes are paused; try again later');
   }
   const refusal = group.refusal() ?? server.tooFewReplicas;

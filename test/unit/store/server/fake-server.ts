@@ -8,6 +8,7 @@ import type { Client, SubscriptionCounts } from '../../../../src/store/server/cl
 import { isServerCommand, type ServerResult } from '../../../../src/store/server/command.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { BalancerChecks } from '../../../../src/store/server/instruments/balancer-checks.js';
+import { Gates } from '../../../../src/store/server/instruments/gates.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
 import { MasterNames } from '../../../../src/store/server/instruments/master-names.js';
 import { MemberWatch } from '../../../../src/store/server/instruments/members.js';
@@ -16,7 +17,7 @@ import { ServerStats } from '../../../../src/store/server/instruments/stats.js';
 import { Topology } from '../../../../src/store/server/instruments/topology.js';
 import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';
-import type { Gate, Server, TrackingCounts } from '../../../../src/store/server/server.js';
+import type { Server, TrackingCounts } from '../../../../src/store/server/server.js';
 import { Access } from '../../../../src/store/server/settings/access.js';
 import { Tracking } from '../../../../src/store/server/tracking/tracking.js';
 import { settingsOf } from '../../../harness/settings.js';
@@ -208,7 +209,6 @@ export class FakeServer implements Server {
   readonly topology = new Topology(this.group, this.clock, this.settings);
   subscriptions: SubscriptionCounts;
   replication: Server['replication'] = null;
-  holdsPops = false;
   readonly clients = new Map<number, FakeClient>();
   readonly commands = allCommands;
   readonly stats = Object.assign(new ServerStats(this.clock.monotonic() - 90_000_000), {
@@ -221,7 +221,7 @@ export class FakeServer implements Server {
   tracking: TrackingCounts = new Tracking(this);
   backups = null;
   waits = { keys: 0, groupKeys: 0 };
-  gate: Gate | null = null;
+  readonly gates = new Gates(this.clock, { release: () => {}, onChange: () => {} });
   expiresOnRead = false;
   tooFewReplicas = null;
   redirects = false;
@@ -237,10 +237,6 @@ export class FakeServer implements Server {
     new PubSub(this);
     new MaintenanceNotifications(this);
     this.subscriptions = { channels: 3, patterns: 1, shardChannels: 0 };
-  }
-
-  setGate(gate: Gate | null): void {
-    this.gate = gate;
   }
 
   onClientClosed(): void {}

@@ -273,8 +273,23 @@ describe('waiting', () => {
     reader.lines('GET a');
     await until(() => [...node.server.clients.values()].some(({ blocked }) => blocked));
     expect(reader.received).toBe('');
-    node.server.setGate(null);
+    node.server.gates.open('pause');
     await reader.expect('$1\r\n1\r\n');
+  });
+
+  test('a command waits until every gate that holds it has opened', async () => {
+    const { gates, clients } = node.server;
+    const waitsAt = (gate: string) =>
+      until(() => [...clients.values()].some(({ backpressure }) => backpressure.gate === gate));
+    pauseClients(node.server, 60_000, 'write');
+    gates.close({ name: 'memory', until: Infinity, holds: (_command, mayWrite) => mayWrite });
+    const writer = client().lines('SET a 1');
+    await waitsAt('pause');
+    await client().lines('CLIENT UNPAUSE').expect('+OK\r\n');
+    await waitsAt('memory');
+    expect(writer.received).toBe('');
+    gates.open('memory');
+    await writer.expect('+OK\r\n');
   });
 });
 

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { readLuaBinary } from '../../../../../src/platform/lua-binary.js';
 import { LuaInterpreter } from '../../../../../src/store/lua/lua-vm.js';
+import { SHUTDOWN_GATE } from '../../../../../src/store/server/instruments/gates.js';
 import { RespClient } from '../../../../harness/resp-client.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
@@ -97,7 +98,7 @@ test('a wrongly predicted pop is refused once the node has begun to stop', async
   group.foreign('RPUSH', 'k', 'a');
   const popped = client.call(['RPOP', 'k']).catch(String);
   await eventually('a read index is requested', async () => group.reads.length === 1);
-  server.holdsPops = true;
+  server.gates.close(SHUTDOWN_GATE);
   group.applyNext();
   group.admitReads();
   expect(group.writes).toEqual([]);

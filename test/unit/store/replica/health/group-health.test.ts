@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import {
   CONDITION,
-  type Condition,
   conditionNames,
   conditionSet,
+  type MemberCondition,
 } from '../../../../../src/base/conditions.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import type { HealthReport } from '../../../../../src/store/peer/health-codec.js';
@@ -84,7 +84,7 @@ function setup(voters = ['a', 'b', 'c']) {
       leadership.poll(state.now);
     }
   };
-  const report = (id: string, names: readonly Condition[], flushMs = 0): void =>
+  const report = (id: string, names: readonly MemberCondition[], flushMs = 0): void =>
     health.onReport(id, { conditions: conditionSet(names), flushMs });
   health.declare(CONDITION.loading, false);
   for (const { id } of peers) report(id, []);

@@ -188,13 +188,13 @@ describe('CLIENT PAUSE', () => {
   it('does not shorten or weaken a pause', () => {
     const now = server.clock.monotonic();
     expect(run('client', 'pause', '1000')).toBe(OK);
-    expect(server.gate).toMatchObject({ until: now + 1000, mode: 'all' });
+    expect(server.gates.find('pause')).toMatchObject({ until: now + 1000, mode: 'all' });
     run('client', 'pause', '500', 'write');
-    expect(server.gate).toMatchObject({ until: now + 1000, mode: 'all' });
+    expect(server.gates.find('pause')).toMatchObject({ until: now + 1000, mode: 'all' });
     run('client', 'unpause');
-    expect(server.gate).toBeNull();
+    expect(server.gates.find('pause')).toBeUndefined();
     run('client', 'pause', '500', 'WRITE');
-    expect(server.gate).toMatchObject({ until: now + 500, mode: 'write' });
+    expect(server.gates.find('pause')).toMatchObject({ until: now + 500, mode: 'write' });
     expect(errorOf(run('client', 'pause', 'x'))).toBe(
       'ERR timeout is not an integer or out of range',
     );

@@ -24,7 +24,11 @@ it.each(['source', 'target'] as const)(
     const host = hostOf(source, target, () => {
       if (!machine.slots.isUndecided || seen.length > 0) return;
       const clock = new EarlyClock();
-      const server = { clock, group: { machine }, setGate: () => seen.push('requests resume') };
+      const server = {
+        clock,
+        group: { machine },
+        gates: { recheck: () => seen.push('requests resume') },
+      };
       const undecided = new UndecidedSlots(server as unknown as Server);
       undecided.answerLater(new Undecided(-1), ({ code }) => seen.push(code));
       clock.advance(4000);

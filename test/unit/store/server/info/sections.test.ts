@@ -122,6 +122,7 @@ describe('INFO fields', () => {
     expect(field('master_host')).toBe('10.0.0.2');
     expect(field('master_port')).toBe('7000');
     expect(field('master_link_status')).toBe('up');
+    server.group.conditions = CONDITION.electing;
     server.group.current = { ...LEADER, role: 'Candidate', leaderId: '', leaderAddress: '' };
     expect(field('master_link_status')).toBe('down');
   });

@@ -54,15 +54,19 @@ describe('a leader', () => {
   });
 });
 
+/** The membership that matches the fake group's status. */
+function currentMembership(): typeof MEMBERSHIP {
+  const self = MEMBERSHIP.members[0]!;
+  const peers = server.group.current.peers.map((peer) => ({ ...self, ...peer }));
+  return { ...MEMBERSHIP, members: [self, ...peers] };
+}
+
 it('a node advertises itself in place of an unreachable leader, unless it is partitioned itself', () => {
   const master = (): unknown => run('sentinel', 'get-master-addr-by-name', 'x');
   const [up, down] = LEADER.peers;
   const follower = { ...LEADER, role: 'Follower', leaderId: down!.id } as const;
   server.group.leads = false;
-  server.group.membership = () => ({
-    ...MEMBERSHIP,
-    members: MEMBERSHIP.members.map((member) => ({ ...member, role: 'voter' })),
-  });
+  server.group.membership = currentMembership;
   server.group.current = follower;
   expect(master()).toEqual(['127.0.0.1', '6379']);
   server.group.current = { ...follower, peers: [{ ...up!, connected: false }, down!] };
@@ -76,7 +80,7 @@ it('read replicas neither make nor break a quorum', () => {
     const replicas = ['r1', 'r2', 'r3'].map((id) => {
       return { ...MEMBERSHIP.members[0]!, id, role: 'learner', connected: areReplicasUp } as const;
     });
-    group.membership = () => ({ ...MEMBERSHIP, members: replicas });
+    group.membership = currentMembership;
     const peers = [{ ...up!, connected: isVoterUp }, down!, ...replicas];
     group.current = { ...LEADER, role: 'Follower', leaderId: down!.id, peers };
     return [server.topology.primary.id, clusterInfo(server).cluster_state];
