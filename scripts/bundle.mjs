@@ -61,6 +61,13 @@ await build([
     platform: 'node',
     output: { ...output, entryFileNames: '[name].cjs' },
   },
+  // The thread that reports slow log entries (src/platform/entry-watchdog.ts).
+  {
+    input: 'dist/platform/watchdog-worker.js',
+    plugins: [compilerMaps],
+    platform: 'node',
+    output: { ...output, entryFileNames: '[name].cjs' },
+  },
   // The second thread of each member (src/platform/liveness.ts).
   {
     input: 'dist/platform/liveness-worker.js',

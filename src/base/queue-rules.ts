@@ -5,6 +5,7 @@
 //   rule                  effect                                              runs in `apply`
 //   isExternalKey         the value may be kept on disk                       yes
 //   isQueueScriptKey      the script may write far past the memory limit      yes
+//   isNeverSuspended      the script is exempt from suspension                yes
 //   isReservedKey         the ACL pattern `~*` excludes the key               yes
 //   drainsQueue           the script runs on a full disk                      no
 //   isNewMail...          the command is refused on a low disk                no
@@ -28,6 +29,12 @@ const QUEUE_SCRIPT_KEY = /\{cluster\}:|(?:queues|removed|\}:(?:seq|wake|workers|
 /** True for the first key of the queue and coordination scripts of all versions. */
 export function isQueueScriptKey(key: string): boolean {
   return QUEUE_SCRIPT_KEY.test(key);
+}
+
+/** Like `isQueueScriptKey`, without locks such as `{order}:lock`, on which users' scripts spin. */
+export function isNeverSuspended(firstKey: string): boolean {
+  if (firstKey.endsWith('}:lock')) return /\{cluster\}:|\{q\}:lock$/.test(firstKey);
+  return isQueueScriptKey(firstKey);
 }
 
 /** The audit log below feature level 3 (store/machine/audit-log.ts). */

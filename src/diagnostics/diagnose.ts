@@ -10,6 +10,7 @@ import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js'
 import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
 import { recoveryFindings } from './recovery-findings.js';
+import { scriptFindings } from './script-findings.js';
 
 /** Findings that need more input than the members' INFO. */
 interface OtherFindings {
@@ -30,6 +31,7 @@ export function diagnose(
     ...findingsIn(view),
     ...placementFindings(view),
     ...storeConfigFindings(view),
+    ...scriptFindings(view),
     ...shardStatus,
   ];
   return found.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));

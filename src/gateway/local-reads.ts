@@ -81,7 +81,7 @@ function toPlainValue(reply: Reply): PlainValue {
   return reply as number | null;
 }
 
-function decodeList({ wire }: EncodedList): PlainValue[] {
+function decodeList({ type, wire }: EncodedList): PlainValue {
   const items: PlainValue[] = [];
   const parser = new RedisParser({
     returnReply: (item: PlainValue) => items.push(item),
@@ -90,5 +90,5 @@ function decodeList({ wire }: EncodedList): PlainValue[] {
     },
   });
   parser.execute(Buffer.concat(wire.toBuffers()));
-  return items;
+  return type === 'bulk' ? items[0]! : items;
 }

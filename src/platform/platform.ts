@@ -1,8 +1,10 @@
 // All access to the operating system. The simulator gives each node its own implementation.
 
 import { type Clock, systemClock } from './clock.js';
+import { CrashNote } from './crash-note.js';
 import { type Disk, systemDisk } from './disk.js';
 import { type Entropy, systemEntropy } from './entropy.js';
+import { EntryWatchdog } from './entry-watchdog.js';
 import { type OpenKeyValue, openLevel } from './key-value.js';
 import { readLuaBinary } from './lua-binary.js';
 import { type LinkIdentity, type MemberKeys, systemKeys } from './member-keys.js';
@@ -22,6 +24,9 @@ export interface Platform {
   readonly openKeyValue: OpenKeyValue;
   /** The WebAssembly binary of the Lua interpreter; null if there is none. */
   readonly luaBinary: () => Uint8Array | null;
+  /** The simulator has neither of these. */
+  readonly crashNote?: (path: string) => CrashNote;
+  readonly watchdog?: EntryWatchdog;
 }
 
 export const systemPlatform: Platform = {
@@ -34,4 +39,6 @@ export const systemPlatform: Platform = {
   process: systemProcess,
   openKeyValue: openLevel,
   luaBinary: readLuaBinary,
+  crashNote: (path) => new CrashNote(path),
+  watchdog: new EntryWatchdog(),
 };

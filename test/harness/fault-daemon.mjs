@@ -152,6 +152,13 @@ append.run = (context, args) => {
   return run(context, args);
 };
 
+const sort = allCommands.get('sort');
+const { run: runSort } = sort;
+sort.run = (context, args) => {
+  if (args[1] === 'hang') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+  return runSort(context, args);
+};
+
 const { config, exitCode } = configure(
   { argv: process.argv.slice(2), env: process.env },
   { out: (text) => process.stdout.write(text), err: (text) => process.stderr.write(text) },

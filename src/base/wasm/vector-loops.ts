@@ -43,8 +43,8 @@ export function load64(offset: number): WasmCode {
   return [...op(OP.load64, AT), UNALIGNED, ...u32(offset)];
 }
 
-export function storeVector(offset: number, value: WasmCode): WasmCode {
-  return [...op(VECTOR_OP.store, AT, value), UNALIGNED, ...u32(offset)];
+export function storeVector(offset: number, value: WasmCode, address = AT): WasmCode {
+  return [...op(VECTOR_OP.store, address, value), UNALIGNED, ...u32(offset)];
 }
 
 export function save(value: WasmCode): WasmCode {

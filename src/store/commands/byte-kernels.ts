@@ -56,6 +56,22 @@ function mergeSixBitValues(): readonly WasmCode[] {
   ]);
 }
 
+/** Packs 16 six-bit values of the first window into 12 bytes of the second. */
+function packSixBitValues(): readonly WasmCode[] {
+  const packedAt = op(OP.multiply, op(OP.shiftRight, AT, small(2)), small(3));
+  // The four values of each lane are gathered in its three upper bytes.
+  const values = [0, 1, 2, 3].map((byte) => {
+    const mask = constantVector((index) => (index % 4 === byte ? SIX_BITS : 0));
+    return op(VECTOR_OP.shiftLeft32, op(VECTOR_OP.and, SAVED, mask), small(8 - 2 * byte));
+  });
+  const upperBytes = constantVector((index) => (index + 1 + Math.floor(index / 3)) % VECTOR_BYTES);
+  const packed = op(VECTOR_OP.swizzle, fold(VECTOR_OP.or, values), upperBytes);
+  return VECTOR_OFFSETS.flatMap((at) => [
+    save(loadVector(FIRST + at)),
+    storeVector(SECOND + (3 * at) / 4, packed, packedAt),
+  ]);
+}
+
 function compileKernels() {
   const ones = VECTOR_OFFSETS.flatMap((at) => [at, at + 8]).map((at) =>
     op(OP.wrap64, op(OP.countOnes64, load64(FIRST + at))),
@@ -71,6 +87,7 @@ function compileKernels() {
     or: combineWindows(VECTOR_OP.or),
     xor: combineWindows(VECTOR_OP.xor),
     mergeSixBitValues: mergeSixBitValues(),
+    packSixBitValues: packSixBitValues(),
   };
   return compileLoops(loops, VECTOR_OFFSETS.length);
 }
@@ -128,6 +145,39 @@ export function countOnes(source: ByteSource, start: number, end: number): numbe
   return count;
 }
 
+/** Overwrites `target` with the combined sources. Shorter sources count as padded with zeros. */
+export function combineAll(
+  target: Buffer,
+  sources: readonly ByteSource[],
+  operation: BitOperation,
+): void {
+  const kernels = kernelsFor(target.length);
+  if (kernels === null) {
+    copyPadded(sources[0]!, 0, target.length, target, 0);
+    for (const source of sources.slice(1)) {
+      combineInto(target, source, operation);
+      if (operation === 'and') target.fill(0, source.length);
+    }
+    return;
+  }
+  for (let at = 0; at < target.length; at += WINDOW_BYTES) {
+    const end = Math.min(at + WINDOW_BYTES, target.length);
+    copyPadded(sources[0]!, at, end, kernels.memory, FIRST);
+    for (let i = 1; i < sources.length; i++) {
+      if (sources[i]!.length <= at && operation !== 'and') continue;
+      copyPadded(sources[i]!, at, end, kernels.memory, SECOND);
+      kernels[operation](end - at);
+    }
+    kernels.memory.copy(target, at, FIRST, end - at);
+  }
+}
+
+function copyPadded(source: ByteSource, start: number, end: number, to: Buffer, at: number): void {
+  const present = Math.max(0, Math.min(end, source.length) - start);
+  if (present > 0) copySource(source, start, start + present, to, at);
+  if (start + present < end) to.fill(0, at + present, at + end - start);
+}
+
 /** Combines each byte of `source` into `target`, which must be at least as long. */
 export function combineInto(target: Buffer, source: ByteSource, operation: BitOperation): void {
   const kernels = kernelsFor(source.length);
@@ -167,6 +217,22 @@ export function mergeSixBitArray(values: Uint8Array, source: ByteSource, start: 
   copySource(source, start, source.length, kernels.memory, SECOND);
   kernels.mergeSixBitValues(values.length);
   kernels.memory.copy(values, 0, FIRST, values.length);
+}
+
+/** Writes at most 16,384 six-bit `values`, a multiple of four, from the byte `start` on. */
+export function packSixBitArray(values: Uint8Array, target: Buffer, start: number): void {
+  const kernels = kernelsFor(values.length);
+  if (kernels === null) {
+    for (let i = 0, at = start; i < values.length; i += 4, at += 3) {
+      target[at] = values[i]! | (values[i + 1]! << 6);
+      target[at + 1] = (values[i + 1]! >> 2) | (values[i + 2]! << 4);
+      target[at + 2] = (values[i + 2]! >> 4) | (values[i + 3]! << 2);
+    }
+    return;
+  }
+  kernels.memory.set(values, FIRST);
+  kernels.packSixBitValues(values.length);
+  kernels.memory.copy(target, start, SECOND, SECOND + (3 * values.length) / 4);
 }
 
 /** How often each value below 64 occurs. `values` has whole blocks, and at most 16,384 bytes. */

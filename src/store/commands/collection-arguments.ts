@@ -9,6 +9,7 @@ import { ErrorReply } from '../resp/reply.js';
 import { argument, int64, integer } from './arguments.js';
 import { NO_NUMKEYS, NOT_POSITIVE, SYNTAX } from './errors.js';
 import type { CommandContext } from './spec.js';
+import { admitResult } from './working-memory.js';
 
 /**
  * DIVERGES: limits a negative count, which requests random elements with repeats. Redis allows up
@@ -153,11 +154,13 @@ export function updateOrDelete(
 
 /** Stores a STORE command's result and returns its size. An empty result deletes the key. */
 export function store(
-  { db, now }: CommandContext,
+  context: CommandContext,
   destination: string,
   result: ValueWithSize,
   event: EventName,
 ): number {
+  const { db, now } = context;
+  admitResult(context, destination, context.keyspace.bytesOf(result));
   const size = sizeOf(result);
   if (size > 0) db.set(destination, result, event);
   else if (db.hasForWrite(destination, now)) db.delete(destination);

@@ -7,6 +7,7 @@ import { formatShortest } from '../../base/numbers.js';
 import { sha1, sha1Bytes } from '../../base/sha1.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { RawString } from '../keyspace/raw-string.js';
 import type { CollectionValue, TypeName, Value } from '../keyspace/value.js';
 import { isString, typeName } from '../keyspace/value.js';
 import { textOf } from './typed-lookup.js';
@@ -31,8 +32,8 @@ function xorDigest(digest: Uint8Array, text: string): void {
   xorInto(digest, sha1(text));
 }
 
-function mixDigest(digest: Uint8Array, text: string): void {
-  xorInto(digest, sha1(text));
+function mixDigest(digest: Uint8Array, text: string | Buffer): void {
+  xorInto(digest, typeof text === 'string' ? sha1(text) : sha1Bytes(text));
   digest.set(sha1Bytes(digest));
 }
 
@@ -76,7 +77,7 @@ function mixCollection(digest: Uint8Array, value: CollectionValue): void {
 
 function mixValue(digest: Uint8Array, value: Value, expireAt: number): void {
   mixDigest(digest, bigEndian(TYPE_NUMBERS[typeName(value)]));
-  if (isString(value)) mixDigest(digest, textOf(value));
+  if (isString(value)) mixDigest(digest, value instanceof RawString ? value.view() : textOf(value));
   else mixCollection(digest, value);
   if (expireAt !== 0) xorDigest(digest, '!!expire!!');
 }

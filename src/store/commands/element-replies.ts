@@ -1,7 +1,6 @@
 // Takes many elements out of a collection at once: as a reply that copies the stored bytes, or as
 // strings, whose memory is limited.
 
-import { COMPACT_SIZES_LEVEL } from '../../base/feature-levels.js';
 import { DOUBLE_BYTES_MAX, putDouble } from '../../base/numbers.js';
 import { newSpan } from '../keyspace/cell.js';
 import { Listpack } from '../keyspace/listpack.js';
@@ -9,8 +8,15 @@ import { NAME, type RowBlock, VALUE } from '../keyspace/row-block.js';
 import type { RowStore, RowVisitor } from '../keyspace/row-store.js';
 import type { PackableValue } from '../keyspace/value.js';
 import { type AggregateType, EncodedList } from '../resp/reply.js';
-import { REPEATS_MAX } from './collection-arguments.js';
+import { REPEATS_MAX, randomPositions } from './collection-arguments.js';
 import type { CommandContext } from './spec.js';
+import {
+  admitElements,
+  admitItem,
+  admitLegacyElements,
+  admitWorkingBytes,
+  elementCount,
+} from './working-memory.js';
 
 /** For fewer elements, strings are as fast. */
 const COPIED_ELEMENTS_MIN = 4;
@@ -19,6 +25,12 @@ const SCRIPT_COPIED_ELEMENTS_MIN = 16;
 const SCRIPT_COPIED_BYTES_MAX = 8 * 2 ** 20;
 /** Up to this many repeated elements take little memory even as separate strings. */
 export const UNSHARED_READS_MAX = 1024;
+
+/** The memory that choosing one random element takes. */
+const RANDOM_POSITION_BYTES = 32;
+
+/** A member, a value, or a name with its value or score. */
+type ReadElement = string | null | readonly [string, string | number];
 
 const cellSpan = newSpan();
 const scoreBytes = Buffer.allocUnsafeSlow(DOUBLE_BYTES_MAX);
@@ -47,32 +59,6 @@ interface CopiedRows {
 }
 
 /**
- * Call before reading `count` elements at once, and before any change. As strings they can take
- * several times their stored size, which the legacy estimate describes. Throws if they do not fit.
- */
-export function admitElements(
-  context: CommandContext,
-  value: PackableValue | undefined,
-  count = Number.POSITIVE_INFINITY,
-): void {
-  if (value === undefined || count <= 1 || !limitsElements(context)) return;
-  const size = value.rows?.size ?? 0;
-  if (size === 0) return;
-  const bytes = (value.bytes + value.legacySurplus) * Math.min(1, count / size);
-  context.memory.countElementRead(Math.floor(bytes), context.inScript);
-}
-
-/** Like `admitElements`, for other memory that a command collects. */
-export function admitBytes(context: CommandContext, bytes: number): void {
-  if (limitsElements(context)) context.memory.countElementRead(bytes, context.inScript);
-}
-
-/** False where `apply` must behave as in version 0.5.0, which refuses no read for its size. */
-export function limitsElements({ level, memory }: CommandContext): boolean {
-  return level >= COMPACT_SIZES_LEVEL || memory.isLocal;
-}
-
-/**
  * A range of rows as a reply. Returns null if the caller should reply with strings. In both cases
  * the elements have been admitted.
  */
@@ -84,7 +70,7 @@ export function copiedRange(
   isReverse = false,
 ): EncodedList | null {
   const count = range.end - range.start;
-  admitElements(context, value, count);
+  admitElements(context, value, count, 'copied');
   if (!isWorthCopying(context, value, count)) return null;
   const { packed } = value;
   if (packed === null) return copyRows(value.rows!, range, selection, isReverse);
@@ -171,18 +157,44 @@ function copyPacked(
 /**
  * Like `wanted.map(read)`, but reads a repeated element of a table only once. A million copies of
  * one element could fill the heap. Every read of a packed collection counts work, so none is saved.
+ * Throws if the elements do not fit into a reply, so `read` must change nothing.
  */
-export function readEach<K, T>(
+export function readEach<K, T extends ReadElement>(
+  context: CommandContext,
   value: PackableValue,
   wanted: readonly K[],
   read: (key: K) => T,
 ): T[] {
-  const { rows } = value;
-  if (rows === null || wanted.length <= UNSHARED_READS_MAX) return wanted.map(read);
-  const known = new Map<K, T>();
+  const known = value.rows === null || wanted.length <= UNSHARED_READS_MAX ? null : new Map<K, T>();
   return wanted.map((key) => {
-    const element = known.get(key) ?? read(key);
-    if (known.size < REPEATS_MAX) known.set(key, element);
+    const element = known?.get(key) ?? read(key);
+    if (known !== null && known.size < REPEATS_MAX) known.set(key, element);
+    admitElement(context, element);
+    return element;
+  });
+}
+
+function admitElement(context: CommandContext, element: ReadElement | number): void {
+  if (typeof element === 'string') admitItem(context, element.length);
+  else if (element === null || typeof element === 'number') admitItem(context, 0);
+  else for (const item of element) admitElement(context, item);
+}
+
+/** The elements of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. A negative count allows repeats. */
+export function readRandom<T extends ReadElement>(
+  context: CommandContext,
+  value: PackableValue,
+  count: number,
+  read: (position: number) => T,
+): T[] {
+  const size = elementCount(value);
+  admitLegacyElements(context, value, Math.abs(count));
+  admitWorkingBytes(context, RANDOM_POSITION_BYTES * Math.abs(Math.min(count, size)));
+  const positions = randomPositions(context.rng, size, count);
+  if (count < 0) return readEach(context, value, positions, read);
+  return positions.map((position) => {
+    const element = read(position);
+    admitElement(context, element);
     return element;
   });
 }

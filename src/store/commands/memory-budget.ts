@@ -5,6 +5,7 @@ import type { MemoryLimits } from '../../base/log-entry.js';
 import { isQueueScriptKey } from '../../base/queue-rules.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
+import { countBytes } from '../keyspace/work.js';
 import { EncodedList, ErrorReply, ItemsReply, type Reply } from '../resp/reply.js';
 import { OUT_OF_MEMORY } from './errors.js';
 
@@ -21,6 +22,8 @@ const SCRIPT_COPY_BYTES_MIN = 64 * 2 ** 20;
 const OVERDRAFT_BYTES = 1.5 * RESERVE_BYTES;
 /** The heap that an item of a reply takes besides its characters. */
 const REPLY_ITEM_BYTES = 24;
+/** `onPressure` is called each time that commands have asked for this much more memory. */
+const PRESSURE_STEP_BYTES = 16 * 2 ** 20;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 const READ_TOO_LARGE = new ErrorReply(
   'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
@@ -46,13 +49,24 @@ export class MemoryBudget {
   isLocal = false;
   /** Null if there are no limits, as in entries below MEMORY_LIMITS_LEVEL. */
   limits: MemoryLimits | null = null;
+  /**
+   * Lets the node collect garbage before a command allocates `bytes`. It must not change the state.
+   */
+  onPressure: (bytes: number) => void = () => {};
   readonly #keyspace: Keyspace;
   #bytesAtStart = 0;
   #reserveBytes = RESERVE_BYTES;
   #externalBytesRead = 0;
   #elementBytesRead = 0;
   #callElementBytes = 0;
+  /** The actual size of the transaction's replies, which only its origin knows. */
   #replyBytes = 0;
+  /** The estimated memory of the running command, and the part of it that is its reply. */
+  #commandBytes = 0;
+  #commandReplyBytes = 0;
+  /** The estimated replies of the transaction's earlier commands. */
+  #keptBytes = 0;
+  #bytesSincePressure = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -61,6 +75,8 @@ export class MemoryBudget {
   /** Starts a command, script or transaction. Returns true if there is no room for another key. */
   beginWrite(): boolean {
     this.#replyBytes = 0;
+    this.#keptBytes = 0;
+    this.#commandReplyBytes = 0;
     if (this.limits === null) return false;
     this.#bytesAtStart = this.#keyspace.bytes;
     this.#externalBytesRead = 0;
@@ -71,9 +87,52 @@ export class MemoryBudget {
 
   /** Starts a read-only command, script or transaction. */
   beginRead(): void {
+    this.#keptBytes = 0;
+    this.#commandReplyBytes = 0;
     this.#externalBytesRead = 0;
     this.#elementBytesRead = 0;
     this.#replyBytes = 0;
+  }
+
+  /** Releases the working memory of the previous command. */
+  beginCommand(): void {
+    this.#commandBytes = 0;
+    this.#commandReplyBytes = 0;
+  }
+
+  /** Call after each command of a transaction, on every member. */
+  keepReply(): void {
+    this.#keptBytes += this.#commandReplyBytes;
+    this.#commandReplyBytes = 0;
+  }
+
+  get workingBytesMax(): number {
+    return this.limits === null ? UNLIMITED : replyBytesMax(this.limits.hard);
+  }
+
+  /** See working-memory.ts. Throws if the bytes do not fit. */
+  countWorking(bytes: number): void {
+    if (this.#keptBytes + this.#commandBytes + bytes > this.workingBytesMax) {
+      // The command stops before it has counted its work, and a script could repeat it forever.
+      countBytes(4 * this.#commandBytes);
+      this.beginCommand();
+      throw TOO_MANY_ELEMENTS;
+    }
+    this.#commandBytes += bytes;
+    this.noteAllocation(bytes);
+  }
+
+  /** For temporary memory that is never refused. */
+  noteAllocation(bytes: number): void {
+    this.#bytesSincePressure += bytes;
+    if (this.#bytesSincePressure < PRESSURE_STEP_BYTES) return;
+    this.#bytesSincePressure = 0;
+    this.onPressure(bytes);
+  }
+
+  countReply(bytes: number): void {
+    this.countWorking(bytes);
+    this.#commandReplyBytes += bytes;
   }
 
   /** The disk holds more than fits into memory, so one request may read only a part of it. */
@@ -101,8 +160,8 @@ export class MemoryBudget {
     this.#callElementBytes = 0;
   }
 
-  /** Counts elements that the request takes out of collections. Throws if they do not fit. */
-  countElementRead(bytes: number, inScript: boolean): void {
+  /** Counts elements as version 0.6.0 does. Throws if they do not fit. */
+  countLegacyRead(bytes: number, inScript: boolean): void {
     if (this.limits === null) return;
     const held = this.#elementBytesRead + (inScript ? this.#callElementBytes : 0);
     if (held + bytes > replyBytesMax(this.limits.hard)) throw TOO_MANY_ELEMENTS;

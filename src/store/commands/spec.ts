@@ -178,6 +178,8 @@ export interface Command extends OptionalMetadata {
   readonly isWrite: boolean;
   readonly isDenyOom: boolean;
   readonly isNoScript: boolean;
+  /** Neither O(1) nor flagged `fast`. */
+  readonly mayBeSlow: boolean;
   readonly group: CommandGroup;
   /** Index of the key if the command always has exactly one; otherwise 0. */
   readonly onlyKeyAt: number;
@@ -231,6 +233,7 @@ export function rowsOf(group: CommandGroup): CommandFactory {
       isWrite: flags.includes('write'),
       isDenyOom: flags.includes('denyoom'),
       isNoScript: flags.includes('noscript'),
+      mayBeSlow: complexity !== 'O(1)' && !flags.includes('fast'),
       group,
       onlyKeyAt: onlyKeyOf(facts.keys ?? []),
       run,
@@ -397,10 +400,9 @@ export interface ScriptHost {
   readonly commands: CommandLookup;
   readonly functions: FunctionHost;
   readonly cache: ScriptCache;
-  /** A trial runs on one node, so it must leave the cache unchanged (script-trial.ts). */
-  readonly running: { readonly isTrial: boolean };
   prepare(body: string): CachedScript;
   flush(): void;
+  /** Also caches the script, if the call is in the log. */
   run(
     context: CommandContext,
     script: CachedScript,

@@ -44,9 +44,8 @@ function expectString(context: CommandContext, value: Value | undefined): String
   throw WRONG_TYPE;
 }
 
-export function readString(context: CommandContext, key: string): string | undefined {
-  const value = expectString(context, context.db.lookup(key, context.now));
-  return value === undefined ? undefined : textOf(value);
+export function readStringValue(context: CommandContext, key: string): StringValue | undefined {
+  return expectString(context, context.db.lookup(key, context.now));
 }
 
 /** A Buffer is a view of a text in its key's record, and is valid until any key changes. */
@@ -94,7 +93,7 @@ export function readHash(context: CommandContext, key: string): HashValue | unde
  * Released versions charge for the copy unless it is cached, so at their levels the hash is stored
  * as an object, with its cache. Later the copy is free, because the cache differs between members.
  */
-export function withoutExpiredFields(
+function withoutExpiredFields(
   { db, now, level }: CommandContext,
   key: string,
   hash: HashValue,
@@ -103,6 +102,13 @@ export function withoutExpiredFields(
   const live = hash.liveAt(now, countsWork);
   if (countsWork && live !== hash) db.table.setValue(db.table.find(key), hash);
   return live;
+}
+
+/**
+ * For a caller that skips expired fields itself. Only the levels that charge for a copy make one.
+ */
+export function forFieldLookups(context: CommandContext, key: string, hash: HashValue): HashValue {
+  return context.level < COMPACT_SIZES_LEVEL ? withoutExpiredFields(context, key, hash) : hash;
 }
 
 export function editHash(context: CommandContext, key: string): HashValue | undefined {

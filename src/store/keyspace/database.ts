@@ -36,6 +36,7 @@ export interface DatabaseOwner {
   readonly externalValues: ExternalValues;
   readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
   readonly onMiss: ((db: number, key: string) => void) | null;
+  readonly onRead: ((db: number, slot: number) => void) | null;
   readonly onDirty: ((db: number, key: string) => void) | null;
   readonly onFieldExpired: ((db: number, key: string, field: string) => void) | null;
   readonly isElsewhere: ((key: string) => boolean) | null;
@@ -111,6 +112,7 @@ export class Database {
     } else {
       this.#keyspace.stats.hits++;
       this.#keyspace.noteAccess(this.#table, slot);
+      this.#keyspace.onRead?.(this.index, slot);
     }
     return slot;
   }

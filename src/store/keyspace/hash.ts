@@ -20,14 +20,22 @@ import { countEdits } from './work.js';
 
 export type HashEncoding = 'listpack' | 'hashtable';
 
+interface UnexpiredCopy {
+  readonly hash: HashValue;
+  /** The copy is valid from this time on. */
+  since: number;
+  /** The levels that charge for a copy must make a new one whenever the released versions do. */
+  readonly countsWork: boolean;
+}
+
 export class HashValue extends MutableValue {
   readonly type = 'hash';
   readonly #limits: Readonly<PackingLimits>;
   #listpack: Listpack | null = null;
   /** Null while the hash is packed. */
   #table: FieldTable | null = null;
-  /** Caches the result of `liveAt` until the next write. */
-  #unexpiredCopy: { readonly hash: HashValue; readonly since: number } | null = null;
+  /** Caches the result of `liveAt` until the next write, or until expiry has caught up with it. */
+  #unexpiredCopy: UnexpiredCopy | null = null;
 
   constructor(
     limits: Readonly<PackingLimits> = DEFAULT_LIMITS,
@@ -169,7 +177,6 @@ export class HashValue extends MutableValue {
     budget = Number.POSITIVE_INFINITY,
     onDelete: ((field: string) => void) | null = null,
   ): number {
-    this.#unexpiredCopy = null;
     let removed = 0;
     for (; removed < budget && this.nextExpiry <= now; removed++) {
       const table = this.#table!;
@@ -177,6 +184,10 @@ export class HashValue extends MutableValue {
       table.delete(field);
       onDelete?.(field);
     }
+    // The copy has deleted the same fields in the same order, so it stays valid while it is ahead.
+    const known = this.#unexpiredCopy;
+    if (known !== null && (known.countsWork || this.nextExpiry > known.since))
+      this.#unexpiredCopy = null;
     return removed;
   }
 
@@ -200,13 +211,17 @@ export class HashValue extends MutableValue {
   /** Returns this hash, or a copy without the fields that have expired at `now`. */
   liveAt(now: number, countsWork = false): HashValue {
     if (this.nextExpiry > now) return this;
-    const known = this.#unexpiredCopy;
-    if (known !== null && known.since <= now && known.hash.nextExpiry > now) return known.hash;
-    if (countsWork) countEdits(this.size);
-    const hash = new HashValue(this.#limits, this.#table!.copy());
-    hash.deleteExpired(now);
-    this.#unexpiredCopy = { hash, since: now };
-    return hash;
+    let copy = this.#unexpiredCopy;
+    if (copy === null || copy.since > now || (countsWork && copy.hash.nextExpiry <= now)) {
+      if (countsWork) countEdits(this.size);
+      copy = { hash: new HashValue(this.#limits, this.#table!.copy()), since: now, countsWork };
+      this.#unexpiredCopy = copy;
+    }
+    for (let at = copy.hash.nextExpiry; at <= now; at = copy.hash.nextExpiry) {
+      copy.hash.deleteExpired(at);
+      if (!countsWork) copy.since = at;
+    }
+    return copy.hash;
   }
 
   /** Field and value at a position in [0, size). */

@@ -64,6 +64,8 @@ export class Keyspace implements DatabaseOwner {
   observer: ChangeObserver | null = null;
   /** Updates an access stamp. Set by the server, which knows the clock and eviction policy. */
   markAccess: AccessMarker = (stamp) => stamp;
+  /** Called when a command reads a key. It must not change the state. */
+  onRead: ((db: number, slot: number) => void) | null = null;
   /** Interprets a stamp for OBJECT IDLETIME and FREQ. Set by the server. */
   readAccess: (stamp: number) => AccessReading = () => ({ kind: 'idle', seconds: 0 });
   /** Converts RESTORE's IDLETIME or FREQ (-1 if absent) to an access stamp. Set by the server. */

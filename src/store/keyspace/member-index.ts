@@ -6,7 +6,7 @@
 // which select the bucket, come from this process's keyed hash.
 
 import type { RowCell } from './cell.js';
-import { NAME, type RowBlock } from './row-block.js';
+import type { RowBlock } from './row-block.js';
 import { type KeyHolder, SlotIndex } from './slot-index.js';
 import { hashOfCell } from './sought-key.js';
 import { textHash } from './text-hash.js';
@@ -79,18 +79,15 @@ export class MemberIndex implements KeyHolder {
     for (let row = 0; row < block.rows; row++) this.#blockIds.move(block.tag(row), fromId, toId);
   }
 
-  /** The members whose `textHash` is in [from, to) and some others, in no defined order. */
-  membersNear(from: number, to: number): Set<string> {
-    const members = new Set<string>();
+  /** Visits the members whose `textHash` is in [from, to) and some others, possibly twice. */
+  visitNear(from: number, to: number, visit: (block: RowBlock, row: number) => void): void {
     const first = (from & ~KEYED_MASK) >>> 0;
     const last = ((to - 1) | KEYED_MASK) >>> 0;
     this.#blockIds.visitRange(first, last, (hash, id) => {
       const block = this.#blocksById.get(id)!;
-      for (let row = block.findTag(hash, 0); row >= 0; row = block.findTag(hash, row + 1)) {
-        members.add(block.text(row, NAME));
-      }
+      for (let row = block.findTag(hash, 0); row >= 0; row = block.findTag(hash, row + 1))
+        visit(block, row);
     });
-    return members;
   }
 
   copy(): MemberIndex {

@@ -175,8 +175,10 @@ export class RankedSet extends RowStore {
   }
 
   /** See scan-order.ts. */
-  membersNear(from: number, to: number): Iterable<string> {
-    return this.#index?.membersNear(from, to) ?? this.names();
+  visitNear(from: number, to: number, visit: (block: RowBlock, row: number) => void): void {
+    if (this.#index !== null) this.#index.visitNear(from, to, visit);
+    else
+      for (const block of this.blocks) for (let row = 0; row < block.rows; row++) visit(block, row);
   }
 
   /** Returns a read-only view that later changes do not affect. It has no lookup by name. */

@@ -93,12 +93,12 @@ export class RawString extends MutableValue {
 
   #reserve(length: number): void {
     if (length <= this.#length) return;
-    // The buffer grows by up to 1 MB more than necessary, and is copied each time.
+    // The counted work assumes that the buffer is copied for each megabyte that it grows.
     countCopy(
       length - this.#length + this.#length * Math.min(1, (length - this.#length) / 2 ** 20),
     );
     if (length > this.#buffer.length) {
-      const capacity = length + Math.min(this.#length >> 3, 2 ** 20);
+      const capacity = length + (this.#length >> 3);
       const isPooled = capacity < Buffer.poolSize / 2;
       this.#moveTo(isPooled ? Buffer.allocUnsafe(capacity).fill(0) : Buffer.alloc(capacity));
     }

@@ -159,13 +159,6 @@ export class SetValue extends MutableValue {
     }
   }
 
-  addAll(other: SetValue): void {
-    other.visitUntil((member) => {
-      this.add(member);
-      return false;
-    });
-  }
-
   /** In order of position. The set must not change during the iteration. */
   [Symbol.iterator](): IterableIterator<string> {
     const members = this.#packed === null ? this.#table!.names() : this.toArray();

@@ -205,9 +205,15 @@ export class SortedSetValue extends MutableValue {
    */
   scan(cursor: number, count: number): ScanPart {
     if (this.#members instanceof RankedSet) return scanByHash(this.#members, cursor, count);
+    return this.scanAll();
+  }
+
+  /** All members in ascending order. */
+  scanAll(): ScanPart {
     const members: string[] = [];
-    this.collect(0, this.size, members, []);
-    return { cursor: 0, members };
+    const scores: number[] = [];
+    this.collect(0, this.size, members, scores);
+    return { cursor: 0, members, scores };
   }
 
   /** Changes to the encoding for large sorted sets, which is permanent. */

@@ -87,6 +87,13 @@ export class LuaEngine {
     return this.#imageBytes;
   }
 
+  /** Call after a run that has left the VM oversized. Returns the bytes that became garbage. */
+  shrink(): number {
+    const { length } = this.vm.memory.bytes;
+    this.vm.restore(this.base, 0);
+    return length;
+  }
+
   forgetImages(): void {
     this.#memoryImages.clear();
     this.#imageBytes = 0;

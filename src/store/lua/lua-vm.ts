@@ -154,9 +154,13 @@ export class LuaVm {
     this.#imageBuffers.recycle(image.heap.buffer);
   }
 
+  get isOversized(): boolean {
+    return this.memory.bytes.length > REUSED_MEMORY_BYTES_MAX;
+  }
+
   /** Restores the memory from an image and sets the available fuel. */
   restore(image: Image, fuel: number, copyBytesMax = Number.POSITIVE_INFINITY): void {
-    if (this.memory.bytes.length > REUSED_MEMORY_BYTES_MAX) this.#instance = this.#instantiate();
+    if (this.isOversized) this.#instance = this.#instantiate();
     const { wasm, memory } = this.#instance;
     const missing = this.#heapStart + image.heap.length - memory.bytes.length;
     if (missing > 0) memory.grow(Math.ceil(missing / 65536));

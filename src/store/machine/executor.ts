@@ -87,6 +87,7 @@ export function execute(
   onBug: (command: string, error: unknown) => void,
 ): Reply {
   if (!arityMatches(command, args.length)) return wrongArity(command.name);
+  context.memory.beginCommand();
   try {
     return command.run(context, args);
   } catch (error) {

@@ -10,10 +10,14 @@ export interface MachineEvents {
   denied(...denied: [...DeniedCall, context: 'toplevel' | 'multi' | 'lua']): void;
   /** A client of another node attempted a blocking pop. */
   remotePop(): void;
+  /** `apply` is about to run a command whose time depends on the data. */
+  slowCommand(args: readonly string[]): void;
   /** Lua code is about to run. */
   scriptStart(): void;
   /** Emitted periodically during a long script. */
   longScript(): void;
+  /** Commands have used much working memory, and one is about to allocate `bytes` more. */
+  memoryPressure(bytes: number): void;
   /** A script of one of this node's clients asked to sleep. */
   sleep(ms: number): void;
   /** A command failed in a way that only a bug can cause. */
@@ -27,8 +31,10 @@ export function noListeners(): MachineListeners {
     publish: [],
     denied: [],
     remotePop: [],
+    slowCommand: [],
     scriptStart: [],
     longScript: [],
+    memoryPressure: [],
     sleep: [],
     bug: [],
   };

@@ -16,6 +16,7 @@ import {
   KEY_LAYOUT_LEVEL,
   MEMORY_LIMITS_LEVEL,
   PINNED_WATCHES_LEVEL,
+  SCRIPT_SUSPENSION_LEVEL,
   SHARED_BUDGET_LEVEL,
   WATCH_HISTORY_LIMIT_LEVEL,
 } from '../../base/feature-levels.js';
@@ -91,6 +92,7 @@ const EMPTY_SCRIPT_PARTS: readonly StatePart[] = [
   { name: 'scripts', dump: () => [], load: () => {} },
   { name: 'script-groups', since: BOUNDED_STATE_LEVEL, dump: () => [0, 0], load: () => {} },
   { name: 'functions', since: FUNCTIONS_LEVEL, dump: () => [], load: () => {} },
+  { name: 'script-suspensions', since: SCRIPT_SUSPENSION_LEVEL, dump: () => [], load: () => {} },
 ];
 
 /** What the machine reads of a config entry. */
@@ -143,6 +145,8 @@ export class Machine {
   work = 0;
   /** The hard limit of the last entry that let the data grow; 0 if this process applied none. */
   lastHardLimit = 0;
+  /** True while a write runs. The reads that a client has queued before it do not count. */
+  isApplying = false;
   /** Writes of other nodes are being applied. */
   appliesForeign = false;
 
@@ -194,7 +198,12 @@ export class Machine {
     const scripts =
       scripting === null
         ? EMPTY_SCRIPT_PARTS
-        : [scripting, scripting.cache.groupSizes, scripting.functions];
+        : [
+            scripting,
+            scripting.cache.groupSizes,
+            scripting.functions,
+            scripting.running.suspensions,
+          ];
     this.slots = new Slots(
       keyspace,
       new CommonState(settings, users, scripting?.functions ?? null),
@@ -238,6 +247,9 @@ export class Machine {
     };
     for (const context of [this.#writeContext, this.#readContext]) {
       context.feeds = this.feeds;
+      context.memory.onPressure = (bytes) => {
+        for (const listener of this.#listeners.memoryPressure) listener(bytes);
+      };
       context.stop = (ms) => {
         if (!this.appliesForeign) for (const listener of this.#listeners.sleep) listener(ms);
       };
@@ -344,7 +356,9 @@ export class Machine {
     context.clocksAhead = this.clocksAhead;
     if (!this.#isInReadTransaction) context.memory.beginRead();
     const reply = this.#execute(command, context, args);
-    return this.#isInReadTransaction ? context.memory.holdReply(reply) : reply;
+    if (!this.#isInReadTransaction) return reply;
+    context.memory.keepReply();
+    return context.memory.holdReply(reply);
   }
 
   /** Runs the reads of one transaction, whose scripts share a budget. */
@@ -494,7 +508,9 @@ export class Machine {
       const isGone = user?.deleted === true;
       context.outOfMemory = context.memory.beginWrite() || this.#entryIsOutOfMemory;
       budget?.begin();
+      this.isApplying = true;
       const reply = this.#applyWrite(run, fresh && !isGone);
+      this.isApplying = false;
       budget?.end();
       this.#effectRecorder?.endWrite(this.time);
       if (own && fresh) sink.applied(seq, isGone ? NO_USER : reply);
@@ -533,6 +549,7 @@ export class Machine {
 
   /** Only the origin of a transaction needs its replies. */
   #holdReply(reply: Reply): Reply {
+    this.#writeContext.memory.keepReply();
     if (this.appliesForeign) return null;
     return this.#writeContext.memory.holdReply(reply, this.#readContext.memory.limits);
   }
@@ -584,6 +601,7 @@ export class Machine {
       if (context.memory.isSpent) return OUT_OF_MEMORY;
       context.memory.allowFor(args);
     }
+    if (command.mayBeSlow) for (const listener of this.#listeners.slowCommand) listener(args);
     if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
     return this.#execute(command, context, args);
   }

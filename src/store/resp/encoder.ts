@@ -2,7 +2,7 @@
 // a latin1 string: the caller joins the replies of a turn and writes them to the socket at once.
 // Throws only a RangeError, when the text would exceed V8's longest string.
 
-import { STRING_BYTES_MAX } from '../../base/latin1.js';
+import { type ByteSpan, STRING_BYTES_MAX } from '../../base/latin1.js';
 import { formatDouble } from '../../base/numbers.js';
 import {
   AttributedReply,
@@ -35,6 +35,8 @@ export type Protocol = 2 | 3;
 const CONCAT_ITEMS_MAX = 16;
 /** Lists with at least this many elements are encoded as buffers instead of one string. */
 const LONG_LIST_ITEMS = 10_000;
+/** So are replies of this size. */
+export const LONG_REPLY_BYTES = 1_000_000;
 
 const COMMA = 44;
 
@@ -117,6 +119,7 @@ function encodeSpecial(reply: SpecialReply, protocol: Protocol): string {
 }
 
 export function headerOf({ type, count }: EncodedList, protocol: Protocol): string {
+  if (type === 'bulk') return '';
   if (protocol === 3) {
     if (type === 'map') return `%${count >> 1}\r\n`;
     if (type === 'set') return `~${count}\r\n`;
@@ -133,7 +136,8 @@ export function elementsOf(list: EncodedList, protocol: Protocol): WireBuffer {
 /** Re-encodes a flat list of bulk strings with RESP3's nulls, doubles and nested pairs. */
 function convertToResp3({ type, wire }: EncodedList): WireBuffer {
   const converted = new WireBuffer();
-  visitBulks(Buffer.from(wire.toText(), 'latin1'), (bulk, index) => {
+  let index = 0;
+  const convert = (bulk: ByteSpan | null): void => {
     if (bulk === null) {
       converted.writeRaw('_\r\n');
     } else if (type === 'scores' && index % 2 === 1) {
@@ -142,7 +146,9 @@ function convertToResp3({ type, wire }: EncodedList): WireBuffer {
       if (type === 'scores') converted.writeArrayHeader(2);
       converted.writeBulk(bulk);
     }
-  });
+    index++;
+  };
+  for (const bytes of wire.wholeBulks()) visitBulks(bytes, convert);
   return converted;
 }
 
@@ -198,21 +204,66 @@ function encodeItems(items: readonly Reply[], protocol: Protocol): string {
 }
 
 /**
- * Encodes a long list as buffers, because joining it into a string would double the time. Returns
- * null for other replies; use encodeReply() for those.
+ * Encodes a long reply as buffers, because joining it into a string would double the time and
+ * triple the memory. Returns null for other replies; use encodeReply() for those.
  */
-export function encodeLongList(reply: Reply, protocol: Protocol): Buffer[] | null {
-  if (reply instanceof EncodedList) {
-    const { length } = reply.wire;
-    if (length < WIRE_CHUNK_BYTES) return null;
-    // A few references to one huge string must not become that many copies.
-    if (length > STRING_BYTES_MAX && reply.count < LONG_LIST_ITEMS) return null;
-    return [Buffer.from(headerOf(reply, protocol)), ...elementsOf(reply, protocol).toBuffers()];
+export function encodeLongReply(reply: Reply, protocol: Protocol): Buffer[] | null {
+  const bytesMin = reply instanceof EncodedList ? WIRE_CHUNK_BYTES : LONG_REPLY_BYTES;
+  if (roughBytesOf(reply, bytesMin) < bytesMin) return null;
+  const wire = new WireBuffer();
+  writeReply(wire, reply, protocol);
+  // A few references to one huge string must not become that many copies.
+  if (wire.length > STRING_BYTES_MAX && countOf(reply) < LONG_LIST_ITEMS) return null;
+  return wire.toBuffers();
+}
+
+function itemsOf(reply: Reply): readonly Reply[] | null {
+  if (Array.isArray(reply)) return reply;
+  return reply instanceof ItemsReply ? reply.items : null;
+}
+
+function countOf(reply: Reply): number {
+  return reply instanceof EncodedList ? reply.count : (itemsOf(reply)?.length ?? 0);
+}
+
+/** Stops counting at `enough`. */
+function roughBytesOf(reply: Reply, enough: number): number {
+  if (typeof reply === 'string') return reply.length;
+  if (reply instanceof EncodedList) return reply.wire.length;
+  const items = itemsOf(reply);
+  if (items === null) return 0;
+  let bytes = items.length * (LONG_REPLY_BYTES / LONG_LIST_ITEMS);
+  for (let i = 0; i < items.length && bytes < enough; i++)
+    bytes += roughBytesOf(items[i]!, enough - bytes);
+  return bytes;
+}
+
+function writeReply(wire: WireBuffer, reply: Reply, protocol: Protocol): void {
+  if (typeof reply === 'string') {
+    wire.writeBulk(reply);
+  } else if (reply instanceof EncodedList) {
+    wire.writeRaw(headerOf(reply, protocol));
+    wire.writeAll(elementsOf(reply, protocol));
+  } else if (protocol === 3 && reply instanceof ItemsReply) {
+    writeResp3Aggregate(wire, reply);
+  } else {
+    const items = itemsOf(reply);
+    if (items === null) wire.writeRaw(encodeReply(reply, protocol));
+    else wire.writeArrayHeader(items.length);
+    for (const item of items ?? []) writeReply(wire, item, protocol);
   }
-  // In RESP2 these are flat lists too.
-  const items = reply instanceof ItemsReply && protocol === 2 ? reply.items : reply;
-  if (!Array.isArray(items) || items.length < LONG_LIST_ITEMS) return null;
-  return [Buffer.from(`*${items.length}\r\n`), ...writeItems(items, protocol).toBuffers()];
+}
+
+function writeResp3Aggregate(wire: WireBuffer, reply: ItemsReply): void {
+  const items = reply instanceof EntriesReply ? reply.flat : reply.items;
+  const nestsPairs = reply instanceof PairsReply;
+  if (reply instanceof SetReply) wire.writeRaw(`~${items.length}\r\n`);
+  else if (reply instanceof PushReply) wire.writeRaw(`>${items.length}\r\n`);
+  else wire.writeRaw(`${nestsPairs ? '*' : '%'}${items.length >> 1}\r\n`);
+  for (let i = 0; i < items.length; i++) {
+    if (nestsPairs && i % 2 === 0) wire.writeArrayHeader(2);
+    writeReply(wire, items[i]!, 3);
+  }
 }
 
 function writeItems(items: readonly Reply[], protocol: Protocol): WireBuffer {

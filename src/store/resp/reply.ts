@@ -134,9 +134,10 @@ export class SeveralReplies {
 
 /**
  * The RESP3 form of a list, which in RESP2 is always an array. `scores` alternates members and
- * doubles, like a PairsReply. `nullable` is an array of strings and nulls.
+ * doubles, like a PairsReply. `nullable` is an array of strings and nulls. `bulk` is a single
+ * string without a list around it.
  */
-export type AggregateType = 'array' | 'map' | 'set' | 'scores' | 'nullable';
+export type AggregateType = 'array' | 'map' | 'set' | 'scores' | 'nullable' | 'bulk';
 
 /**
  * A list whose elements are encoded as RESP2 while they are added. Copying stored bytes is several

@@ -75,6 +75,27 @@ export class WireBuffer {
     );
   }
 
+  /** For a flat list of bulk strings: its bytes, in parts that split no bulk string. */
+  *wholeBulks(): IterableIterator<Buffer> {
+    const parts = this.toBuffers();
+    let from = 0;
+    for (let to = 1; to <= parts.length; to++) {
+      // A long bulk string is a chunk of its own, and the next chunk starts with its line end.
+      if (parts[to]?.[0] === CR || parts[to + 1]?.[0] === CR) continue;
+      yield to - from === 1 ? parts[from]! : Buffer.concat(parts.slice(from, to));
+      from = to;
+    }
+  }
+
+  /** Appends the bytes of another buffer, and shares its large chunks. */
+  writeAll(other: WireBuffer): void {
+    other.#finishChunk();
+    for (const { data } of other.#chunks) {
+      if (typeof data === 'string') this.writeRaw(data);
+      else this.#addChunk(data);
+    }
+  }
+
   /** Writes text that is already encoded. */
   writeRaw(text: string): void {
     if (text.length > COPIED_BYTES_MAX) {

@@ -1,6 +1,6 @@
 // Observes the commands that scripts call, for INFO commandstats and the audit log. Like any other
 // command, they count at the node whose client sent the script. Their run time stays part of EVAL
-// or FCALL.
+// or FCALL. Also logs each suspension of a script.
 
 import { ErrorReply } from '../resp/reply.js';
 import type { Server } from './server.js';
@@ -8,10 +8,21 @@ import { ACTIONS_PER_WRITE_MAX, scriptAction, type WriteAction } from './write-a
 
 /** Appends audited actions to `actions`. The write that ran the script removes them. */
 export function observeScriptCalls(
-  { group: { machine }, stats: { scriptCalls } }: Server,
+  server: Server & { warn(message: string): void },
   actions: WriteAction[],
 ): void {
+  const { machine } = server.group;
+  const { scriptCalls } = server.stats;
   if (machine.scripting === null) return;
+  const { suspensions, localSuspensions } = machine.scripting.running;
+  for (const each of [suspensions, localSuspensions]) {
+    each.onSuspended = ({ name, scope }, ms) => {
+      const what = scope === 'script' ? 'it is' : `${scope} scripts are`;
+      server.warn(
+        `script ${name} did more than busy-reply-threshold allows; ${what} suspended for ${Math.ceil(ms / 1000)} s`,
+      );
+    };
+  }
   machine.scripting.running.onReply = (command, reply, args, db) => {
     if (machine.appliesForeign) return;
     const action = scriptAction(command, reply, args, db);

@@ -10,8 +10,8 @@ import {
   type BitOperation,
   type ByteSource,
   byteOf,
+  combineAll,
   combineInto,
-  copySource,
 } from '../byte-kernels.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
@@ -26,6 +26,7 @@ import {
   type StoredString,
   textOf,
 } from '../typed-lookup.js';
+import { admitResult, admitWorkingBytes } from '../working-memory.js';
 import { bitfieldCommands } from './bitfield.js';
 import { bitOffset, countBits, findBit } from './bits.js';
 
@@ -125,25 +126,23 @@ function bitop(context: CommandContext, args: Args): Reply {
   for (let i = 3; i < args.length; i++) {
     sources.push(bytesOf(readStoredString(context, args[i]!) ?? ''));
   }
-  const result = combineBytes(sources, name);
+  const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
+  admitResult(context, args[2]!, length);
+  admitWorkingBytes(context, length);
+  const result = combineBytes(sources, length, name);
   return store(context, args[2]!, new RawString(result), 'set');
 }
 
 /** Applies the operation byte by byte, padding shorter sources with zeros. */
-function combineBytes(sources: readonly ByteSource[], operation: BitOperation | 'not'): Buffer {
-  const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
-  const result = Buffer.alloc(length);
+function combineBytes(
+  sources: readonly ByteSource[],
+  length: number,
+  operation: BitOperation | 'not',
+): Buffer {
+  const result = Buffer.allocUnsafeSlow(length);
   countBytes(length * sources.length);
-  const first = sources[0]!;
-  if (operation === 'not') {
-    combineInto(result.fill(0xff), first, 'xor');
-    return result;
-  }
-  copySource(first, 0, first.length, result, 0);
-  for (const source of sources.slice(1)) {
-    combineInto(result, source, operation);
-    if (operation === 'and') result.fill(0, source.length);
-  }
+  if (operation === 'not') combineInto(result.fill(0xff), sources[0]!, 'xor');
+  else combineAll(result, sources, operation);
   return result;
 }
 

@@ -4,8 +4,8 @@
 import { NAME } from '../../keyspace/row-block.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
-import { admitElements } from '../element-replies.js';
 import type { CommandContext } from '../spec.js';
+import { admitLegacyElements, admitWorkingBytes, countsWorkingMemory } from '../working-memory.js';
 import {
   type Area,
   decodeScore,
@@ -15,6 +15,11 @@ import {
   type GeoPoint,
   rangesFor,
 } from './geohash.js';
+
+/** The heap that a GeoMatch takes, besides the characters of its member. */
+const MATCH_BYTES = 240;
+/** A search with COUNT drops the matches that are too far away each time it has this many more. */
+const UNPRUNED_MATCHES_MAX = 16_384;
 
 export interface GeoMatch {
   readonly member: string;
@@ -40,7 +45,18 @@ export function findMatches(
 ): GeoMatch[] {
   const sign = order === 'desc' ? -1 : 1;
   const limit = count > 0 ? count : Number.POSITIVE_INFINITY;
-  let found = membersIn(context, set, area, any ? limit : Number.POSITIVE_INFINITY);
+  let found: GeoMatch[] = [];
+  let pruneAt = countsWorkingMemory(context)
+    ? 2 * limit + UNPRUNED_MATCHES_MAX
+    : Number.POSITIVE_INFINITY;
+  visitMatches(context, set, area, any ? limit : Number.POSITIVE_INFINITY, (match) => {
+    admitWorkingBytes(context, MATCH_BYTES + match.member.length);
+    if (found.push(match) < pruneAt) return;
+    const kept = contenders(found, limit, sign);
+    admitWorkingBytes(context, bytesOf(kept) - bytesOf(found));
+    found = kept;
+    pruneAt = 2 * kept.length + UNPRUNED_MATCHES_MAX;
+  });
   if (found.length > limit) found = contenders(found, limit, sign);
   for (const match of found) match.distance = distance(area.centre, match.point);
   if (order !== '') found.sort((a, b) => sign * (a.distance - b.distance));
@@ -58,30 +74,35 @@ function contenders(found: GeoMatch[], count: number, sign: 1 | -1): GeoMatch[] 
   return found.filter((match) => sign * match.distance <= bound);
 }
 
-function membersIn(
+function bytesOf(matches: readonly GeoMatch[]): number {
+  return matches.reduce((sum, { member }) => sum + MATCH_BYTES + member.length, 0);
+}
+
+function visitMatches(
   context: CommandContext,
   set: SortedSetValue,
   area: Area,
   limit: number,
-): GeoMatch[] {
-  const found: GeoMatch[] = [];
+  visit: (match: GeoMatch) => void,
+): void {
+  let found = 0;
   for (const [from, to] of rangesFor(area)) {
     const start = set.firstAtLeast(from);
     const end = set.firstAtLeast(to);
-    admitElements(context, set, end - start);
+    admitLegacyElements(context, set, end - start);
     countLookups(Math.max(0, end - start));
     let isCutShort = false;
     visitScores(set, start, end, (score, index, memberAt) => {
-      isCutShort = found.length >= limit;
+      isCutShort = found >= limit;
       if (isCutShort) return;
       const point = decodeScore(score);
       const estimate = estimateWithin(area, point);
-      if (estimate !== null)
-        found.push({ member: memberAt(index), score, point, distance: estimate });
+      if (estimate === null) return;
+      found++;
+      visit({ member: memberAt(index), score, point, distance: estimate });
     });
     if (isCutShort) break;
   }
-  return found;
 }
 
 /** Visits the ranks [start, end). A table's member becomes a string only on demand. */

@@ -7,8 +7,10 @@ import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
+import { resultMemberBytes } from '../sorted-sets/combined-scores.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
+import { admitItem, admitReplyBytes, admitWorkingBytes } from '../working-memory.js';
 import { coordinates, parseBox, parsePoint, parseRadius, type Size } from './arguments.js';
 import { type Area, decodeScore, type GeoPoint } from './geohash.js';
 import { findMatches, type GeoMatch } from './matches.js';
@@ -180,14 +182,19 @@ function validateSearch(
   if (any && count === 0) throw ANY_NEEDS_COUNT;
 }
 
+/** The memory that each WITH option adds to a match in the reply. */
+const FACT_BYTES = 320;
+
 function searchCommand(form: SearchVariant): Run {
   return (context, args) => {
     const set = readSortedSet(context, args[form.keyAt]!);
     const search = parseSearch(args, form, set);
     const { destination } = search;
     const found = set === undefined ? [] : findMatches(context, set, areaOf(search), search);
-    if (destination === null) return found.map((each) => matchReply(each, search));
-    return storeMatches(context, destination, found, search, form);
+    if (destination !== null) return storeMatches(context, destination, found, search, form);
+    admitReplyBytes(context, found.length * search.with.size * FACT_BYTES);
+    for (const { member } of found) admitItem(context, member.length);
+    return found.map((each) => matchReply(each, search));
   };
 }
 
@@ -218,6 +225,7 @@ function storeMatches(
 ): Reply {
   const result = new SortedSetValue(context.keyspace.limits);
   for (const { member, score, distance } of found) {
+    admitWorkingBytes(context, resultMemberBytes(member));
     result.set(member, savesDistance ? distance / size!.unit : score);
   }
   const event = centre === 'option' ? 'geosearchstore' : 'georadiusstore';

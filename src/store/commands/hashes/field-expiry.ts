@@ -13,7 +13,8 @@ import { invalidExpire } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Condition, conditionsHold, isCondition } from '../keys/expiry.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { editHash, readHash } from '../typed-lookup.js';
+import { editHash, forFieldLookups, readStoredHash } from '../typed-lookup.js';
+import { countsWorkingMemory } from '../working-memory.js';
 import { fieldsAmongOptions, parseFieldsClause, timesAmongOptions } from './field-arguments.js';
 import { asFields } from './field-effects.js';
 
@@ -71,10 +72,12 @@ function setExpiry(hash: HashValue, field: string, at: number, now: number): voi
 /** Replies with a number for each field: -2 if it does not exist, -1 if it does not expire. */
 function ttlCommand(unit: TimeUnit, reportedTime: (at: number, context: CommandContext) => number) {
   return (context: CommandContext, args: Args): Reply => {
-    const hash = readHash(context, args[1]!);
+    const stored = readStoredHash(context, args[1]!);
+    const hash = stored && forFieldLookups(context, args[1]!, stored);
     return parseFieldsClause(args).map((field) => {
       const at = hash?.expireAt(field) ?? -1;
       if (at <= 0) return at - 1;
+      if (at <= context.now) return -2;
       return Math.ceil(Math.max(0, reportedTime(at, context)) / unit);
     });
   };
@@ -180,6 +183,22 @@ function hsetex(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
+/** A repeated field gives the same result again, unless the command deletes it. */
+function readAndChangeFields(
+  context: CommandContext,
+  hash: HashValue,
+  fields: readonly string[],
+  readAndChange: (field: string) => string | null,
+  deletes: boolean,
+): (string | null)[] {
+  // The earlier levels refuse nothing here, and count the work of a single pass.
+  if (!countsWorkingMemory(context)) {
+    return deletes ? fields.map(readAndChange) : readEach(context, hash, fields, readAndChange);
+  }
+  const values = readEach(context, hash, fields, (field) => hash.get(field) ?? null);
+  return fields.map((field, i) => (readAndChange(field) === null ? null : values[i]!));
+}
+
 function hgetex(context: CommandContext, args: Args): Reply {
   const { db, now } = context;
   const hash = editHash(context, args[1]!);
@@ -200,9 +219,8 @@ function hgetex(context: CommandContext, args: Args): Reply {
     }
     return value;
   };
-  // A repeated field gives the same result again, unless the command deletes it.
   const deletes = EXPIRY_OPTIONS.has(options.expiry) && options.at <= now;
-  const values = deletes ? fields.map(readAndChange) : readEach(hash, fields, readAndChange);
+  const values = readAndChangeFields(context, hash, fields, readAndChange, deletes);
   if (!changed) return values;
   if (options.expiry === 'PERSIST') db.update(args[1]!, hash, 'hpersist');
   else if (options.at > now) db.update(args[1]!, hash, 'hexpire');

@@ -5,12 +5,12 @@ import { addInt64, parseInt64 } from '../../../base/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ErrorReply, MapReply, OK, PairsReply, type Reply } from '../../resp/reply.js';
 import { int64 } from '../arguments.js';
-import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
+import { randomCount, updateOrDelete } from '../collection-arguments.js';
 import {
-  admitElements,
   copiedElements,
   copiedRange,
   readEach,
+  readRandom,
   SELECTIONS,
 } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
@@ -19,6 +19,7 @@ import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editHash, readHash, readStoredHash } from '../typed-lookup.js';
+import { admitItem, admitLegacyElements } from '../working-memory.js';
 import { asField } from './field-effects.js';
 import { fieldExpiryCommands } from './field-expiry.js';
 
@@ -67,7 +68,7 @@ function hmget(context: CommandContext, args: Args): Reply {
   const hash = readStoredHash(context, args[1]!);
   const fields = args.slice(2);
   if (hash === undefined) return fields.map(() => null);
-  return readEach(hash, fields, (field) => hash.getAt(context.now, field) ?? null);
+  return readEach(context, hash, fields, (field) => hash.getAt(context.now, field) ?? null);
 }
 
 function hgetall(context: CommandContext, args: Args): Reply {
@@ -147,13 +148,21 @@ function hrandfield(context: CommandContext, args: Args): Reply {
   const hash = readHash(context, args[1]!);
   if (hash === undefined) return [];
   const items: string[] = [];
-  admitElements(context, hash, Math.abs(count));
-  const positions = randomPositions(context.rng, hash.size, count);
-  for (const [field, value] of readEach(hash, positions, (position) => hash.at(position))) {
+  for (const [field, value] of readRandom(context, hash, count, (position) => hash.at(position))) {
     items.push(field);
     if (withValues) items.push(value);
   }
   return withValues ? new PairsReply(items) : items;
+}
+
+function fieldsBetween(hash: HashValue, from: number, to: number, namesOnly: boolean): string[] {
+  const items: string[] = [];
+  for (let i = from; i < to; i++) {
+    const [field, value] = hash.at(i);
+    items.push(field);
+    if (!namesOnly) items.push(value);
+  }
+  return items;
 }
 
 function hscan(context: CommandContext, args: Args): Reply {
@@ -164,8 +173,11 @@ function hscan(context: CommandContext, args: Args): Reply {
   const items: string[] = [];
   const add = ([field, value]: readonly [string, string]): void => {
     if (!matchesScanPattern(scan, field)) return;
+    admitItem(context, field.length);
     items.push(field);
-    if (!scan.namesOnly) items.push(value);
+    if (scan.namesOnly) return;
+    admitItem(context, value.length);
+    items.push(value);
   };
   if (hash.packed !== null) {
     for (const pair of hash) add(pair);
@@ -175,10 +187,9 @@ function hscan(context: CommandContext, args: Args): Reply {
   if (scan.pattern === null && hash.volatileSize === 0) {
     const selection = scan.namesOnly ? SELECTIONS.names : SELECTIONS.pairs;
     const copied = copiedRange(context, hash, { start: from, end: to }, selection);
-    if (copied !== null) return [String(from), copied];
-  } else {
-    admitElements(context, hash, to - from);
+    return [String(from), copied ?? fieldsBetween(hash, from, to, scan.namesOnly)];
   }
+  admitLegacyElements(context, hash, to - from);
   for (let i = from; i < to; i++) if (!hash.hasExpired(context.now, i)) add(hash.at(i));
   return [String(from), items];
 }

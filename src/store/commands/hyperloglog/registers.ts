@@ -14,6 +14,7 @@ import {
   copySource,
   histogramOf,
   mergeSixBitArray,
+  packSixBitArray,
   sixBitValueAt,
 } from '../byte-kernels.js';
 import { elementHash, hashHigh, hashLow } from './hash.js';
@@ -156,13 +157,7 @@ export class Registers {
     for (let i = 0; i < REGISTER_COUNT && this.isSparse; i++) {
       if (values[i] !== 0) this.raise(i, values[i]!, sparseMax);
     }
-    if (this.isSparse) return;
-    const bytes = this.#bytes;
-    for (let i = 0, at = HEADER_BYTES; i < REGISTER_COUNT; i += 4, at += 3) {
-      bytes[at] = values[i]! | (values[i + 1]! << 6);
-      bytes[at + 1] = (values[i + 1]! >> 2) | (values[i + 2]! << 4);
-      bytes[at + 2] = (values[i + 2]! >> 4) | (values[i + 3]! << 2);
-    }
+    if (!this.isSparse) packSixBitArray(values, this.#bytes, HEADER_BYTES);
   }
 
   /** Iterates over the runs of a sparse sketch. */

@@ -19,7 +19,14 @@ import { asValues } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
-import { chargeForRead } from '../typed-lookup.js';
+import { chargeForRead, lengthOf } from '../typed-lookup.js';
+import {
+  admitReplyBytes,
+  admitResult,
+  admitWorkingBytes,
+  elementCount,
+  textBytesOf,
+} from '../working-memory.js';
 
 export { dumpValue, functionsRdb };
 
@@ -30,10 +37,18 @@ const BAD_TTL = new ErrorReply('ERR Invalid TTL value, must be >= 0');
 const BAD_IDLE = new ErrorReply('ERR Invalid IDLETIME value, must be >= 0');
 const BAD_FREQ = new ErrorReply('ERR Invalid FREQ value, must be >= 0 and <= 255');
 
+function estimatePayloadBytes(value: Value): number {
+  if (isString(value)) return lengthOf(value);
+  return value.type === 'stream' ? value.bytes : textBytesOf(value) + 2 * elementCount(value);
+}
+
 function dump(context: CommandContext, args: readonly string[]): Reply {
   const value = context.db.lookup(args[1]!, context.now);
   if (value === undefined) return null;
   if (isString(value)) chargeForRead(context, value);
+  const bytes = estimatePayloadBytes(value);
+  admitWorkingBytes(context, bytes);
+  admitReplyBytes(context, 2 * bytes);
   const payload = dumpValue(value);
   if (payload === null) throw TOO_LARGE;
   countBytes(3 * payload.length);
@@ -77,13 +92,18 @@ function parseBoundedInteger(text: string, max: number, error: ErrorReply): numb
 }
 
 /** Decodes a DUMP payload. Returns undefined for a hash whose fields have all expired. */
-function decodePayload(
-  { keyspace, now, level }: CommandContext,
-  payload: string,
-): Value | undefined {
+function decodePayload(context: CommandContext, payload: string): Value | undefined {
+  const { keyspace, now, level } = context;
+  const beforeExpansion = (bytes: number): void =>
+    admitWorkingBytes(context, bytes + Math.floor(bytes / 2));
   const isOldCluster = level < RESTORE_FORMATS_LEVEL;
   try {
-    const value = restoreValue(payload, { limits: keyspace.limits, now, onlyShared: isOldCluster });
+    const value = restoreValue(payload, {
+      limits: keyspace.limits,
+      now,
+      onlyShared: isOldCluster,
+      beforeExpansion,
+    });
     if (value !== null) return value;
   } catch (error) {
     if (!(error instanceof UnsupportedValueError)) throw error;
@@ -108,6 +128,8 @@ function restore(context: CommandContext, args: readonly string[]): Reply {
     if (found) db.delete(key);
     return OK;
   }
+  // As with SET, a client may always store what it has sent.
+  admitResult(context, key, context.keyspace.bytesOf(value) - 2 * args[3]!.length);
   db.set(key, value, 'restore', Math.min(expireAt, Number.MAX_SAFE_INTEGER));
   const { markAccess, restoreAccess } = context.keyspace;
   db.table.setAccess(db.table.find(key), restoreAccess(markAccess(0), idle, frequency));

@@ -15,6 +15,7 @@ import { argument, integer } from '../arguments.js';
 import { matches, parsePattern } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
+import { admitItem, admitWorkingBytes, countsWorkingMemory, itemBytes } from '../working-memory.js';
 
 const INVALID_CURSOR = new ErrorReply('ERR invalid cursor');
 const UINT64_MAX = 2n ** 64n - 1n;
@@ -94,6 +95,7 @@ function scan(context: CommandContext, args: Args): Reply {
     if (!db.isLive(slot, now)) continue;
     bytes += key.end - key.start;
     if (!matchesFilter(context, filter, key)) continue;
+    admitItem(context, key.end - key.start, 'copied');
     if (Array.isArray(keys)) keys.push(cellText(key));
     else keys.addCell(key);
   }
@@ -122,16 +124,34 @@ function sortByBytes(keys: string[]): string[] {
 /** The work charged for reading one key from the key table. */
 const READS_PER_KEY = 40;
 
+/**
+ * The order of the walk differs between members, so neither a refusal nor its work may depend on
+ * it.
+ */
+function keysForScript(context: CommandContext, pattern: GlobPattern | null): string[] {
+  const bytesMax = countsWorkingMemory(context)
+    ? context.memory.workingBytesMax
+    : Number.POSITIVE_INFINITY;
+  const found: string[] = [];
+  let bytes = 0;
+  for (const key of context.db.unorderedKeys(context.now)) {
+    if (context.level >= BULK_WORK_LEVEL) countReads(READS_PER_KEY);
+    if (!matches(pattern, key)) continue;
+    bytes += itemBytes(context, key.length, 'strings');
+    if (bytes <= bytesMax) found.push(key);
+  }
+  admitWorkingBytes(context, bytes);
+  return sortByBytes(found);
+}
+
 function keys(context: CommandContext, args: Args): Reply {
   const pattern = parsePattern(args[1]!);
-  if (context.inScript) {
-    const all = [...context.db.unorderedKeys(context.now)];
-    if (context.level >= BULK_WORK_LEVEL) countReads(READS_PER_KEY * all.length);
-    return sortByBytes(all.filter((key) => matches(pattern, key)));
-  }
+  if (context.inScript) return keysForScript(context, pattern);
   const found = new EncodedList();
   context.db.visitKeys(context.now, (key) => {
-    if (matches(pattern, key)) found.addCell(key);
+    if (!matches(pattern, key)) return;
+    admitItem(context, key.end - key.start, 'copied');
+    found.addCell(key);
   });
   return found;
 }

@@ -5,24 +5,40 @@ import { keySlot } from '../../../base/key-slot.js';
 import { parseDouble } from '../../../base/numbers.js';
 import { HashValue } from '../../keyspace/hash.js';
 import { ListValue } from '../../keyspace/list.js';
+import { NAME } from '../../keyspace/row-block.js';
 import { SetValue } from '../../keyspace/set.js';
 import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { isString } from '../../keyspace/value.js';
-import { countCopy, countLookups, countSort } from '../../keyspace/work.js';
+import { countCopy, countLookups, countReads, countSort } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
-import { admitBytes, admitElements, limitsElements } from '../element-replies.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
 import { key, optionKeys } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
-import { chargeForRead, lengthOf, textOf, withoutExpiredFields } from '../typed-lookup.js';
+import { chargeForRead, forFieldLookups, lengthOf, textOf } from '../typed-lookup.js';
+import {
+  admitItem,
+  admitLegacyBytes,
+  admitLegacyElements,
+  admitWorkingBytes,
+  countsWorkingMemory,
+  elementCount,
+  limitsElements,
+  type ReplyForm,
+} from '../working-memory.js';
+import { SmallestItems } from './smallest-items.js';
 
 type Sortable = ListValue | SetValue | SortedSetValue;
 
 const SCORE_NOT_DOUBLE = new ErrorReply("ERR One or more scores can't be converted into double");
 
+/** The heap of an element as a string in an array, and as a SortItem, besides its characters. */
+const ELEMENT_BYTES = 48;
+const SORT_ITEM_BYTES = 112;
+/** The memory of an element of a stored result, besides its characters. */
+const STORED_BYTES = 8;
 /** The heap that a pattern's result takes besides its characters. */
 const RESULT_BYTES = 24;
 /** Longer values are stored as strings, so reading them makes no copy. */
@@ -131,7 +147,9 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   countLookups(2);
   if (isField) {
     if (!(value instanceof HashValue)) return null;
-    return withoutExpiredFields(context, key, value).get(pattern.slice(arrow + 2)) ?? null;
+    return (
+      forFieldLookups(context, key, value).getAt(context.now, pattern.slice(arrow + 2)) ?? null
+    );
   }
   if (value === undefined) return null;
   if (!isString(value)) return null;
@@ -139,7 +157,7 @@ function lookUpPattern(context: CommandContext, pattern: string, element: string
   return textOf(chargeForRead(context, value));
 }
 
-/** Like `lookUpPattern`, and bounds the memory of all results. */
+/** Like `lookUpPattern`, with the memory bounds of the earlier feature levels. */
 function collectPattern(
   context: CommandContext,
   pattern: string,
@@ -147,7 +165,7 @@ function collectPattern(
   { sharedTexts }: SortOptions,
 ): string | null {
   const text = lookUpPattern(context, pattern, element);
-  admitBytes(context, RESULT_BYTES + (text?.length ?? 0));
+  admitLegacyBytes(context, RESULT_BYTES + (text?.length ?? 0));
   if (text === null || sharedTexts === null || text.length > SHARED_TEXT_BYTES_MAX) return text;
   const shared = sharedTexts.get(text);
   if (shared === undefined && sharedTexts.size < SHARED_TEXTS_MAX) sharedTexts.set(text, text);
@@ -163,12 +181,24 @@ function readSortable(context: CommandContext, key: string): Sortable | null {
   throw WRONG_TYPE;
 }
 
-function elementsOf(value: Sortable | null): string[] {
-  if (value === null) return [];
-  if (!(value instanceof SortedSetValue)) return [...value];
-  const members: string[] = [];
-  for (const [member] of value) members.push(member);
-  return members;
+/** Visits the elements at the positions [start, end). */
+function visitElements(
+  value: Sortable,
+  start: number,
+  end: number,
+  visit: (element: string) => void,
+): void {
+  const { rows } = value;
+  if (rows !== null && rows.blocks.length > 1) {
+    rows.visit(start, end, (block, from, to) => {
+      for (let row = from; row < to; row++) visit(block.text(row, NAME));
+    });
+    return;
+  }
+  // A small collection may be a view of its key's record, so it is read before any other lookup.
+  const all =
+    value instanceof SortedSetValue ? Array.from(value, ([member]) => member) : [...value];
+  for (let i = start; i < end; i++) visit(all[i]!);
 }
 
 function compareBytes(a: string, b: string): number {
@@ -203,69 +233,102 @@ function compareWeights(a: SortItem, b: SortItem, alpha: boolean): number {
 }
 
 /** The built-in order compares code units, which are bytes here. It needs no object per element. */
-function sortByBytes(elements: readonly string[], descending: boolean): string[] {
+function sortByBytes(context: CommandContext, value: Sortable, descending: boolean): string[] {
+  const elements = readElements(context, value, 0, elementCount(value));
   countSort(
     elements.length,
     elements.reduce((sum, { length }) => sum + length, 0),
   );
-  const sorted = elements.toSorted();
-  return descending ? sorted.reverse() : sorted;
+  elements.sort();
+  return descending ? elements.reverse() : elements;
 }
 
+/** Returns at least the first `count` elements in sorted order. */
 function sort(
   context: CommandContext,
-  elements: readonly string[],
+  value: Sortable,
+  count: number,
   options: SortOptions,
 ): string[] {
-  if (options.alpha && options.by === null) return sortByBytes(elements, options.descending);
-  const weights = elements.map((element) => toSortItem(context, element, options));
-  const sign = options.descending ? -1 : 1;
-  countSort(
-    weights.length,
-    weights.reduce((sum, { text }) => sum + (text?.length ?? 0), 0),
+  const { alpha, by, descending } = options;
+  const size = elementCount(value);
+  if (alpha && by === null && 4 * count > size) return sortByBytes(context, value, descending);
+  const sign = descending ? -1 : 1;
+  const smallest = new SmallestItems<SortItem>(
+    context,
+    count,
+    (a, b) => sign * compareWeights(a, b, alpha),
+    ({ element, text }) =>
+      SORT_ITEM_BYTES +
+      element.length +
+      (by === null || text === null ? 0 : RESULT_BYTES + text.length),
   );
-  weights.sort((a, b) => sign * compareWeights(a, b, options.alpha));
-  return weights.map((weight) => weight.element);
+  let textBytes = 0;
+  visitElements(value, 0, size, (element) => {
+    const item = toSortItem(context, element, options);
+    textBytes += item.text?.length ?? 0;
+    smallest.add(item);
+  });
+  countSort(size, textBytes);
+  return smallest.sorted().map(({ element }) => element);
 }
 
-function orderedElements(context: CommandContext, key: string, options: SortOptions): string[] {
-  const value = readSortable(context, key);
-  if (value !== null) admitElements(context, value);
-  const elements = elementsOf(value);
-  if (!options.keepOrder) return sort(context, elements, options);
+function readElements(
+  context: CommandContext,
+  value: Sortable,
+  start: number,
+  end: number,
+): string[] {
+  const elements: string[] = [];
+  visitElements(value, start, end, (element) => {
+    admitWorkingBytes(context, ELEMENT_BYTES + element.length);
+    elements.push(element);
+  });
+  if (countsWorkingMemory(context)) countReads(4 * elements.length);
+  return elements;
+}
+
+/** The elements within LIMIT, in the order of the result. */
+function selectElements(context: CommandContext, value: Sortable, options: SortOptions): string[] {
+  admitLegacyElements(context, value);
+  const size = elementCount(value);
+  const start = Math.min(size, Math.max(0, options.offset));
+  const end = options.count < 0 ? size : Math.min(size, start + options.count);
+  if (!options.keepOrder) return sort(context, value, end, options).slice(start, end);
   if (value instanceof SetValue) {
     // The order of a set may differ between members.
-    const stable = options.store !== null || context.inScript;
-    return stable ? sort(context, elements, { ...options, by: null, alpha: true }) : elements;
+    if (options.store === null && !context.inScript)
+      return readElements(context, value, start, end);
+    return sort(context, value, end, { ...options, by: null, alpha: true }).slice(start, end);
   }
-  return options.descending ? elements.reverse() : elements;
-}
-
-function applyLimit(elements: readonly string[], options: SortOptions): readonly string[] {
-  const start = Math.max(0, options.offset);
-  return elements.slice(start, options.count < 0 ? undefined : start + options.count);
+  if (!options.descending) return readElements(context, value, start, end);
+  return readElements(context, value, size - end, size - start).reverse();
 }
 
 function runSort(context: CommandContext, args: Args, readOnly: boolean): Reply {
   const options = parseOptions(context, args, readOnly);
-  const elements = applyLimit(orderedElements(context, args[1]!, options), options);
-  let output: readonly (string | null)[] = elements;
-  if (options.get.length > 0) {
-    output = elements.flatMap((element) =>
-      options.get.map((pattern) => collectPattern(context, pattern, element, options)),
-    );
+  const value = readSortable(context, args[1]!);
+  const output: (string | null)[] = [];
+  const add = (text: string | null, form: ReplyForm): void => {
+    const length = text?.length ?? 0;
+    if (options.store === null) admitItem(context, length, form);
+    else
+      admitWorkingBytes(
+        context,
+        STORED_BYTES + (form === 'copied' ? length : ELEMENT_BYTES + 2 * length),
+      );
+    output.push(text);
+  };
+  for (const element of value === null ? [] : selectElements(context, value, options)) {
+    // The string of the element itself is already counted.
+    if (options.get.length === 0) add(element, 'copied');
+    for (const pattern of options.get)
+      add(collectPattern(context, pattern, element, options), 'strings');
   }
-  return options.store === null ? output : storeList(context, options.store, output);
-}
-
-function storeList(
-  context: CommandContext,
-  key: string,
-  output: readonly (string | null)[],
-): Reply {
+  if (options.store === null) return output;
   const list = new ListValue(context.keyspace.limits);
   for (const text of output) list.pushTail(text ?? '');
-  return store(context, key, list, 'sortstore');
+  return store(context, options.store, list, 'sortstore');
 }
 
 /** The position of the last STORE key. */

@@ -16,6 +16,7 @@ import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.j
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editList, readList } from '../typed-lookup.js';
+import { admitItem } from '../working-memory.js';
 import { type ListEnd, listMoveCommands, POP_EVENTS, PUSH_EVENTS, popMany } from './moves.js';
 
 const ZERO_RANK = new ErrorReply(
@@ -162,7 +163,9 @@ function lpos(context: CommandContext, args: Args): Reply {
   let skip = Math.abs(rank) - 1;
   const element = args[2]!;
   const read = list.search(element, rank < 0, stop, (distance) => {
-    if (skip-- <= 0) found.push(rank < 0 ? list.length - 1 - distance : distance);
+    if (skip-- > 0) return false;
+    admitItem(context, 0);
+    found.push(rank < 0 ? list.length - 1 - distance : distance);
     return found.length >= wanted;
   });
   countReads(read, element);

@@ -4,11 +4,11 @@ import { ListValue } from '../../keyspace/list.js';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, LIST_POPS } from '../effects.js';
-import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { editList } from '../typed-lookup.js';
+import { admitElements } from '../working-memory.js';
 
 export type ListEnd = 'left' | 'right';
 

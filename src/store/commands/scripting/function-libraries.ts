@@ -18,6 +18,7 @@ import { errorText } from './conversion.js';
 import { redisLibrary } from './redis-api.js';
 import { checkRights, type ScriptRun } from './script-run.js';
 import { rightsOf, type ScriptRights } from './shebang.js';
+import type { ScriptIdentity } from './suspensions.js';
 
 interface Library extends FunctionLibrary {
   /** The bytecode cache key, and the source code after the shebang. */
@@ -212,6 +213,12 @@ export class FunctionLibraries implements FunctionHost {
     }
   }
 
+  identityOf(functionName: string): ScriptIdentity | null {
+    const callable = this.#functions.get(functionName.toLowerCase());
+    if (callable === undefined) return null;
+    return { name: callable.name, version: callable.library.program.name, isCached: true };
+  }
+
   run(
     context: CommandContext,
     functionName: string,
@@ -222,16 +229,20 @@ export class FunctionLibraries implements FunctionHost {
     const callable = this.#functions.get(functionName.toLowerCase());
     assert(callable !== undefined, 'the function exists');
     const { library, name, rights } = callable;
+    const version = library.program.name;
+    const runnable = { name, version, isCached: true, rights, readOnly, keys, args };
+    this.#scriptRun.checkSuspension(context, runnable);
     checkRights(context, rights, readOnly);
     const engine = this.#ensureEngine();
     this.#scriptRun.budget.enterLibrary(library.name, library.loadFuel);
-    const runnable = { name, rights, readOnly, keys, args };
     return this.#scriptRun.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(library.program, name, { keys, args, fuel }, handlers),
     );
   }
 
-  /** Checks the limits before a proposal. It does not run `codes`, so it counts no new functions. */
+  /**
+   * Checks the limits before a proposal. It does not run `codes`, so it counts no new functions.
+   */
   refusalToGrow(codes: readonly string[], policy: RestorePolicy): ErrorReply | null {
     try {
       const added = codes.map((code) => ({ name: parseShebang(code).name, code, functions: [] }));

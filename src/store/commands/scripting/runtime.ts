@@ -1,6 +1,7 @@
 // Compiles and runs scripts, and owns the script cache and the function libraries.
 
 import { BASE_LEVEL, BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
+import { isNeverSuspended } from '../../../base/queue-rules.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
@@ -117,6 +118,21 @@ export class Scripting implements ScriptHost {
     return typeof header === 'string' ? null : header;
   }
 
+  /**
+   * Below SCRIPT_SUSPENSION_LEVEL `apply` suspends nothing, so a node checks before it proposes.
+   */
+  localRefusal(
+    [command = '', script = '', , firstKey = '']: readonly string[],
+    now: number,
+  ): ErrorReply | null {
+    if (isNeverSuspended(firstKey)) return null;
+    const name = /^eval(?:_ro)?$/i.test(command) ? sha1Hex(script) : script.toLowerCase();
+    const identity = /^fcall/i.test(command)
+      ? this.functions.identityOf(script)
+      : { name, version: '', isCached: this.cache.has(name) };
+    return identity && this.running.localSuspensions.refusal(identity, now);
+  }
+
   run(
     context: CommandContext,
     script: CachedScript,
@@ -125,11 +141,15 @@ export class Scripting implements ScriptHost {
     readOnly: boolean,
   ): Reply {
     const { sha: name, header: rights, body } = script;
+    const isCached = this.cache.has(name);
+    const runnable = { name, version: '', isCached, rights, readOnly, keys, args };
+    this.running.checkSuspension(context, runnable);
+    // A trial runs on one node, so it must leave the cache unchanged (script-trial.ts).
+    if (!readOnly && !this.running.isTrial) this.cache.use(script);
     checkRights(context, rights, readOnly);
     const engine = this.#ensureEngine();
     const image = engine.compile(name, body.slice(rights.length));
     if (typeof image === 'string') throw new ErrorReply(errorText(`${COMPILE_FAILED}${image}`));
-    const runnable = { name, rights, readOnly, keys, args };
     return this.running.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(image, { keys, args, fuel }, handlers),
     );

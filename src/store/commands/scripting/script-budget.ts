@@ -14,6 +14,7 @@ export interface ScriptLimits {
 
 /** The interpreter's meter has 32 bits. */
 const FUEL_MAX = 2 ** 31 - 1;
+export const BUDGET_MS_MAX = Math.floor(FUEL_MAX / WORK_PER_MS);
 
 const BUDGET_EXHAUSTED = new ErrorReply(
   'ERR Lua code in this request has already done more than busy-reply-threshold allows; ' +
@@ -37,6 +38,11 @@ export class ScriptBudget {
 
   constructor(limits: ScriptLimits) {
     this.#limits = limits;
+  }
+
+  /** The configured budget, in ms of work. */
+  get ms(): number {
+    return Math.max(this.#limits.luaTimeLimit, this.#limits.luaTimeLimitMin);
   }
 
   /** All Lua code shares one budget until `end`. */
@@ -87,8 +93,7 @@ export class ScriptBudget {
    * that writes nothing for that long is probably in an endless loop.
    */
   #refill(level: number): void {
-    const { luaTimeLimit, luaTimeLimitMin } = this.#limits;
-    const ms = level < FUEL_RESERVE_LEVEL ? luaTimeLimit : Math.max(luaTimeLimit, luaTimeLimitMin);
+    const ms = level < FUEL_RESERVE_LEVEL ? this.#limits.luaTimeLimit : this.ms;
     this.full = Math.min(ms * WORK_PER_MS, FUEL_MAX);
     this.fuel = this.full;
     this.reserve =

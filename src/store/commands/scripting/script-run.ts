@@ -2,7 +2,12 @@
 // earlier writes remain if it fails or is stopped. Every member stops it at the same step.
 
 import { assert } from '../../../base/assert.js';
-import { ACL_LOOKUP_LEVEL, SAFE_FINALIZERS_LEVEL } from '../../../base/feature-levels.js';
+import {
+  ACL_LOOKUP_LEVEL,
+  SAFE_FINALIZERS_LEVEL,
+  SCRIPT_SUSPENSION_LEVEL,
+} from '../../../base/feature-levels.js';
+import { isNeverSuspended } from '../../../base/queue-rules.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
 import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js';
 import { type LuaVm, OutOfFuel, OutOfMemory } from '../../lua/lua-vm.js';
@@ -16,12 +21,15 @@ import type { ScriptCalls } from './redis-api.js';
 import { ScriptBudget, type ScriptLimits } from './script-budget.js';
 import { ScriptTrial } from './script-trial.js';
 import type { ScriptRights } from './shebang.js';
+import { type ScriptIdentity, ScriptSuspensions } from './suspensions.js';
 
 /** Runs a command; errors are replies. */
 export type Execute = (command: Command, context: CommandContext, args: readonly string[]) => Reply;
 
 /** A script counts as long-running after this many milliseconds' worth of fuel. */
 const LONG_SCRIPT_MS = 50;
+/** A stopped script gets a strike only if it had this share of its transaction's budget. */
+const WHOLE_BUDGET_SHARE = 0.9;
 
 const UNKNOWN_COMMAND = new ErrorReply('ERR Unknown Redis command called from script');
 const WRONG_ARITY = new ErrorReply('ERR Wrong number of args calling Redis command from script');
@@ -45,9 +53,7 @@ const STOP_MESSAGES: Readonly<Record<StopReason, string>> = {
 };
 
 /** A script or function call. */
-export interface Runnable {
-  /** The SHA1 of a script, or the name of a function. */
-  readonly name: string;
+export interface Runnable extends ScriptIdentity {
   readonly rights: ScriptRights;
   /** From EVAL_RO, EVALSHA_RO or FCALL_RO. */
   readonly readOnly: boolean;
@@ -66,6 +72,10 @@ export class ScriptRun implements ScriptCalls {
   /** Called with the reply of each command that a script has run. */
   onReply: (command: Command, reply: Reply, args: readonly string[], db: number) => void = () => {};
   readonly budget: ScriptBudget;
+  /** Part of the replicated state. */
+  readonly suspensions: ScriptSuspensions;
+  /** For runs outside the log, and entries below SCRIPT_SUSPENSION_LEVEL. `apply` ignores them. */
+  readonly localSuspensions: ScriptSuspensions;
   readonly #commands: Catalogue;
   readonly #execute: Execute;
   #vm: LuaVm | null = null;
@@ -85,6 +95,8 @@ export class ScriptRun implements ScriptCalls {
     this.#commands = commands;
     this.#execute = execute;
     this.budget = new ScriptBudget(limits);
+    this.suspensions = new ScriptSuspensions(this.budget);
+    this.localSuspensions = new ScriptSuspensions(this.budget);
   }
 
   get isTrial(): boolean {
@@ -105,14 +117,38 @@ export class ScriptRun implements ScriptCalls {
     }
   }
 
+  /** Throws if the script is suspended. Call it before `run`, and before caching the script. */
+  checkSuspension({ clock, memory }: CommandContext, script: Runnable): void {
+    const { suspensions, localSuspensions } = this;
+    const hasLocalStrikes = memory.isLocal && localSuspensions.hasStrikes(clock);
+    if (!(hasLocalStrikes || suspensions.hasStrikes(clock)) || isExempt(script)) return;
+    const refusal =
+      suspensions.refusal(script, clock) ??
+      (hasLocalStrikes ? localSuspensions.refusal(script, clock) : null);
+    if (refusal !== null) throw refusal;
+    // A trial that is stopped runs again through the log, so a suspect goes there at once.
+    if (
+      this.isTrial &&
+      (suspensions.suspects(script, clock) || localSuspensions.suspects(script, clock))
+    )
+      throw READ_ONLY;
+  }
+
+  #strike({ level, memory, clock }: CommandContext, script: Runnable): void {
+    if (isExempt(script) || this.#trial?.needsLog) return;
+    const isReplicated = !memory.isLocal && level >= SCRIPT_SUSPENSION_LEVEL;
+    (isReplicated ? this.suspensions : this.localSuspensions).strike(script, clock);
+  }
+
   /** `start` runs the code on `engine` with the given fuel. */
   run(
     context: CommandContext,
     engine: LuaEngine,
-    { name, rights, readOnly, keys, args }: Runnable,
+    script: Runnable,
     start: (fuel: number, handlers: RunHandlers<Reply>) => Reply,
   ): Reply {
     assert(this.#context === null, 'a script does not run inside a script');
+    const { name, rights, readOnly, keys, args } = script;
     const { vm } = engine;
     const { db, memory } = context;
     const { budget } = this;
@@ -138,7 +174,11 @@ export class ScriptRun implements ScriptCalls {
       return start(fuel, {
         value: (state) => replyOf(vm, state, this.resp, context.level),
         failure: (state) => errorReplyOf(vm, state, name),
-        stopped: (reason) => new ErrorReply(`${STOP_MESSAGES[reason]}. script: ${name}`),
+        stopped: (reason) => {
+          if (reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * budget.full)
+            this.#strike(context, script);
+          return new ErrorReply(`${STOP_MESSAGES[reason]}. script: ${name}`);
+        },
       });
     } finally {
       budget.fuel = vm.fuel;
@@ -146,6 +186,7 @@ export class ScriptRun implements ScriptCalls {
       context.db = db;
       context.inScript = false;
       this.#context = null;
+      if (vm.isOversized) memory.noteAllocation(engine.shrink());
     }
   }
 
@@ -208,6 +249,10 @@ export class ScriptRun implements ScriptCalls {
     if (command === null || command.level > Math.max(context.level, ACL_LOOKUP_LEVEL)) return null;
     return denialInScript(context, command, args) === null;
   }
+}
+
+function isExempt({ keys }: Runnable): boolean {
+  return isNeverSuspended(keys[0] ?? '');
 }
 
 /** Throws if the script's flags forbid a read-only call, or a call while memory is full. */

@@ -45,7 +45,6 @@ function evalCommand(find: ScriptFinder, readOnly: boolean): Run {
     if (find === findBySha && args[1]!.length !== 40) throw NO_SCRIPT;
     const behindKeys = FIRST_KEY_INDEX + keyCount(args);
     const script = find(scripting, args[1]!);
-    if (!readOnly && !scripting.running.isTrial) scripting.cache.use(script);
     const keys = sliceArgs(args, FIRST_KEY_INDEX, behindKeys);
     return scripting.run(context, script, keys, sliceArgs(args, behindKeys, args.length), readOnly);
   };

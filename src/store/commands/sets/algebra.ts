@@ -2,22 +2,24 @@
 // the encoding that Redis 7.2 gives it.
 
 import { parseInt64 } from '../../../base/numbers.js';
-import { cellText, type RowCell } from '../../keyspace/cell.js';
+import { cellLength, cellText, type RowCell } from '../../keyspace/cell.js';
 import type { EventName } from '../../keyspace/events.js';
-import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { type Reply, SetReply } from '../../resp/reply.js';
 import { atLeastOne, nonNegative, store } from '../collection-arguments.js';
-import { admitElements, copiedElements } from '../element-replies.js';
+import { copiedElements } from '../element-replies.js';
 import { NEGATIVE_LIMIT, NO_NUMKEYS, SYNTAX, TOO_MANY_KEYS } from '../errors.js';
 import { countedKeys, key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSet } from '../typed-lookup.js';
+import { admitItem, admitLegacyElements, admitWorkingBytes } from '../working-memory.js';
 
 type Sets = readonly (SetValue | undefined)[];
 type SetOperation = (context: CommandContext, sets: Sets) => SetValue;
-type Limits = Readonly<PackingLimits>;
+
+/** The memory of a member of a growing result, besides its characters. */
+const MEMBER_BYTES = 28;
 
 /** Looks up the sets named by args.slice(from, to). */
 function readSets(context: CommandContext, args: Args, from: number, to = args.length): Sets {
@@ -43,46 +45,69 @@ function intersect(sets: Sets, limit: number, take: (member: RowCell) => void): 
   return found;
 }
 
-function intersection(context: CommandContext, sets: Sets): string[] {
+function visitIntersection(
+  context: CommandContext,
+  sets: Sets,
+  take: (member: RowCell) => void,
+): void {
   const smallest = sets.reduce((a, b) => ((b?.size ?? 0) < (a?.size ?? 0) ? b : a));
-  admitElements(context, smallest);
-  const members: string[] = [];
-  intersect(sets, Number.POSITIVE_INFINITY, (member) => members.push(cellText(member)));
-  return members;
+  admitLegacyElements(context, smallest);
+  intersect(sets, Number.POSITIVE_INFINITY, take);
 }
 
-function intersectionValue(context: CommandContext, sets: Sets): SetValue {
+function addMember(context: CommandContext, result: SetValue, member: RowCell): void {
+  if (result.add(member)) admitWorkingBytes(context, MEMBER_BYTES + cellLength(member));
+}
+
+function addMembers(context: CommandContext, result: SetValue, source: SetValue): void {
+  source.visitUntil((member) => {
+    addMember(context, result, member);
+    return false;
+  });
+}
+
+function intersection(context: CommandContext, sets: Sets): SetValue {
   const { limits } = context.keyspace;
-  const members = intersection(context, sets);
   const result = new SetValue(limits);
-  const fitsIntset =
-    members.length <= limits.setIntegers && members.every((member) => parseInt64(member) !== null);
-  if (!fitsIntset) result.convertTo('listpack');
-  for (const member of members) result.add(member);
-  countEdits(members.length);
+  /** An intset would reorder the members, so they wait here until the encoding is known. */
+  const integers: string[] = [];
+  visitIntersection(context, sets, (member) => {
+    if (result.encoding === 'intset') {
+      const text = cellText(member);
+      if (integers.length < limits.setIntegers && parseInt64(text) !== null) {
+        integers.push(text);
+        return;
+      }
+      result.convertTo('listpack');
+      for (const integer of integers.splice(0)) addMember(context, result, integer);
+    }
+    addMember(context, result, member);
+  });
+  for (const integer of integers) addMember(context, result, integer);
+  countEdits(result.size);
   return result;
 }
 
 function union(context: CommandContext, sets: Sets): SetValue {
-  const { limits } = context.keyspace;
   const [first, ...others] = sets.filter((set) => set !== undefined);
-  if (first === undefined) return new SetValue(limits);
-  const result = copySet(first, limits);
+  if (first === undefined) return new SetValue(context.keyspace.limits);
+  const result = copySet(context, first);
   for (const set of others) {
-    result.addAll(set);
+    addMembers(context, result, set);
     countEdits(set.size);
   }
   return result;
 }
 
 /** Copies a set by adding each member, or in bulk if it is large and its order is unaffected. */
-function copySet(first: SetValue, limits: Limits): SetValue {
+function copySet(context: CommandContext, first: SetValue): SetValue {
+  const { limits } = context.keyspace;
   const isLarge = first.size > Math.max(limits.setIntegers, limits.setEntries);
   if (isLarge && parseInt64(first.at(0)) === null) {
     return first.packed === null ? first.copy() : SetValue.restore(first, 'hashtable', limits);
   }
   const result = new SetValue(limits);
-  result.addAll(first);
+  addMembers(context, result, first);
   countEdits(first.size);
   return result;
 }
@@ -98,13 +123,13 @@ function difference(context: CommandContext, sets: Sets): SetValue {
   if ((first.size * (present.length + 1)) / 2 <= total) {
     present.sort((a, b) => b.size - a.size);
     for (const member of first) {
-      if (!present.some((other) => other.has(member))) result.add(member);
+      if (!present.some((other) => other.has(member))) addMember(context, result, member);
     }
     countLookups(first.size * sets.length);
     countEdits(result.size);
     return result;
   }
-  result.addAll(first);
+  addMembers(context, result, first);
   for (const other of present) {
     if (result.size === 0) break;
     for (const member of other) result.delete(member);
@@ -114,7 +139,12 @@ function difference(context: CommandContext, sets: Sets): SetValue {
 }
 
 function sinter(context: CommandContext, args: Args): Reply {
-  return new SetReply(intersection(context, readSets(context, args, 1)));
+  const members: string[] = [];
+  visitIntersection(context, readSets(context, args, 1), (member) => {
+    admitItem(context, cellLength(member));
+    members.push(cellText(member));
+  });
+  return new SetReply(members);
 }
 
 function replyCommand(combine: SetOperation): Run {
@@ -151,7 +181,7 @@ export const setAlgebraCommands: readonly Command[] = [
     tips: ['nondeterministic_output_order'],
     docs: ['1.0.0', 'O(N*M) for M sets of N members', 'Returns the members that all sets have.'],
   }),
-  row('sinterstore', -3, ['write', 'denyoom'], storeCommand(intersectionValue, 'sinterstore'), {
+  row('sinterstore', -3, ['write', 'denyoom'], storeCommand(intersection, 'sinterstore'), {
     keys: [key(1, 'RW update'), keysFrom(2, 'RO access')],
     docs: ['1.0.0', 'O(N*M) for M sets of N members', 'Stores the members that all sets have.'],
   }),

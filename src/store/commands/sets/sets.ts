@@ -6,20 +6,16 @@ import type { Rng } from '../../../base/rng.js';
 import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
 import { type Reply, SetReply } from '../../resp/reply.js';
-import {
-  nonNegative,
-  randomCount,
-  randomPositions,
-  updateOrDelete,
-} from '../collection-arguments.js';
+import { nonNegative, randomCount, updateOrDelete } from '../collection-arguments.js';
 import { withReply } from '../effects.js';
-import { admitElements, copiedElements, copiedRange, readEach } from '../element-replies.js';
+import { copiedElements, copiedRange, readRandom } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../element-scan.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
 import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editSet, readSet } from '../typed-lookup.js';
+import { admitElements, admitItem, admitLegacyElements } from '../working-memory.js';
 import { setAlgebraCommands } from './algebra.js';
 
 /** An empty set with the encoding that Redis chooses for `count` members, `first` among them. */
@@ -150,9 +146,7 @@ function srandmember(context: CommandContext, args: Args): Reply {
   const count = randomCount(args[2]!, false);
   const set = readSet(context, args[1]!);
   if (set === undefined) return [];
-  admitElements(context, set, Math.abs(count));
-  const positions = randomPositions(context.rng, set.size, count);
-  return readEach(set, positions, (position) => set.at(position));
+  return readRandom(context, set, count, (position) => set.at(position));
 }
 
 function sscan(context: CommandContext, args: Args): Reply {
@@ -167,12 +161,14 @@ function sscan(context: CommandContext, args: Args): Reply {
     const copied = copiedRange(context, set, { start: from, end: to });
     if (copied !== null) return [String(from), copied];
   } else {
-    admitElements(context, set, to - from);
+    admitLegacyElements(context, set, to - from);
   }
   const members: string[] = [];
   for (let i = from; i < to; i++) {
     const member = set.at(i);
-    if (matchesScanPattern(scan, member)) members.push(member);
+    if (!matchesScanPattern(scan, member)) continue;
+    if (scan.pattern !== null) admitItem(context, member.length);
+    members.push(member);
   }
   return [String(from), members];
 }

@@ -2,17 +2,18 @@
 // Floating-point sums depend on order, so sources are combined smallest first, as in Redis.
 
 import { cellText } from '../../keyspace/cell.js';
-import type { PackingLimits } from '../../keyspace/packing-limits.js';
 import { SetValue } from '../../keyspace/set.js';
-import { type SortedSetEncoding, SortedSetValue } from '../../keyspace/sorted-set.js';
+import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, double, integer } from '../arguments.js';
 import { nonNegative, store } from '../collection-arguments.js';
-import { admitElements } from '../element-replies.js';
+import { copiedRange, SELECTIONS } from '../element-replies.js';
 import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { admitLegacyElements, countsWorkingMemory } from '../working-memory.js';
+import { CombinedScores } from './combined-scores.js';
 
 const WEIGHT_NOT_FLOAT = new ErrorReply('ERR weight value is not a float');
 
@@ -117,7 +118,7 @@ function parseRequest(
     }
   }
   const read = sourcesOfResult(form.operation, sources);
-  for (const { value } of read) admitElements(context, value, request.limit || undefined);
+  for (const { value } of read) admitLegacyElements(context, value, request.limit || undefined);
   return request;
 }
 
@@ -144,26 +145,24 @@ function parseAggregate(args: Args, at: number, request: Request): number {
   return at + 2;
 }
 
-type ScoreMap = Map<string, number>;
-
-function union(request: Request): ScoreMap {
-  const scores: ScoreMap = new Map();
+function union(request: Request, scores: CombinedScores): void {
   for (const source of request.sources.sort((a, b) => sizeOf(a) - sizeOf(b))) {
     visitUntil(source, (member, score) => {
       const value = weightedScore(source, score);
       const before = scores.get(member);
-      scores.set(member, before === undefined ? value : request.combine(before, value));
+      if (before === undefined) scores.add(member, value);
+      else scores.replace(member, request.combine(before, value));
       return false;
     });
     countEdits(sizeOf(source));
   }
-  return scores;
 }
 
-function intersection(request: Request): ScoreMap {
-  const scores: ScoreMap = new Map();
+/** Returns the number of members. Without `scores`, it only counts them. */
+function intersection(request: Request, scores: CombinedScores | null): number {
   const [smallest, ...others] = request.sources.sort((a, b) => sizeOf(a) - sizeOf(b));
   let read = 0;
+  let found = 0;
   visitUntil(smallest!, (member, score) => {
     read++;
     let total = weightedScore(smallest!, score);
@@ -172,37 +171,47 @@ function intersection(request: Request): ScoreMap {
       if (value === undefined) return false;
       total = request.combine(total, value * other.weight);
     }
-    scores.set(member, total);
-    return request.limit > 0 && scores.size >= request.limit;
+    scores?.add(member, total);
+    return ++found === request.limit;
   });
   countLookups(read * request.sources.length);
-  countEdits(scores.size);
-  return scores;
+  countEdits(found);
+  return found;
 }
 
-function difference(request: Request): ScoreMap {
-  const scores: ScoreMap = new Map();
+function difference(request: Request, scores: CombinedScores): void {
   const [first, ...others] = request.sources;
   visitUntil(first!, (member, score) => {
-    if (!others.some((other) => scoreIn(other, member) !== undefined)) scores.set(member, score);
+    if (!others.some((other) => scoreIn(other, member) !== undefined)) scores.add(member, score);
     return false;
   });
   countLookups(sizeOf(first!) * request.sources.length);
   countEdits(scores.size);
-  return scores;
 }
 
-const OPERATIONS: Readonly<Record<Operation, (request: Request) => ScoreMap>> = {
-  union,
-  intersection,
-  difference,
-};
+const OPERATIONS: Readonly<Record<Operation, (request: Request, scores: CombinedScores) => void>> =
+  {
+    union,
+    intersection,
+    difference,
+  };
+
+function combine(context: CommandContext, operation: Operation, request: Request): CombinedScores {
+  const scores = new CombinedScores(context);
+  OPERATIONS[operation](request, scores);
+  return scores;
+}
 
 function readCommand(operation: Operation): Run {
   return (context, args) => {
     const request = parseRequest(context, args, { operation, purpose: 'reply' });
     // Redis uses the large encoding here, which keeps -0.
-    const result = SortedSetValue.restore(OPERATIONS[operation](request), 'skiplist');
+    const result = combine(context, operation, request).toValue('skiplist');
+    if (countsWorkingMemory(context)) {
+      const selection = request.withScores ? SELECTIONS.scores : SELECTIONS.names;
+      const copied = copiedRange(context, result, { start: 0, end: result.size }, selection);
+      if (copied !== null) return copied;
+    }
     const items: Reply[] = [];
     for (const [member, score] of result) {
       items.push(member);
@@ -210,15 +219,6 @@ function readCommand(operation: Operation): Run {
     }
     return request.withScores ? new PairsReply(items) : items;
   };
-}
-
-/** The encoding of a result. It is chosen before members are added: only the large one keeps -0. */
-function encodingFor(scores: ScoreMap, limits: Readonly<PackingLimits>): SortedSetEncoding {
-  if (scores.size > limits.sortedSetEntries) return 'skiplist';
-  for (const member of scores.keys()) {
-    if (member.length > limits.sortedSetValueBytes) return 'skiplist';
-  }
-  return 'listpack';
 }
 
 const STORE_EVENTS = {
@@ -230,16 +230,14 @@ const STORE_EVENTS = {
 function storeCommand(operation: Operation): Run {
   return (context, args) => {
     const request = parseRequest(context, args, { operation, purpose: 'store' });
-    const scores = OPERATIONS[operation](request);
-    const { limits } = context.keyspace;
-    const result = SortedSetValue.restore(scores, encodingFor(scores, limits), limits);
+    const result = combine(context, operation, request).toValue();
     return store(context, args[1]!, result, STORE_EVENTS[operation]);
   };
 }
 
 function zintercard(context: CommandContext, args: Args): Reply {
   const request = parseRequest(context, args, { operation: 'intersection', purpose: 'count' });
-  return intersection(request).size;
+  return intersection(request, null);
 }
 
 const COMPLEXITY = 'O(N*K+M*log(M)) for K sources of N, M members in the result';

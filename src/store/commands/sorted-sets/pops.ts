@@ -4,11 +4,11 @@ import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { DoubleReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../collection-arguments.js';
 import { asPopFrom, SCORE_POPS } from '../effects.js';
-import { admitElements } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet } from '../typed-lookup.js';
+import { admitElements } from '../working-memory.js';
 
 export type ScoreEnd = 'min' | 'max';
 

@@ -5,11 +5,13 @@ import { countEdits, countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, PairsReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { indexRange, store, updateOrDelete } from '../collection-arguments.js';
-import { admitElements, copiedRange, SELECTIONS } from '../element-replies.js';
+import { copiedRange, SELECTIONS } from '../element-replies.js';
 import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
+import { admitLegacyElements, admitWorkingBytes } from '../working-memory.js';
+import { resultMemberBytes } from './combined-scores.js';
 import { memberRange, type RangeFinder, type RankRange, scoreRange } from './scores.js';
 
 const LIMIT_NEEDS_RANGE = new ErrorReply(
@@ -18,6 +20,9 @@ const LIMIT_NEEDS_RANGE = new ErrorReply(
 const NO_LEX_SCORES = new ErrorReply(
   'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
 );
+
+/** ZRANGESTORE holds only this many members as strings at a time. */
+const STORED_MEMBERS_PER_STEP = 1024;
 
 type RangeKind = 'rank' | 'score' | 'member';
 
@@ -139,12 +144,19 @@ function zrangestore(context: CommandContext, args: Args): Reply {
   const result = new SortedSetValue(context.keyspace.limits);
   if (sortedSet !== undefined) {
     const { start, end } = request.find(sortedSet);
-    admitElements(context, sortedSet, end - start);
-    const members: string[] = [];
-    const scores: number[] = [];
-    sortedSet.collect(start, end, members, scores);
-    for (let i = 0; i < members.length; i++) result.set(members[i]!, scores[i]!);
-    countEdits(members.length);
+    admitLegacyElements(context, sortedSet, end - start);
+    // Each read of a packed set counts work, so it is read at once.
+    const step = sortedSet.packed === null ? STORED_MEMBERS_PER_STEP : end - start;
+    for (let from = start; from < end; from += step) {
+      const members: string[] = [];
+      const scores: number[] = [];
+      sortedSet.collect(from, Math.min(end, from + step), members, scores);
+      for (let i = 0; i < members.length; i++) {
+        admitWorkingBytes(context, resultMemberBytes(members[i]!));
+        result.set(members[i]!, scores[i]!);
+      }
+    }
+    countEdits(result.size);
   }
   return store(context, args[1]!, result, 'zrangestore');
 }

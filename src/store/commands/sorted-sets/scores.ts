@@ -95,6 +95,13 @@ export function formatPrecise(value: number): string {
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);
   if (Math.abs(value) === Number.POSITIVE_INFINITY) return value > 0 ? 'inf' : '-inf';
+  const magnitude = Math.abs(value);
+  if (magnitude >= 1e-3 && magnitude < 1e11) {
+    // Such a multiple of 1/16 has at most 15 digits, so its shortest form is exact.
+    if (Number.isInteger(16 * value)) return String(value);
+    const text = value.toPrecision(SIGNIFICANT_DIGITS);
+    return text.endsWith('0') ? text.replace(/0+$/, '') : text;
+  }
   const [mantissa = '', exponentText = '0'] = value
     .toExponential(SIGNIFICANT_DIGITS - 1)
     .split('e');

@@ -6,14 +6,20 @@ import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
 import { DoubleReply, ErrorReply, NULL_ARRAY, PairsReply, type Reply } from '../../resp/reply.js';
 import { double } from '../arguments.js';
-import { randomCount, randomPositions, updateOrDelete } from '../collection-arguments.js';
-import { admitElements, readEach } from '../element-replies.js';
+import { randomCount, updateOrDelete } from '../collection-arguments.js';
+import { readRandom } from '../element-replies.js';
 import { EMPTY_SCAN, matchesScanPattern, scanOptions } from '../element-scan.js';
 import { SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
+import {
+  admitItem,
+  admitLegacyElements,
+  admitWorkingBytes,
+  textBytesOf,
+} from '../working-memory.js';
 import { sortedSetAlgebraCommands } from './algebra.js';
 import { sortedSetPopCommands } from './pops.js';
 import { sortedSetRangeCommands } from './ranges.js';
@@ -179,36 +185,48 @@ function zrandmember(context: CommandContext, args: Args): Reply {
   const sortedSet = readSortedSet(context, args[1]!);
   if (sortedSet === undefined) return [];
   const items: Reply[] = [];
-  admitElements(context, sortedSet, Math.abs(count));
-  const ranks = randomPositions(context.rng, sortedSet.size, count);
-  for (const [member, score] of readEach(sortedSet, ranks, (rank) => sortedSet.at(rank)!)) {
+  for (const [member, score] of readRandom(
+    context,
+    sortedSet,
+    count,
+    (rank) => sortedSet.at(rank)!,
+  )) {
     items.push(member);
     if (withScores) items.push(new DoubleReply(score));
   }
   return withScores ? new PairsReply(items) : items;
 }
 
+/** The memory of a member that ZSCAN has yet to match, besides its characters. */
+const SCANNED_MEMBER_BYTES = 32;
+
 function zscan(context: CommandContext, args: Args): Reply {
   const cursor = parseCursor(args[2]!);
   const sortedSet = readSortedSet(context, args[1]!);
   if (sortedSet === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
-  admitElements(context, sortedSet, context.inScript ? sortedSet.size : scan.count);
+  const count = context.inScript ? sortedSet.size : scan.count;
+  admitLegacyElements(context, sortedSet, count);
+  const memberBytes = SCANNED_MEMBER_BYTES + Math.floor(textBytesOf(sortedSet) / sortedSet.size);
+  admitWorkingBytes(context, Math.min(count, sortedSet.size) * memberBytes);
   const isSmall = sortedSet.encoding === 'listpack';
   // ZSCAN is the only command in which Redis prints a large set's scores with 17 digits.
   const print = isSmall ? formatDouble : formatPrecise;
   // The order of `scan` differs between versions. In a script, whose writes must be the same on all
   // members, the whole set is returned at once.
-  const part =
-    isSmall || context.inScript
-      ? { cursor: 0, members: Array.from(sortedSet, (entry) => entry[0]) }
-      : sortedSet.scan(cursor, scan.count);
+  const part = context.inScript ? sortedSet.scanAll() : sortedSet.scan(cursor, scan.count);
   countLookups(part.members.length);
   const items: string[] = [];
-  for (const member of part.members) {
+  for (let i = 0; i < part.members.length; i++) {
+    const member = part.members[i]!;
     if (!matchesScanPattern(scan, member)) continue;
+    admitItem(context, member.length);
     items.push(member);
-    if (!scan.namesOnly) items.push(print(sortedSet.score(member)!));
+    if (scan.namesOnly) continue;
+    // The lookup in a small set counts work, which must match the released versions.
+    const score = print(isSmall ? sortedSet.score(member)! : part.scores[i]!);
+    admitItem(context, score.length);
+    items.push(score);
   }
   return [String(part.cursor), items];
 }

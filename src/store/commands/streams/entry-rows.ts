@@ -8,8 +8,8 @@ import { putInteger } from '../../../base/latin1.js';
 import type { EntryLocation, EntryRange, StreamEntry, StreamValue } from '../../keyspace/stream.js';
 import { formatId, type StreamId } from '../../keyspace/stream-id.js';
 import { newRows, type ReplyRows, type Row, RowsReply } from '../../resp/rows-reply.js';
-import { admitBytes, limitsElements } from '../element-replies.js';
 import type { CommandContext } from '../spec.js';
+import { admitLegacyBytes, admitReplyBytes, limitsElements } from '../working-memory.js';
 
 /** The memory of a row with its id, and of each further item besides its characters. */
 const COPIED_ROW_BYTES = 64;
@@ -75,9 +75,15 @@ export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLoca
   return COPIED_ROW_BYTES + itemCount * COPIED_ITEM_BYTES + node.writeItems(at, wire);
 }
 
+/** A script holds each row twice: as strings, and as Lua tables. */
+function admitRow(context: CommandContext, bytes: number): void {
+  admitLegacyBytes(context, bytes);
+  admitReplyBytes(context, context.inScript ? 2 * bytes : bytes);
+}
+
 /** For reads of pending entries. Throws if another row does not fit into memory. */
 export function admitPendingRow(context: CommandContext, consumer: string): void {
-  admitBytes(context, (context.inScript ? STRING_ROW_BYTES : COPIED_ROW_BYTES) + consumer.length);
+  admitRow(context, (context.inScript ? STRING_ROW_BYTES : COPIED_ROW_BYTES) + consumer.length);
 }
 
 /** For reads. Throws if the rows do not fit into memory. */
@@ -88,7 +94,7 @@ export function rowsInRange(
 ): ReplyRows {
   const rows = newRows(context.inScript);
   stream.locateRange(range, (id, location) => {
-    admitBytes(context, pushEntry(rows, id, location));
+    admitRow(context, pushEntry(rows, id, location));
     return true;
   });
   return rows;

@@ -7,8 +7,8 @@ import {
   PENDING_BYTES,
 } from '../../keyspace/consumer-group.js';
 import { ErrorReply } from '../../resp/reply.js';
-import { limitsElements } from '../element-replies.js';
 import type { CommandContext } from '../spec.js';
+import { limitsElements } from '../working-memory.js';
 
 export const TOO_MANY_PENDING = new ErrorReply(
   'OOM no memory is left for more pending entries; acknowledge some with XACK first',

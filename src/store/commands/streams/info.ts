@@ -14,11 +14,19 @@ import { NO_SUCH_KEY } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { readStream } from '../typed-lookup.js';
+import { admitReplyBytes } from '../working-memory.js';
 import { noSuchGroup, wrongSubcommand } from './consumer-groups.js';
 import { admitPendingRow, entryRow, rowsInRange } from './entry-rows.js';
 
 /** The default COUNT of XINFO STREAM FULL. */
 const DEFAULT_COUNT = 10;
+
+/** The memory of the description of a group or a consumer, besides its name. */
+const DESCRIPTION_BYTES = 512;
+
+function admitDescription(context: CommandContext, name: string): void {
+  admitReplyBytes(context, DESCRIPTION_BYTES + name.length);
+}
 
 function requireStream(context: CommandContext, args: Args): StreamValue {
   const stream = readStream(context, args[2]!);
@@ -35,6 +43,7 @@ function xinfoGroups(context: CommandContext, args: Args): Reply {
   const stream = requireStream(context, args);
   return stream.groups.map((group) => {
     const { name, consumers, pending, lastId, entriesRead } = group;
+    admitDescription(context, name);
     return new MapReply([
       'name',
       name,
@@ -56,6 +65,7 @@ function xinfoConsumers(context: CommandContext, args: Args): Reply {
   const group = requireStream(context, args).group(args[3]!);
   if (group === undefined) return noSuchGroup(args);
   return group.consumers.map(({ name, pending, seenAt, activeAt }) => {
+    admitDescription(context, name);
     const idle = Math.max(0, context.clock - seenAt);
     const inactive = activeAt < 0 ? -1 : context.clock - activeAt;
     return new MapReply([
@@ -131,6 +141,7 @@ function fullDetails(found: StreamValue, options: FullOptions): Reply[] {
 
 function groupDetails(found: StreamValue, group: ConsumerGroup, options: FullOptions): Reply {
   const { name, lastId, entriesRead, pending } = group;
+  admitDescription(options.context, name);
   const owned = (position: number): Row[] => [group.ownerAt(position).name];
   return new MapReply([
     'name',
@@ -155,6 +166,7 @@ function consumerDetails(
   { name, seenAt, activeAt, pending }: Consumer,
   options: FullOptions,
 ): Reply {
+  admitDescription(options.context, name);
   return new MapReply([
     'name',
     name,

@@ -2,14 +2,15 @@
 // pairs of prefixes. If there are several, the reply and its ranges are those of Redis: walk back
 // from the ends, on a tie step in the second string, and end a range at the start of either string.
 
-import { isString } from '../../keyspace/value.js';
+import { isString, type StringValue } from '../../keyspace/value.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.js';
 import { argument, integer } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
 import { keysFrom } from '../key-specifications.js';
 import { type CommandContext, rowsOf } from '../spec.js';
-import { chargeForRead, textOf } from '../typed-lookup.js';
+import { chargeForRead, lengthOf, textOf } from '../typed-lookup.js';
+import { admitWorkingBytes } from '../working-memory.js';
 
 const NOT_STRINGS = new ErrorReply('ERR The specified keys must contain string values');
 const LEN_WITH_IDX = new ErrorReply(
@@ -18,7 +19,7 @@ const LEN_WITH_IDX = new ErrorReply(
 const TABLE_TOO_LARGE = new ErrorReply(
   'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
 );
-/** The limit of Redis with the default proto-max-bulk-len; a cell has four bytes. */
+/** The limit of Redis with the default proto-max-bulk-len; its cells have four bytes. */
 const TABLE_BYTES_MAX = 512 * 2 ** 20;
 
 interface LcsOptions {
@@ -42,22 +43,25 @@ function parseOptions(args: readonly string[]): LcsOptions {
   return options;
 }
 
-function stringAt(context: CommandContext, key: string): string {
+function stringAt(context: CommandContext, key: string): StringValue {
   const value = context.db.lookup(key, context.now);
   if (value === undefined) return '';
   if (!isString(value)) throw NOT_STRINGS;
-  return textOf(chargeForRead(context, value));
+  return chargeForRead(context, value);
 }
 
 function lcs(context: CommandContext, args: readonly string[]): Reply {
-  const a = stringAt(context, args[1]!);
-  const b = stringAt(context, args[2]!);
+  const first = stringAt(context, args[1]!);
+  const second = stringAt(context, args[2]!);
   const options = parseOptions(args);
-  if ((a.length + 1) * (b.length + 1) * 4 > TABLE_BYTES_MAX) throw TABLE_TOO_LARGE;
-  const table = buildLcsTable(a, b);
-  const length = table[table.length - 1]!;
+  const cells = (lengthOf(first) + 1) * (lengthOf(second) + 1);
+  if (4 * cells > TABLE_BYTES_MAX) throw TABLE_TOO_LARGE;
+  admitWorkingBytes(context, Math.ceil(cells / 8) + lengthOf(first) + 3 * lengthOf(second));
+  const a = textOf(first);
+  const b = textOf(second);
+  const { length, steps } = compareAllPrefixes(a, b);
   if (options.length) return length;
-  const walk = backtrack(a, b, table);
+  const walk = backtrack(a, b, steps);
   if (!options.indexes) return walk.common;
   const wanted = walk.ranges.filter((range) => range.length >= options.minimum);
   return new MapReply([
@@ -68,22 +72,30 @@ function lcs(context: CommandContext, args: readonly string[]): Reply {
   ]);
 }
 
-/** Cell i * (b.length + 1) + j is the result for the first i bytes of a and the first j of b. */
-function buildLcsTable(a: string, b: string): Uint32Array {
+/**
+ * Bit i * (b.length + 1) + j of `steps` is for the first i bytes of a and the first j of b. It is
+ * set if the walk back steps in a. Only one row of lengths is kept; TABLE_BYTES_MAX bounds them to
+ * 16 bits.
+ */
+function compareAllPrefixes(a: string, b: string): { length: number; steps: Uint8Array } {
   const width = b.length + 1;
-  const table = new Uint32Array((a.length + 1) * width);
-  countReads(table.length);
+  const cells = (a.length + 1) * width;
+  const steps = new Uint8Array(Math.ceil(cells / 8));
+  const lengths = new Uint16Array(width);
+  countReads(cells);
   for (let i = 1; i <= a.length; i++) {
     const byte = a.charCodeAt(i - 1);
-    const row = i * width;
-    for (let j = 1; j <= b.length; j++) {
-      const above = table[row - width + j]!;
-      const left = table[row + j - 1]!;
-      if (byte === b.charCodeAt(j - 1)) table[row + j] = table[row - width + j - 1]! + 1;
-      else table[row + j] = Math.max(above, left);
+    let diagonal = 0;
+    for (let j = 1, cell = i * width + 1; j < width; j++, cell++) {
+      const above = lengths[j]!;
+      const left = lengths[j - 1]!;
+      if (byte === b.charCodeAt(j - 1)) lengths[j] = diagonal + 1;
+      else if (above > left) steps[cell >> 3]! |= 1 << (cell & 7);
+      else lengths[j] = left;
+      diagonal = above;
     }
   }
-  return table;
+  return { length: lengths[b.length]!, steps };
 }
 
 /** `length` equal bytes, at `a` in one string and at `b` in the other. */
@@ -93,7 +105,7 @@ interface Match {
   readonly length: number;
 }
 
-function backtrack(a: string, b: string, table: Uint32Array): { common: string; ranges: Match[] } {
+function backtrack(a: string, b: string, steps: Uint8Array): { common: string; ranges: Match[] } {
   const width = b.length + 1;
   const ranges: Match[] = [];
   let common = '';
@@ -101,7 +113,8 @@ function backtrack(a: string, b: string, table: Uint32Array): { common: string; 
   let j = b.length;
   while (i > 0 && j > 0) {
     if (a[i - 1] !== b[j - 1]) {
-      if (table[(i - 1) * width + j]! > table[i * width + j - 1]!) i--;
+      const cell = i * width + j;
+      if ((steps[cell >> 3]! & (1 << (cell & 7))) !== 0) i--;
       else j--;
       continue;
     }

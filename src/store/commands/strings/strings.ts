@@ -5,7 +5,7 @@ import { IFEQ_LEVEL, MSETEX_LEVEL, VALUE_CONDITIONS_LEVEL } from '../../../base/
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { newSpan } from '../../keyspace/cell.js';
 import { RawString } from '../../keyspace/raw-string.js';
-import { isString, type Value } from '../../keyspace/value.js';
+import { isString, type StringValue, type Value } from '../../keyspace/value.js';
 import { EncodedList, ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import { int64, integer } from '../arguments.js';
 import { type ClientTimes, timesInOptions } from '../client-times.js';
@@ -22,9 +22,10 @@ import {
   editString,
   lengthOf,
   readStoredString,
-  readString,
+  readStringValue,
   textOf,
 } from '../typed-lookup.js';
+import { admitItem } from '../working-memory.js';
 import { counterCommands } from './counters.js';
 import { lcsCommand } from './lcs.js';
 import {
@@ -35,6 +36,7 @@ import {
   relativeExpiryUnit,
   setOptions,
 } from './set-options.js';
+import { admitString, rawRangeReply, stringCell, stringReply } from './string-replies.js';
 import { throttleCommand } from './throttle.js';
 import { conditionHolds, isValueCondition, stringDigest } from './value-conditions.js';
 
@@ -46,7 +48,7 @@ const BAD_CONDITION = new ErrorReply('ERR Invalid condition. Use IFEQ, IFNE, IFD
 const textSpan = newSpan();
 
 function get(context: CommandContext, args: Args): Reply {
-  return readString(context, args[1]!) ?? null;
+  return stringReply(context, readStringValue(context, args[1]!));
 }
 
 function set(context: CommandContext, args: Args): Reply {
@@ -67,11 +69,11 @@ function set(context: CommandContext, args: Args): Reply {
   const refusal = compares && condition !== 'ifeq' ? compareAclError(context, key) : null;
   if (refusal !== null) return refusal;
   const reads = options.get || compares;
-  const current = reads ? (readString(context, key) ?? null) : null;
-  const old = options.get ? current : null;
-  const found = reads ? current !== null : context.db.has(key, context.now);
+  const current = reads ? readStringValue(context, key) : undefined;
+  const old = options.get ? stringReply(context, current) : null;
+  const found = reads ? current !== undefined : context.db.has(key, context.now);
   if (condition === (found ? 'nx' : 'xx')) return old;
-  if (compares && !conditionHolds(condition, options.expected, current)) return old;
+  if (compares && !conditionHolds(context, condition, options.expected, current)) return old;
   if (options.expiry === 'keepttl') {
     context.db.lookupWrite(key, context.now);
     context.db.update(key, args[2]!, 'set');
@@ -117,20 +119,20 @@ function psetex(context: CommandContext, args: Args): Reply {
 }
 
 function getset(context: CommandContext, args: Args): Reply {
-  const old = readString(context, args[1]!) ?? null;
+  const old = stringReply(context, readStringValue(context, args[1]!));
   context.db.set(args[1]!, args[2]!);
   return old;
 }
 
 function getdel(context: CommandContext, args: Args): Reply {
-  const old = readString(context, args[1]!);
-  if (old === undefined) return null;
+  const old = stringReply(context, readStringValue(context, args[1]!));
+  if (old === null) return null;
   context.db.delete(args[1]!);
   return old;
 }
 
 function delifeq(context: CommandContext, args: Args): Reply {
-  if (readString(context, args[1]!) !== args[2]!) return 0;
+  if (!conditionHolds(context, 'ifeq', args[2]!, readStringValue(context, args[1]!))) return 0;
   context.db.delete(args[1]!);
   return 1;
 }
@@ -143,22 +145,22 @@ function delex(context: CommandContext, args: Args): Reply {
     if (typeof value === 'object' && value.type !== 'string') throw NOT_A_STRING;
     const condition = args[2]!.toLowerCase();
     if (!isValueCondition(condition)) throw BAD_CONDITION;
-    if (!conditionHolds(condition, args[3]!, textOf(chargeForRead(context, value)))) return 0;
+    if (!conditionHolds(context, condition, args[3]!, chargeForRead(context, value))) return 0;
   }
   context.db.delete(args[1]!);
   return 1;
 }
 
 function digest(context: CommandContext, args: Args): Reply {
-  const value = readString(context, args[1]!);
-  return value === undefined ? null : stringDigest(value);
+  const value = readStringValue(context, args[1]!);
+  return value === undefined ? null : stringDigest(context, value);
 }
 
 function getex(context: CommandContext, args: Args): Reply {
   const key = args[1]!;
   const options = parseOptions(GETEX_OPTIONS, args, 2);
-  const value = readString(context, key);
-  if (value === undefined) return null;
+  const value = stringReply(context, readStringValue(context, key));
+  if (value === null) return null;
   const at = optionDeadline('getex', options, context.now);
   if (options.expiry === 'persist') context.db.persist(key);
   else if (at !== 0 && at <= context.now) context.db.delete(key);
@@ -174,18 +176,19 @@ function mget(context: CommandContext, args: Args): Reply {
   for (let i = 1; i < args.length; i++) {
     const slot = db.slotForRead(args[i]!, now);
     if (slot >= 0 && db.table.readText(slot, textSpan)) {
+      admitItem(context, textSpan.end - textSpan.start, 'copied');
       reply.addCell(textSpan);
       continue;
     }
-    const text = slot < 0 ? null : textOrNull(context, db.table.valueAt(slot));
-    if (text === null) reply.addNull();
-    else reply.addCell(text);
+    const value = slot < 0 ? null : stringOrNull(context, db.table.valueAt(slot));
+    if (value === null) reply.addNull();
+    else reply.addCell(stringCell(context, value));
   }
   return reply;
 }
 
-function textOrNull(context: CommandContext, value: Value | undefined): string | null {
-  return value !== undefined && isString(value) ? textOf(chargeForRead(context, value)) : null;
+function stringOrNull(context: CommandContext, value: Value | undefined): StringValue | null {
+  return value !== undefined && isString(value) ? chargeForRead(context, value) : null;
 }
 
 function mgetStrings(context: CommandContext, args: Args): Reply {
@@ -193,7 +196,9 @@ function mgetStrings(context: CommandContext, args: Args): Reply {
   // Each lookup makes a new string, so a million repeats of one key could fill the heap.
   const known = args.length > UNSHARED_READS_MAX ? new Map<string, string | null>() : null;
   for (let i = 1; i < args.length; i++) {
-    const text = textOrNull(context, context.db.lookup(args[i]!, context.now));
+    const value = stringOrNull(context, context.db.lookup(args[i]!, context.now));
+    if (value !== null) admitString(context, value);
+    const text = value === null ? null : textOf(value);
     if (known?.has(args[i]!) === false) known.set(args[i]!, text);
     values.push(known?.get(args[i]!) ?? text);
   }
@@ -279,8 +284,9 @@ function getrange(context: CommandContext, args: Args): Reply {
   if (end < 0) end = Math.max(0, length + end);
   end = Math.min(end, length - 1);
   if (start > end) return '';
+  if (value instanceof RawString) return rawRangeReply(context, value, start, end + 1);
+  admitItem(context, end + 1 - start);
   if (Buffer.isBuffer(value)) return value.latin1Slice(start, end + 1);
-  if (value instanceof RawString) return value.slice(start, end + 1);
   return textOf(value).slice(start, end + 1);
 }
 

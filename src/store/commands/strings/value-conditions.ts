@@ -1,8 +1,12 @@
 // Compare-and-set and compare-and-delete: the conditions that SET and DELEX put on a string.
 
 import { xxh3 } from '../../../base/xxh3.js';
+import { RawString } from '../../keyspace/raw-string.js';
+import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
+import type { CommandContext } from '../spec.js';
+import { lengthOf, textOf } from '../typed-lookup.js';
 
 export const VALUE_CONDITIONS = ['ifeq', 'ifne', 'ifdeq', 'ifdne'] as const;
 export type ValueCondition = (typeof VALUE_CONDITIONS)[number];
@@ -16,20 +20,24 @@ export function isValueCondition(word: string): word is ValueCondition {
   return (VALUE_CONDITIONS as readonly string[]).includes(word);
 }
 
-export function stringDigest(value: string): string {
-  countBytes(HASH_COST * value.length);
-  return xxh3(Buffer.from(value, 'latin1'));
+export function stringDigest({ memory }: CommandContext, value: StringValue): string {
+  countBytes(HASH_COST * lengthOf(value));
+  if (value instanceof RawString) return xxh3(value.view());
+  memory.noteAllocation(lengthOf(value));
+  return xxh3(Buffer.from(textOf(value), 'latin1'));
 }
 
-/** `value` is null for a missing key, which differs from every string and every digest. */
+/** `value` is undefined for a missing key, which differs from every string and every digest. */
 export function conditionHolds(
+  context: CommandContext,
   condition: ValueCondition,
   operand: string,
-  value: string | null,
+  value: StringValue | undefined,
 ): boolean {
   const wantsEqual = condition === 'ifeq' || condition === 'ifdeq';
-  if (value === null) return !wantsEqual;
-  if (condition === 'ifeq' || condition === 'ifne') return (value === operand) === wantsEqual;
+  if (value === undefined) return !wantsEqual;
+  if (condition === 'ifeq' || condition === 'ifne')
+    return (lengthOf(value) === operand.length && textOf(value) === operand) === wantsEqual;
   if (operand.length !== DIGEST_LENGTH) throw BAD_DIGEST;
-  return (stringDigest(value) === operand.toLowerCase()) === wantsEqual;
+  return (stringDigest(context, value) === operand.toLowerCase()) === wantsEqual;
 }

@@ -9,12 +9,13 @@ import type { Machine, ResultSink } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { crcOf } from '../../storage/record.js';
 import type { ReloadBackoff } from '../reload-backoff.js';
-
-const PREVIEW_LENGTH_MAX = 60;
+import { commandPreview, type SuspectEntries } from './suspect-entries.js';
 
 export class EntryApplier {
   /** Index of the last entry that was skipped; 0 for none. */
   lastSkipped = 0;
+  /** Null in programs that only read a data directory. */
+  suspects: SuspectEntries | null = null;
   readonly #machine: Machine;
   readonly #logger: Pick<Logger, 'warn' | 'error'>;
   readonly #crcsToSkip = new Map<number, string>();
@@ -48,12 +49,15 @@ export class EntryApplier {
       this.#machine.skip(record, sink);
       return;
     }
+    this.suspects?.beforeApply(logged);
     try {
       this.#machine.apply(record, sink);
     } catch (error) {
       if (error instanceof MissingValueError) this.#reloads.failedIndex = record.index;
       if (error instanceof OperationalError) throw error;
       throw this.#reportApplyFailure(logged, error);
+    } finally {
+      this.suspects?.afterApply();
     }
   }
 
@@ -92,10 +96,4 @@ export class EntryApplier {
 
 function countWrites({ runs }: LogRecord): number {
   return runs.reduce((sum, { count }) => sum + count, 0);
-}
-
-/** The name and the first argument, which is the key of most commands. */
-function commandPreview([name = '', first = '']: readonly string[]): string {
-  const text = `${name} ${first}`.trim().replace(/[^\x20-\x7e]/g, '?');
-  return text.length > PREVIEW_LENGTH_MAX ? `${text.slice(0, PREVIEW_LENGTH_MAX)}...` : text;
 }

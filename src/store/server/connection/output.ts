@@ -4,7 +4,13 @@
 
 import { putLatin1 } from '../../../base/latin1.js';
 import type { Connection } from '../../../platform/net.js';
-import { elementsOf, encodeLongList, encodeReply, headerOf } from '../../resp/encoder.js';
+import {
+  elementsOf,
+  encodeLongReply,
+  encodeReply,
+  headerOf,
+  LONG_REPLY_BYTES,
+} from '../../resp/encoder.js';
 import { EncodedList, OK, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
 import type { WireBuffer } from '../../resp/wire-buffer.js';
@@ -79,6 +85,8 @@ export class Output {
         this.#appendObject(reply);
       } else if (typeof reply === 'string' && this.#mayStage(reply.length)) {
         this.#stage(`$${reply.length}\r\n`, reply, '\r\n');
+      } else if (typeof reply === 'string' && reply.length >= LONG_REPLY_BYTES) {
+        this.#appendUnstaged(reply);
       } else {
         this.#appendText(encodeReply(reply, this.#owner.protocol));
       }
@@ -97,7 +105,12 @@ export class Output {
       this.#stage(cursor + headerOf(list, protocol), elementsOf(list, protocol), '');
       return;
     }
-    const long = encodeLongList(reply, protocol);
+    this.#appendUnstaged(reply);
+  }
+
+  #appendUnstaged(reply: Reply): void {
+    const { protocol } = this.#owner;
+    const long = encodeLongReply(reply, protocol);
     if (long === null) this.#appendText(encodeReply(reply, protocol));
     else this.#appendBuffers(long);
   }

@@ -6,6 +6,7 @@ import {
   BOUNDED_STATE_LEVEL,
   FUNCTION_INDEX_LEVEL,
   SCRIPT_DATABASE_LEVEL,
+  WORKING_MEMORY_LEVEL,
 } from '../../../base/feature-levels.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Group } from '../../replica/group.js';
@@ -14,11 +15,12 @@ import { ErrorReply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
 import type { Client } from '../client.js';
 import type { CommandEntry } from './command-table.js';
+import { overloadsOlderMembers } from './heap-forecast.js';
 import { repliesFit } from './reply-forecast.js';
 import type { Transaction } from './transaction.js';
 
 /** From this level on, no guard applies. */
-export const UNGUARDED_LEVEL = BOUNDED_REPLIES_LEVEL;
+export const UNGUARDED_LEVEL = WORKING_MEMORY_LEVEL;
 
 /**
  * Older members copy all scripts into one string for a snapshot, and crash if it does not fit. The
@@ -42,6 +44,10 @@ const REPLIES_TOO_LARGE = new ErrorReply(
   'OOM the replies of the request do not fit into memory; read fewer values at a time',
 );
 
+const TOO_MANY_ELEMENTS = new ErrorReply(
+  'OOM the request reads more elements than fit into memory until all members are upgraded',
+);
+
 export function refusalDuringUpgrade(
   group: Group,
   client: Client,
@@ -50,6 +56,8 @@ export function refusalDuringUpgrade(
   transaction: Transaction | null,
 ): ErrorReply | null {
   const { machine } = group;
+  const overload = refusalOfOverload(group, client, entry, request, transaction);
+  if (overload !== null || machine.level >= BOUNDED_REPLIES_LEVEL) return overload;
   const requests = requestsToForecast(entry, request, transaction);
   if (requests !== null && !repliesFit(machine, requests, client.db, group.capacities.hardLimit)) {
     return REPLIES_TOO_LARGE;
@@ -64,6 +72,28 @@ export function refusalDuringUpgrade(
     return refusalOfRestore(machine, request.arguments());
   }
   return null;
+}
+
+/** Members up to version 0.6.0 suspend no script, and sort and combine elements on the heap. */
+function refusalOfOverload(
+  group: Group,
+  { db }: Client,
+  entry: CommandEntry,
+  request: RequestDecoder,
+  transaction: Transaction | null,
+): ErrorReply | null {
+  const { scripting, keyspace } = group.machine;
+  if (entry.route !== 'write' && transaction === null) return null;
+  if (entry.runsScript) {
+    const now = group.now();
+    if (!scripting?.running.localSuspensions.hasStrikes(now)) return null;
+    return scripting.localRefusal(request.arguments(), now);
+  }
+  if (!/^(?:sort|zunion)/.test(entry.name)) return null;
+  const { hardLimit } = group.capacities;
+  return overloadsOlderMembers(entry.row, request.arguments(), keyspace.database(db), hardLimit)
+    ? TOO_MANY_ELEMENTS
+    : null;
 }
 
 /** The commands of a write that can read the same value many times; null for other requests. */

@@ -17,6 +17,7 @@ import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
 import type { Settings } from '../settings/settings.js';
 import { AccessStamps } from './access-stamps.js';
+import { SharedReads } from './shared-reads.js';
 import { type Victim, VictimSelector } from './victims.js';
 import { WriteBackpressure } from './write-backpressure.js';
 
@@ -28,6 +29,7 @@ export class MemoryPolicy {
   readonly #group: Group;
   readonly #settings: Settings;
   readonly #accessStamps: AccessStamps;
+  readonly #sharedReads: SharedReads;
   readonly #victimSelector: VictimSelector;
   readonly #backpressure: WriteBackpressure;
   readonly #garbageLimit: GarbageLimit;
@@ -42,6 +44,7 @@ export class MemoryPolicy {
     this.#group = server.group;
     this.#settings = server.settings;
     this.#accessStamps = new AccessStamps(rng);
+    this.#sharedReads = new SharedReads(server, this.#accessStamps);
     this.#victimSelector = new VictimSelector(rng);
     this.#backpressure = new WriteBackpressure(server);
     const { instruments, clock } = server;
@@ -50,6 +53,9 @@ export class MemoryPolicy {
     keyspace.markAccess = this.#accessStamps.mark;
     keyspace.readAccess = this.#accessStamps.read;
     keyspace.restoreAccess = this.#accessStamps.place;
+    server.group.machine.on('memoryPressure', (bytes) =>
+      this.#garbageLimit.makeRoom(bytes, keyspace.bytes),
+    );
     this.reload();
     this.tick();
   }
@@ -76,9 +82,10 @@ export class MemoryPolicy {
     this.check();
   }
 
-  /** Updates the clock of the stamps; to be called at least once a second. */
+  /** Updates the stamps and their clock; to be called at least once a second. */
   tick(): void {
     this.#accessStamps.seconds = Math.floor(this.#group.now() / 1000);
+    this.#sharedReads.poll();
   }
 
   /** To be called after entries were applied. */
@@ -129,6 +136,7 @@ export class MemoryPolicy {
 
   #makeRoom(databases: readonly Database[], missing: number): void {
     if (missing <= 0 || !this.#group.leads || this.#group.refusal() !== null) return;
+    this.#sharedReads.poll();
     const victims = this.#victimSelector.choose(databases, missing);
     for (const database of databases) {
       const here = victims.filter((victim) => victim.database === database);

@@ -9,6 +9,7 @@ import { REDIS_VERSION } from '../instruments/instruments.js';
 import type { Server } from '../server.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
 import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
+import { suspendedScriptFields } from './suspended-scripts.js';
 
 const DAY_SECONDS = 86_400;
 
@@ -189,6 +190,7 @@ export function memoryFields(server: Server): InfoField[] {
     ['lazyfree_pending_objects', 0],
     ['lazyfreed_objects', 0],
     ...scriptFields(server),
+    ...suspendedScriptFields(server),
   ];
 }
 

@@ -42,6 +42,19 @@ export class GarbageLimit {
     this.#processLimit = processLimit;
   }
 
+  /** Called within a command that is about to allocate `bytes`. The next turn would be too late. */
+  makeRoom(bytes: number, dataBytes: number): void {
+    const { rss, used, heapUsed } = this.#process.memory();
+    if (rss + bytes < this.#processLimit - HEADROOM_BYTES || heapUsed > HEAP_MAX) return;
+    const now = this.#clock.monotonic();
+    // Under a steady load of small commands, `check` is enough.
+    if (bytes < GARBAGE_MIN && (now < this.#nextCheckAt || used - dataBytes < 2 * GARBAGE_MIN))
+      return;
+    this.#process.collectOnce?.();
+    const end = this.#clock.monotonic();
+    this.#nextCheckAt = end + (end - now);
+  }
+
   /** Called in each turn, with the size of the data and its limit. */
   check(dataBytes: number, dataLimit: number): void {
     const now = this.#clock.monotonic();

@@ -56,6 +56,8 @@ export interface RestoreValueOptions {
   readonly now: number;
   /** Accept only the versions that Redis and Valkey have in common. */
   readonly onlyShared: boolean;
+  /** Gets the size of each compressed string before it is expanded, and may throw to refuse it. */
+  readonly beforeExpansion?: (bytes: number) => void;
 }
 
 const DEFAULT_OPTIONS: RestoreValueOptions = {
@@ -70,7 +72,7 @@ const DEFAULT_OPTIONS: RestoreValueOptions = {
  */
 export function restoreValue(
   payload: string,
-  { limits, now, onlyShared } = DEFAULT_OPTIONS,
+  { limits, now, onlyShared, beforeExpansion } = DEFAULT_OPTIONS,
 ): Value | null | undefined {
   if (payload.length < FOOTER_BYTES + 1) return null;
   const bytes = Buffer.from(payload, 'latin1');
@@ -79,6 +81,7 @@ export function restoreValue(
   if (version === null || (onlyShared && version > RDB_VERSION_SHARED)) return null;
   try {
     const input = new RdbInput(body, bytes.subarray(0, body));
+    input.beforeExpansion = beforeExpansion;
     const type = typeOf(input.byte(), version);
     const value = runToEnd(readValue(input, type, { hint: '', isOwn: false, limits, now }));
     if (input.remaining > 0) return null;

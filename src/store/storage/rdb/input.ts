@@ -54,6 +54,8 @@ export function* once<T>(input: RdbInput, read: () => T): ResumableRead<T> {
 }
 
 export class RdbInput {
+  /** Called with the size of a compressed string before it is expanded. */
+  beforeExpansion: ((bytes: number) => void) | undefined;
   #window: Buffer;
   #cursor = 0;
   #markOffset = 0;
@@ -244,6 +246,7 @@ export class RdbInput {
       throw this.fail('a compressed string has impossible lengths');
     }
     const source = this.bytes(compressed);
+    this.beforeExpansion?.(expanded);
     try {
       return expandLzf(source, expanded);
     } catch (error) {

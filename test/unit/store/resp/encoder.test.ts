@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import Parser from 'redis-parser';
 import { expect, test } from 'vitest';
-import { encodeLongList, encodeReply } from '../../../../src/store/resp/encoder.js';
+import { encodeLongReply, encodeReply } from '../../../../src/store/resp/encoder.js';
 import {
   AttributedReply,
   BigNumberReply,
@@ -133,12 +133,12 @@ test('the fast path for long lists gives the same bytes as the general encoder',
     const each = items.map((item) => encodeReply(item, protocol));
     expect(encodeReply(items, protocol) === `*5000\r\n${each.join('')}`).toBe(true);
     const long = [...items, ...items];
-    const bytes = Buffer.concat(encodeLongList(long, protocol)!);
+    const bytes = Buffer.concat(encodeLongReply(long, protocol)!);
     expect(bytes.latin1Slice() === encodeReply(long, protocol)).toBe(true);
   }
   const pairs = new MapReply(new Array(20_000).fill('x'));
-  expect(Buffer.concat(encodeLongList(pairs, 2)!).latin1Slice()).toBe(encodeReply(pairs, 2));
-  expect(encodeLongList(pairs, 3)).toBe(null);
+  expect(Buffer.concat(encodeLongReply(pairs, 2)!).latin1Slice()).toBe(encodeReply(pairs, 2));
+  expect(encodeLongReply(['short'], 3)).toBe(null);
 });
 
 test('pre-encoded rows match the equivalent array, even when nested', () => {

@@ -1,0 +1,27 @@
+// `doctor` checks for scripts that were suspended because they exhaust their budget.
+
+import type { StoreView } from './cluster-view.js';
+import type { Finding } from './findings.js';
+
+export function scriptFindings({ members }: StoreView): Finding[] {
+  /** By script and scope, because several members report the same suspension. */
+  const findings = new Map<string, Finding>();
+  for (const [field, value] of members.flatMap(({ info }) => [...(info ?? [])])) {
+    if (!field.startsWith('suspended_script')) continue;
+    const [, name, scope, seconds] = /^name=(\w+),scope=(\w+),seconds=(\d+)/.exec(value) ?? [];
+    const id = `${name} ${scope}`;
+    if (name === undefined || findings.get(id)?.level === 'problem') continue;
+    const subject = scope === 'script' ? 'its calls' : `calls of ${scope} scripts`;
+    const isOver = seconds === '0';
+    const state = isOver ? 'were suspended until recently' : `are suspended for ${seconds} s`;
+    findings.set(id, {
+      level: isOver ? 'warning' : 'problem',
+      member: '',
+      what: `script ${name} did more than busy-reply-threshold allows, and ${subject} ${state}`,
+      advice:
+        'Look for an endless loop: SCRIPT SHOW or FUNCTION LIST WITHCODE prints the code. If the ' +
+        'script only needs more time, raise busy-reply-threshold, which lifts the suspension.',
+    });
+  }
+  return [...findings.values()];
+}

@@ -1,0 +1,128 @@
+// Estimates the memory that a command needs while it runs. Each `admit` function throws -OOM if
+// that does not fit, so a command calls it before it changes anything. Working memory is released
+// after each command; only replies add up over a transaction.
+//
+// The estimates decide results, so they use only counts and lengths, and changing one needs a
+// feature level. `npm run tool -- memory-sweep` checks them against the resident memory of a real
+// node.
+
+import { COMPACT_SIZES_LEVEL, WORKING_MEMORY_LEVEL } from '../../base/feature-levels.js';
+import type { PackableValue } from '../keyspace/value.js';
+import { MEMORY_MAX } from '../lua/lua-vm.js';
+import type { CommandContext } from './spec.js';
+
+/** A reply either copies stored bytes, or consists of strings that are encoded afterwards. */
+export type ReplyForm = 'copied' | 'strings';
+
+/**
+ * The memory of an item besides its characters: RESP framing, a V8 string, and a Lua string too.
+ */
+const COPIED_ITEM_BYTES = 12;
+const STRING_ITEM_BYTES = 64;
+const SCRIPT_ITEM_BYTES = 112;
+/** A longer text is usually stored as a string, which a reply shares until it is encoded. */
+const LONG_TEXT_BYTES = 16 * 1024;
+const SCORE_TEXT_BYTES = 16;
+
+/** False where `apply` must behave as in version 0.6.0 or earlier. */
+export function countsWorkingMemory({ level, memory }: CommandContext): boolean {
+  return level >= WORKING_MEMORY_LEVEL || memory.isLocal;
+}
+
+/** False where `apply` must behave as in version 0.5.0, which refuses no read for its size. */
+export function limitsElements({ level, memory }: CommandContext): boolean {
+  return level >= COMPACT_SIZES_LEVEL || memory.isLocal;
+}
+
+/** Counts memory that the command needs until it returns. A negative amount releases some. */
+export function admitWorkingBytes(context: CommandContext, bytes: number): void {
+  if (countsWorkingMemory(context)) context.memory.countWorking(bytes);
+}
+
+/** Counts a part of the reply. Unlike a transaction, a script holds only one reply at a time. */
+export function admitReplyBytes(context: CommandContext, bytes: number): void {
+  if (!countsWorkingMemory(context)) return;
+  if (context.inScript) context.memory.countWorking(bytes);
+  else context.memory.countReply(bytes);
+}
+
+/** Counts one item of the reply. A single item always fits, so every value can be read. */
+export function admitItem(
+  context: CommandContext,
+  length: number,
+  form: ReplyForm = 'strings',
+): void {
+  // The interpreter needs two more copies, so it could not take such an item anyway.
+  if (context.inScript && 2 * length > MEMORY_MAX) admitWorkingBytes(context, 2 * length);
+  admitReplyBytes(
+    context,
+    Math.min(itemBytes(context, length, form), context.memory.workingBytesMax),
+  );
+}
+
+/** Counts a reply with `count` elements of average size, including their values or scores. */
+export function admitElements(
+  context: CommandContext,
+  value: PackableValue,
+  count: number,
+  form: ReplyForm = 'strings',
+): void {
+  if (count <= 1) return;
+  if (!countsWorkingMemory(context)) {
+    admitLegacyElements(context, value, count);
+    return;
+  }
+  const size = elementCount(value);
+  if (size <= 1) return;
+  const width = value.type === 'hash' || value.type === 'zset' ? 2 : 1;
+  const length = Math.floor(textBytesOf(value) / (width * size));
+  admitReplyBytes(context, width * Math.min(count, size) * itemBytes(context, length, form));
+}
+
+/**
+ * For a command that stores `bytes` under a key. Throws if they do not fit under the hard limit.
+ */
+export function admitResult(context: CommandContext, key: string, bytes: number): void {
+  if (context.level < WORKING_MEMORY_LEVEL) return;
+  const { table } = context.db;
+  const slot = table.find(key);
+  context.memory.checkAllocation(bytes - (slot < 0 ? 0 : table.bytesAt(slot)));
+}
+
+export function elementCount(value: PackableValue): number {
+  return value.type === 'list' ? value.length : value.size;
+}
+
+/** The total length of a collection's elements, roughly. */
+export function textBytesOf(value: PackableValue): number {
+  const { rows } = value;
+  if (rows === null) return value.bytes;
+  return rows.textBytes + (value.type === 'zset' ? SCORE_TEXT_BYTES * rows.size : 0);
+}
+
+export function itemBytes({ inScript }: CommandContext, length: number, form: ReplyForm): number {
+  if (length > LONG_TEXT_BYTES) return length + (length >>> 1);
+  if (inScript) return SCRIPT_ITEM_BYTES + 2 * length;
+  return form === 'copied' ? COPIED_ITEM_BYTES + length : STRING_ITEM_BYTES + 2 * length;
+}
+
+// The accounting of version 0.6.0, for entries of its level. It counts the sources of a command
+// unless they are packed, and releases nothing until the transaction ends.
+
+export function admitLegacyElements(
+  context: CommandContext,
+  value: PackableValue | undefined,
+  count = Number.POSITIVE_INFINITY,
+): void {
+  if (value === undefined || count <= 1 || countsWorkingMemory(context)) return;
+  const size = value.rows?.size ?? 0;
+  if (size === 0) return;
+  const bytes = (value.bytes + value.legacySurplus) * Math.min(1, count / size);
+  admitLegacyBytes(context, Math.floor(bytes));
+}
+
+export function admitLegacyBytes(context: CommandContext, bytes: number): void {
+  if (limitsElements(context) && !countsWorkingMemory(context)) {
+    context.memory.countLegacyRead(bytes, context.inScript);
+  }
+}

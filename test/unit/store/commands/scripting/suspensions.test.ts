@@ -1,0 +1,129 @@
+// Scripts that repeatedly exhaust their budget are suspended.
+
+import { afterAll, expect, test } from 'vitest';
+import { SCRIPT_SUSPENSION_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { ErrorReply, type Reply } from '../../../../../src/store/resp/reply.js';
+import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { removeTemporaryDirectories, temporaryDirectory } from '../../storage/store-fixture.js';
+
+const LOOP = 'while true do end';
+const ENDLESS = ['EVAL', LOOP, '0'];
+const HARMLESS = ['EVAL', 'return 1', '0'];
+/** With a budget of 1 ms. */
+const FIRST_SUSPENSION_MS = 24;
+
+afterAll(removeTemporaryDirectories);
+
+function withTinyBudget(level = SCRIPT_SUSPENSION_LEVEL): LoneMachine {
+  const member = new LoneMachine();
+  member.raise(level);
+  member.write('config', 'set', 'busy-reply-threshold', '1');
+  member.machine.settings.luaTimeLimitMin = 1;
+  return member;
+}
+
+function outcomeOf(reply: Reply): Reply {
+  return reply instanceof ErrorReply ? (/stopped|suspended/.exec(reply.text)?.[0] ?? reply) : reply;
+}
+
+/** Applies ten calls as one entry, and counts those that used up a budget. */
+function countRuns(member: LoneMachine, call: (i: number) => string[] = () => ENDLESS): number {
+  const replies = member.pipeline(Array.from({ length: 10 }, (_, i) => call(i)));
+  return replies.filter((reply) => outcomeOf(reply) === 'stopped').length;
+}
+
+test('a suspension covers the rest of its entry, and no other script', () => {
+  const replies = withTinyBudget().pipeline([ENDLESS, ENDLESS, ENDLESS, HARMLESS]);
+  expect(replies.map(outcomeOf)).toEqual(['stopped', 'stopped', 'suspended', 1]);
+});
+
+test('each repeat doubles the suspension up to a limit, and a quiet period resets it', () => {
+  const member = withTinyBudget();
+  countRuns(member);
+  for (const factor of [1, 2, 4, 8, 8]) {
+    member.time += factor * FIRST_SUSPENSION_MS - 1;
+    expect(countRuns(member)).toBe(0);
+    member.time++;
+    expect(countRuns(member)).toBe(1);
+    expect(member.write(...HARMLESS)).toBe(1);
+  }
+  member.time += 9 * FIRST_SUSPENSION_MS;
+  expect(countRuns(member)).toBe(2);
+});
+
+test('a suspension survives a snapshot, and a higher budget lifts it', async () => {
+  const member = withTinyBudget();
+  countRuns(member);
+  await member.reload(`${temporaryDirectory()}/dump.rdb`);
+  member.machine.settings.luaTimeLimitMin = 1;
+  expect(countRuns(member)).toBe(0);
+  member.write('config', 'set', 'busy-reply-threshold', '2');
+  expect(countRuns(member)).toBe(2);
+});
+
+test('new code lifts the suspension of a function', () => {
+  const member = withTinyBudget();
+  const load = (body: string) =>
+    member.write(
+      'FUNCTION',
+      'LOAD',
+      'REPLACE',
+      `#!lua name=l\nredis.register_function('f', function() ${body} end)`,
+    );
+  load(LOOP);
+  expect(countRuns(member, () => ['FCALL', 'f', '0'])).toBe(2);
+  load('return 1');
+  expect(member.write('FCALL', 'f', '0')).toBe(1);
+});
+
+test('ever-new scripts are suspended together, while cached scripts keep running', () => {
+  const member = withTinyBudget();
+  member.write(...HARMLESS);
+  expect(countRuns(member, (i) => ['EVAL', `${LOOP} -- ${i}`, '0'])).toBe(3);
+  expect(member.write(...HARMLESS)).toBe(1);
+});
+
+test('many cached endless scripts suspend all scripts except those of queues', () => {
+  const member = withTinyBudget();
+  const call = (i: number) => [
+    'EVALSHA',
+    member.write('SCRIPT', 'LOAD', `${LOOP} -- ${i}`) as string,
+    '0',
+  ];
+  expect(countRuns(member, call)).toBe(4);
+  expect(member.write('EVAL', 'return 1', '1', 'app:{mail}:seq')).toBe(1);
+});
+
+test.each([
+  ['app:{mail}:seq', 10],
+  ['app:{cluster}:lock:a', 10],
+  ['{order}:lock', 2],
+])('with the first key %s, an endless script runs %i times', (key, runs) => {
+  expect(countRuns(withTinyBudget(), () => ['EVAL', LOOP, '1', key])).toBe(runs);
+});
+
+test('a script is not blamed for the budget that its transaction has used', () => {
+  const member = withTinyBudget();
+  const calls = Array<string[]>(100).fill(['EVAL', 'for i = 1, 5000 do end return 1', '0']);
+  for (let i = 0; i < 3; i++)
+    expect((member.transaction(calls) as Reply[]).map(outcomeOf)).toContain('stopped');
+  expect(member.write(...calls[0]!)).toBe(1);
+});
+
+test('read-only calls are suspended on their node, without affecting `apply`', () => {
+  const member = withTinyBudget();
+  const { stateDigest } = member;
+  const outcomes = [1, 2, 3].map(() => outcomeOf(member.read('EVAL_RO', LOOP, '0')));
+  expect(outcomes).toEqual(['stopped', 'stopped', 'suspended']);
+  expect(member.stateDigest).toBe(stateDigest);
+  expect(countRuns(member)).toBe(2);
+});
+
+test('at an earlier level every logged call runs, and the node refuses to propose more', () => {
+  const member = withTinyBudget(SCRIPT_SUSPENSION_LEVEL - 1);
+  expect(countRuns(member)).toBe(10);
+  const refusals = [ENDLESS, HARMLESS].map((args) =>
+    member.machine.scripting!.localRefusal(args, member.time),
+  );
+  expect(refusals.map(outcomeOf)).toEqual(['suspended', null]);
+});

@@ -1,0 +1,172 @@
+// The working memory of commands, and the algorithms that keep it small.
+
+import { expect, test, vi } from 'vitest';
+import { WORKING_MEMORY_LEVEL } from '../../../../src/base/feature-levels.js';
+import { Rng } from '../../../../src/base/rng.js';
+import { dataCommands } from '../../../../src/store/commands/registry.js';
+import type { FieldTable } from '../../../../src/store/keyspace/field-table.js';
+import { HashValue } from '../../../../src/store/keyspace/hash.js';
+import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
+import { encodeReply } from '../../../../src/store/resp/encoder.js';
+import type { Reply } from '../../../../src/store/resp/reply.js';
+import { overloadsOlderMembers } from '../../../../src/store/server/connection/heap-forecast.js';
+import { LoneMachine } from '../../../harness/lone-machine.js';
+import { plain } from '../../../harness/plain-reply.js';
+import { uncoveredCommands } from '../../../tools/memory-sweep/calls.js';
+
+const MB = 2 ** 20;
+const REFUSED = { text: expect.stringMatching(/^OOM/) };
+
+/** Its commands have 49 MB of working memory. */
+function smallMember(level = WORKING_MEMORY_LEVEL): LoneMachine {
+  const member = new LoneMachine();
+  member.raise(level);
+  member.memoryLimits = { refuseAbove: 1000 * MB, hard: MB };
+  return member;
+}
+
+function range(length: number, from = 0): string[] {
+  return Array.from({ length }, (_, i) => String(from + i));
+}
+
+function longTexts(count: number, bytes: number, from = 0): string[] {
+  return range(count, from).map((text) => text.padEnd(bytes, 'x'));
+}
+
+test('the memory sweep covers every command that can touch many elements', () => {
+  expect(uncoveredCommands()).toEqual([]);
+});
+
+test.each([
+  [WORKING_MEMORY_LEVEL, 1000],
+  [WORKING_MEMORY_LEVEL - 1, REFUSED],
+])('at level %i, the last of many intersections in a transaction gives %j', (level, last) => {
+  const member = smallMember(level);
+  member.write('SADD', 'a', ...longTexts(1000, 1000));
+  const replies = member.transaction(Array(60).fill(['SINTERSTORE', 'b', 'a'])) as Reply[];
+  expect(replies.slice(-1)).toMatchObject([last]);
+});
+
+test('replies add up over a transaction, and a pop that does not fit removes nothing', () => {
+  const member = smallMember();
+  member.write('RPUSH', 'k', ...longTexts(20, MB));
+  const commands = ['LRANGE k 0 -1', 'LPOP k 20', 'LLEN k'].map((line) => line.split(' '));
+  expect(member.transaction(commands)).toMatchObject([{ count: 20 }, REFUSED, 20]);
+});
+
+test('a union of packed sets counts its result, and is not proposed to older members', () => {
+  const member = smallMember();
+  const keys = range(4000);
+  for (const key of keys) member.write('SADD', key, ...longTexts(100, 64, 100 * Number(key)));
+  const db = member.machine.keyspace.database(0);
+  for (const [count, reply] of [
+    [10, 1000],
+    [4000, REFUSED],
+  ] as const) {
+    const args = ['ZUNIONSTORE', 'all', String(count), ...keys.slice(0, count)];
+    expect([member.write(...args)]).toMatchObject([reply]);
+    expect(overloadsOlderMembers(dataCommands.find(args)!, args, db, MB)).toBe(reply === REFUSED);
+  }
+  expect(member.read('ZCARD', 'all')).toBe(1000);
+}, 60_000);
+
+test('a union keeps combining scores after it has left the heap', () => {
+  const member = smallMember();
+  const members = longTexts(3000, 3000);
+  member.write('ZADD', 'a', ...members.flatMap((name, i) => [String(i), name]));
+  member.write(...'ZUNIONSTORE b 2 a a WEIGHTS 1 -3'.split(' '));
+  const expected = members.map((name, i) => [name, String(-2 * i)]).reverse();
+  const actual = member.machine.keyspace.database(0).peek('b', 0) as Iterable<unknown[]>;
+  expect(Array.from(actual, (pair) => pair.map(String))).toEqual(expected);
+});
+
+test('a refused HGETEX sets no expiry', () => {
+  const member = smallMember();
+  member.write('HSET', 'k', 'f', 'x'.repeat(MB));
+  expect(
+    member.write('HGETEX', 'k', 'EX', '9', 'FIELDS', '60', ...Array(60).fill('f')),
+  ).toMatchObject(REFUSED);
+  expect(member.read('HTTL', 'k', 'FIELDS', '1', 'f')).toEqual([-1]);
+});
+
+test('RESTORE refuses a compressed value that does not fit', () => {
+  const length = (value: number) =>
+    `\x80${Buffer.from(value.toString(16).padStart(8, '0'), 'hex').toString('latin1')}`;
+  // In LZF, one literal byte and then references that repeat it 264 times each.
+  const payload = (references: number) =>
+    `\0\xc3${length(2 + 3 * references)}${length(1 + 264 * references)}\0x${'\xe0\xff\0'.repeat(references)}\x09${'\0'.repeat(9)}`;
+  const member = smallMember();
+  member.write('RESTORE', 'small', '0', payload(2));
+  expect(member.read('STRLEN', 'small')).toBe(529);
+  expect(member.write('RESTORE', 'large', '0', payload(MB))).toMatchObject({
+    text: expect.stringMatching(/^OOM the request/),
+  });
+});
+
+test.each([
+  'ASC',
+  'DESC',
+  'ALPHA',
+  'ALPHA DESC',
+  'BY w*',
+  'BY w* ALPHA',
+  'BY nosort',
+  'BY nosort DESC',
+])('SORT %s with LIMIT gives a slice of the whole result', (options) => {
+  const member = smallMember();
+  const rng = new Rng(1);
+  member.write('RPUSH', 'k', ...range(5000).map(() => String(rng.below(900))));
+  member.write('MSET', ...range(800).flatMap((n) => [`w${n}`, String(rng.below(50))]));
+  const sort = (...limit: string[]) =>
+    plain(member.write('SORT', 'k', ...options.split(' '), ...limit)) as string[];
+  const all = sort();
+  for (const [offset, count] of [
+    [0, 0],
+    [0, 1],
+    [70, 300],
+    [4990, 20],
+    [6000, 1],
+  ] as const) {
+    expect(sort('LIMIT', String(offset), String(count))).toEqual(all.slice(offset, offset + count));
+  }
+});
+
+test('SORT with LIMIT holds only its result, and BY nosort reads only that', () => {
+  const member = smallMember();
+  member.write('RPUSH', 'k', ...longTexts(15_000, 4000));
+  expect(member.write('SORT', 'k', 'ALPHA')).toMatchObject(REFUSED);
+  expect(member.write(...'SORT k ALPHA LIMIT 0 1'.split(' '))).toEqual(longTexts(1, 4000));
+  const reads = vi.spyOn(RowBlock.prototype, 'text');
+  member.write(...'SORT k BY nosort LIMIT 900 2'.split(' '));
+  expect(reads).toHaveBeenCalledTimes(2);
+  reads.mockRestore();
+});
+
+test('while its fields expire, a hash is copied once, and reads see what a new copy shows', () => {
+  const hash = new HashValue();
+  const rng = new Rng(2);
+  for (const field of range(2000)) {
+    hash.set(field, '');
+    hash.setExpireAt(field, rng.below(100));
+  }
+  const original = hash.copy();
+  const copies = vi.spyOn(hash.rows as FieldTable, 'copy');
+  for (let now = 50; now < 100; now++) {
+    hash.deleteExpired(now, 10);
+    expect(hash.liveAt(now).fields()).toEqual(original.copy().liveAt(now).fields());
+  }
+  expect(copies).toHaveBeenCalledTimes(1);
+  expect(hash.liveAt(60).fields()).toEqual(original.liveAt(60).fields());
+  hash.deleteExpired(100);
+  expect(hash.hasUnexpiredCopy).toBe(false);
+});
+
+test.each(['GET k', 'GETRANGE k 0 -1', 'GETDEL k', 'SET k x GET'])(
+  '%s replies with all of a huge bitmap',
+  (line) => {
+    const member = smallMember();
+    member.write('SETRANGE', 'k', String(20 * MB), 'x');
+    const expected = encodeReply('x'.padStart(20 * MB + 1, '\0'), 3);
+    expect(encodeReply(member.write(...line.split(' ')), 3) === expected).toBe(true);
+  },
+);
