@@ -120,6 +120,7 @@ function faultSteps(seed: number): Step[] {
     tool('chaos-feeds', 3),
     tool('chaos-blocking', 2),
     tool('sites', 4),
+    tool('memory-sweep', 20),
     tool('abuse', 10),
     tool('backlog', 15),
     tool('disk-backlog', 40),

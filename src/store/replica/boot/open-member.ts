@@ -47,6 +47,7 @@ import { membershipOfSnapshot, parseAux } from '../snapshots/snapshot-aux.js';
 import { markOf, type SnapshotMark } from '../snapshots/snapshot-schedule.js';
 import { entryOf } from '../writes/core-entry.js';
 import { EntryApplier } from '../writes/entry-applier.js';
+import { SuspectEntries } from '../writes/suspect-entries.js';
 import { importPlainDirectory } from './import.js';
 import { type MemberValueOptions, openValueFile } from './open-value-file.js';
 import { luaOf } from './own-data.js';
@@ -265,7 +266,7 @@ async function openDirectories(
   let lostLog: boolean;
   try {
     checkTerm(hardState.term, recovered, config.raftDataDir);
-    loaded = await loadState(options, machine, recovered);
+    loaded = await loadState(options, machine, recovered, state);
     lostLog = state.admitted && loaded.entries.length === 0 && loaded.snapshot === null;
     if (lostLog && alone) throw soleCopyLostError(config);
     if (state.shutdown !== undefined) await stable.saveShutdown(uuid, undefined);
@@ -334,13 +335,18 @@ function storedCommitIndex({ records, store }: RecoveredLog, { shutdown }: Stabl
 }
 
 async function loadState(
-  { config, platform: { disk, clock }, logger, reloadBackoff }: OpenOptions,
+  options: OpenOptions,
   machine: Machine,
   log: RecoveredLog,
+  { shutdown }: StableState,
 ): Promise<LoadedState> {
+  const { config, platform, logger, reloadBackoff } = options;
+  const { disk, clock } = platform;
   const snapshot = await loadSnapshot(machine, log.store, disk, logger);
   const snapshotMark = markOf(machine);
   const entryApplier = new EntryApplier(machine, config.skipEntry, logger, reloadBackoff);
+  const replayEnd = shutdown === undefined ? log.store.lastIndex : 0;
+  entryApplier.suspects = new SuspectEntries(options, machine, replayEnd, log.records);
   const applied = await replayPrefix(log.readPrefix(), snapshot, entryApplier, clock, logger);
   const entries = log.records.map(entryOf);
   if (!config.raftEnabled) requireSingleMember(newestMembership({ entries, applied }), config);

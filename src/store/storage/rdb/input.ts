@@ -56,6 +56,8 @@ export function* once<T>(input: RdbInput, read: () => T): ResumableRead<T> {
 export class RdbInput {
   /** Called with the size of a compressed string before it is expanded. */
   beforeExpansion: ((bytes: number) => void) | undefined;
+  /** After NEED_MORE, the offset up to which the read needs bytes. */
+  neededEnd = 0;
   #window: Buffer;
   #cursor = 0;
   #markOffset = 0;
@@ -276,6 +278,7 @@ export class RdbInput {
       );
     }
     if (length > STRING_BYTES_MAX) throw this.fail(`a string has ${length} bytes, too many`);
+    this.neededEnd = this.offset + length;
     throw NEED_MORE;
   }
 }

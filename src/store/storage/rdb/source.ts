@@ -13,6 +13,7 @@ const CHUNK_BYTES = 128 * 1024;
 const UNPACED_CHUNK_BYTES = 2 ** 20;
 /** Space reserved before a chunk for the unread tail of the previous chunk. */
 const HEADROOM_BYTES = 4096;
+const LONG_STRING_BYTES = 4 * 2 ** 20;
 
 export class RdbSource {
   readonly #file: FileToRead;
@@ -63,10 +64,27 @@ export class RdbSource {
         this.input.rewind();
         // Grow the reads with a large object, so that its parsing restarts only a few times.
         const rest = await this.#extendWindow();
+        await this.#readLongString();
         this.#readAhead(Math.max(chunk, rest));
         pacer?.begin();
       }
     }
+  }
+
+  /**
+   * Reads the rest of a long string at once. Doubling the window would take three times its size.
+   */
+  async #readLongString(): Promise<void> {
+    const { input } = this;
+    const { windowEnd, buffered, neededEnd } = input;
+    const missing = neededEnd - windowEnd;
+    if (missing < Math.max(LONG_STRING_BYTES, buffered)) return;
+    const length = buffered + Math.min(missing + CHUNK_BYTES, this.size - windowEnd);
+    if (length > this.#windowBuffer.length) this.#windowBuffer = Buffer.allocUnsafeSlow(length);
+    const window = this.#windowBuffer.subarray(0, length);
+    input.release(window);
+    await this.#read(windowEnd, window.subarray(buffered));
+    input.extend(window);
   }
 
   #readAhead(bytes: number): void {
