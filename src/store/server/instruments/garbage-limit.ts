@@ -31,6 +31,8 @@ export class GarbageLimit {
   readonly #clock: Pick<Clock, 'monotonic'>;
   readonly #processLimit: number;
   #nextCheckAt = 0;
+  /** Calls of `makeRoom` since the last `check`. */
+  #requestsInTurn = 0;
   #isMemoryTight = false;
   /** The lowest memory use beyond the data since the last forced collection. */
   #overheadBytes = 0;
@@ -44,10 +46,11 @@ export class GarbageLimit {
 
   /** Called within a command that is about to allocate `bytes`. The next turn would be too late. */
   makeRoom(bytes: number, dataBytes: number): void {
+    // Under a steady load of small commands, `check` is enough.
+    if (this.#requestsInTurn++ === 0 && bytes < GARBAGE_MIN) return;
     const { rss, used, heapUsed } = this.#process.memory();
     if (rss + bytes < this.#processLimit - HEADROOM_BYTES || heapUsed > HEAP_MAX) return;
     const now = this.#clock.monotonic();
-    // Under a steady load of small commands, `check` is enough.
     if (bytes < GARBAGE_MIN && (now < this.#nextCheckAt || used - dataBytes < 2 * GARBAGE_MIN))
       return;
     this.#process.collectOnce?.();
@@ -57,6 +60,7 @@ export class GarbageLimit {
 
   /** Called in each turn, with the size of the data and its limit. */
   check(dataBytes: number, dataLimit: number): void {
+    this.#requestsInTurn = 0;
     const now = this.#clock.monotonic();
     if (now < this.#nextCheckAt) return;
     const target = Math.min(this.#processLimit, Math.max(TARGET_BYTES_MIN, 2 * dataLimit));
