@@ -10,13 +10,15 @@
 //
 // The policy replaces the time limits that libraries pass to script(). Any call may arrive late,
 // and all but advisory calls may run twice. A call that is not idempotent therefore needs a step
-// number (jobs/lua/step.lua). During an outage only the probe of outages.ts is sent.
+// number (jobs/lua/step.lua). During an outage only the probe of outages.ts is sent. Calls that
+// are in flight together may run in any order.
 
 import { reasonOf } from '../../base/errors.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { Script } from '../jobs/lua.js';
-import type { JobStore, StoreValue } from '../jobs/store.js';
+import type { JobStore, RedisClient, StoreValue } from '../jobs/store.js';
 import { nextRetryMs, type OutageOptions, Outages } from './outages.js';
+import { isFrequentRead } from './read-connections.js';
 import { type Store, StoreUnavailableError } from './store.js';
 
 /** The store, for calls of one kind. `up` is false during an outage. */
@@ -151,9 +153,18 @@ export class CallPolicy {
     return {
       script: (script, keys, args) =>
         this.#call(kind, keys, () => store.script(script, keys, args, 0)),
-      command: (name, ...args) => this.#call(kind, args, () => store.command(name, ...args)),
-      bytes: (key) => this.#call(kind, [key], () => store.bytes(key)),
-      run: (name, send) => this.#call(kind, [], () => store.run(name, send)),
+      command: (name, ...args) =>
+        this.#call(kind, args, (key) =>
+          isFrequentRead(name)
+            ? store.read(name, key, (client) => (client as RedisClient).call(name, ...args))
+            : store.command(name, ...args),
+        ),
+      bytes: (key) =>
+        this.#call(kind, [key], () => store.read('get', key, (client) => client.getBuffer(key))),
+      run: (name, send) =>
+        this.#call(kind, [], () =>
+          isFrequentRead(name) ? store.read(name, null, send) : store.run(name, send),
+        ),
       openWaiter: () => store.openWaiter(),
       get up() {
         return outages.of(homeKey()) === undefined;
@@ -161,7 +172,11 @@ export class CallPolicy {
     };
   }
 
-  #call<T>(kind: CallKind, args: readonly StoreValue[], send: () => Promise<T>): Promise<T> {
+  #call<T>(
+    kind: CallKind,
+    args: readonly StoreValue[],
+    send: (shardKey: string) => Promise<T>,
+  ): Promise<T> {
     if (!kind.isOwed) return this.#repeat(kind, args, send);
     if (Number.isFinite(kind.repeatMs) && this.#owedCalls.size >= OWED_CALLS_MAX) {
       return Promise.reject(new StoreUnavailableError('E_STORE_DOWN', 'too many pending calls'));
@@ -177,7 +192,7 @@ export class CallPolicy {
   async #repeat<T>(
     kind: CallKind,
     args: readonly StoreValue[],
-    send: () => Promise<T>,
+    send: (shardKey: string) => Promise<T>,
   ): Promise<T> {
     const { store, clock, commandTimeoutMs } = this.#options;
     const startedAt = clock.monotonic();
@@ -195,7 +210,7 @@ export class CallPolicy {
       }
       const sentAt = clock.monotonic();
       try {
-        return await send();
+        return await send(key);
       } catch (error) {
         if (!(error instanceof StoreUnavailableError) || store.isClosed) throw error;
         mayHaveRun ||= store.mayHaveRun(error);
@@ -203,7 +218,7 @@ export class CallPolicy {
           until = startedAt + kind.unknownMs;
           outlastsDowntime = true;
         }
-        // An attempt outlasts its timeout only if this process was frozen, which is not an outage.
+        // If the attempt took longer, the store was busy or this process was frozen.
         const since = Math.max(sentAt, clock.monotonic() - commandTimeoutMs);
         this.#outages.begin(key, since, reasonOf(error));
         if (clock.monotonic() >= until) throw unavailable(reasonOf(error));

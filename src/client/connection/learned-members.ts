@@ -15,8 +15,7 @@ export interface LearnedMember extends StoreHost {
 export interface LearnedMembersParts {
   readonly clients: StoreClients;
   readonly clock: Clock;
-  /** The client in use. */
-  readonly current: () => StoreClient;
+  readonly reader: () => StoreClient;
   readonly isReady: (host: StoreHost) => Promise<boolean>;
 }
 
@@ -85,7 +84,7 @@ export class LearnedMembers {
 
   /** Empty unless every shard has a leader, since other nodes may have an outdated membership. */
   async #readMembers(): Promise<LearnedMember[]> {
-    const client = this.#parts.current();
+    const client = this.#parts.reader();
     if (client.status !== 'ready') return [];
     const nodes = client instanceof Cluster ? client.nodes('master') : [client];
     const infos = await Promise.all(nodes.map((node) => node.info('raft').catch(() => '')));

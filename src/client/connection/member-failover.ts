@@ -19,6 +19,8 @@ export interface MemberFailoverParts {
   readonly log: Logger;
   /** The client in use. */
   readonly current: () => StoreClient;
+  /** The client for reads that must not delay writes. */
+  readonly reader: () => StoreClient;
   /** Replaces `from` with the connected client `to`. False if `to` was not adopted. */
   readonly replace: (from: StoreClient, to: StoreClient) => boolean;
   /** Like `replace`, but lets the running commands finish first. */
@@ -45,10 +47,10 @@ export class MemberFailover {
   #isClosed = false;
 
   constructor(parts: MemberFailoverParts) {
-    const { clients, clock, current, learnsMembers } = parts;
+    const { clients, clock, reader, learnsMembers } = parts;
     const isReady = (host: StoreHost): Promise<boolean> => this.#isReadyNode(host);
     this.#parts = parts;
-    this.#learned = learnsMembers ? new LearnedMembers({ clients, clock, current, isReady }) : null;
+    this.#learned = learnsMembers ? new LearnedMembers({ clients, clock, reader, isReady }) : null;
   }
 
   get staleHosts(): readonly string[] {

@@ -39,6 +39,11 @@ export interface StoreClientOptions {
   /** Used only with a `+mdns` address. */
   readonly discoverySecrets?: readonly string[];
   readonly commandTimeoutMs: number;
+  /**
+   * Makes `commandTimeoutMs` limit a node's silence, after which the connection is replaced. While
+   * other replies arrive, a command may take this long: a repeat would only queue up behind it.
+   */
+  readonly busyTimeoutMs?: number;
   readonly tls: StoreTls;
   readonly clientName: string;
   readonly clock: Clock;
@@ -207,15 +212,15 @@ export class StoreClients {
   }
 
   #commonOptions(timeoutMs: number, expectedCluster?: () => string | undefined): ClientOptions {
-    const { address, clientName } = this.#options;
+    const { address, clientName, busyTimeoutMs } = this.#options;
     const common: ClientOptions = {
       replyMapping: 'legacy',
       db: address.db,
       connectionName: clientName,
-      commandTimeout: timeoutMs,
+      commandTimeout: Math.max(timeoutMs, busyTimeoutMs ?? 0),
       connectTimeout: Math.max(timeoutMs, CONNECT_TIMEOUT_MS_MIN),
       // If a host accepts the connection but does not respond, try the next one.
-      socketTimeout: timeoutMs * 2,
+      socketTimeout: busyTimeoutMs === undefined ? timeoutMs * 2 : timeoutMs,
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,

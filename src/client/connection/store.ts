@@ -6,7 +6,6 @@
 import { Cluster, type Redis } from 'ioredis';
 import { classifyReply, type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { keySlot } from '../../base/key-slot.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Script } from '../jobs/lua.js';
@@ -23,6 +22,7 @@ import {
 import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
 import { MemberFailover } from './member-failover.js';
+import { primaryOf, ReadConnections } from './read-connections.js';
 import {
   type StoreClient,
   type StoreClientOptions,
@@ -66,6 +66,7 @@ export class Store implements JobStore {
   readonly #clients: StoreClients;
   readonly #zonePreference: ZonePreference | null = null;
   readonly #memberFailover: MemberFailover;
+  readonly #reads: ReadConnections;
   readonly #gate = new CommandGate();
   #loginCheck: LoginCheck | null = null;
   #client: StoreClient;
@@ -89,6 +90,7 @@ export class Store implements JobStore {
     this.#options = options;
     this.#clock = clock;
     this.#clients = clients;
+    this.#reads = new ReadConnections(clock);
     this.#client = this.#attachListeners(cluster ? clients.cluster(new Map()) : clients.single());
     const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
       this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
@@ -98,6 +100,7 @@ export class Store implements JobStore {
       clock,
       log,
       current: () => this.#client,
+      reader: () => this.#reads.forAllKeys(this.#client),
       replace: (from, to) => this.#trySwitchClient(from, to),
       move,
     });
@@ -166,10 +169,7 @@ export class Store implements JobStore {
 
   isSameShard(key: string, other: string): boolean {
     const client = this.#client;
-    if (!(client instanceof Cluster)) return true;
-    const primaryOf = (name: string): string | undefined =>
-      client.slots[keySlot(Buffer.from(name).toString('latin1'))]?.[0];
-    return primaryOf(key) === primaryOf(other);
+    return !(client instanceof Cluster) || primaryOf(client, key) === primaryOf(client, other);
   }
 
   /** False if a failed command was certainly not executed. */
@@ -228,6 +228,16 @@ export class Store implements JobStore {
     } finally {
       this.#options.observe(name, this.#clock.monotonic() - started, failed);
     }
+  }
+
+  /**
+   * Like run(), for a read that may overtake the writes in flight. With a null `key`, `send` gets a
+   * client for the whole store.
+   */
+  read<T>(name: string, key: string | null, send: (client: StoreClient) => Promise<T>): Promise<T> {
+    return this.run(name, (client) =>
+      key === null ? send(this.#reads.forAllKeys(client)) : this.#reads.read(client, key, send),
+    );
   }
 
   /** Corks the socket for this event loop turn, so that its commands share one Raft log entry. */

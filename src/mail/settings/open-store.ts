@@ -41,6 +41,7 @@ const DEADLINE_TIMEOUTS = 5;
 export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
   const { config, storeTls, clock } = parts;
   const { commandTimeoutMs, namespace, ratePrefix = namespace } = config;
+  const deadlineMs = config.commitTimeoutMs ?? DEADLINE_TIMEOUTS * commandTimeoutMs;
   const log = parts.log.child('store');
   const store = new Store({
     address: storeAddressOf(config),
@@ -50,6 +51,7 @@ export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
     cluster: config.storeCluster,
     learnsMembers: config.storeLearnsMembers,
     commandTimeoutMs,
+    busyTimeoutMs: deadlineMs,
     tls: storeTls,
     clientName: use.clientName,
     clock,
@@ -59,7 +61,7 @@ export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
   return new CallPolicy({
     store,
     commandTimeoutMs,
-    deadlineMs: config.commitTimeoutMs ?? DEADLINE_TIMEOUTS * commandTimeoutMs,
+    deadlineMs,
     homeKey: () => use.homeKey(store),
     keyPrefixes: [namespace, ratePrefix],
     whenDown: use.whenDown,
