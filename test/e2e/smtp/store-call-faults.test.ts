@@ -15,7 +15,7 @@ import { CALL_FAULTS, type CallFault, FaultyLink, keyShape } from './faulty-link
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
 import { startProxy, waitForNodes } from './proxy.js';
-import { IS_CLUSTER, removeStore, startStore, storeClient } from './store.js';
+import { removeStore, startSingleStore, storeClient } from './store.js';
 
 interface Scenario {
   readonly name: string;
@@ -59,7 +59,7 @@ let runCount = 0;
 
 beforeAll(async () => {
   await once(filter.listen(0, '127.0.0.1'), 'listening');
-  store = await startStore();
+  store = await startSingleStore();
   redis = storeClient(store);
 });
 afterAll(async () => {
@@ -206,7 +206,7 @@ async function run(scenario: Scenario, call = '', fault: CallFault = 'lost reque
   return { calls: link.calls, wasHit: link.hit !== null, keys };
 }
 
-it.skipIf(IS_CLUSTER).each(SCENARIOS)(
+it.each(SCENARIOS)(
   '$name survives a fault at each store call',
   { timeout: 600_000 },
   async (scenario) => {

@@ -30,8 +30,12 @@ export function clusterFlags(storeUrl: string): string[] {
 }
 
 export function startStore(): Promise<Daemon> {
-  if (STORE_KIND === 'redis') return startRedis();
-  if (IS_CLUSTER) return startCluster();
+  return IS_CLUSTER ? startCluster() : startSingleStore();
+}
+
+/** For tests that put a proxy in front of the store, which a cluster client would bypass. */
+export function startSingleStore(): Promise<Daemon> {
+  if (STORE_KIND.startsWith('redis')) return startRedis();
   return startAlone(join(temporaryDirectory(), 'data'));
 }
 

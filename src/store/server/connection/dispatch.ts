@@ -140,7 +140,9 @@ function routeCommand(
   else HANDLERS[route](server, session, entry, request);
   if (isShown && !entry.runsScript) onCommand(session, request.arguments());
   // Do not queue more behind a slow read: all reads ahead of a write run at once when it applies.
-  if (isLong && session.replies.length > 0) session.backpressure.hold(HOLD.ORDER);
+  // Slow writes have a budget instead, so that a pipeline does not need a commit for each.
+  if (isLong && route !== 'write' && session.replies.length > 0)
+    session.backpressure.hold(HOLD.ORDER);
 }
 
 /**
