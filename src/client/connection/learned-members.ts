@@ -2,7 +2,9 @@
 // in its URL. Also finds the hosts in that URL that would no longer work after a restart.
 
 import { Cluster } from 'ioredis';
+import { hasErrorCode } from '../../base/error-replies.js';
 import { splitHostPort } from '../../base/host-port.js';
+import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { StoreClient, StoreClients } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
@@ -15,6 +17,7 @@ export interface LearnedMember extends StoreHost {
 export interface LearnedMembersParts {
   readonly clients: StoreClients;
   readonly clock: Clock;
+  readonly log: Logger;
   readonly reader: () => StoreClient;
   readonly isReady: (host: StoreHost) => Promise<boolean>;
 }
@@ -50,6 +53,8 @@ export class LearnedMembers {
   /** The members when the URL's hosts were last checked. */
   #checkedMembers = '';
   #isRefreshing = false;
+  /** The server is not Helios, or the user may not run INFO. */
+  #isUnsupported = false;
 
   constructor(parts: LearnedMembersParts) {
     this.#parts = parts;
@@ -59,6 +64,7 @@ export class LearnedMembers {
   /** Call for each new connection. */
   connected(): void {
     this.#checkedMembers = '';
+    this.#isUnsupported = false;
     void this.#refresh();
   }
 
@@ -67,42 +73,50 @@ export class LearnedMembers {
   }
 
   async #refresh(): Promise<void> {
-    if (this.#isRefreshing) return;
+    if (this.#isRefreshing || this.#isUnsupported) return;
     this.#isRefreshing = true;
-    const members = await this.#readMembers();
-    if (members.length > 0) {
-      const { hosts } = this.#parts.clients;
-      // The address of a single node is only another route to it, which nobody has chosen.
-      const hasPeers = members.length > 1 || this.others.length > 0;
-      if (hasPeers) {
-        this.others = members.filter((member) => hosts.indexOf(member) < 0);
-        await this.#checkHosts(members.map(describeHost).sort());
-      }
+    const infos = await this.#readInfos();
+    const members = infos.flatMap(membersIn);
+    // The address of a node that was always alone is only another route, which nobody has chosen.
+    if (members.length > (this.others.length > 0 ? 0 : 1)) {
+      this.others = members.filter((member) => this.#parts.clients.hosts.indexOf(member) < 0);
+      const isDegraded = infos.some((info) => /^raft_peer\d+:.*connected=false/m.test(info));
+      await this.#checkHosts(members.map(describeHost).sort(), isDegraded);
     }
     this.#isRefreshing = false;
   }
 
   /** Empty unless every shard has a leader, since other nodes may have an outdated membership. */
-  async #readMembers(): Promise<LearnedMember[]> {
+  async #readInfos(): Promise<string[]> {
     const client = this.#parts.reader();
     if (client.status !== 'ready') return [];
     const nodes = client instanceof Cluster ? client.nodes('master') : [client];
-    const infos = await Promise.all(nodes.map((node) => node.info('raft').catch(() => '')));
-    return infos.every((info) => fieldIn(info, 'raft_leader') !== '')
-      ? infos.flatMap(membersIn)
-      : [];
+    try {
+      const infos = await Promise.all(nodes.map((node) => node.info('raft')));
+      this.#isUnsupported = infos.some((info) => fieldIn(info, 'raft_enabled') === '');
+      return infos.every((info) => fieldIn(info, 'raft_leader') !== '') ? infos : [];
+    } catch (error) {
+      this.#isUnsupported = hasErrorCode(error, 'NOPERM');
+      return [];
+    }
   }
 
   /** A host may be a DNS name or a load balancer, so only a connection shows whether it works. */
-  async #checkHosts(members: readonly string[]): Promise<void> {
-    if (this.#checkedMembers === members.join() && this.#suspectHosts.length === 0) return;
-    this.#checkedMembers = members.join();
-    const { clients, isReady } = this.#parts;
+  async #checkHosts(members: readonly string[], isDegraded: boolean): Promise<void> {
+    const state = `${members} ${isDegraded}`;
+    if (this.#checkedMembers === state && this.#suspectHosts.length === 0) return;
+    this.#checkedMembers = state;
+    const { clients, isReady, log } = this.#parts;
     const ready = await Promise.all(clients.hosts.all.map(isReady));
     const failing = clients.hosts.all.filter((_, at) => !ready[at]).map(describeHost);
     // A member that is down will return. It matters only if no other host works.
-    const suspects = failing.filter((host) => !ready.includes(true) || !members.includes(host));
-    this.staleHosts = suspects.filter((host) => this.#suspectHosts.includes(host));
+    const mayBeMember = (host: string): boolean => isDegraded || members.includes(host);
+    const suspects = ready.includes(true) ? failing.filter((host) => !mayBeMember(host)) : failing;
+    const stale = suspects.filter((host) => this.#suspectHosts.includes(host));
+    if (stale.some((host) => !this.staleHosts.includes(host))) {
+      log.warn('The store URL lists hosts that are not working members', { hosts: stale });
+    }
+    this.staleHosts = stale;
     this.#suspectHosts = suspects;
   }
 }

@@ -47,10 +47,12 @@ export class MemberFailover {
   #isClosed = false;
 
   constructor(parts: MemberFailoverParts) {
-    const { clients, clock, reader, learnsMembers } = parts;
+    const { clients, clock, log, reader, learnsMembers } = parts;
     const isReady = (host: StoreHost): Promise<boolean> => this.#isReadyNode(host);
     this.#parts = parts;
-    this.#learned = learnsMembers ? new LearnedMembers({ clients, clock, reader, isReady }) : null;
+    this.#learned = learnsMembers
+      ? new LearnedMembers({ clients, clock, log, reader, isReady })
+      : null;
   }
 
   get staleHosts(): readonly string[] {

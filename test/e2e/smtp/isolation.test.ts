@@ -312,7 +312,7 @@ it.each([
   expect(replies.filter(({ is }) => is === 'granted')).toHaveLength(granted);
 });
 
-for (const version of ['0.4.0', '0.5.0'] as const) {
+for (const version of ['0.4.0', '0.5.0', '0.6.0'] as const) {
   describe.skipIf(!hasRelease(version))(`a ${version} node`, () => {
     async function startReleased(hop: Provider, queue: string): Promise<number> {
       const directory = temporaryDirectory();

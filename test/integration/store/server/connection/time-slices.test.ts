@@ -223,6 +223,17 @@ test('a fast write is not logged behind all slow writes of other clients', async
   expect(longWrites - 2 * CLIENTS).toBeLessThanOrEqual(CLIENTS / 2);
 });
 
+test('the writes of a slow client share a commit within their budget', async () => {
+  const one = client();
+  await one.lines('PING').expect('+PONG\r\n');
+  const [session] = node.server.clients.values();
+  session!.meanMicros = 5_000;
+  node.group.automatic = false;
+  one.send(resp('INCR', 'a').repeat(20));
+  await until(() => node.group.writes.length > 0);
+  expect(node.group.writes).toHaveLength(6);
+});
+
 test('a burst of connections is not limited to two accepts per slice', async () => {
   const runs = (): number => node.server.stats.commands.get('strlen')?.calls ?? 0;
   client().send(resp('STRLEN', 'a').repeat(5000));
