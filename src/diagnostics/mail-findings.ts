@@ -9,7 +9,7 @@ import type { JobStore } from '../client/jobs/store.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
 import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
 import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
-import { LIST_PROBLEM } from '../mail/lists/followers.js';
+import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
 import { LegacyQueue } from '../mail/queue/legacy/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { systemClock } from '../platform/clock.js';
@@ -18,6 +18,12 @@ import type { Finding } from './findings.js';
 const NO_NODE_ADVICE =
   'Start helios-smtp, or bring a node back into service: helios-cli smtp return NODE. ' +
   'helios-cli queue lists the messages.';
+
+/** The beginnings of the heartbeat problems that endanger mail. The others are warnings. */
+const SERIOUS_PROBLEMS = [
+  `${LIST_PROBLEM}: ${VANISHED_RECORDS}`,
+  `${LIST_PROBLEM}: ${UNREADABLE_RECORDS}`,
+];
 
 export async function mailFindings(store: JobStore, namespace: string): Promise<Finding[]> {
   const { nodes } = await lookAtCluster(store, namespace);
@@ -91,7 +97,13 @@ function heartbeatFindings({ id, facts: { problems } }: ClusterNode): Finding[] 
   if (!Array.isArray(problems)) return [];
   return problems.map((problem) => {
     const what = `SMTP node ${id}: ${String(problem)}`;
-    return { level: 'warning', member: '', what, advice: adviceFor(String(problem)) };
+    const isSerious = SERIOUS_PROBLEMS.some((start) => String(problem).startsWith(start));
+    return {
+      level: isSerious ? 'problem' : 'warning',
+      member: '',
+      what,
+      advice: adviceFor(String(problem)),
+    };
   });
 }
 
@@ -99,6 +111,8 @@ function adviceFor(problem: string): string {
   if (problem.startsWith(OPEN_RELAY)) return OPEN_RELAY_ADVICE;
   if (problem.startsWith(WEBHOOK_PROBLEM))
     return 'Repair the endpoint, or remove it from history.webhooks. SIGHUP ends a pause after 410.';
+  if (problem.startsWith(`${LIST_PROBLEM}: ${VANISHED_RECORDS}`))
+    return 'The node still uses its copies. Before it restarts, run helios-cli smtp recover.';
   if (problem.startsWith(LIST_PROBLEM)) return 'See docs/mail/shared-lists.md.';
   if (problem.startsWith(BROKEN_RESOLVER))
     return "Check next_hop.dns, or this node's system resolver.";

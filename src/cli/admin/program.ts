@@ -35,6 +35,7 @@ import { LEGACY_SUBCOMMANDS } from './legacy.js';
 import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
 import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
 import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
+import { RECOVER_SUBCOMMAND } from './mail-lists/recover.js';
 import { RESEAL_SUBCOMMAND } from './mail-lists/reseal.js';
 import { SUPPRESSION_SUBCOMMANDS } from './mail-lists/suppressions.js';
 import { MAIL_NODE_SUBCOMMANDS } from './mail-nodes.js';
@@ -79,6 +80,7 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
       ...DOMAIN_SUBCOMMANDS,
       ...SUPPRESSION_SUBCOMMANDS,
       RESEAL_SUBCOMMAND,
+      RECOVER_SUBCOMMAND,
     ],
   ],
   ['Job queues:', [...JOB_SUBCOMMANDS, ...JOB_CHANGE_SUBCOMMANDS, ...JOB_SCHEDULE_SUBCOMMANDS]],

@@ -130,6 +130,11 @@ export class CliSession {
     }
   }
 
+  /** The database that store() uses. */
+  get db(): number {
+    return this.#address.db;
+  }
+
   /** A connection with automatic failover and retries, for idempotent queue scripts. */
   async store(): Promise<Store> {
     if (this.#store !== null) return this.#store;

@@ -5,6 +5,7 @@ import { isoTime } from '../../platform/iso-time.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import { type Answer, STATUS } from '../admin/subcommand.js';
 import { quoteKey } from '../import/large-values.js';
+import type { MergedLists } from './mail-lists.js';
 
 const EXPLANATIONS = {
   created: 'missing from the cluster',
@@ -29,6 +30,7 @@ export class KeyRestoreReport {
   };
   readonly #examples: { outcome: KeyOutcome; line: string }[] = [];
   #bytes = 0;
+  #lists: MergedLists | null = null;
 
   get written(): number {
     return this.#counts.created + this.#counts.replaced;
@@ -44,6 +46,10 @@ export class KeyRestoreReport {
     if (++this.#counts[outcome] > EXAMPLES_MAX) return;
     const where = db === 0 ? '' : ` (database ${db})`;
     this.#examples.push({ outcome, line: `    ${quoteKey(key)}${where}` });
+  }
+
+  addLists(lists: MergedLists): void {
+    this.#lists = lists;
   }
 
   /** `missingSlots` lists the slots that the source lacks, and is usually empty. */
@@ -62,7 +68,9 @@ export class KeyRestoreReport {
       );
       if (count > EXAMPLES_MAX) lines.push('    ...');
     }
-    if (this.#examples.length === 0) {
+    const { lines: listLines = [], ...mailLists } = this.#lists ?? {};
+    if (listLines.length > 0) lines.push(`${verb} in the mail lists:`, ...listLines);
+    if (this.#examples.length === 0 && this.#lists === null) {
       lines.push(
         'No key matched at that point. "helios-cli log KEY" shows when a key was deleted; give --at an earlier time.',
       );
@@ -80,6 +88,7 @@ export class KeyRestoreReport {
         ...this.#counts,
         bytes: this.#bytes,
         missingSlots,
+        mailLists,
         sources: this.#sources,
       },
       status: missingSlots === '' ? STATUS.done : STATUS.failed,

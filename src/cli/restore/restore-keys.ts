@@ -7,6 +7,7 @@ import { globMatches } from '../../base/glob.js';
 import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
+import { listKeys } from '../../mail/lists/list-keys.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
@@ -28,6 +29,7 @@ import { quoteKey } from '../import/large-values.js';
 import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
+import { MailListRestore } from './mail-lists.js';
 import { warningLogger, withAdvice } from './messages.js';
 import { ShardBackups } from './shard-backups.js';
 import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
@@ -152,17 +154,40 @@ class KeyRestore {
     for (const slot of owned) this.#missingSlots.delete(slot);
     for (const database of keyspace.databases) {
       if ((this.#request.db ?? database.index) !== database.index) continue;
-      await this.#copyKeys(database, this.#selectKeys(machine, database, owned));
+      const { selected, lists } = this.#selectKeys(machine, database, owned);
+      await this.#copyKeys(database, selected);
+      if (lists.length > 0) await this.#mergeLists(database, lists);
     }
   }
 
-  #selectKeys(machine: Machine, database: Database, slots: ReadonlySet<number>): string[] {
+  async #mergeLists(database: Database, keys: readonly string[]): Promise<void> {
+    const { namespace, dryRun } = this.#request;
+    const store = await this.#session.store();
+    const merged =
+      database.index === this.#session.db
+        ? await new MailListRestore(store, namespace, database, dryRun).run(keys)
+        : null;
+    if (merged !== null) return this.#report.addLists(merged);
+    for (const key of keys) this.#report.add('skipped', database.index, key);
+    this.#session.terminal.error(
+      `Warning: restoring the mail lists needs an administrator, and database ${database.index} in the URL`,
+    );
+  }
+
+  #selectKeys(
+    machine: Machine,
+    database: Database,
+    slots: ReadonlySet<number>,
+  ): { selected: string[]; lists: string[] } {
     const { match, namespace } = this.#request;
     const { index: db, table } = database;
     const pattern = Buffer.from(match).latin1Slice();
     const prefixes = [namespace, jobKeyPrefix({}), STAGING_PREFIX].filter((text) => text !== '');
     const protectedKeys = new ProtectedKeys(table, null);
     const selected: string[] = [];
+    const lists: string[] = [];
+    const { sealed, login, domain, suppressions, expiries } = listKeys(namespace);
+    const listNames = new Set([sealed, login, domain, suppressions, expiries]);
     for (const key of database.unorderedKeys(machine.time)) {
       if (!(pattern === '*' || globMatches(pattern, key)) || !slots.has(keySlot(key))) continue;
       const name = Buffer.from(key, 'latin1').toString();
@@ -171,10 +196,11 @@ class KeyRestore {
         protectedKeys.has(key) ||
         machine.feeds.isStream(db, key) ||
         this.#liveFeedStreams.has(`${db} ${name}`);
-      if (isManaged) this.#report.add('skipped', db, key);
+      if (listNames.has(name)) lists.push(name);
+      else if (isManaged) this.#report.add('skipped', db, key);
       else selected.push(key);
     }
-    return selected;
+    return { selected, lists };
   }
 
   async #copyKeys(database: Database, keys: readonly string[]): Promise<void> {

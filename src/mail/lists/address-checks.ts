@@ -49,6 +49,12 @@ export async function spfVerdict(
   return { status: 'wrong', detail: `this address gets the result ${status.result}`, publish };
 }
 
+/** Why receivers refuse this name in EHLO; empty if they accept it. */
+export function heloProblem(helo: string): string {
+  const isQualified = /[^.]\.[^.]|^\[/.test(helo) && !/\.local(?:domain|host)?\.?$/i.test(helo);
+  return isQualified ? '' : `the HELO name ${helo} has no public domain; set smtp.hostname`;
+}
+
 /** Receivers require a PTR name that resolves back to the address. Rejects if DNS fails. */
 export async function ptrVerdict(
   resolver: Resolver,

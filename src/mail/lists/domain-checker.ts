@@ -4,7 +4,7 @@ import type { Resolver } from 'node:dns/promises';
 import { escapeControls } from '../../base/visible-text.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { ptrVerdict, spfVerdict } from './address-checks.js';
+import { heloProblem, ptrVerdict, spfVerdict } from './address-checks.js';
 import { checkDkim, checkDmarc, dnsCheck, type RecordVerdict } from './dns-records.js';
 import { listFactsOf } from './followers.js';
 import type { DnsCheck, PublicDkimKey, SendingDomain } from './list-types.js';
@@ -142,13 +142,15 @@ export class DomainChecker {
     for (const { id, profile } of this.#nodes) {
       if (profile === null) checks.push(note('SPF', id, 'unchecked', NO_PROFILE));
       for (const from of profile === null ? [] : addressesFor(profile, domain)) {
+        const subject = `${id} ${from.address}`.trim();
+        const badName = heloProblem(from.helo);
+        if (badName !== '') checks.push(note('PTR', subject, 'wrong', badName));
         if (from.address === '') {
           checks.push(note('SPF', id, 'unchecked', NO_ADDRESS));
           continue;
         }
-        const subject = `${id} ${from.address}`;
         checks.push(dnsCheck('SPF', subject, spfVerdict(this.#resolver, domain, from, all)));
-        checks.push(dnsCheck('PTR', subject, this.#cachedPtrVerdict(from)));
+        if (badName === '') checks.push(dnsCheck('PTR', subject, this.#cachedPtrVerdict(from)));
       }
     }
     return checks;

@@ -22,8 +22,12 @@ export async function generateDkimKey(now: number): Promise<DomainKey> {
   const { privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: RSA_BITS });
   // A selector is never reused, because resolvers may have cached its old record.
   const month = new Date(now).toISOString().slice(0, 7).replace('-', '');
+  return pendingKey(`h${month}-${randomBytes(3).toString('hex')}`, privateKey, now);
+}
+
+export function pendingKey(selector: string, privateKey: KeyObject, now: number): DomainKey {
   return {
-    ...publicPartOf(`h${month}-${randomBytes(3).toString('hex')}`, privateKey),
+    ...publicPartOf(selector, privateKey),
     state: 'pending',
     since: now,
     privateKey: String(privateKey.export({ type: 'pkcs8', format: 'pem' })),
@@ -53,6 +57,13 @@ export function withActiveKey(domain: DomainRecord, selector: string, now: numbe
     return key.state === 'active' ? { ...key, state: 'retired', since: now, privateKey: '' } : key;
   });
   return { ...domain, keys: keys.slice(0, KEYS_KEPT) };
+}
+
+/** If a vanished domain is added again, its old key signs until the new key is active. */
+export function withVanishedKey(stored: DomainRecord, vanished: DomainRecord): DomainRecord {
+  const active = keyInState(vanished, 'active');
+  if (active === undefined || keyInState(stored, 'active') !== undefined) return stored;
+  return { ...stored, keys: [...stored.keys, active] };
 }
 
 export function summarizeDomain({ name, keys }: DomainRecord): SendingDomain {

@@ -5,6 +5,8 @@ import type { ListFacts } from './list-types.js';
 
 /** The prefix of the problems that nodes report about the lists. `doctor` matches this text. */
 export const LIST_PROBLEM = 'shared lists';
+export const VANISHED_RECORDS = 'the store has lost';
+export const UNREADABLE_RECORDS = 'lists.secret cannot decrypt';
 
 /** Null for a version before 0.6.0. */
 export function listFactsOf({ facts }: ClusterNode): ListFacts | null {

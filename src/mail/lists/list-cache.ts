@@ -6,13 +6,20 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';
-import { type DomainRecord, keyInState } from './domain-record.js';
-import { namesIn, type OpenedRecord, type SealedStore } from './sealed-store.js';
+import { CachedList } from './cached-list.js';
+import { type DomainRecord, keyInState, withVanishedKey } from './domain-record.js';
+import { withVanishedLogin } from './login-record.js';
+import type { SealedStore } from './sealed-store.js';
 
 export class ListCache implements StoredDkimKeys {
+  readonly #logins = new CachedList('login', withVanishedLogin);
+  readonly #domains = new CachedList('domain', withVanishedKey);
   /** By case-folded name. */
-  readonly logins = new Map<string, OpenedRecord<'login'>>();
-  readonly domains = new Map<string, OpenedRecord<'domain'>>();
+  readonly logins = this.#logins.records;
+  readonly domains = this.#domains.records;
+  /** The last recovery for which this node has written back its copies (recovery.ts). */
+  finishedRecovery = '';
+  #isRecovering = false;
   /** Replaced when the secrets change. The next refresh then reads all records again. */
   store: SealedStore;
   /** The store's error reply to the last refresh; empty if there was none. */
@@ -31,6 +38,15 @@ export class ListCache implements StoredDkimKeys {
 
   get isLoaded(): boolean {
     return this.#loaded !== null;
+  }
+
+  /** The logins and domains that this node still uses although the store has lost them. */
+  get vanishedNames(): string[] {
+    return [...this.#logins.vanishedNames, ...this.#domains.vanishedNames];
+  }
+
+  namesLockedOutBy(secretIds: readonly string[]): string[] {
+    return [this.#logins, this.#domains].flatMap((list) => list.namesLockedOutBy(secretIds));
   }
 
   /** Never rejects. */
@@ -72,30 +88,45 @@ export class ListCache implements StoredDkimKeys {
 
   async #load(store: SealedStore): Promise<void> {
     // The version is read first, so the next refresh finds whatever changes during this one.
-    const version = await store.version();
-    const known = this.#loaded?.from === store ? this.#loaded.version : null;
-    if (version === known) return;
-    const changed = known === null ? null : await store.changedFields(known, version);
-    const fields = changed ?? (await store.allFields());
+    const { version, recovery } = await store.state();
+    const loaded = this.#loaded;
+    if (loaded?.from === store && loaded.version === version) {
+      void this.#recover(store, recovery);
+      return;
+    }
+    const changed = loaded && (await store.changedFields(loaded.version, version));
+    const fields = changed !== null && loaded?.from === store ? changed : await store.allFields();
     const [logins, domains] = await Promise.all([
-      store.read('login', fields),
-      store.read('domain', fields),
+      this.#logins.read(store, fields),
+      this.#domains.read(store, fields),
     ]);
-    replaceRecords(this.logins, changed && namesIn('login', changed), logins);
-    replaceRecords(this.domains, changed && namesIn('domain', changed), domains);
+    // After a flush during these reads, the changed records would seem to have been removed.
+    if (
+      changed !== null &&
+      (await store.changedFields(version, (await store.state()).version)) === null
+    )
+      return;
+    this.#logins.apply(logins, changed);
+    this.#domains.apply(domains, changed);
     this.#loaded = { from: store, version };
     this.#log.info('Shared lists loaded', { logins: this.logins.size, domains: this.domains.size });
     this.#onChange();
+    void this.#recover(store, recovery);
   }
-}
 
-/** With null for `names`, replaces all records. */
-function replaceRecords<T>(
-  copy: Map<string, T>,
-  names: readonly string[] | null,
-  records: ReadonlyMap<string, T>,
-): void {
-  if (names === null) copy.clear();
-  for (const name of names ?? []) copy.delete(name);
-  for (const [name, record] of records) copy.set(name, record);
+  /** Never rejects. The next refresh repeats a recovery that has failed. */
+  async #recover(store: SealedStore, recovery: string): Promise<void> {
+    if (recovery === '' || recovery === this.finishedRecovery || this.#isRecovering) return;
+    this.#isRecovering = true;
+    try {
+      await this.#logins.writeBack(store);
+      await this.#domains.writeBack(store);
+      await this.refresh();
+      this.finishedRecovery = recovery;
+    } catch (error) {
+      this.#log.warn('Failed to write back logins and domains', { reason: reasonOf(error) });
+    } finally {
+      this.#isRecovering = false;
+    }
+  }
 }

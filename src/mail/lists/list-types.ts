@@ -55,7 +55,7 @@ export interface Suppression {
   readonly address: string;
   readonly source: 'bounce' | 'manual' | 'import';
   readonly addedAt: number;
-  /** Only entries from bounces expire. */
+  /** Null for a permanent entry. */
   readonly expiresAt: number | null;
   readonly reason: string;
 }
@@ -73,6 +73,10 @@ export interface ListFacts {
   /** The IDs of the node's secrets. Empty if it ignores stored logins and domains. */
   readonly secrets: readonly string[];
   readonly suppressions: boolean;
+  /** How many of its logins and domains the store has lost. Since 0.7.0, like `recovery`. */
+  readonly vanished?: number;
+  /** The last recovery that it has finished (recovery.ts). */
+  readonly recovery?: string;
   /** The digest of its sending profile; empty without key files and direct delivery. */
   readonly profile: string;
   /** Authenticates `profile` (profile-proof.ts). Null without a secret. */

@@ -40,6 +40,12 @@ export function withPassword(
   };
 }
 
+/** Disabling a login that has vanished from the store writes a record without its password. */
+export function withVanishedLogin(stored: LoginRecord, vanished: LoginRecord): LoginRecord {
+  if (stored.password !== null || vanished.password === null) return stored;
+  return { ...vanished, isDisabled: stored.isDisabled };
+}
+
 /** The timing of these comparisons could only reveal a digest, which cannot be inverted. */
 export function hasPassword({ password, previous }: LoginRecord, digest: string, now: number) {
   return password?.hash === digest || (previous?.hash === digest && now < previous.until);

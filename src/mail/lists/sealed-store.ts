@@ -11,21 +11,37 @@ import { type LoginRecord, summarizeLogin } from './login-record.js';
 import * as lua from './lua/texts.js';
 import { type Sealer, secretIdOf } from './sealing.js';
 
-interface Records {
+export interface ListRecords {
   readonly login: LoginRecord;
   readonly domain: DomainRecord;
 }
-export type ListKind = keyof Records;
-export type OpenedRecord<K extends ListKind> = Records[K] | 'unreadable';
+export type ListKind = keyof ListRecords;
+export type OpenedRecord<K extends ListKind> = ListRecords[K] | 'unreadable';
 
 export const LIST_KINDS: readonly ListKind[] = ['login', 'domain'];
 export const RECORDS_MAX = { login: 20_000, domain: 2_000 } as const;
 const CHANGES_KEPT = 1_000;
+export const TOMBSTONES_KEPT = 10_000;
+const TOMBSTONE = 'removed:';
 const RECORDS_PER_READ = 250;
 const WRITE_TIMEOUT_MS = 10_000;
 const EMPTY_VERSION = '0 -';
 
-const putRecord = script('lists_put', lua.putRecord, { CHANGES_KEPT });
+const putRecord = script('lists_put', lua.putRecord, { CHANGES_KEPT, TOMBSTONES_KEPT });
+
+interface RecordWrite {
+  readonly expected: string;
+  /** The sealed record; empty to delete it. */
+  readonly value: string;
+  readonly summary: string;
+  readonly max: number;
+  readonly mode: 'edit' | 'remove' | 'restore';
+}
+
+export interface StoredRecord<K extends ListKind> {
+  readonly record: OpenedRecord<K>;
+  readonly secretId: string;
+}
 
 export class SealedStore {
   readonly #store: JobStore;
@@ -38,9 +54,10 @@ export class SealedStore {
     this.sealer = sealer;
   }
 
-  /** Changes with every write. */
-  async version(): Promise<string> {
-    return (await this.#get('version')) || EMPTY_VERSION;
+  /** `version` changes with every write. `recovery` is the ID of a running recovery, or empty. */
+  async state(): Promise<{ version: string; recovery: string }> {
+    const [version, recovery] = await this.#getMany(['version', 'recovery']);
+    return { version: version || EMPTY_VERSION, recovery: recovery ?? '' };
   }
 
   /** The fields of all records. Unlike a scan, one command cannot miss any in a failover. */
@@ -50,6 +67,7 @@ export class SealedStore {
 
   /** The fields that changed between two versions. Null if the log does not reach back to `from`. */
   async changedFields(from: string, to: string): Promise<string[] | null> {
+    if (from === to) return [];
     const first = Number.parseInt(from, 10) + 1;
     const length = Number.parseInt(to, 10) - first + 1;
     if (!(length >= 1 && length <= CHANGES_KEPT)) return null;
@@ -65,17 +83,44 @@ export class SealedStore {
     kind: K,
     fields: readonly string[],
   ): Promise<Map<string, OpenedRecord<K>>> {
-    const names = namesIn(kind, fields);
-    const records = new Map<string, OpenedRecord<K>>();
+    const stored = await this.readStored(kind, fields);
+    return new Map([...stored].map(([name, { record }]) => [name, record]));
+  }
+
+  /** Like read(), with the secret of each record. */
+  async readStored<K extends ListKind>(
+    kind: K,
+    fields: readonly string[],
+  ): Promise<Map<string, StoredRecord<K>>> {
+    return this.#readNames(`${kind}:`, namesIn(kind, fields), (sealed, name) => ({
+      record: this.#open(kind, name, sealed),
+      secretId: secretIdOf(sealed),
+    }));
+  }
+
+  /** The tombstones among `fields` and those of their records, by name. Each removal has its own. */
+  tombstones(kind: ListKind, fields: readonly string[]): Promise<Map<string, string>> {
+    const records = fields.map((field) =>
+      field.startsWith(TOMBSTONE) ? field.slice(TOMBSTONE.length) : field,
+    );
+    return this.#readNames(tombstoneField(`${kind}:`), namesIn(kind, records), (text) => text);
+  }
+
+  async #readNames<T>(
+    prefix: string,
+    names: readonly string[],
+    decode: (text: string, name: string) => T,
+  ): Promise<Map<string, T>> {
+    const found = new Map<string, T>();
     for (let from = 0; from < names.length; from += RECORDS_PER_READ) {
       const batch = names.slice(from, from + RECORDS_PER_READ);
-      const values = await this.#getMany(batch.map((name) => `${kind}:${name}`));
+      const values = await this.#getMany(batch.map((name) => prefix + name));
       for (const [at, name] of batch.entries()) {
-        const sealed = values[at];
-        if (sealed) records.set(name, this.#open(kind, name, sealed));
+        const text = values[at];
+        if (text) found.set(name, decode(text, name));
       }
     }
-    return records;
+    return found;
   }
 
   /**
@@ -86,7 +131,7 @@ export class SealedStore {
   async update<K extends ListKind>(
     kind: K,
     name: string,
-    edit: (record: Records[K] | null) => Records[K] | null,
+    edit: (record: ListRecords[K] | null) => ListRecords[K] | null,
     secretId?: string,
   ): Promise<boolean> {
     for (;;) {
@@ -103,40 +148,53 @@ export class SealedStore {
     }
   }
 
-  /** Also removes an unreadable record. False if there is no record. */
+  /**
+   * Also removes an unreadable record, and one that only the nodes still have. False if the store
+   * had no record.
+   */
   async remove(kind: ListKind, name: string): Promise<boolean> {
-    for (;;) {
+    for (let hadRecord = false; ; ) {
       const sealed = await this.#get(`${kind}:${name}`);
-      if (sealed === '') return false;
-      if (await this.#replace(kind, name, sealed, null, '')) return true;
+      hadRecord ||= sealed !== '';
+      if (await this.removeIfEqual(kind, name, sealed)) return hadRecord;
     }
+  }
+
+  /** With an empty `expected`, only writes the tombstone of a record that does not exist. */
+  removeIfEqual(kind: ListKind, name: string, expected: string): Promise<boolean> {
+    return writeRecord(this.#store, this.#keys, kind, name, {
+      expected,
+      value: '',
+      summary: '',
+      max: 0,
+      mode: 'remove',
+    });
   }
 
   async #replace(
     kind: ListKind,
     name: string,
     expected: string,
-    record: Records[ListKind] | null,
+    record: ListRecords[ListKind] | null,
     secretId: string,
   ): Promise<boolean> {
-    const keys = [this.#keys.sealed, this.#keys[kind], this.#keys.dnsChecks];
     const value =
       record && this.sealer.seal(this.#boundName(kind, name), JSON.stringify(record), secretId);
     const summary = record && ('keys' in record ? summarizeDomain(record) : summarizeLogin(record));
     // A full list still has room to disable the logins of files.
     const isRevocation = record !== null && 'isDisabled' in record && record.isDisabled;
-    const max = RECORDS_MAX[kind] * (isRevocation ? 2 : 1);
-    const nonce = randomBytes(6).toString('hex');
-    const args = [kind, name, expected, value ?? '', JSON.stringify(summary), nonce, max];
-    const result = await this.#store.script(putRecord, keys, args, WRITE_TIMEOUT_MS);
-    if (result !== 'full') return result === 'done';
-    const what = `the limit of ${countText(max)} ${kind}s is reached; remove unused ${kind}s first`;
-    throw new OperationalError('E_LIST_FULL', what);
+    return writeRecord(this.#store, this.#keys, kind, name, {
+      expected,
+      value: value ?? '',
+      summary: JSON.stringify(summary),
+      max: RECORDS_MAX[kind] * (isRevocation ? 2 : 1),
+      mode: 'edit',
+    });
   }
 
   #open<K extends ListKind>(kind: K, name: string, sealed: string): OpenedRecord<K> {
     const text = this.sealer.open(this.#boundName(kind, name), sealed);
-    return text === null ? 'unreadable' : (JSON.parse(text) as Records[K]);
+    return text === null ? 'unreadable' : (JSON.parse(text) as ListRecords[K]);
   }
 
   /** Includes the namespace, since staging and production may share a secret. */
@@ -151,6 +209,30 @@ export class SealedStore {
   async #getMany(fields: readonly string[]): Promise<(string | null)[]> {
     return (await this.#store.command('hmget', this.#keys.sealed, ...fields)) as (string | null)[];
   }
+}
+
+/** False after a conflict. Needs no secret. */
+export async function writeRecord(
+  store: JobStore,
+  keys: ListKeys,
+  kind: ListKind,
+  name: string,
+  { expected, value, summary, max, mode }: RecordWrite,
+): Promise<boolean> {
+  const nonce = randomBytes(6).toString('hex');
+  const result = await store.script(
+    putRecord,
+    [keys.sealed, keys[kind], keys.dnsChecks],
+    [kind, name, expected, value, summary, nonce, max, mode],
+    WRITE_TIMEOUT_MS,
+  );
+  if (result !== 'full') return result === 'done';
+  const what = `the limit of ${countText(max)} ${kind}s is reached; remove unused ${kind}s first`;
+  throw new OperationalError('E_LIST_FULL', what);
+}
+
+export function tombstoneField(recordField: string): string {
+  return TOMBSTONE + recordField;
 }
 
 export function namesIn(kind: ListKind, fields: readonly string[]): string[] {

@@ -2,12 +2,13 @@
 
 import type { Resolver } from 'node:dns/promises';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
+import { ConfigError } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { createResolver } from './dns-records.js';
-import { LIST_PROBLEM } from './followers.js';
+import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from './followers.js';
 import { KeyActivation } from './key-activation.js';
 import { ListCache } from './list-cache.js';
 import type { ListFacts } from './list-types.js';
@@ -80,6 +81,19 @@ export class SharedLists {
     this.use(files);
   }
 
+  /** Throws ConfigError if a reload with these secrets would stop stored logins or keys. */
+  checkSecrets(secrets: readonly string[]): void {
+    const cache = this.#cache;
+    if (cache === null) return;
+    const names =
+      secrets.length === 0
+        ? [...cache.namesLockedOutBy([]), ...cache.vanishedNames]
+        : cache.namesLockedOutBy(new Sealer(secrets).ids);
+    if (names.length === 0) return;
+    const what = naming('lists.secret: the new value cannot decrypt', names);
+    throw new ConfigError([`${what}; keep the old secret until "helios-cli smtp reseal" has run`]);
+  }
+
   use(files: ListFiles): void {
     const { config, dkimKeys } = files;
     const clock = this.#clock;
@@ -123,6 +137,10 @@ export class SharedLists {
     return {
       secrets: this.#cache?.store.sealer.ids ?? [],
       suppressions: this.suppressions !== null,
+      ...(this.#cache?.isLoaded && {
+        vanished: this.#cache.vanishedNames.length,
+        recovery: this.#cache.finishedRecovery,
+      }),
       profile: this.#profile.digest,
       proof: this.#cache && this.#currentProof(this.#cache.store.sealer),
     };
@@ -177,7 +195,7 @@ export class SharedLists {
     if (this.#cache !== null) this.#activation.watch(this.#cache);
   }
 
-  #findProblems({ error, logins, domains }: ListCache): string[] {
+  #findProblems({ error, logins, domains, vanishedNames }: ListCache): string[] {
     const { config, tls, dkimKeys } = this.#files;
     const unreadable = [...logins, ...domains]
       .filter(([, record]) => record === 'unreadable')
@@ -192,7 +210,8 @@ export class SharedLists {
     const lacksTls = enabled.length > 0 && tls === null && !config.authInsecure;
     return [
       error && `cannot read logins and domains: ${error}`,
-      naming('lists.secret cannot decrypt', unreadable),
+      naming(UNREADABLE_RECORDS, unreadable),
+      naming(VANISHED_RECORDS, vanishedNames),
       naming("this node's files take precedence for", overridden),
       lacksTls ? 'logins need smtp.tls, or smtp.auth.allow_without_tls' : '',
     ].filter(Boolean);

@@ -142,7 +142,7 @@ export class SuppressionStore {
 
   /** Null if the entry does not match or has expired. */
   #matching(member: string, { source, since, until }: SuppressionFilter): Suppression | null {
-    const entry = decode(member);
+    const entry = decodeSuppression(member);
     if (entry.expiresAt !== null && entry.expiresAt <= this.#now()) return null;
     if (source !== undefined && entry.source !== source) return null;
     if (since !== undefined && entry.addedAt < since) return null;
@@ -193,7 +193,7 @@ function encode({ address, expiresAt, addedAt, source, reason }: Suppression): s
   return [nameOf(address), expiresAt ?? '', addedAt, source, text].join('\t');
 }
 
-function decode(member: string): Suppression {
+export function decodeSuppression(member: string): Suppression {
   const [name = '', expiresAt = '', addedAt, source, reason = ''] = member.split('\t');
   const space = name.indexOf(' ');
   return {

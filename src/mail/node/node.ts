@@ -192,6 +192,7 @@ export class SmtpNode {
   reload(files: MailFiles): readonly string[] {
     const reload = planMailReload(this.#config, files.config);
     const { config } = reload;
+    this.service.lists.checkSecrets(config.listSecrets);
     this.#config = config;
     reload.updateCredentials(this.service.store, files.storeTls);
     this.service.use({ ...files, config });

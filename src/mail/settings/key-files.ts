@@ -19,6 +19,9 @@ import { type MailConfig, mailSettings } from './settings.js';
 type StorePem = 'storeCa' | 'storeCert' | 'storeKey';
 type PemSetting = 'tlsCert' | 'tlsKey' | StorePem;
 
+export const EXPECTED_DKIM_KEY =
+  'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
+
 /** Reads every configured file. Like the functions below, it throws ConfigError. */
 export function readFiles(config: MailConfig) {
   return {
@@ -110,18 +113,18 @@ function readNextHopCa({ nextHopCa: path }: MailConfig): string | undefined {
 export function readDkimKeys({ dkimKeys }: MailConfig): DkimKey[] {
   const { path } = mailSettings.dkimKeys;
   return dkimKeys.map(({ domain, selector, file }) => {
-    const privateKey = parsePrivateKey(readText(file, path));
-    if (privateKey === null || !isSigningKey(privateKey)) {
-      const expectation = 'expected a private key in PEM: Ed25519, or RSA of at least 1024 bits';
-      throw new ConfigError([`${path}: ${file} is not a usable key; ${expectation}`]);
+    const privateKey = parseSigningKey(readText(file, path));
+    if (privateKey === null) {
+      throw new ConfigError([`${path}: ${file} is not a usable key; ${EXPECTED_DKIM_KEY}`]);
     }
     return { domain, selector, privateKey };
   });
 }
 
-function parsePrivateKey(pem: string): KeyObject | null {
+export function parseSigningKey(pem: string): KeyObject | null {
   try {
-    return createPrivateKey(pem);
+    const key = createPrivateKey(pem);
+    return isSigningKey(key) ? key : null;
   } catch {
     return null;
   }

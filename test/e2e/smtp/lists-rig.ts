@@ -81,7 +81,8 @@ export class ListsRig {
   }
 
   cli(line: string): Promise<CliOutput> {
-    return cli(['--url', this.#url, ...line.split(' ')], { LISTS_SECRET: this.secret });
+    const dns = line.includes('domains add') ? ['--dns', this.dns.address] : [];
+    return cli(['--url', this.#url, ...line.split(' '), ...dns], { LISTS_SECRET: this.secret });
   }
 
   /** Runs a subcommand of `smtp`, and lets the nodes load the change without waiting for a poll. */
@@ -118,7 +119,9 @@ export class ListsRig {
     this.#clients.push(client);
     await client.reply();
     await client.say('EHLO client.test');
-    const reply = await client.say(`AUTH PLAIN ${btoa(`\0${name}\0${password}`)}`);
+    const reply = await client.say(
+      `AUTH PLAIN ${Buffer.from(`\0${name}\0${password}`).toString('base64')}`,
+    );
     return { client, code: Number(reply.slice(0, 3)) };
   }
 

@@ -266,11 +266,132 @@ describe('sealing', () => {
     await redis.rename('backup', SEALED_KEY);
     await rig.settle();
     expect(await rig.loginCode(node, 'restored', password)).toBe(235);
-    expect(await rig.loginCode(node, 'lost', lost.password)).toBe(535);
+    expect(await rig.loginCode(node, 'lost', lost.password)).toBe(235);
+    expect(await rig.doctor()).toContain('the store has lost lost');
+  });
+
+  it('refuses to reload a wrong secret, and replaces a lost one', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    const { password } = await rig.smtp('logins add shop');
+    const lists = { secret: OTHER_SECRET };
+    for (const wrong of [lists, {}])
+      await expect(rig.reload(node, { lists: wrong })).rejects.toThrow('cannot decrypt shop');
+    await rig.settle();
+    expect(await rig.loginCode(node, 'shop', password)).toBe(235);
+
+    await redis.del(SEALED_KEY);
+    await rig.settle();
+    await rig.reload(node, { lists });
+    await rig.smtp('recover');
+    expect(await rig.loginCode(await rig.node({ lists }), 'shop', password)).toBe(235);
+  });
+});
+
+describe('after FLUSHALL', () => {
+  async function fillLists(...names: string[]) {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    const passwords = new Map<string, string>();
+    for (const name of names) passwords.set(name, (await rig.smtp(`logins add ${name}`)).password);
+    await rig.addDomain();
+    await rig.smtp('suppressions add jörg@b.test');
+    const backup = join(dirname(store.dataDir), `backup-${names[0]}`);
+    expect(await rig.cli(`backup --to ${backup}`)).toMatchObject({ code: 0 });
+    const working = async (at = node): Promise<string[]> => {
+      const codes = await Promise.all(
+        names.map((name) => rig.loginCode(at, name, passwords.get(name)!)),
+      );
+      return names.filter((_, index) => codes[index] === 235);
+    };
+    return { rig, node, working, restore: `restore --from ${backup} --match *` };
+  }
+
+  it('nodes keep their records through later edits, and a restore keeps revocations', async () => {
+    const { rig, node, working, restore } = await fillLists(
+      'shop',
+      'off',
+      'gone',
+      'rotated',
+      'off2',
+      'gone2',
+    );
+    const signatures = await rig.signaturesVia(node);
+    for (const change of ['disable off', 'remove gone', 'rotate rotated --overlap 0'])
+      await rig.smtp(`logins ${change}`);
+    for (const name of ['new', 'newer']) {
+      await redis.flushall();
+      await rig.smtp(`logins add ${name}`);
+      await rig.reload(node, {});
+      expect(await working()).toEqual(['shop', 'off2', 'gone2']);
+    }
+    expect(await rig.doctor()).toContain('PROBLEM SMTP node n1: shared lists: the store has lost');
+    await rig.smtp('logins disable off2');
+    await rig.smtp('logins remove gone2');
+    await rig.smtp('domains add example.org');
+    expect(await working()).toEqual(['shop']);
+    expect(await rig.signaturesVia(node)).toEqual(signatures);
+
+    expect((await rig.cli(restore)).out).toContain('0 mail logins from the backup');
+    expect(await rig.doctor()).not.toContain('has lost');
+    const fresh = await rig.node();
+    expect(await working(fresh)).toEqual(['shop']);
+    expect(await rig.signaturesVia(fresh)).toEqual(signatures);
+    await rig.smtp('logins enable off2');
+    expect(await working(fresh)).toEqual(['shop', 'off2']);
+  });
+
+  it('an administrator restores the lists from a backup alone, without the secret', async () => {
+    const { rig, node, working, restore } = await fillLists('bücher', 'off');
+    await node.stop();
+    await redis.flushall();
+    await rig.smtp('logins disable off');
+    rig.secret = '';
+    expect((await rig.cli(`${restore} --dry-run`)).out).toContain('bücher');
+    expect((await rig.cli(`--user app -a pw ${restore}`)).error).toMatch(/administrator|NOPERM/);
+    expect((await rig.cli('smtp logins')).out).not.toContain('bücher');
+    expect((await rig.cli(`${restore} --replace`)).out).toMatch(/1 mail login .*\n +bücher\n/);
+    const fresh = await rig.node();
+    expect(await working(fresh)).toEqual(['bücher']);
+    expect(await rig.signaturesVia(fresh)).toHaveLength(1);
+    expect((await rig.cli('smtp suppressions')).out).toContain('jörg@b.test');
   });
 });
 
 describe('a sending domain', () => {
+  it("imports a published key, and keeps a parent's DMARC policy", async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node();
+    const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 1_024 });
+    const pem = String(privateKey.export({ type: 'pkcs1', format: 'pem' }));
+    const name = 'old._domainkey.news.example.org';
+    rig.publish([
+      { name, value: `p=${publicKey.export({ type: 'spki', format: 'der' }).toString('base64')}` },
+      { name: '_dmarc.example.org', value: 'v=DMARC1; p=reject' },
+    ]);
+    const add = (text: string) =>
+      `domains add news.example.org --key-file ${writeFile('key', text)}`;
+    expect((await rig.cli(`smtp ${add(pem)}`)).error).toContain('--selector');
+    expect((await rig.cli(`smtp ${add('p=abc')} --selector old`)).error).toContain('not a usable');
+    const saved = `\ufeff${pem.replaceAll('\n', '\r\n')}`;
+    expect((await rig.smtp(`${add(saved)} --selector old`)).records).toMatchObject([{ name }]);
+    expect(await rig.signaturesVia(node, 'a@news.example.org')).toEqual([name]);
+    rig.dns.zones['_dmarc.example.org'] = { fails: true };
+    expect((await rig.cli('smtp domains add shop.example.org')).out).not.toContain('p=none');
+  });
+
+  it('fails its check if a node greets without a domain', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await rig.node({ smtp: { hostname: 'web1' }, next_hop: { public_addresses: ['192.0.2.1'] } });
+    rig.dns.zones['1.2.0.192.in-addr.arpa'] = { ptr: ['mx.test'] };
+    rig.dns.zones['mx.test'] = { addresses: ['192.0.2.1'] };
+    await rig.addDomain();
+    expect(await rig.cli(`smtp domains check --dns ${rig.dns.address}`)).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('web1 has no public domain'),
+    });
+  });
+
   it('signs with a key only once DNS shows it', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node();
@@ -517,6 +638,25 @@ describe('the suppression list', () => {
     });
   });
 
+  it('keeps expiry and source through export and import', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const rows =
+      'a@b.test,bounce,2020-01-01,2999-01-01,\nb@b.test,,,2020-02-01,\nc@b.test,,,,marketing';
+    const file = writeFile('in.csv', `email,source,added,expires,scope\n${rows}`);
+    expect(await rig.cli(`smtp suppressions import ${file}`)).toMatchObject({
+      code: 0,
+      out: 'Added 1 suppression; 1 expired; 1 marketing opt-out skipped.',
+    });
+    for (const flag of ['', '--json ']) {
+      const exported = writeFile('out', (await rig.cli(`${flag}smtp suppressions export`)).out);
+      await rig.smtp('suppressions remove --all');
+      await rig.smtp(`suppressions import ${exported}`);
+      expect(await rig.smtp('suppressions')).toMatchObject({
+        items: [{ source: 'bounce', addedAt: Date.UTC(2020, 0), expiresAt: Date.UTC(2999, 0) }],
+      });
+    }
+  });
+
   it('expires bounces, keeps permanent entries, and is bounded', async () => {
     const { service } = await (await ListsRig.open(urlOf(store))).node();
     const list = new SuppressionStore(service.store, 'helios:mail:', Date.now);
@@ -529,6 +669,7 @@ describe('the suppression list', () => {
     await add('expired', 2);
     expect([await list.get('expired@b.test'), await list.count()]).toEqual([null, 0]);
     expect(await add('a', later)).toEqual({ added: 1, isFull: false });
+    expect(await add('a', later - 1)).toEqual({ added: 0, isFull: false });
     expect(await add('b', later)).toEqual({ added: 0, isFull: true });
     await add('a', null);
     await add('a', later);

@@ -1,14 +1,19 @@
 // `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
 
+import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { InvalidArgumentError } from 'commander';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { Semaphore } from '../../../base/semaphore.js';
+import { asciiText } from '../../../base/text-encoding.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../../mail/address/domains.js';
+import { registeredDomain } from '../../../mail/address/registered-domain.js';
 import { spfValue } from '../../../mail/lists/address-checks.js';
 import {
+  checkDkim,
+  checkDmarc,
   createResolver,
   dkimRecord,
   dmarcRecord,
@@ -19,16 +24,23 @@ import {
   publicAddresses,
   sendingNodes,
 } from '../../../mail/lists/domain-checker.js';
-import { generateDkimKey, keyInState, summarizeDomain } from '../../../mail/lists/domain-record.js';
+import {
+  type DomainKey,
+  generateDkimKey,
+  keyInState,
+  pendingKey,
+  summarizeDomain,
+} from '../../../mail/lists/domain-record.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { activateKey } from '../../../mail/lists/key-activation.js';
 import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/lists/list-types.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
+import { EXPECTED_DKIM_KEY, parseSigningKey } from '../../../mail/settings/key-files.js';
 import { mailSettings } from '../../../mail/settings/settings.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
-import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import {
   type ListAccess,
@@ -36,16 +48,24 @@ import {
   NO_SECRET,
   openForChange,
   openLists,
+  removeRecord,
   timeText,
 } from './list-access.js';
 
 const CONCURRENT_CHECKS = 8;
 /** Leaves room for the selector within the 253 characters of a DNS name. */
 const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;
+const SELECTOR = /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/;
 const KEEP_RECORD = 'Keep the old DNS record until the mail that is already signed is delivered.';
 const UNAUTHENTICATED =
   'helios-cli: without lists.secret, any store user can forge these keys and addresses; ' +
   "compare them with the nodes' own before you publish them";
+
+const DNS_OPTION: SubcommandOption = {
+  flags: '--dns <servers>',
+  help: 'DNS servers to ask: address[:port],...',
+  read: parseServers,
+};
 
 export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -55,21 +75,18 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: (session, _, given) => listDomains(session, given),
   },
-  change('add', 'create a DKIM key, and print the DNS records', addDomain),
+  change('add', 'create or import a DKIM key, and print the DNS records', addDomain, [
+    { flags: '--key-file <path>', help: 'import this private key (PEM)' },
+    { flags: '--selector <name>', help: 'the selector of the imported key' },
+    DNS_OPTION,
+  ]),
   change('rotate', 'create a key that takes over once DNS shows it', rotateKey),
   change('remove', 'delete a domain and its keys', removeDomain),
   {
     name: 'smtp domains check',
     args: '[domain...]',
     help: 'check DKIM, DMARC, SPF and reverse DNS',
-    options: [
-      {
-        flags: '--dns <servers>',
-        help: 'DNS servers to ask: address[:port],...',
-        read: parseServers,
-      },
-      NAMESPACE,
-    ],
+    options: [DNS_OPTION, NAMESPACE],
     run: checkDomains,
   },
 ];
@@ -78,12 +95,13 @@ function change(
   verb: string,
   help: string,
   run: (session: CliSession, domain: string, given: ListFlags) => Promise<Answer>,
+  options: readonly SubcommandOption[] = [],
 ): Subcommand {
   return {
     name: `smtp domains ${verb}`,
     args: '<domain>',
     help,
-    options: [NAMESPACE],
+    options: [...options, NAMESPACE],
     audit: ([name], given) => actionText(`${verb} mail domain ${name}`, given),
     run: async (session, [name = ''], given) => run(session, parseDomain(name), given),
   };
@@ -143,10 +161,33 @@ function reportText(report: DnsReport | null): string {
   return `${timeText(report.at)} ${[...texts].join(', ') || 'ok'}`;
 }
 
+function importKey({ keyFile, selector }: ListFlags): DomainKey {
+  if (typeof keyFile !== 'string' || typeof selector !== 'string')
+    throw new CliError('importing a key needs both --key-file and --selector');
+  if (!SELECTOR.test(selector) || selector.includes('_domainkey'))
+    throw new CliError(`"${selector}" is not a selector; expected the name before ._domainkey`);
+  let pem: string;
+  try {
+    pem = asciiText(readFileSync(keyFile));
+  } catch (error) {
+    throw new CliError(`cannot read the key: ${reasonOf(error)}`);
+  }
+  const key = parseSigningKey(pem);
+  if (key === null) throw new CliError(`${keyFile} is not a usable key; ${EXPECTED_DKIM_KEY}`);
+  return pendingKey(selector, key, Date.now());
+}
+
 async function addDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
   const access = await openForChange(session, given);
   const addresses = publicAddresses(await sendingNodes(access, Date.now()), name);
-  const key = await generateDkimKey(Date.now());
+  const isImport = 'keyFile' in given || 'selector' in given;
+  const pending = isImport ? importKey(given) : await generateDkimKey(Date.now());
+  const resolver = createResolver((given.dns ?? []) as string[]);
+  const [dmarc, published] = await Promise.all([
+    checkDmarc(resolver, name),
+    isImport ? checkDkim(resolver, name, pending) : null,
+  ]);
+  const key: DomainKey = published?.status === 'ok' ? { ...pending, state: 'active' } : pending;
   await access.sealed.update(
     'domain',
     name,
@@ -157,14 +198,21 @@ async function addDomain(session: CliSession, name: string, given: ListFlags): P
     access.secretId,
   );
   const dkim = dkimRecord(name, key);
-  const others = [dmarcRecord(name)];
+  // A record with p=none would override the stricter policy of a parent domain.
+  const needsDmarc =
+    dmarc.status === 'missing' || (dmarc.status === 'dns-error' && registeredDomain(name) === name);
+  const others = needsDmarc ? [dmarcRecord(name)] : [];
   if (addresses.length > 0) others.push({ name, value: spfValue(addresses) });
   return {
     lines: [
-      `Added ${name}. The nodes sign its mail once DNS shows this record:`,
+      `Added ${name}. The nodes sign its mail ${key === pending ? 'once' : 'now, as'} DNS shows this record:`,
       txtLine(dkim.name, dkim.value),
       '',
-      'Also publish the following, unless the domain already has such a record:',
+      ...(published?.status === 'wrong' ? [`DKIM wrong: ${published.detail}`] : []),
+      ...(needsDmarc ? [] : [`DMARC ${dmarc.status}: ${dmarc.detail}`]),
+      ...(others.length === 0
+        ? []
+        : ['Also publish the following, unless the domain already has such a record:']),
       ...others.map((record) => txtLine(record.name, record.value)),
       '',
       `Then run: helios-cli smtp domains check ${name}`,
@@ -195,8 +243,7 @@ async function rotateKey(session: CliSession, name: string, given: ListFlags): P
 }
 
 async function removeDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
-  const { sealed } = await openForChange(session, given);
-  if (!(await sealed.remove('domain', name))) throw noSuchDomain(name);
+  if (!(await removeRecord(session, given, 'domain', name))) throw noSuchDomain(name);
   return { lines: [`Removed ${name}.`, KEEP_RECORD], data: 'OK' };
 }
 

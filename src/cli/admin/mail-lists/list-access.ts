@@ -7,8 +7,8 @@ import type { Store } from '../../../client/connection/store.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../../client/coordination/view.js';
 import { InvalidValue } from '../../../config/problem.js';
-import { secretIdsOf } from '../../../mail/lists/followers.js';
-import { LIST_KINDS, SealedStore } from '../../../mail/lists/sealed-store.js';
+import { listFactsOf, secretIdsOf } from '../../../mail/lists/followers.js';
+import { LIST_KINDS, type ListKind, SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
 import { CliError } from '../errors.js';
 import { mailKeyPrefix } from '../mail-nodes.js';
@@ -55,6 +55,20 @@ export async function openForChange(session: CliSession, given: ListFlags) {
     throw new CliError('no running mail node has this lists.secret; nothing was changed');
   warnOfNodes(session, 'have an older version or lack this lists.secret', others);
   return { ...access, sealed, secretId };
+}
+
+/** False if neither the store has the record, nor any node a vanished record that it could be. */
+export async function removeRecord(
+  session: CliSession,
+  given: ListFlags,
+  kind: ListKind,
+  name: string,
+): Promise<boolean> {
+  const { sealed, nodes } = await openForChange(session, given);
+  if (await sealed.remove(kind, name)) return true;
+  if (!nodes.some((node) => listFactsOf(node)?.vanished)) return false;
+  session.terminal.error(`helios-cli: the store has no ${kind} ${name}; nodes drop any copy of it`);
+  return true;
 }
 
 async function decryptsAnyRecord(sealed: SealedStore): Promise<boolean> {

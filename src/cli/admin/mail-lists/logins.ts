@@ -23,7 +23,7 @@ import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import { parseDurationMs } from '../values.js';
-import { type ListFlags, openForChange, openLists, timeText } from './list-access.js';
+import { type ListFlags, openForChange, openLists, removeRecord, timeText } from './list-access.js';
 
 interface LoginCall {
   readonly session: CliSession;
@@ -208,7 +208,7 @@ async function disableLogin(call: LoginCall): Promise<Answer> {
   const lines = [
     isStored
       ? `The login ${name} is disabled.`
-      : `There is no stored login ${name}. If the nodes' files have this name, it is now disabled.`,
+      : `There is no stored login ${name}. If the nodes have this name, it is now disabled.`,
   ];
   if (given.hold !== true) return { lines, data: { name, isStored } };
   const { held, active } = await holdMail(call);
@@ -239,8 +239,7 @@ async function enableLogin(call: LoginCall): Promise<Answer> {
 }
 
 async function removeLogin({ session, name, given }: LoginCall): Promise<Answer> {
-  const { sealed } = await openForChange(session, given);
-  if (!(await sealed.remove('login', foldCase(name)))) throw noSuchLogin(name);
+  if (!(await removeRecord(session, given, 'login', foldCase(name)))) throw noSuchLogin(name);
   const line = `Removed ${name} from the store. If the nodes' files have this name, it can log in.`;
   return { lines: [line], data: 'OK' };
 }

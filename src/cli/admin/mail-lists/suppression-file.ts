@@ -1,23 +1,27 @@
-// Reads suppressions from plain lists and from the CSV files of providers and spreadsheets, and
-// writes CSV.
+// Reads suppressions from plain lists and from the CSV and JSON files of providers and
+// spreadsheets, and writes CSV.
 
 import { CsvError, parse } from 'csv-parse/sync';
+import { reasonOf } from '../../../base/errors.js';
 import { decodeTextLossily, REPLACEMENT_CHARACTER } from '../../../base/text-encoding.js';
 import { domainOf } from '../../../mail/address/domains.js';
 import { readPath } from '../../../mail/address/path.js';
 import type { LineWarning } from '../../../mail/list-file.js';
 import type { Suppression } from '../../../mail/lists/list-types.js';
 import { CliError } from '../errors.js';
+import { findField, rowReader, type SuppressionDetails } from './suppression-fields.js';
 
 export interface SuppressionFile {
-  readonly entries: { readonly address: string; readonly reason: string }[];
+  readonly entries: (SuppressionDetails & { readonly address: string })[];
   readonly skipped: LineWarning[];
+  /** Valid rows that do not apply: expired entries, and opt-outs from marketing alone. */
+  readonly ignored: { expired: number; marketing: number };
 }
 
 interface Columns {
   /** -1 if no heading names the column. */
   readonly address: number;
-  readonly reason: number;
+  readonly read: ReturnType<typeof rowReader>;
 }
 
 /** Headings in lower case without punctuation, in order of preference. */
@@ -26,7 +30,6 @@ const ADDRESS_HEADINGS = [
   /^e?mail(?:add?ress?e?)?$/,
   /^address$/,
 ];
-const REASON_HEADINGS = [/reason$/, /^(?:error|description|details?|comments?|notes?)$/];
 /** A spreadsheet would run a cell that begins like this as a formula. */
 const FORMULA = /^'*[=+@-]/;
 const TITLE_LINES_MAX = 20;
@@ -62,7 +65,11 @@ export function decodeSuppressionFile(bytes: Buffer): string {
 
 /** `column` is the heading of the addresses, if it is not a usual one. Throws CliError. */
 export function parseSuppressionFile(text: string, column?: string): SuppressionFile {
-  const file: SuppressionFile = { entries: [], skipped: [] };
+  const file: SuppressionFile = { entries: [], skipped: [], ignored: { expired: 0, marketing: 0 } };
+  if (/^\s*(?:\{\s*["}]|\[\s*[{"\]])/.test(text)) {
+    addJsonItems(file, jsonItems(text), column);
+    return file;
+  }
   let columns: Columns | null | undefined;
   forEachRow(text, column, (cells, line) => {
     // Below a header, a first cell such as `#A-12` is data.
@@ -71,14 +78,60 @@ export function parseSuppressionFile(text: string, column?: string): Suppression
       columns = columnsOf(cells, column);
       if (columns !== null) return;
     }
-    const addresses = addressesIn(cells, columns);
-    const reason = cells[columns?.reason ?? -1] ?? '';
-    if (typeof addresses === 'string') file.skipped.push({ line, what: addresses });
-    else if (addresses.some((address) => address.includes(REPLACEMENT_CHARACTER)))
-      file.skipped.push({ line, what: 'the address is not UTF-8; save the file as UTF-8' });
-    else for (const address of addresses) file.entries.push({ address, reason });
+    addRow(file, cells, columns, line);
   });
   return file;
+}
+
+function addRow(
+  file: SuppressionFile,
+  cells: readonly string[],
+  columns: Columns | null,
+  line: number,
+): void {
+  const addresses = addressesIn(cells, columns);
+  const details = columns?.read(cells) ?? { reason: '' };
+  if (typeof addresses === 'string') file.skipped.push({ line, what: addresses });
+  else if (addresses.some((address) => address.includes(REPLACEMENT_CHARACTER)))
+    file.skipped.push({ line, what: 'the address is not UTF-8; save the file as UTF-8' });
+  else if (details === 'invalid expiry')
+    file.skipped.push({ line, what: 'invalid expiry; expected a time such as 2026-05-01T14:00Z' });
+  else if (typeof details === 'string') file.ignored[details] += 1;
+  else for (const address of addresses) file.entries.push({ address, ...details });
+}
+
+/** Reads arrays, objects that wrap an array as the AWS CLI prints them, and one object per line. */
+function jsonItems(text: string): unknown[] {
+  try {
+    return text.split(/(?<=[}\]])\s*\n(?=[{[])/).flatMap((part) => {
+      const value = JSON.parse(part) as object;
+      if (Array.isArray(value)) return value;
+      const fields = Object.values(value);
+      const isItem = fields.some((field) => typeof field === 'string' && parseAddress(field));
+      return isItem ? value : (fields.find(Array.isArray) ?? fields.find(isObject) ?? value);
+    });
+  } catch (error) {
+    throw new CliError(`invalid JSON: ${reasonOf(error)}`);
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+/** Warnings give the number of the item as their line. */
+function addJsonItems(file: SuppressionFile, items: readonly unknown[], column?: string): void {
+  let last: { readonly names: string; readonly columns: Columns | null } | undefined;
+  for (const [at, item] of items.entries()) {
+    const fields = isObject(item) ? item : { [column ?? 'address']: item };
+    const names = Object.keys(fields);
+    if (last?.names !== names.join())
+      last = { names: names.join(), columns: columnsOf(names, column) };
+    const cells = Object.values(fields).map((value) =>
+      isObject(value) ? '' : String(value ?? ''),
+    );
+    addRow(file, cells, last.columns, at + 1);
+  }
 }
 
 function forEachRow(
@@ -146,18 +199,12 @@ function columnsOf(cells: readonly string[], column: string | undefined): Column
   const address = addressColumn(cells, column);
   if (column !== undefined && address < 0)
     throw new CliError(`there is no column "${column}"; the first row has ${cells.join(', ')}`);
-  return { address, reason: findHeading(cells, REASON_HEADINGS) };
+  return { address, read: rowReader(cells.map(plainHeading), Date.now()) };
 }
 
 function addressColumn(cells: readonly string[], column: string | undefined): number {
-  if (column === undefined) return findHeading(cells, ADDRESS_HEADINGS);
+  if (column === undefined) return findField(cells.map(plainHeading), ADDRESS_HEADINGS);
   return cells.map(plainHeading).indexOf(plainHeading(column));
-}
-
-function findHeading(cells: readonly string[], patterns: readonly RegExp[]): number {
-  const headings = cells.map(plainHeading);
-  const found = patterns.map((pattern) => headings.findIndex((heading) => pattern.test(heading)));
-  return found.find((at) => at >= 0) ?? -1;
 }
 
 function plainHeading(text: string): string {

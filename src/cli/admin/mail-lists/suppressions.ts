@@ -69,7 +69,7 @@ export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'smtp suppressions import',
     args: '<file>',
-    help: 'add a plain list or CSV file; - reads standard input',
+    help: 'add a plain list, CSV or JSON file; - reads standard input',
     options: [{ flags: '--column <heading>', help: 'the column of addresses' }, REASON, NAMESPACE],
     audit: (files, given) => actionText('import suppressions', given, files),
     run: importFile,
@@ -142,7 +142,12 @@ async function addAddresses(session: CliSession, words: readonly string[], given
     if (address === null) throw new CliError(`"${word}" is not an address`);
     return { address, reason: '' };
   });
-  return addEntries(session, { entries, skipped: [] }, 'manual', given);
+  return addEntries(
+    session,
+    { entries, skipped: [], ignored: { expired: 0, marketing: 0 } },
+    'manual',
+    given,
+  );
 }
 
 async function importFile(session: CliSession, [path = '']: readonly string[], given: ListFlags) {
@@ -153,13 +158,14 @@ async function importFile(session: CliSession, [path = '']: readonly string[], g
     });
   const file = parseSuppressionFile(text, given.column as string | undefined);
   for (const warning of formatWarnings(path, file.skipped)) session.terminal.error(warning);
-  if (file.entries.length === 0) throw new CliError(`${path} has no addresses`);
+  if (file.entries.length + file.ignored.expired + file.ignored.marketing === 0)
+    throw new CliError(`${path} has no addresses`);
   return addEntries(session, file, 'import', given);
 }
 
 async function addEntries(
   session: CliSession,
-  { entries, skipped }: SuppressionFile,
+  { entries, skipped, ignored: { expired, marketing } }: SuppressionFile,
   source: Suppression['source'],
   given: ListFlags,
 ): Promise<Answer> {
@@ -171,22 +177,31 @@ async function addEntries(
   warnOfNodes(session, 'lack suppressions.enabled', ignoring);
   const addedAt = Date.now();
   const { added: changed, isFull } = await list.add(
-    entries.map(({ address, reason }) => {
-      return { address, source, addedAt, expiresAt: null, reason: String(given.reason ?? reason) };
-    }),
+    entries.map((entry) => ({
+      source,
+      addedAt,
+      expiresAt: null,
+      ...entry,
+      reason: String(given.reason ?? entry.reason),
+    })),
     SUPPRESSIONS_MAX,
     (done) => session.progress(`${countText(done)} of ${countText(entries.length)}`),
   );
-  if (isFull) throw new CliError(`${limit}, and is full after adding ${countText(changed)}`);
+  if (isFull) {
+    const expiring = `${countText(SUPPRESSIONS_MAX.bounces)} with an expiry`;
+    throw new CliError(`${limit} (${expiring}), and is full after adding ${countText(changed)}`);
+  }
   const known = entries.length - changed;
   const parts = [
     `Added ${pluralize(changed, 'suppression')}`,
     ...(known > 0 ? [`${countText(known)} already listed`] : []),
+    ...(expired > 0 ? [`${countText(expired)} expired`] : []),
+    ...(marketing > 0 ? [`${pluralize(marketing, 'marketing opt-out')} skipped`] : []),
     ...(skipped.length > 0 ? [`${pluralize(skipped.length, 'line')} skipped`] : []),
   ];
   return {
     lines: [`${parts.join('; ')}.`],
-    data: { changed, known, skipped: skipped.length },
+    data: { changed, known, expired, marketing, skipped: skipped.length },
     status: skipped.length > 0 ? STATUS.failed : STATUS.done,
   };
 }

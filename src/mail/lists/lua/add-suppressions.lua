@@ -1,7 +1,7 @@
 --- Adds suppressions, after deleting some expired ones. ARGV: the limit of all entries, the limit
 --- of expiring entries, 1 if the members are all permanent, distinct and sorted, then the members
---- (suppression-store.ts). A permanent entry is never replaced. Returns the number added, and 1 if
---- a limit has stopped it.
+--- (suppression-store.ts). An entry is replaced only by one that lasts longer. Returns the number
+--- added, and 1 if a limit has stopped it.
 --- role: adds
 local entries, expiries = KEYS[1], KEYS[2]
 local max, expiringMax = tonumber(ARGV[1]), tonumber(ARGV[2])
@@ -14,6 +14,9 @@ local function parse(member)
 end
 local function expires(member)
   return select(2, parse(member)) ~= ''
+end
+local function endOf(member)
+  return tonumber((select(2, parse(member)))) or math.huge
 end
 
 local now = redis.call('TIME')[1] .. '000'
@@ -46,7 +49,7 @@ for at = first, #ARGV do
     end
     room = room - 1
   end
-  if not old or (old ~= member and expires(old)) then
+  if not old or endOf(member) > endOf(old) then
     redis.call('ZADD', entries, 0, member)
     if old then
       redis.call('ZREM', entries, old)

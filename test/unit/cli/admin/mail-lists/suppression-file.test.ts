@@ -22,10 +22,37 @@ it.each([
   '#,Courriel\n#1,a@x.test\n#2,b@x.test',
   'Order,Email\n#A-1,a@x.test\n#A-2,b@x.test',
   'Bounces, May 2026\n\nFrom;Email\nc@x.test;a@x.test\nc@x.test;b@x.test',
+  '["a@x.test", "b@x.test"]',
+  '[\n{"email": "a@x.test"},\n{"email": "b@x.test", "tags": []}\n]',
+  '{"address":"a@x.test"}\r\n{"address":"b@x.test"}\r\n',
+  'recipient,type\na@x.test,transactional\nc@x.test,non_transactional\nb@x.test,',
+  'recipient,transactional,non_transactional\na@x.test,true,true\nb@x.test,true,\nc@x.test,,true',
 ])('reads %j', (text) => {
   expect(parseSuppressionFile(text)).toMatchObject({
     entries: [{ address: 'a@x.test' }, { address: 'b@x.test' }],
     skipped: [],
+  });
+});
+
+it.each([1_700_000_000.5, '2023-11-14T23:13:20.500000+01:00'])(
+  'reads the output of the AWS CLI with the time %s',
+  (LastUpdateTime) => {
+    const item = { EmailAddress: 'a@x.test', Reason: 'COMPLAINT', LastUpdateTime };
+    const page = JSON.stringify(
+      { SuppressedDestinationSummaries: [item], NextToken: 'x' },
+      null,
+      4,
+    );
+    const entry = { address: 'a@x.test', reason: 'COMPLAINT', addedAt: 1_700_000_000_500 };
+    expect(parseSuppressionFile(`${page}\n${page}\n`).entries).toEqual([entry, entry]);
+    expect(() => parseSuppressionFile(page.slice(0, -3))).toThrow('invalid JSON');
+  },
+);
+
+it('does not make an entry with an ambiguous expiry permanent', () => {
+  expect(parseSuppressionFile('email,expires\na@x.test,1/2/99')).toMatchObject({
+    entries: [],
+    skipped: [{ line: 2 }],
   });
 });
 
@@ -60,6 +87,8 @@ it.each(['+1@x.test', '#a@x.test', '"a, b"@x.test'])(
     const entry = { address, reason: '=SUM(1;2), "x"' };
     const line = csvLine({ ...entry, source: 'manual', addedAt: 0, expiresAt: null });
     expect(line).not.toMatch(/(?:^|,)"?[=+]/);
-    expect(parseSuppressionFile(`${CSV_HEADER}\n${line}`).entries).toEqual([entry]);
+    expect(parseSuppressionFile(`${CSV_HEADER}\n${line}`).entries).toEqual([
+      { ...entry, source: 'manual', addedAt: 0 },
+    ]);
   },
 );

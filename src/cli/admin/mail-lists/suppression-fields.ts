@@ -1,0 +1,69 @@
+// Interprets the fields beside the address in a row of a suppression file: reason, source, times
+// and scope. Field names are in lower case without punctuation.
+
+import type { Suppression } from '../../../mail/lists/list-types.js';
+import { SUPPRESSION_SOURCES } from '../../../mail/lists/suppression-store.js';
+
+export type SuppressionDetails = Pick<Suppression, 'reason'> &
+  Partial<Pick<Suppression, 'source' | 'addedAt' | 'expiresAt'>>;
+
+type RowReading = SuppressionDetails | 'expired' | 'marketing' | 'invalid expiry';
+
+/** The names of each field, in order of preference. */
+const FIELD_NAMES = {
+  reason: [/reason$/, /^(?:error|description|details?|comments?|notes?)$/],
+  source: [/^source$/],
+  added: [/^(?:added|created)(?:at)?$/, /^lastupdatetime$/],
+  expires: [/^(?:expires(?:at|on)?|expir(?:y|ation)(?:date|time)?|keepuntil)$/],
+  scope: [/^(?:scope|messagestream(?:id)?)$/, /^type$/],
+  transactional: [/^transactional$/],
+  nonTransactional: [/^nontransactional$/],
+};
+const MARKETING_SCOPE = /^(?:non.?transactional|marketing|broadcasts?)$/i;
+const YES = /^(?:true|yes|1)$/i;
+const NEVER = /^(?:|-|0|never|none|null|n\/a)$/i;
+/** As Unix time, a smaller number is in seconds and a larger one in ms. */
+const SECONDS_MAX = 1e11;
+
+/** -1 if no name matches. */
+export function findField(names: readonly string[], patterns: readonly RegExp[]): number {
+  const found = patterns.map((pattern) => names.findIndex((name) => pattern.test(name)));
+  return found.find((at) => at >= 0) ?? -1;
+}
+
+/** Returns the reader for rows with these field names. */
+export function rowReader(
+  names: readonly string[],
+  now: number,
+): (cells: readonly string[]) => RowReading {
+  const positions = new Map(
+    Object.entries(FIELD_NAMES).map(([field, patterns]) => [field, findField(names, patterns)]),
+  );
+  return (cells) => {
+    const cell = (field: keyof typeof FIELD_NAMES): string => cells[positions.get(field)!] ?? '';
+    // Our list applies to all mail, so such an entry would also block password resets.
+    const isMarketing = MARKETING_SCOPE.test(cell('scope')) || YES.test(cell('nonTransactional'));
+    if (isMarketing && !YES.test(cell('transactional'))) return 'marketing';
+    const expiresAt = NEVER.test(cell('expires')) ? null : parseTime(cell('expires'));
+    if (Number.isNaN(expiresAt)) return 'invalid expiry';
+    if (expiresAt !== null && expiresAt <= now) return 'expired';
+    const source = SUPPRESSION_SOURCES.find((known) => known === cell('source'));
+    const addedAt = parseTime(cell('added'));
+    return {
+      reason: cell('reason'),
+      ...(source !== undefined && { source }),
+      ...(addedAt >= 0 && { addedAt }),
+      ...(expiresAt !== null && { expiresAt }),
+    };
+  };
+}
+
+/** Reads Unix time, ISO 8601 (UTC by default) and RFC 5322. NaN for ambiguous dates like 1/2/27. */
+function parseTime(text: string): number {
+  if (/^\d{9,15}(?:\.\d+)?$/.test(text)) {
+    const time = Number(text);
+    return Math.round(time < SECONDS_MAX ? time * 1_000 : time);
+  }
+  if (/^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(text)) return Date.parse(`${text.replace(' ', 'T')}Z`);
+  return /^\d{4}-\d\d-\d\d|\d [a-z]{3} \d{4}/i.test(text) ? Date.parse(text) : Number.NaN;
+}

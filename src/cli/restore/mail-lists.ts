@@ -1,0 +1,149 @@
+// Merges the logins, DKIM keys and suppressions of a backup into the running cluster, record by
+// record. Whatever the cluster or a running mail node knows is newer, and takes precedence.
+
+import { pluralize } from '../../base/quantities.js';
+import { Semaphore } from '../../base/semaphore.js';
+import { escapeControls } from '../../base/visible-text.js';
+import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { type ListKeys, listKeys } from '../../mail/lists/list-keys.js';
+import { recoverFromNodes } from '../../mail/lists/recovery.js';
+import {
+  LIST_KINDS,
+  type ListKind,
+  namesIn,
+  RECORDS_MAX,
+  tombstoneField,
+  writeRecord,
+} from '../../mail/lists/sealed-store.js';
+import { decodeSuppression, SuppressionStore } from '../../mail/lists/suppression-store.js';
+import { systemClock } from '../../platform/clock.js';
+import type { Database } from '../../store/keyspace/database.js';
+import { HashValue } from '../../store/keyspace/hash.js';
+import { SortedSetValue } from '../../store/keyspace/sorted-set.js';
+import { CliError } from '../admin/errors.js';
+
+export interface MergedLists {
+  readonly lines: string[];
+  /** The names that came from the backup. */
+  readonly logins: string[];
+  readonly domains: string[];
+  suppressions: number;
+}
+
+const CONCURRENT_WRITES = 16;
+
+export class MailListRestore {
+  readonly #store: JobStore;
+  readonly #namespace: string;
+  readonly #keys: ListKeys;
+  readonly #backup: Database;
+  readonly #isDryRun: boolean;
+  readonly #result: MergedLists = { lines: [], logins: [], domains: [], suppressions: 0 };
+
+  constructor(store: JobStore, namespace: string, backup: Database, isDryRun: boolean) {
+    this.#store = store;
+    this.#namespace = namespace;
+    this.#keys = listKeys(namespace);
+    this.#backup = backup;
+    this.#isDryRun = isDryRun;
+  }
+
+  /** Merges the lists whose keys have matched. Null if the user may not read the reserved key. */
+  async run(matched: readonly string[]): Promise<MergedLists | null> {
+    const { sealed, suppressions } = this.#keys;
+    if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
+      return null;
+    if (matched.includes(sealed)) await this.#mergeRecords();
+    if (matched.includes(suppressions)) await this.#mergeSuppressions();
+    return this.#result;
+  }
+
+  async #mergeRecords(): Promise<void> {
+    const { lines, logins, domains } = this.#result;
+    const records = this.#hashInBackup(this.#keys.sealed);
+    if (!this.#isDryRun) await this.#askNodes();
+    const live = new Set((await this.#store.command('hkeys', this.#keys.sealed)) as string[]);
+    const missing = [...records.keys()].filter(
+      (field) => !live.has(field) && !live.has(tombstoneField(field)),
+    );
+    for (const kind of LIST_KINDS) {
+      const names = await this.#write(kind, namesIn(kind, missing).sort(), records);
+      (kind === 'login' ? logins : domains).push(...names);
+      lines.push(
+        `  ${pluralize(names.length, `mail ${kind}`)} from the backup`,
+        ...names.map((name) => `    ${escapeControls(name)}`),
+      );
+    }
+    if (logins.length > 0)
+      lines.push('  If any of these logins was revoked after the backup, revoke it again.');
+  }
+
+  async #askNodes(): Promise<void> {
+    const { finished, unfinished } = await recoverFromNodes(
+      this.#store,
+      this.#namespace,
+      systemClock,
+    );
+    if (unfinished.length > 0) {
+      const what = `${unfinished.join(', ')} did not write back their mail logins and domains`;
+      throw new CliError(`${what}. Repair or stop these nodes, and repeat the command.`);
+    }
+    if (finished.length > 0)
+      this.#result.lines.push(
+        `  all mail logins and domains that ${finished.join(', ')} still had`,
+      );
+  }
+
+  /** Returns the names that were written. Records stay sealed, so this needs no secret. */
+  async #write(
+    kind: ListKind,
+    names: string[],
+    records: ReadonlyMap<string, string>,
+  ): Promise<string[]> {
+    if (this.#isDryRun) return names;
+    const summaries = this.#hashInBackup(this.#keys[kind]);
+    const semaphore = new Semaphore(CONCURRENT_WRITES);
+    const write = (name: string): Promise<boolean> =>
+      writeRecord(this.#store, this.#keys, kind, name, {
+        expected: '',
+        value: records.get(`${kind}:${name}`)!,
+        summary: summaries.get(name) ?? '',
+        // Any of the records may be a revocation, which has twice the room.
+        max: 2 * RECORDS_MAX[kind],
+        mode: 'restore',
+      });
+    const written = await Promise.all(names.map((name) => semaphore.take(() => write(name))));
+    return names.filter((_, at) => written[at]);
+  }
+
+  async #mergeSuppressions(): Promise<void> {
+    const members = this.#valueInBackup(this.#keys.suppressions);
+    if (!(members instanceof SortedSetValue)) return;
+    const now = Date.now();
+    const entries = Array.from(members, ([member]) => decodeSuppression(utf8(member))).filter(
+      ({ expiresAt }) => expiresAt === null || expiresAt > now,
+    );
+    const list = new SuppressionStore(this.#store, this.#namespace, Date.now);
+    const { added, isFull } = this.#isDryRun
+      ? { added: entries.length, isFull: false }
+      : await list.add(entries);
+    const count = pluralize(added, 'suppression');
+    if (isFull) throw new CliError(`the suppression list is full after restoring ${count}`);
+    this.#result.suppressions = added;
+    this.#result.lines.push(`  ${this.#isDryRun ? 'up to ' : ''}${count} from the backup`);
+  }
+
+  #hashInBackup(key: string): Map<string, string> {
+    const hash = this.#valueInBackup(key);
+    if (!(hash instanceof HashValue)) return new Map();
+    return new Map(Array.from(hash, ([field, value]) => [utf8(field), utf8(value)]));
+  }
+
+  #valueInBackup(key: string): unknown {
+    return this.#backup.peek(Buffer.from(key).toString('latin1'), 0);
+  }
+}
+
+function utf8(bytes: string): string {
+  return Buffer.from(bytes, 'latin1').toString();
+}
