@@ -173,6 +173,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages have been waiting for half an hour"
+      - alert: HeliosBounceUndeliverable
+        expr: max by (job) (queue_unreported_messages{job="helios-mail"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Mail has failed, and so has its bounce"
+      - alert: HeliosKeptMailDropped
+        expr: max by (job) (increase(queue_kept_dropped_total{job="helios-mail"}[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Failed mail was dropped before its bounce was delivered"
       - alert: HeliosWebhookLags
         expr: max by (job, webhook) (webhook_lag_seconds{job="helios-mail"}) > 900
         for: 1m

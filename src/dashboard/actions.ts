@@ -14,6 +14,7 @@ export const ACTIONS = {
   retryMail: 'POST v1/mail/queue/retry',
   holdMail: 'POST v1/mail/queue/hold',
   releaseMail: 'POST v1/mail/queue/release',
+  resendMail: 'POST v1/mail/queue/resend',
   deleteMail: 'POST v1/mail/queue/delete',
   removeSuppression: 'DELETE v1/mail/suppressions/{address}',
   addJob: 'POST v1/queues/{queue}/enqueue',

@@ -8,8 +8,10 @@ import { JobQueue } from '../client/jobs/queue.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
 import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
+import { NODE_FAULT, ROUTE_FAULT } from '../mail/deliver/node-health.js';
 import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
+import { KeptMail } from '../mail/queue/kept-mail.js';
 import { LegacyQueue } from '../mail/queue/legacy/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { systemClock } from '../platform/clock.js';
@@ -21,6 +23,7 @@ const NO_NODE_ADVICE =
 
 /** The beginnings of the heartbeat problems that endanger mail. The others are warnings. */
 const SERIOUS_PROBLEMS = [
+  NODE_FAULT,
   `${LIST_PROBLEM}: ${VANISHED_RECORDS}`,
   `${LIST_PROBLEM}: ${UNREADABLE_RECORDS}`,
 ];
@@ -32,6 +35,7 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
     .filter(({ state }) => state === 'failed')
     .map((node) => failedNodeFinding(node, isServed));
   const reported = nodes.filter(({ isRunning }) => isRunning).flatMap(heartbeatFindings);
+  reported.push(...(await keptMailFindings(store, namespace)));
   if (nodes.some(({ facts }) => facts.holds_refused === true)) {
     reported.push(...(await heldMailFindings(store, namespace)));
   }
@@ -49,6 +53,36 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
   if (count === 0) return [...failed, ...reported];
   const what = `${pluralize(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: NO_NODE_ADVICE }, ...failed, ...reported];
+}
+
+async function keptMailFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const { unreported, recentlyDropped } = await new KeptMail(
+    store,
+    namespace,
+    systemClock,
+  ).status();
+  const findings: Finding[] = [];
+  if (unreported > 0) {
+    findings.push({
+      level: 'problem',
+      member: '',
+      what: `${pluralize(unreported, 'failed message')} with an undeliverable bounce`,
+      advice:
+        'The senders were not told. helios-cli queue --unreported shows the reasons. Within ' +
+        'queue.failed_retention, use queue resend --unreported, or queue delete --unreported.',
+    });
+  }
+  if (recentlyDropped > 0) {
+    findings.push({
+      level: 'problem',
+      member: '',
+      what: `${pluralize(recentlyDropped, 'failed message')} dropped before a bounce was delivered`,
+      advice:
+        'helios-cli queue --state failed lists the senders. Raise queue.max_size, the memory of ' +
+        'the store, or queue.failed_retention. This finding ends a day after the last drop.',
+    });
+  }
+  return findings;
 }
 
 /** With queue.hold_refused, no bounce tells the senders that their mail is stuck. */
@@ -114,6 +148,8 @@ function adviceFor(problem: string): string {
   if (problem.startsWith(`${LIST_PROBLEM}: ${VANISHED_RECORDS}`))
     return 'The node still uses its copies. Before it restarts, run helios-cli smtp recover.';
   if (problem.startsWith(LIST_PROBLEM)) return 'See docs/mail/shared-lists.md.';
+  if (problem.startsWith(NODE_FAULT) || problem.startsWith(ROUTE_FAULT))
+    return "Other nodes deliver that mail. Check this node's firewall, resolver and IP reputation.";
   if (problem.startsWith(BROKEN_RESOLVER))
     return "Check next_hop.dns, or this node's system resolver.";
   return 'Fix the configured file, then send SIGHUP to the node.';

@@ -89,9 +89,9 @@ export class MailQueues {
   async list(call: ScanCall, filter: MailFilter, limit: number): Promise<MailPage> {
     const control = await this.read(call);
     const counts = await control.counts();
-    const { states = WAITING_STATES, from, to, olderThanMs } = filter;
+    const { states = WAITING_STATES, ...others } = filter;
     const total = states.reduce((sum, state) => sum + counts[state], 0);
-    const isUnfiltered = from === undefined && to === undefined && olderThanMs === undefined;
+    const isUnfiltered = Object.keys(others).length === 0;
     if (!isUnfiltered) {
       return { ...(await this.#cachedList(call, filter, limit, call.input).get()), counts };
     }

@@ -109,8 +109,8 @@ async function printEvents(
   for (;;) {
     try {
       for await (const event of newEvents()) {
-        const { at, queueId, from, to } = event;
-        const line = `${timeText(at)}  ${queueId || 'NOQUEUE'}  <${from}> to <${to}> ${eventText(event)}`;
+        const { at, queueId, from } = event;
+        const line = `${timeText(at)}  ${queueId || 'NOQUEUE'}  <${from}> to ${recipientText(event)} ${eventText(event)}`;
         session.terminal.out(session.isJson ? JSON.stringify(event) : line);
         printed += 1;
         if (printed >= limit) return;
@@ -129,7 +129,7 @@ export function summaryLines({ id, from, messageId, recipients }: MessageHistory
     const { at, reply, type } =
       events.findLast((event) => event.type === outcome) ?? events.at(-1)!;
     const reason = reply !== undefined && type === outcome ? `: ${reply}` : '';
-    return `    ${timeText(at)}  ${to && `<${to}> `}${outcome}${reason}`;
+    return `    ${timeText(at)}  ${to && `${recipientText(events[0]!)} `}${outcome}${reason}`;
   };
   const heading = `${id || 'NOQUEUE'}  from <${from}>${messageId && `, Message-ID <${messageId}>`}`;
   return [heading, ...recipients.map(outcomeLine)];
@@ -151,11 +151,15 @@ export function envelopeLines({ id, from, messageId, subject, bytes }: MessageHi
 }
 
 export function timelineLines({ recipients }: MessageHistory): string[] {
-  return recipients.flatMap(({ to, outcome, events }) => [
+  return recipients.flatMap(({ outcome, events }) => [
     '',
-    `<${to}> ${outcome}`,
+    `${recipientText(events[0]!)} ${outcome}`,
     ...events.map((event) => `    ${timeText(event.at)}  ${eventText(event)}`),
   ]);
+}
+
+function recipientText({ to, originalTo }: MailEvent): string {
+  return originalTo === undefined ? `<${to}>` : `<${to}> (for ${originalTo.join(', ')})`;
 }
 
 function eventText({ type, node, client, user, attempt, server, tls, reply }: MailEvent): string {

@@ -37,6 +37,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   { flags: '--from <address>', help: 'filter by sender address or domain' },
   { flags: '--to <address>', help: 'filter by recipient address or domain' },
   { flags: '--login <name>', help: 'filter by SMTP login' },
+  { flags: '--unreported', help: 'only kept mail whose bounce was undeliverable' },
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
   NAMESPACE,
 ];
@@ -91,6 +92,7 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
   bulkSubcommand('retry', 'deliver deferred messages now', 'to be delivered now'),
   bulkSubcommand('hold', 'put messages on hold', 'on hold'),
   bulkSubcommand('release', 'deliver messages that are on hold', 'released'),
+  bulkSubcommand('resend', 'send kept mail to its failed recipients again', 'resent'),
   bulkSubcommand('delete', 'delete messages without sending a bounce', 'deleted'),
   {
     name: 'queue flush',
@@ -111,7 +113,7 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
     audit: (ids, { older, ...given }) =>
       actionText(`${what} mail`, { ...given, older: older && `${Number(older) / 1000}s` }, ids),
     run: async (session, ids, given) => {
-      const isChosen = ['state', 'from', 'to', 'login', 'older', 'all'].some(
+      const isChosen = ['state', 'from', 'to', 'login', 'older', 'unreported', 'all'].some(
         (name) => name in given,
       );
       if (ids.length > 0 && isChosen)
@@ -127,8 +129,9 @@ async function openQueue(session: CliSession, given: Flags): Promise<QueueContro
   return new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
 }
 
-function filterOf({ state, from, to, login, older }: Flags): MailFilter {
+function filterOf({ state, from, to, login, older, unreported }: Flags): MailFilter {
   return {
+    ...(unreported === true && { unreported }),
     ...(state === undefined ? {} : { states: state as MailFilter['states'] & object }),
     ...(from === undefined ? {} : { from: String(from) }),
     ...(to === undefined ? {} : { to: String(to) }),
@@ -181,7 +184,13 @@ function entryLines(entry: MailEntry, now: number): string[] {
     `${id}  ${state}${tried}${nextAttemptText(entry, now)}`,
     `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
-  return reason === '' ? lines : [...lines, `    ${reason}`];
+  return [...lines, ...[reason, keptText(entry)].filter(Boolean).map((text) => `    ${text}`)];
+}
+
+function keptText({ kept }: MailEntry): string {
+  if (kept === undefined) return '';
+  const text = `can be resent to ${pluralize(kept.to.length, 'recipient')}`;
+  return kept.isUnreported ? `the bounce was undeliverable; ${text}` : text;
 }
 
 function nextAttemptText({ state, at }: MailEntry, now: number): string {
@@ -279,6 +288,7 @@ function detailLines(found: MailDetails, now: number): string[] {
     ['Attempts', String(attempts)],
     ...(reason === '' ? [] : [['Last reply', reason]]),
     ...failures.map((one, at) => [at === 0 ? 'Returned' : '', `<${one.to}>: ${one.reason}`]),
+    ...(found.kept === undefined ? [] : [['Kept', keptText(found)]]),
   ];
   return table(['', ''], rows).slice(1);
 }
@@ -310,7 +320,9 @@ async function changeByIds(
   const others = ids.filter((_, at) => changed[at] !== true);
   if (others.length === 0) return changedCountAnswer(count, done);
   const states = await Promise.all(others.map(async (id) => (await control.show(id))?.state));
-  const why = others.map((id, at) => `${id} is ${states[at] ?? 'not in the queue'}`);
+  const why = others.map((id, at) =>
+    what === 'resend' ? `${id} has no kept copy` : `${id} is ${states[at] ?? 'not in the queue'}`,
+  );
   throw new CliError([...why, `${pluralize(count, 'message')} ${done}`].join('\n'));
 }
 

@@ -25,6 +25,12 @@ function change(name: ActionName): Action['run'] {
   };
 }
 
+/** Most failed messages have no copy, so skipping them is not a conflict with another client. */
+const resend: Action['run'] = async (...args) => {
+  const { changed } = await change('resendMail')(...args);
+  return { changed };
+};
+
 export const MAIL_ACTIONS: readonly Action[] = [
   {
     verb: 'Retry',
@@ -46,6 +52,13 @@ export const MAIL_ACTIONS: readonly Action[] = [
     run: change('releaseMail'),
     text: 'They are delivered now.',
     done: 'released',
+  },
+  {
+    verb: 'Resend',
+    states: ['failed'],
+    run: resend,
+    text: 'Messages with a kept copy are sent to their failed recipients again.',
+    done: 'resent',
   },
   {
     verb: 'Delete',

@@ -172,7 +172,8 @@ function MessageTimeline({ id }: { id: string }) {
             {message.recipients.map(({ to, outcome, events }) => (
               <section key={to} class="card" aria-label={to}>
                 <h3>
-                  {to} <Badge tone={TONES[outcome]}>{outcome}</Badge>
+                  {to} {events[0]?.originalTo && `(for ${events[0].originalTo.join(', ')}) `}
+                  <Badge tone={TONES[outcome]}>{outcome}</Badge>
                 </h3>
                 <ol class="timeline">
                   {events.map((event) => (

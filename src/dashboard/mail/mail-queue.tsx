@@ -41,7 +41,7 @@ const SEARCH_FIELDS: Choices = [
   ['from', 'From'],
 ];
 
-function stateBadge({ state, at }: MailEntry) {
+function stateBadge({ state, at, kept }: MailEntry) {
   switch (state) {
     case 'incoming':
       return <Badge>is next</Badge>;
@@ -52,7 +52,8 @@ function stateBadge({ state, at }: MailEntry) {
     case 'hold':
       return <Badge>on hold</Badge>;
     case 'failed':
-      return <Badge tone="bad">bounced</Badge>;
+      if (kept?.isUnreported) return <Badge tone="bad">bounce failed, kept</Badge>;
+      return <Badge tone="bad">{kept ? 'bounced, kept' : 'bounced'}</Badge>;
   }
 }
 
@@ -148,11 +149,13 @@ function QueuedMessage({ id }: { id: string }) {
             <div class="toolbar">
               <ActionButtons
                 noun="message"
-                actions={MAIL_ACTIONS}
+                actions={actionsFor(mail)}
                 target={{ ids: [id] }}
                 state={['incoming', 'active'].includes(mail.state) ? WAITING_STATES : mail.state}
               />
-              {mail.state !== 'failed' && <Button onClick={() => download(id)}>Download</Button>}
+              {(mail.state !== 'failed' || mail.kept) && (
+                <Button onClick={() => download(id)}>Download</Button>
+              )}
             </div>
             <Facts rows={factsOf(mail)} />
             <TextBlock title="Header" text={mail.header} />
@@ -161,6 +164,12 @@ function QueuedMessage({ id }: { id: string }) {
       </Loaded>
     </Drawer>
   );
+}
+
+/** Some recipients can be resent while others are still deferred. */
+function actionsFor({ kept, state }: MailDetails): typeof MAIL_ACTIONS {
+  const states = kept === undefined ? [] : [state, WAITING_STATES];
+  return MAIL_ACTIONS.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
 }
 
 function factsOf(mail: MailDetails): FactRows {
@@ -173,6 +182,7 @@ function factsOf(mail: MailDetails): FactRows {
     ['Tries', count(mail.attempts)],
     ['Last reply', mail.reason],
     ['Bounced', mail.failures.map(({ to, reason }) => `${to}: ${reason}`).join('\n')],
+    ['Can be resent to', mail.kept?.to.join(', ') ?? ''],
     ['Received', `${age(mail.receivedAt)} ago by ${mail.node} from ${origin}`],
     ['Size', bytes(mail.bytes)],
   ];

@@ -91,6 +91,7 @@ const SUMMARIES: Readonly<Record<MailChange, string>> = {
   retry: 'Delivers deferred messages now',
   hold: 'Puts messages on hold',
   release: 'Delivers messages that are on hold',
+  resend: 'Sends kept mail to its failed recipients again',
   delete: 'Deletes messages without a bounce',
 };
 
@@ -105,6 +106,7 @@ function changeRoute(action: MailChange): Route {
       input: z.object({
         ...filterShape,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
+        unreported: z.literal(true).optional().describe(filterFields.unreported.description!),
         ids: z.array(z.string()).min(1).max(1000).optional(),
         all: z
           .boolean()

@@ -7,7 +7,7 @@ import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
-import { refusalCause } from './refusal-cause.js';
+import { causeOf } from './reply-causes.js';
 import { isSocketPath } from './routing/next-hop-name.js';
 import type { RecipientRefusal } from './smtp/sending.js';
 
@@ -95,11 +95,21 @@ export async function composeBounce(input: BounceInput): Promise<NewMessage> {
   const trace = Buffer.from(`${QUEUE_ID_HEADER}: ${id}\r\n`);
   const body = Buffer.concat([trace, await report.build()]);
   const eightBit = body.some((byte) => byte > 127);
-  const envelope = { from: '', to: input.targets ?? [to], eightBit, smtpUtf8: !isAscii(to) };
+  const originals = input.targets
+    ?.filter((target) => target !== to)
+    .map((target) => [target, [to]] as const);
+  const envelope = {
+    from: '',
+    to: input.targets ?? [to],
+    eightBit,
+    smtpUtf8: !isAscii(to),
+    ...(originals && { originals }),
+  };
   const origin = { node: nodeId, clientIp: '', helo: '', user: '' };
   const messageId = `${id}@${hostname}`;
   const facts = { envelope, sizeBytes: body.length, receivedAt: now, messageId, ...origin };
-  return { id, facts, body };
+  const isKept = main === 'failed' && original.facts.isOwn;
+  return { id, facts: isKept ? { ...facts, bounceOf: original.id } : facts, body };
 }
 
 /** An application often keeps no copy of its mail. Other senders may be forged, and must ask. */
@@ -109,7 +119,7 @@ function returnsBody({ original, isWhole, notices, returnsToCatchAll }: BounceIn
   if (!isOwn) return envelope.dsn?.full === true;
   if (hasCatchAllSender && !returnsToCatchAll) return false;
   // The same content would get the bounce refused too.
-  if (notices.some((notice) => refusalCause(notice) === 'content')) return false;
+  if (notices.some((notice) => causeOf(notice) === 'content')) return false;
   return envelope.dsn?.full ?? sizeBytes <= RETURNED_BYTES_MAX;
 }
 

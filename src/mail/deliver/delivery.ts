@@ -2,7 +2,7 @@
 // outcome.
 //
 // A bounce is enqueued atomically with the outcome, so a crash can neither lose nor duplicate it. A
-// bounce that fails is logged and kept as a failed message, but is never bounced itself.
+// bounce that fails is never bounced itself, so own mail keeps a copy (last-copy.ts).
 
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
@@ -10,6 +10,7 @@ import type { Job } from '../../client/jobs/job.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import { domainOf } from '../address/domains.js';
 import type { MailEventData } from '../history/history-types.js';
@@ -37,7 +38,8 @@ import {
   type RecipientSessions,
 } from './attempt-events.js';
 import { composeBounce, type RecipientNotice } from './bounce.js';
-import { Dispatcher } from './dispatcher.js';
+import type { Dispatcher } from './dispatcher.js';
+import { keepFailed, settleKept } from './last-copy.js';
 import { type DeliveryOutcome, type OutcomeSettings, outcomeOf } from './outcome.js';
 import { connectionKey, type Destination, type Routing } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Scheduler } from './scheduling/scheduler.js';
@@ -64,7 +66,7 @@ export interface DeliveryOptions extends OutcomeSettings {
   readonly aliases: RecipientAliases;
   readonly returnsToCatchAll: boolean;
   readonly dkim: DkimKeys;
-  /** Receives the recipients that a server has permanently refused at RCPT. */
+  /** Receives the recipients that got a permanent refusal of their own. */
   readonly onRcptRefused: (facts: MessageFacts, refused: readonly RecipientRefusal[]) => void;
   readonly clock: Clock;
   readonly log: Logger;
@@ -109,9 +111,9 @@ export class Delivery {
   #isStopping = false;
   #aborted = false;
 
-  constructor(options: DeliveryOptions, scheduler: Scheduler) {
+  constructor(options: DeliveryOptions, scheduler: Scheduler, dispatcher: Dispatcher) {
     this.#scheduler = scheduler;
-    this.#dispatcher = new Dispatcher(scheduler, options.nextHops);
+    this.#dispatcher = dispatcher;
     this.#options = options;
   }
 
@@ -182,6 +184,7 @@ export class Delivery {
   ): Promise<DeliveryResult> {
     if (wait.pauseMs === 0) {
       await this.#scheduler.requeue(job, wait, 0);
+      if (wait.restMs) await pause(this.#options.clock, wait.restMs);
       return 'waiting';
     }
     const { clock, log, random, maxAgeMs, history, nodeId } = this.#options;
@@ -337,7 +340,7 @@ export class Delivery {
       this.#awaitingFinalReply.set(job.id, job);
       if (this.#isStopping) void this.#extendLease(job);
     };
-    const sent = await this.#dispatcher.send(request, { ...content, body, beforeEnd, onEnd });
+    const sent = await this.#dispatcher.send(job, request, { ...content, body, beforeEnd, onEnd });
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
     if (!isInDoubt) this.#awaitingFinalReply.delete(job.id);
@@ -362,7 +365,11 @@ export class Delivery {
     const attempt = { number: message.attempt, startedAt: now - durationMs, now };
     const outcome = outcomeOf(this.#options, message, attempt, result, random);
     const { id, facts } = message;
-    const refused = outcome.failed.filter(({ stage, code }) => stage === 'rcpt' && code >= 500);
+    const refused = outcome.failed.filter(
+      ({ to, stage = 'mail', code }) =>
+        code >= 500 &&
+        (stage === 'rcpt' || (stage !== 'mail' && sessions.get(to)?.recipients === 1)),
+    );
     if (refused.length > 0) this.#options.onRcptRefused(facts, refused);
     const about = { id, facts, ...attempt, nextHop: result.server, durationMs };
     return this.#recordAndLog(job, message, head, outcome, about, sessions);
@@ -388,11 +395,13 @@ export class Delivery {
     const reason = outcome.reason || (recipients.at(-1)?.reason ?? '');
     const events = attemptEvents(message, outcome, nodeId, sessions);
     const failures = { reason, recipients, bounce };
+    if (failed.length > 0) await keepFailed(this.#options, job, outcome, bounce);
     const recording = this.#recordOutcome(job, message, outcome, failures, events);
     // This node has the open connection, so it should lease the destination's next message.
     queue.jobs.wakeWorker();
     const recorded = await recording;
     logAttempt(log, { ...about, recorded, bounce }, outcome);
+    await settleKept(this.#options, message, outcome);
     if (!recorded) {
       await history.correctDeleted(events.filter(({ type }) => type === 'delivered'));
       return 'lost';
@@ -414,7 +423,11 @@ export class Delivery {
     if (deferred.length > 0) {
       const waiting = deferred.map((one) => one.to);
       const recorded = history.isEnabled && { lastDeferral: deferralDigest(deferred) };
-      const rest = { ...factsFor(facts, waiting), progress, ...recorded };
+      const source = deferred.find((one) => one.refusedSource)?.refusedSource;
+      const refused = source !== undefined && {
+        refusedFrom: [...(facts.refusedFrom ?? []), source],
+      };
+      const rest = { ...factsFor(facts, waiting), progress, ...recorded, ...refused };
       return queue.retry(
         job,
         isLate ? { ...rest, isDelayTold: true } : rest,

@@ -1,31 +1,67 @@
 // Sends a message along one route: gets a permit from the scheduler, delivers, and passes the
 // recipients that are still deferred to the route's fallback smarthost.
 
+import type { Job } from '../../client/jobs/job.js';
+import type { NodeHealth } from './node-health.js';
+import type { PeerHandover } from './peer-handover.js';
+import { isBlockedSession } from './reply-causes.js';
+import type { Destination } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
-import { SendError } from './send-error.js';
+import { LookupError, SendError } from './send-error.js';
 import { mergeResults, refusedBy, type SentTo } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
-import type { OutgoingMessage } from './smtp/sending.js';
+import { type OutgoingMessage, oneLine } from './smtp/sending.js';
 
 export interface AttemptResult {
   readonly is: 'tried';
   readonly result: SentTo;
+  /** The destination that was tried last. */
+  readonly to: Destination;
   /** A server may have the message, so no other server may get it in this attempt. */
   readonly isInDoubt: boolean;
 }
 
 type MessageContent = Omit<OutgoingMessage, 'to'>;
 
+interface DispatcherParts {
+  readonly scheduler: Scheduler;
+  readonly nextHops: NextHops;
+  readonly health: NodeHealth;
+  readonly handover: PeerHandover;
+}
+
 export class Dispatcher {
   readonly #scheduler: Scheduler;
   readonly #nextHops: NextHops;
+  readonly #health: NodeHealth;
+  readonly #handover: PeerHandover;
 
-  constructor(scheduler: Scheduler, nextHops: NextHops) {
+  constructor({ scheduler, nextHops, health, handover }: DispatcherParts) {
     this.#scheduler = scheduler;
     this.#nextHops = nextHops;
+    this.#health = health;
+    this.#handover = handover;
   }
 
-  async send(request: DeliveryRequest, content: MessageContent): Promise<AttemptResult | Deferral> {
+  async send(
+    job: Job,
+    request: DeliveryRequest,
+    content: MessageContent,
+  ): Promise<AttemptResult | Deferral> {
+    const handover = await this.#handover.before(request);
+    if (handover !== null) return handover;
+    const sent = await this.#sendWithFallback(request, content);
+    if (sent.is === 'wait') return sent;
+    return {
+      ...sent,
+      result: await this.#handover.after(job, sent.to, sent.result, sent.to !== request.to),
+    };
+  }
+
+  async #sendWithFallback(
+    request: DeliveryRequest,
+    content: MessageContent,
+  ): Promise<AttemptResult | Deferral> {
     const first = await this.#sendWithPermit(request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
@@ -53,20 +89,21 @@ export class Dispatcher {
   ): Promise<AttemptResult | Deferral> {
     const { to, recipients } = request;
     let permit: Permit | null = null;
+    let handover: Deferral | null = null;
     let result: SentTo;
     try {
       const admitted = await this.#scheduler.admit(request, content.from);
       if (admitted.is === 'wait') return admitted;
       permit = admitted;
-      result = await this.#nextHops.send(to, { ...content, to: recipients }, permit.slot.channel);
+      result = await this.#transmit(request, content, permit);
     } catch (error) {
       if (!(error instanceof SendError)) {
         if (permit !== null) await this.#scheduler.finish(permit);
         throw error;
       }
-      const mayBeOurFault = permit === null && error.code === 0;
-      const handover = mayBeOurFault ? await this.#scheduler.handOver(request, error) : null;
-      if (handover !== null) return handover;
+      this.#noteFailure(request, error);
+      const mayBeOurFault = error instanceof LookupError || (permit === null && error.code === 0);
+      handover = mayBeOurFault ? await this.#scheduler.handOver(request, error) : null;
       result = { ...refusedBy(recipients, error), server: error.server || to.name };
     }
     if (to.host !== null && !to.host.isLmtp) {
@@ -75,8 +112,34 @@ export class Dispatcher {
     }
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
     const wait = permit === null ? null : await this.#scheduler.finish(permit);
+    if (handover !== null) return handover;
     const isUntouched =
       !isInDoubt && result.accepted.length === 0 && result.refused.every(({ code }) => code === 0);
-    return wait !== null && isUntouched ? wait : { is: 'tried', result, isInDoubt };
+    return wait !== null && isUntouched ? wait : { is: 'tried', to, result, isInDoubt };
+  }
+
+  async #transmit(
+    { to, recipients }: DeliveryRequest,
+    content: MessageContent,
+    { slot: { channel } }: Permit,
+  ): Promise<SentTo> {
+    const stopWatching = this.#health.watchConnection(to);
+    const onTransaction: OutgoingMessage['onTransaction'] = (offered, session) => {
+      stopWatching(false);
+      content.onTransaction?.(offered, session);
+    };
+    try {
+      return await this.#nextHops.send(to, { ...content, to: recipients, onTransaction }, channel);
+    } finally {
+      stopWatching(true);
+    }
+  }
+
+  #noteFailure({ job, to }: DeliveryRequest, error: SendError): void {
+    const { signal, message: reason } = error;
+    const isBlocked =
+      signal === 'unreachable' || (signal === 'refused' && isBlockedSession(reason));
+    if (job !== null && (isBlocked || error instanceof LookupError))
+      this.#health.noteFailure(job.id, { to, kind: 'connection', reason: oneLine(reason) });
   }
 }

@@ -2,7 +2,7 @@
 
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
 import { planRetry, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
-import { refusalCause } from './refusal-cause.js';
+import { causeOf, type ReplyCause } from './reply-causes.js';
 import type { RecipientRefusal, SendResult } from './smtp/sending.js';
 
 export interface DeliveryOutcome {
@@ -33,9 +33,11 @@ export interface AttemptTimes {
 
 /** A last attempt that failed because of the store is repeated after this long. */
 const STORE_FAULT_RETRY_MS = 300_000;
+/** The refusals that an operator can cure without changing the message. */
+const HELD_CAUSES: readonly ReplyCause[] = ['sender', 'account', 'relay access', 'client address'];
 
 export interface OutcomeSettings extends RetrySettings {
-  /** Hold own mail that a smarthost refuses for its sender or quota. */
+  /** Hold own mail that a smarthost refuses for its sender, account or client address. */
   readonly holdsRefused?: boolean;
 }
 
@@ -48,7 +50,7 @@ export function outcomeOf(
 ): DeliveryOutcome {
   const mayHold = settings.holdsRefused && message.facts.isOwn && attempt.number < ATTEMPTS_MAX;
   const held = result.refused.filter(
-    (one) => mayHold && one.isFromSmarthost && refusalCause(one) === 'sender',
+    (one) => mayHold && one.isFromSmarthost && HELD_CAUSES.includes(causeOf(one)),
   );
   // Under a low rate limit, no attempt would ever reach all transactions of a long recipient list.
   if (held.length > 0) held.unshift(...result.refused.filter((one) => one.isUntried));
@@ -85,8 +87,10 @@ function scheduledOutcome(
   const hasProgress = temporary.length < accepted.length + refused.length;
   const isEarly = attempt.startedAt < dueAt && !hasProgress;
   const round = hasProgress ? 1 : roundOf(settings.retryScheduleMs, attempt.number - early);
+  const isForPeer = temporary.some((one) => one.refusedSource !== undefined);
   const next = ((): number | string => {
     if (attempt.number >= ATTEMPTS_MAX) return 'no attempts left';
+    if (isForPeer) return 1;
     // The rest of a long recipient list only waits for its turn in the queue.
     if (hasProgress && untried.length > 0) return 1;
     if (isEarly) return Math.max(1, dueAt - attempt.now);
@@ -107,7 +111,7 @@ function scheduledOutcome(
     delayMs: isLast ? 0 : next,
     progress: {
       dueAt: attempt.now + (isLast ? 0 : next),
-      early: attempt.number - round + (isEarly ? 1 : 0),
+      early: attempt.number - round + (isEarly || isForPeer ? 1 : 0),
       attempt: attempt.number,
     },
     reason: isLast && temporary.length > 0 ? `${next}: ${last}` : last,

@@ -1,6 +1,7 @@
 // Why a message could not be sent.
 
-import type { Signal, TransactionStage } from './feedback.js';
+import type { Signal } from './feedback.js';
+import type { TransactionStage } from './reply-causes.js';
 
 /** The message failed for all its recipients of one destination. */
 export class SendError extends Error {
@@ -26,5 +27,8 @@ export class SendError extends Error {
     this.stage = stage;
   }
 }
+
+/** DNS has failed, or denies that a name exists. A broken resolver can cause either. */
+export class LookupError extends SendError {}
 
 export const STOPPING_REASON = 'this node is stopping';

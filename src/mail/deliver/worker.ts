@@ -4,23 +4,29 @@
 // A delivery occupies its worker until the outcome is recorded, so an outage stops further leasing.
 
 import { reasonOf } from '../../base/errors.js';
-import type { CallPolicy } from '../../client/connection/call-policy.js';
+import type { CallPolicy, StoreCalls } from '../../client/connection/call-policy.js';
 import type { Job } from '../../client/jobs/job.js';
 import { LEASE_EXPIRED } from '../../client/jobs/lua.js';
 import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
-import { deliveringNodes } from '../queue/destination-status.js';
+import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import type { LegacyMigration } from '../queue/legacy/migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
+import { Dispatcher } from './dispatcher.js';
+import { NodeHealth } from './node-health.js';
+import { PeerHandover } from './peer-handover.js';
 import type { LimitSettings } from './routing/destination-limits.js';
 import { Scheduler } from './scheduling/scheduler.js';
-import { SlotStore } from './scheduling/slot-store.js';
+import { SLOT_LEASE_MS, SlotStore } from './scheduling/slot-store.js';
+import { startUnblocker } from './scheduling/unblocker.js';
 
 export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;
   readonly calls: CallPolicy;
   readonly namespace: string;
+  /** Identifies the addresses from which this node sends. */
+  readonly source: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
   /** Migrates the queue of 0.1.0 nodes. */
@@ -29,38 +35,71 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 
 const PURGE_EVERY_MS = 60_000;
 const INTERRUPTED_TEXT = 'Delivery interrupted; the message is retried when its lease expires';
+const PEERS_CACHE_MS = 500;
 const ABORT_GRACE_MS = 2_000;
 
 export class DeliveryWorker {
   readonly #options: DeliveryWorkerOptions;
   readonly #scheduler: Scheduler;
   readonly #delivery: Delivery;
+  readonly health: NodeHealth;
+  #peers = { nodes: Promise.resolve<readonly DeliveringNode[]>([]), until: 0 };
   #worker: JobWorker | null = null;
-  #purgeTimer: Timer | null = null;
+  #timers: readonly Timer[] = [];
 
   constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
-    const { calls, namespace, clock, log, leaseMs, retryScheduleMs } = options;
-    const slots = new SlotStore(calls.owed, namespace, clock, {
-      timeoutMs: Number.POSITIVE_INFINITY,
-      onDamage: (key, reason) =>
-        log.error('Moved unexpected data out of a queue key', { key, reason }),
-    });
+    const { calls, nextHops, source, clock, log, leaseMs, retryScheduleMs } = options;
+    const peers = (): Promise<readonly DeliveringNode[]> => this.#readPeers();
     this.#scheduler = new Scheduler({
-      store: slots,
+      store: this.#slotStore(calls.owed),
       table: options.routing.limits,
       groupHints: options.queue.groupHints,
       avoided: options.queue.avoided,
       nodeId: options.nodeId,
-      deliveringNodes: () => deliveringNodes(calls.waiting, namespace),
+      peers,
       servers: options.nextHops.servers,
       clock,
       log,
-      leaseMs,
+      leaseMs: Math.min(Math.ceil(leaseMs), SLOT_LEASE_MS),
       maxIdle: options.concurrency,
       retryScheduleMs,
     });
-    this.#delivery = new Delivery(options, this.#scheduler);
+    this.health = new NodeHealth({
+      clock,
+      log,
+      peers,
+      canConnect: (to) => nextHops.canConnect(to),
+    });
+    const dispatcher = new Dispatcher({
+      scheduler: this.#scheduler,
+      nextHops,
+      health: this.health,
+      handover: new PeerHandover(this.health, source, peers),
+    });
+    this.#delivery = new Delivery(options, this.#scheduler, dispatcher);
+  }
+
+  #slotStore(store: StoreCalls): SlotStore {
+    const { namespace, clock, log } = this.#options;
+    return new SlotStore(store, namespace, clock, {
+      timeoutMs: Number.POSITIVE_INFINITY,
+      onDamage: (key, reason) =>
+        log.error('Moved unexpected data out of a queue key', { key, reason }),
+    });
+  }
+
+  /** The other nodes that deliver mail, or the last known ones if the store does not answer. */
+  #readPeers(): Promise<readonly DeliveringNode[]> {
+    const { calls, namespace, clock, nodeId } = this.#options;
+    const last = this.#peers;
+    if (clock.monotonic() < last.until) return last.nodes;
+    const nodes = deliveringNodes(calls.waiting, namespace).then(
+      (all) => all.filter(({ id }) => id !== nodeId),
+      () => last.nodes,
+    );
+    this.#peers = { nodes, until: clock.monotonic() + PEERS_CACHE_MS };
+    return nodes;
   }
 
   get active(): number {
@@ -71,12 +110,16 @@ export class DeliveryWorker {
     const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
     if (concurrency === 0) return;
     takeover.start();
-    this.#purgeTimer = clock.every(PURGE_EVERY_MS, () => void this.#purge());
     const onError = (error: unknown, job: Job | null): void => {
       const reason = reasonOf(error);
       if (job === null) log.debug('Checking the queue failed', { reason });
       else log.warn(INTERRUPTED_TEXT, { id: job.id, reason });
     };
+    const slots = this.#slotStore(this.#options.calls.advisory);
+    this.#timers = [
+      clock.every(PURGE_EVERY_MS, () => void this.#purge()),
+      startUnblocker(slots, clock, (error) => onError(error, null)),
+    ];
     // A restart or reload may have fixed the cause of a pause, such as a password.
     this.#scheduler.resume().catch((error: unknown) => onError(error, null));
     this.#limitDestinations().catch((error: unknown) => onError(error, null));
@@ -108,7 +151,8 @@ export class DeliveryWorker {
    * Deliveries that await their final reply continue.
    */
   async stop(drainMs: number): Promise<void> {
-    this.#purgeTimer?.cancel();
+    for (const timer of this.#timers) timer.cancel();
+    this.health.close();
     void this.#delivery.holdLeases();
     void this.#scheduler.close();
     await Promise.all([this.#worker?.stop(drainMs), this.#options.takeover.stop()]);

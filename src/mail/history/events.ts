@@ -55,6 +55,7 @@ export function encodeEvent(event: MailEventData): string {
     if (value === '' && !REQUIRED_FIELDS.includes(name)) continue;
     fields[name] = typeof value === 'string' ? safeText(value) : value;
   }
+  if (event.originalTo !== undefined) fields.originalTo = event.originalTo.map(safeText);
   return JSON.stringify(fields);
 }
 

@@ -29,6 +29,8 @@ export interface MailEventData {
   readonly from: string;
   /** Empty for a refusal before RCPT. */
   readonly to: string;
+  /** The addresses that the client gave, if an alias or a redirect has replaced them with `to`. */
+  readonly originalTo?: readonly string[] | undefined;
   /** Without angle brackets. */
   readonly messageId?: string | undefined;
   /** The mail node; omitted for an operator's action. */

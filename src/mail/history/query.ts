@@ -40,7 +40,8 @@ export function parseQueryTime(text: string, now: number): number | null {
 }
 
 /** Stored indexes depend on the spelling of these terms. */
-export function termsOf({ type, queueId, from, to, messageId }: MailEventData): string[] {
+export function termsOf(event: MailEventData): string[] {
+  const { type, queueId, from, to, originalTo, messageId } = event;
   const terms = [
     `type:${type}`,
     `id:${queueId}`,
@@ -49,6 +50,8 @@ export function termsOf({ type, queueId, from, to, messageId }: MailEventData): 
     `to:${to}`,
     `to:${to.slice(to.lastIndexOf('@') + 1)}`,
   ];
+  for (const given of Array.isArray(originalTo) ? originalTo.map(String) : [])
+    terms.push(`to:${given}`, `to:${given.slice(given.lastIndexOf('@') + 1)}`);
   if (messageId !== undefined) terms.push(`message-id:${messageId}`);
   return terms.map((term) => term.toLowerCase());
 }

@@ -2,6 +2,7 @@
 // as `elemta:ratelimit:ip:192.0.2.1`.
 
 import { clientNetwork } from '../address/networks.js';
+import { limitForClient } from './default-limit.js';
 import type { Algorithm, Counted, Limit } from './limit.js';
 import type { OverrideCache } from './override-cache.js';
 
@@ -46,7 +47,7 @@ export function applicableLimits(
     const limit = overrides === undefined ? row : overrides.limitFor(row, who);
     if (limit === null) return [];
     const key = `${prefix}${row.name}:${subject}${SUFFIXES[row.algorithm]}${variantOf(row, limit)}`;
-    return [{ limit, subject, key }];
+    return [{ limit: limitForClient(limit, caller.client), subject, key }];
   });
 }
 

@@ -72,6 +72,17 @@ function interfaceAddresses(): string[] {
   }
 }
 
+/** Equal for nodes whose connections certainly come from the same addresses. */
+export function sourceId(settings: ProfileSettings): string {
+  const routes = [...settings.nextHopRoutes, ...settings.nextHopSenderRoutes];
+  const { sourceAddresses } = new Routing(settings).destinationOf(UNROUTED, UNROUTED);
+  const bound = [sourceAddresses, ...routes.flatMap(([, route]) => route.sourceAddresses ?? [])];
+  return digestOf(JSON.stringify([settings.publicAddresses, bound, interfaceAddresses()])).slice(
+    0,
+    12,
+  );
+}
+
 export function sendingProfile(
   settings: ProfileSettings,
   dkimKeys: readonly DkimKey[],

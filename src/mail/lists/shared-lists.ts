@@ -1,7 +1,7 @@
 // Assembles a node's side of the shared lists, and keeps their state across reloads.
 
 import type { Resolver } from 'node:dns/promises';
-import type { StoreCalls } from '../../client/connection/call-policy.js';
+import type { CallPolicy, StoreCalls } from '../../client/connection/call-policy.js';
 import { ConfigError } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -52,10 +52,13 @@ export interface DomainMonitor {
 }
 
 const NAMES_SHOWN = 3;
+/** How long a new suppression waits for an unavailable store. */
+const LEARNING_MS = 3_600_000;
 const PROOF_RENEWAL_MS = 3_600_000;
 
 export class SharedLists {
   readonly #store: StoreCalls;
+  readonly #learningStore: StoreCalls;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #activation: KeyActivation;
@@ -73,7 +76,9 @@ export class SharedLists {
   /** Null unless suppressions.enabled is set. */
   suppressions: SuppressionGuard | null = null;
 
-  constructor(files: ListFiles, store: StoreCalls, clock: Clock, log: Logger) {
+  constructor(files: ListFiles, calls: CallPolicy, clock: Clock, log: Logger) {
+    const store = calls.waiting;
+    this.#learningStore = calls.owedFor(LEARNING_MS);
     this.#store = store;
     this.#clock = clock;
     this.#log = log;
@@ -179,6 +184,7 @@ export class SharedLists {
   #createGuard(config: ListSettings): SuppressionGuard {
     return new SuppressionGuard({
       list: new SuppressionStore(this.#store, config.namespace, () => this.#clock.now()),
+      learned: new SuppressionStore(this.#learningStore, config.namespace, () => this.#clock.now()),
       relay: new RelayPolicy(config),
       ttlMs: config.suppressionTtlMs,
       clock: this.#clock,

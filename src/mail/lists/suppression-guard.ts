@@ -14,6 +14,8 @@ import { isUnknownUser } from './unknown-user.js';
 
 export interface SuppressionGuardParts {
   readonly list: SuppressionStore;
+  /** The same list, for writes that outlast an outage. */
+  readonly learned: SuppressionStore;
   readonly relay: RelayPolicy;
   readonly ttlMs: number;
   readonly clock: Clock;
@@ -51,9 +53,9 @@ export class SuppressionGuard {
     }
   }
 
-  /** Takes the recipients that were permanently refused at RCPT. Never rejects. */
+  /** Takes the recipients that got a permanent refusal of their own. Never rejects. */
   async learn(facts: MessageFacts, refused: readonly RecipientFailure[]): Promise<void> {
-    const { list, relay, ttlMs, clock, log } = this.#parts;
+    const { learned, relay, ttlMs, clock, log } = this.#parts;
     if (facts.isOwn !== true || facts.envelope.from === '') return;
     const sender = facts.rewrittenFrom ?? facts.envelope.from;
     const now = clock.now();
@@ -65,7 +67,7 @@ export class SuppressionGuard {
     if (entries.length === 0) return;
     const to = entries.map(({ address }) => address);
     try {
-      if ((await list.add(entries)).isFull) throw new Error('the suppression list is full');
+      if ((await learned.add(entries)).isFull) throw new Error('the suppression list is full');
       this.#addProblem.text = '';
       log.info('Recipients suppressed', { to });
     } catch (error) {

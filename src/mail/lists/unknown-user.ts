@@ -1,21 +1,12 @@
-// Recognizes a reply to RCPT which says that the mailbox does not exist. A mistake blocks a valid
-// address for weeks, so this is stricter than recipients/probe-reply.ts.
+// Decides whether a refusal suppresses its recipient.
 
-import { existenceOf } from '../recipients/probe-reply.js';
-import { enhancedCode } from '../smtp-reply.js';
-
-const MAILBOX = '(?:user|recipient|mailbox)';
-const EXPLICIT_TEXT = new RegExp(
-  `\\b(?:(?:unknown|no such) (?:local )?${MAILBOX}(?! domain)|` +
-    `${MAILBOX} (?:is )?(?:unknown|not found|does not exist|doesn't exist))\\b`,
-);
+import { causeOf } from '../deliver/reply-causes.js';
 
 export function isUnknownUser(reply: string, sender: string, recipient: string): boolean {
   const text = reply.toLowerCase();
-  if (existenceOf(reply) !== 'unknown' || / (?:spam|reputation|policy)\b(?!\S*@)/.test(text))
-    return false;
-  // Many servers report an unknown sender only at RCPT.
+  // Many servers report an unknown sender only at RCPT, or after the data.
   if (text.includes(sender.toLowerCase()) && !text.includes(recipient.toLowerCase())) return false;
-  const words = text.split(/\s+/).filter((word) => !word.includes('@'));
-  return enhancedCode(550, reply) === '5.1.1' || EXPLICIT_TEXT.test(words.join(' '));
+  return (
+    reply.startsWith('5') && causeOf({ code: 550, reason: reply, stage: 'rcpt' }) === 'dead mailbox'
+  );
 }

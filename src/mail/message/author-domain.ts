@@ -1,8 +1,11 @@
-// Edits the addresses in a From field, and leaves its display names and comments as they are.
+// Edits the addresses in a header field, and leaves its display names and comments as they are.
 
 const QUOTED_OR_COMMENT = /"(?:[^"\\]|\\.)*"|\((?:[^()\\]|\\.)*\)/g;
 const BARE_USER = /^[^:]*:\s*[\w.+=$-]+(?=\s*$)/;
 const BRACKETED_USER = /^[^<]*<[\w.+=$-]+(?=>\s*$)/;
+/** In `Smith, Ann <ann@example.org>`, the first word is part of an unquoted name. */
+const LISTED_USER =
+  /(?<=<)[\w.+=$-]+(?=>)|(?<=[:,]\s*)[\w.+=$-]+(?=\s*(?:;|$|,(?![^@,]*[^\s,]\s*<)))/g;
 /** An address in angle brackets, or one that makes up a whole item of the list. */
 const ADDRESS =
   /(?<=<\s*)[^\s<>@]+(?:@[^\s<>]+)?(?=\s*>)|(?<=[:,]\s*)[^\s<>@,:;]+(?:@[^\s<>,;]+(?=\s*(?:[,;]|$))|(?=\s*$))/g;
@@ -15,6 +18,17 @@ export function withAuthorDomain(field: string, domain: string): string {
   const masked = blankQuotesAndComments(field);
   const end = (BARE_USER.exec(masked) ?? BRACKETED_USER.exec(masked))?.[0].length;
   return end === undefined ? field : `${field.slice(0, end)}@${domain}${field.slice(end)}`;
+}
+
+/** Completes every address without a domain in a list, such as cron's `To: root, ann`. */
+export function withRecipientDomain(field: string, domain: string): string {
+  let result = '';
+  let done = 0;
+  for (const { 0: user, index } of blankQuotesAndComments(field).matchAll(LISTED_USER)) {
+    result += `${field.slice(done, index + user.length)}@${domain}`;
+    done = index + user.length;
+  }
+  return result + field.slice(done);
 }
 
 /** `rewrite` returns null to keep an address. */

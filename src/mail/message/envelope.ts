@@ -8,6 +8,16 @@ export interface Envelope {
   readonly eightBit: boolean;
   readonly smtpUtf8: boolean;
   readonly dsn?: DsnRequest;
+  /** The addresses that the client gave, for each recipient that an alias or a redirect added. */
+  readonly originals?: readonly (readonly [to: string, given: readonly string[]])[];
+}
+
+/** Undefined unless the recipient replaces other addresses. */
+export function originalsOf(
+  { originals }: Envelope,
+  recipient: string,
+): readonly string[] | undefined {
+  return originals?.find(([to]) => to === recipient)?.[1];
 }
 
 export interface ReceivedMessage {

@@ -1,12 +1,13 @@
 // A streaming editor for the header of an incoming message. Like Postfix, it copes with messages
 // that have no header, or that start with an mbox separator line.
 
-import { withAuthorDomain } from './author-domain.js';
+import { withAuthorDomain, withRecipientDomain } from './author-domain.js';
 
 const LF = 10;
-/** A longer field with an author's address is passed on unchanged. */
+/** A longer field with addresses is passed on unchanged. */
 const AUTHOR_BYTES_MAX = 1_000;
 const AUTHOR_FIELDS = ['from', 'sender', 'reply-to'];
+const RECIPIENT_FIELDS = ['to', 'cc'];
 /** A line without a colon in this many bytes is not a header field. */
 const NAME_BYTES_MAX = 1_000;
 const FROM_BYTES_MAX = 64 * 1_024;
@@ -30,6 +31,8 @@ export interface HeaderRules {
   readonly removed: ReadonlySet<string>;
   /** Completes the address in From, Sender and Reply-To if it has no domain. */
   readonly authorDomain?: string | undefined;
+  /** The same for To and Cc. */
+  readonly recipientDomain?: string | undefined;
   /** Edits From, Sender and Reply-To if `authorDomain` is set. HeaderFacts keeps the originals. */
   readonly editAuthor?: (name: string, field: string) => string;
   /** Replaces each Received field. Ends with CR LF. */
@@ -57,7 +60,7 @@ export class HeaderEditor {
   #mboxLine = EMPTY;
   #currentField = '';
   #isMidLine = false;
-  /** An author field is held back until its last line, so that it can be edited as a whole. */
+  /** An address field is held back until its last line, so that it can be edited as a whole. */
   #heldField: string | null = null;
   #isHeaderDone = false;
 
@@ -144,11 +147,13 @@ export class HeaderEditor {
     if (name === 'from') this.#fromFields.push('');
     if (this.#rules.authorDomain !== undefined && AUTHOR_FIELDS.includes(name))
       this.#heldField = '';
+    if (this.#rules.recipientDomain !== undefined && RECIPIENT_FIELDS.includes(name))
+      this.#heldField = '';
     return true;
   }
 
   #flushHeld(): Buffer {
-    const { authorDomain = '', editAuthor, removed } = this.#rules;
+    const { authorDomain = '', recipientDomain = '', editAuthor, removed } = this.#rules;
     const field = this.#heldField;
     const name = this.#currentField;
     this.#heldField = null;
@@ -157,6 +162,8 @@ export class HeaderEditor {
     const isFirstFrom = name === 'from' && this.#fromFields.length === 1;
     if (isWhole && isFirstFrom) this.#fromFields[0] = withAuthorDomain(field, authorDomain);
     if (removed.has(name)) return EMPTY;
+    if (isWhole && RECIPIENT_FIELDS.includes(name))
+      return Buffer.from(withRecipientDomain(field, recipientDomain), 'latin1');
     const edited = isWhole && editAuthor !== undefined ? editAuthor(name, field) : field;
     return Buffer.from(isWhole ? withAuthorDomain(edited, authorDomain) : edited, 'latin1');
   }

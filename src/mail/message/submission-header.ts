@@ -28,6 +28,7 @@ interface Submission {
   readonly receivedAt: number;
   readonly hostname: string;
   readonly authorDomain: string;
+  readonly recipientDomain: string;
 }
 
 export class SubmissionHeader {
@@ -40,7 +41,7 @@ export class SubmissionHeader {
 
   constructor(settings: HeaderSettings, rewriter: SenderRewriter, submission: Submission) {
     const { removeHeaders, setHeaders, hideClient } = settings;
-    const { authorDomain, receivedAt } = submission;
+    const { authorDomain, recipientDomain, receivedAt } = submission;
     const configured = [...removeHeaders, ...setHeaders.map(({ name }) => name)];
     this.#settings = settings;
     this.#rewriter = rewriter;
@@ -51,6 +52,7 @@ export class SubmissionHeader {
         ...configured.map((name) => name.toLowerCase()),
       ]),
       authorDomain,
+      recipientDomain,
       editAuthor: (name, field) => this.#editAuthor(name, field),
       // Earlier hops name the client too. Their number has to stay, since it reveals mail loops.
       received: hideClient ? `Received: by localhost; ${formatDate(receivedAt)}\r\n` : undefined,

@@ -19,6 +19,7 @@ import { MxLookup } from '../deliver/dns/mx-lookup.js';
 import { PublishedTls } from '../deliver/dns/published-tls.js';
 import { ResolverHealth } from '../deliver/dns/resolver-health.js';
 import { SecureDns } from '../deliver/dns/secure-dns.js';
+import type { NodeHealth } from '../deliver/node-health.js';
 import { SMTP_PORT } from '../deliver/routing/next-hop-name.js';
 import { OAuthTokens } from '../deliver/routing/oauth.js';
 import { RefreshTokenStore } from '../deliver/routing/refresh-tokens.js';
@@ -35,10 +36,12 @@ import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
+import { sourceId } from '../lists/sending-profile.js';
 import { SharedLists } from '../lists/shared-lists.js';
 import type { DkimKey } from '../message/dkim.js';
 import { QueueCapacity } from '../queue/capacity.js';
 import { GROUP_PREFIX } from '../queue/destination-status.js';
+import { KeptMail } from '../queue/kept-mail.js';
 import { LegacyMigration } from '../queue/legacy/migration.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
@@ -55,6 +58,7 @@ import { openStore } from '../settings/open-store.js';
 import type { MailConfig } from '../settings/settings.js';
 import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
+import { addKeptMetrics } from '../telemetry/kept-metrics.js';
 import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, SmtpMetrics } from '../telemetry/metrics.js';
 import { HistoryService } from './history-service.js';
@@ -104,6 +108,9 @@ export class MailService {
   readonly #resolverHealth = new ResolverHealth();
   /** Finds destinations at RCPT while the queue is full. */
   #mxLookup: MxLookup | null = null;
+  /** Of the latest delivery worker. */
+  #health: NodeHealth | null = null;
+  #source = '';
   #removalTimer: Timer | null = null;
   readonly metrics: SmtpMetrics;
   readonly refusals: RecentRefusals;
@@ -135,7 +142,7 @@ export class MailService {
     this.store = store;
     const refreshTokens = new RefreshTokenStore(waiting, config.namespace, log.child('delivery'));
     this.#oauthTokens = new OAuthTokens(clock, refreshTokens);
-    addDestinationMetrics(this.metrics.registry, advisory, config.namespace);
+    this.#addQueueMetrics();
     this.sessions = new SessionRegistry({
       calls: this.calls,
       keys: mailKeys(config.namespace),
@@ -143,7 +150,7 @@ export class MailService {
       log: log.child('sessions'),
       ttlMs: config.sessionTtlMs,
     });
-    this.lists = new SharedLists(parts, waiting, clock, log.child('lists'));
+    this.lists = new SharedLists(parts, this.calls, clock, log.child('lists'));
     this.limits = this.#createRateLimits();
     this.relay = new RelayPolicy(config);
     this.history = new HistoryService({
@@ -218,7 +225,21 @@ export class MailService {
       ...proxies,
       ...this.lists.problems,
       ...this.#resolverHealth.problems,
+      ...(this.#health?.problems ?? []),
     ].filter((each) => each !== '');
+  }
+
+  /** What the other nodes read in the heartbeat (DeliveringNode). */
+  get deliveryFacts(): { source: string; rescued: readonly string[] } {
+    return { source: this.#source, rescued: this.#health?.rescued ?? [] };
+  }
+
+  #addQueueMetrics(): void {
+    const { config, clock } = this.#deps;
+    const { advisory } = this.calls;
+    const kept = new KeptMail(advisory, config.namespace, clock);
+    addDestinationMetrics(this.metrics.registry, advisory, config.namespace);
+    addKeptMetrics(this.metrics.registry, () => kept.status().catch(() => null));
   }
 
   #warnOfProblems(): void {
@@ -229,8 +250,10 @@ export class MailService {
 
   openWorker(): DeliveryWorker {
     const { config, clock, log, random } = this.#deps;
-    return new DeliveryWorker({
+    this.#source = sourceId(config);
+    const worker = new DeliveryWorker({
       ...config,
+      source: this.#source,
       queue: this.queue,
       history: this.history.recorder,
       nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),
@@ -252,6 +275,8 @@ export class MailService {
         destinationOf: this.#destinationOf,
       }),
     });
+    this.#health = worker.health;
+    return worker;
   }
 
   #createTlsPolicies(): PublishedTls {

@@ -269,6 +269,7 @@ export class SmtpNode {
           accepted: this.service.callbacks.accepted,
           deliveries: this.#maintenance.deliveries,
           delivers: this.#config.concurrency > 0,
+          ...this.service.deliveryFacts,
           holds_refused: this.#config.holdsRefused,
           queue_bytes: capacity.use.bytes,
           queue_max_bytes: capacity.use.maxBytes,

@@ -11,6 +11,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';
+import { KeptMail } from './kept-mail.js';
 import { bytesByGroup, EMPTY_QUEUE, queueSize } from './queue-size.js';
 
 export const NO_STORAGE = new SmtpReply(
@@ -31,6 +32,13 @@ const RESERVE_RESUME_SHARE = 1.05;
 const SMALL_DESTINATION_SHARE = 0.05;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
+/** Kept mail may use the room that the queue leaves, within these shares of the limit. */
+const KEPT_SHARE_MIN = 0.05;
+const KEPT_SHARE_MAX = 0.5;
+const KEPT_BYTES_WITHOUT_LIMIT = 256 * 2 ** 20;
+/** While the store is full, each measurement leaves this share of the kept mail. */
+const KEPT_SHARE_IF_FULL = 0.9;
+const NEGLIGIBLE_BYTES = 2 ** 20;
 
 export interface CapacityOptions {
   readonly store: StoreCalls;
@@ -63,6 +71,8 @@ export function storageShortageOf(error: unknown): string {
 
 export class QueueCapacity {
   readonly #options: CapacityOptions;
+  readonly #kept: KeptMail;
+  #keptBytes = 0;
   #timer: Timer | null = null;
   #pendingMeasurement: Promise<void> | null = null;
   #measuredSize = EMPTY_QUEUE;
@@ -79,6 +89,7 @@ export class QueueCapacity {
 
   constructor(options: CapacityOptions) {
     this.#options = options;
+    this.#kept = new KeptMail(options.store, options.namespace, options.clock);
   }
 
   start(): void {
@@ -166,9 +177,17 @@ export class QueueCapacity {
   async #measure(): Promise<void> {
     const { store, log } = this.#options;
     if (!store.up) return;
-    const steps = [this.#measureQueue(), this.#readBudget(), this.#probeStore()];
+    const steps = [
+      this.#measureQueue(),
+      this.#readBudget(),
+      this.#probeStore(),
+      this.#measureKept(),
+    ];
     const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
     if (failed !== undefined) this.#logFailure(failed.reason);
+    // After an outage, the limit may not be known yet.
+    if (!(failed?.reason instanceof StoreUnavailableError))
+      await this.#trimKept().catch((error: unknown) => this.#logFailure(error));
     this.#wasFull = this.#isFull;
     this.#wasReserveFull = this.#isReserveFull;
     this.#groupBytes = null;
@@ -183,6 +202,30 @@ export class QueueCapacity {
     const included = this.#acceptedBytes;
     this.#measuredSize = await queueSize(this.#options.store, this.#options.namespace);
     this.#acceptedBytes -= included;
+  }
+
+  async #measureKept(): Promise<void> {
+    this.#keptBytes = await this.#kept.bytes();
+  }
+
+  get #keptBytesMax(): number {
+    const limit = this.#maxBytes;
+    if (!Number.isFinite(limit)) return KEPT_BYTES_WITHOUT_LIMIT;
+    const room = Math.max(limit - this.#queueBytes, KEPT_SHARE_MIN * limit);
+    return Math.min(room, KEPT_SHARE_MAX * limit);
+  }
+
+  /** Failed mail that is kept for a resend gives way to new mail. */
+  async #trimKept(): Promise<void> {
+    // A store that other data has filled would refuse new mail even without a little kept mail.
+    const isInTheWay = this.#storageProblem !== '' && this.#keptBytes > NEGLIGIBLE_BYTES;
+    const maxBytes = Math.min(
+      this.#keptBytesMax,
+      this.#keptBytes * (isInTheWay ? KEPT_SHARE_IF_FULL : 1),
+    );
+    if (this.#keptBytes <= maxBytes) return;
+    for await (const ids of this.#kept.trim(maxBytes))
+      this.#options.log.warn('Dropped kept messages to make room', { ids });
   }
 
   async #readBudget(): Promise<void> {

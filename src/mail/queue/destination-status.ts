@@ -33,12 +33,27 @@ export function schedulerKey(namespace: string, name: string): string {
   return `${namespace}{q}:${name}`;
 }
 
-/** The ids of the nodes that deliver mail. Older nodes lack the flag and are included. */
-export async function deliveringNodes(store: Commands, namespace: string): Promise<string[]> {
+export interface DeliveringNode {
+  readonly id: string;
+  /** Equal for nodes that send from the same addresses. Empty before 0.7.0. */
+  readonly source: string;
+  /** The jobs that it has lately delivered after another node had failed. */
+  readonly rescued: readonly string[];
+}
+
+/** The nodes that deliver mail. Older nodes lack the flag and are included. */
+export async function deliveringNodes(
+  store: Commands,
+  namespace: string,
+): Promise<DeliveringNode[]> {
   const { nodes } = await lookAtCluster(store, namespace);
   return nodes
     .filter(({ state, facts }) => state === 'active' && facts.delivers !== false)
-    .map(({ id }) => id);
+    .map(({ id, facts: { source = '', rescued } }) => ({
+      id,
+      source: String(source),
+      rescued: Array.isArray(rescued) ? rescued : [],
+    }));
 }
 
 export async function resumeDestinations(store: Commands, namespace: string): Promise<void> {
@@ -71,7 +86,7 @@ export async function restrictedDestinations(
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
   return [
-    ...pauses.map((pause) => pausedStatus(pause, nodes ?? [])),
+    ...pauses.map((pause) => pausedStatus(pause, nodes?.map(({ id }) => id) ?? [])),
     ...destinations.map(throttledStatus),
   ];
 }

@@ -1,7 +1,7 @@
 // Builds the history events that apply to every recipient of a queue entry.
 
 import type { MailEventData, MailEventType } from '../history/history-types.js';
-import type { ReceivedMessage } from '../message/envelope.js';
+import { originalsOf, type ReceivedMessage } from '../message/envelope.js';
 import { messageIdOf } from './bodies.js';
 
 /** The fields that every event has. */
@@ -18,6 +18,7 @@ export function baseEvent(
     entryId: entryId === queueId ? undefined : entryId,
     from: envelope.from,
     to,
+    originalTo: originalsOf(envelope, to),
     messageId,
   };
 }

@@ -19,6 +19,8 @@ export interface MailEntry {
   readonly at: number | null;
   /** The last reply or error. */
   readonly reason: string;
+  /** The failed recipients that can be resent. `isUnreported`: their bounce has failed too. */
+  readonly kept?: { readonly to: readonly string[]; readonly isUnreported: boolean };
 }
 
 export interface MailDetails extends MailEntry {

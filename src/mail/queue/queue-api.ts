@@ -28,8 +28,11 @@ export const filterFields = {
     .string()
     .refine((text) => parseDuration(text) !== null, 'expected a duration such as 30m or 6h')
     .optional(),
+  unreported: z.literal('true').optional().describe('Only kept mail whose bounce has failed'),
 };
-type FilterInput = z.output<z.ZodObject<typeof filterFields>>;
+type FilterInput = Omit<z.output<z.ZodObject<typeof filterFields>>, 'unreported'> & {
+  readonly unreported?: 'true' | true | undefined;
+};
 
 export const summaryByField = z.enum(['from', 'to']).default('to');
 
@@ -37,9 +40,9 @@ export function limitField(fallback: number): z.ZodDefault<z.ZodCoercedNumber> {
   return z.coerce.number().int().min(1).max(PAGE_SIZE_MAX).default(fallback);
 }
 
-export function filterOf({ state: states, from, to, older }: FilterInput): MailFilter {
+export function filterOf({ state: states, from, to, older, unreported }: FilterInput): MailFilter {
   const olderThanMs = older === undefined ? undefined : parseDuration(older)!;
-  const given = Object.entries({ states, from, to, olderThanMs });
+  const given = Object.entries({ states, from, to, olderThanMs, unreported: unreported && true });
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }
 

@@ -1,6 +1,7 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request. Messages that are still in the 0.1.0 queue are included.
 
+import { Semaphore } from '../../base/semaphore.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
@@ -15,6 +16,7 @@ import { headerOf } from '../message/message-head.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { baseEvent } from './entry-events.js';
+import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
   DestinationStatus,
@@ -27,6 +29,7 @@ import type {
 import type { MailPayload } from './queue.js';
 import { QueueScan } from './queue-scan.js';
 import { Removals } from './removals.js';
+import { envelopeOf, MailResender, resendableBatches } from './resend.js';
 
 const TO_MAIL_STATE = {
   ready: 'incoming',
@@ -50,12 +53,14 @@ export interface MailFilter {
   readonly olderThanMs?: number;
   /** The SMTP login that submitted the message. */
   readonly login?: string;
+  /** Only kept mail whose bounce has failed, by default in any state. */
+  readonly unreported?: boolean;
 }
 
 /** Upper bounds of the buckets in DomainSummary.ages. */
 export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
 
-export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete'] as const;
+export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete', 'resend'] as const;
 export type MailChange = (typeof MAIL_CHANGES)[number];
 
 const PENDING_STATES: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
@@ -64,6 +69,7 @@ const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
   hold: ['incoming', 'active', 'deferred'],
   release: ['hold'],
   delete: PENDING_STATES,
+  resend: MAIL_STATES,
 };
 
 /** Size of the payload prefix that is read first. It nearly always contains the envelope. */
@@ -71,6 +77,7 @@ const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
 /** Each of these jobs can add an event for 100 recipients. */
 const CHANGES_PER_STEP = 100;
+const CONCURRENT_RESENDS = 8;
 const EVENT_OF_CHANGE = { hold: 'held', release: 'released', remove: 'deleted' } as const;
 
 type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
@@ -78,12 +85,14 @@ type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
 interface FoundMessage {
   readonly job: JobSummary;
   readonly content: MailPayload | null;
-  readonly body: AsyncGenerator<Buffer>;
+  readonly body: AsyncGenerator<Buffer> | null;
 }
 
 export class QueueControl {
   readonly #jobs: JobQueue;
   readonly #bodies: BodyStore;
+  readonly #kept: KeptMail;
+  readonly #resender: MailResender;
   readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
@@ -96,6 +105,8 @@ export class QueueControl {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
     this.#jobs = new JobQueue(store, 'q', options);
     this.#bodies = new BodyStore(store, 'q', options);
+    this.#kept = new KeptMail(store, prefix, clock);
+    this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
     this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
@@ -135,7 +146,7 @@ export class QueueControl {
       const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
       const jobs = await admin.outlines(ids);
       const contents = await this.#readPayloads(jobs);
-      entries.push(...jobs.map((job, at) => entryOf(job, contents[at] ?? null, now)));
+      entries.push(...(await this.#entriesOf(jobs, contents, now)));
     }
     return entries;
   }
@@ -145,11 +156,13 @@ export class QueueControl {
     if (found === null) return null;
     const { job, content, body } = found;
     const { clientIp: client = '', helo = '', user = '', node = '' } = content?.facts ?? {};
-    const first = await body.next();
-    const header = first.done === true ? '' : headerOf(first.value).toString('utf8');
+    const first = await body?.next();
+    const header =
+      first === undefined || first.done === true ? '' : headerOf(first.value).toString('utf8');
     const { failures = [] } = content ?? {};
+    const [entry] = await this.#entriesOf([job], [content], this.#clock.now());
     return {
-      ...entryOf(job, content, this.#clock.now()),
+      ...entry!,
       client,
       helo,
       user,
@@ -159,10 +172,9 @@ export class QueueControl {
     };
   }
 
-  /** The message as it was received. Null if there is none, or if it has failed. */
+  /** The message as it was received. Null if there is none, or if it failed and is not kept. */
   async body(id: string): Promise<AsyncIterable<Buffer> | null> {
-    const found = await this.#find(id);
-    return found === null || found.job.place === 'dead' ? null : found.body;
+    return (await this.#find(id))?.body ?? null;
   }
 
   /**
@@ -176,6 +188,10 @@ export class QueueControl {
   }
 
   async #applyChange(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+    if (what === 'resend') {
+      const semaphore = new Semaphore(CONCURRENT_RESENDS);
+      return Promise.all(ids.map((id) => semaphore.take(() => this.#resender.resend(id))));
+    }
     const legacy = await this.#legacy.change(what, ids);
     const jobs = await this.#changeJobs(what, ids);
     const changed = jobs.map((isChanged, at) => isChanged || legacy[at] === true);
@@ -183,7 +199,7 @@ export class QueueControl {
     return changed;
   }
 
-  #changeJobs(what: MailChange, ids: readonly string[]): Promise<boolean[]> {
+  #changeJobs(what: Exclude<MailChange, 'resend'>, ids: readonly string[]): Promise<boolean[]> {
     const { admin } = this.#jobs;
     if (what === 'retry') return admin.hurry(ids);
     if (what === 'delete') return this.#delete(ids);
@@ -241,6 +257,7 @@ export class QueueControl {
     const removed = await this.#changeAndRecord('remove', ids);
     const jobs = ids.filter((_, at) => removed[at]);
     await this.#bodies.releaseUnused([...jobs, ...jobs.map(messageIdOf)]);
+    await this.#kept.delete(jobs);
     return removed;
   }
 
@@ -251,12 +268,20 @@ export class QueueControl {
     onProgress: (count: number) => void = () => {},
   ): Promise<number> {
     if (what === 'retry' || what === 'release') await this.#endPauses();
-    const states = filter.states ?? DEFAULT_STATES[what];
+    // Dismissing a failure must not delete the recipients that are still being retried.
+    const isDismissal = what === 'delete' && filter.unreported;
+    const states = filter.states ?? (isDismissal ? ['failed' as const] : DEFAULT_STATES[what]);
+    const { to: _, ...anyRecipient } = filter;
     let count = 0;
-    for await (const entries of this.#scanPages({ ...filter, states })) {
+    for await (const entries of this.#scanPages({
+      ...(what === 'resend' ? anyRecipient : filter),
+      states,
+    })) {
       const changed = await this.#applyChange(
         what,
-        entries.map(({ id }) => id),
+        entries
+          .filter((entry) => what !== 'resend' || isKeptFor(entry, filter))
+          .map(({ id }) => id),
       );
       count += changed.filter(Boolean).length;
       onProgress(count);
@@ -286,7 +311,7 @@ export class QueueControl {
 
   /** Scans the queue, unordered. Concurrent inserts can cause duplicates; a migration cannot. */
   async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
-    const states = filter.states ?? PENDING_STATES;
+    const states = filter.states ?? (filter.unreported ? MAIL_STATES : PENDING_STATES);
     const now = this.#clock.now();
     const legacy = new Set<string>();
     // The 0.1.0 queue exists only until it is migrated. The first part of a scan reads it all.
@@ -306,7 +331,7 @@ export class QueueControl {
         (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
       );
       const contents = await this.#readPayloads(wanted);
-      const entries = wanted.map((job, at) => entryOf(job, contents[at] ?? null, now));
+      const entries = await this.#entriesOf(wanted, contents, now);
       yield entries.filter(
         (entry, at) => matchesFilter(entry, filter, now) && matchesLogin(contents[at], filter),
       );
@@ -317,11 +342,35 @@ export class QueueControl {
   async #find(id: string): Promise<FoundMessage | null> {
     const legacy = await this.#legacy.find(id);
     if (legacy !== null) {
-      return { job: legacy, content: legacy.content, body: this.#legacy.body(legacy) };
+      return {
+        job: legacy,
+        content: legacy.content,
+        body: legacy.place === 'dead' ? null : this.#legacy.body(legacy),
+      };
     }
     const job = await this.#jobs.admin.get(id);
     const content = job?.payload as MailPayload | null;
-    return job === null ? null : { job, content, body: this.#readBody(content) };
+    if (job === null) return null;
+    if (job.place !== 'dead') return { job, content, body: this.#readBody(content) };
+    const [copy] = await this.#kept.copiesOf([id]);
+    return { job, content, body: copy ? this.#kept.body(id, copy) : null };
+  }
+
+  async #entriesOf(
+    jobs: readonly JobSummary[],
+    contents: readonly (MailPayload | null)[],
+    now: number,
+  ): Promise<MailEntry[]> {
+    const failed = jobs.filter((_, at) => contents[at]?.failures?.length).map(({ id }) => id);
+    const copies = new Map(
+      (await this.#kept.copiesOf(failed)).map((copy, at) => [failed[at], copy]),
+    );
+    return jobs.map((job, at) =>
+      withKept(
+        entryOf(job, contents[at] ?? null, now),
+        resendableBatches(copies.get(job.id), contents[at]),
+      ),
+    );
   }
 
   /** Yields the body, stopping at the first missing part. */
@@ -386,8 +435,22 @@ function entryOf(job: JobSummary, content: MailPayload | null, now: number): Mai
   return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };
 }
 
+function withKept(entry: MailEntry, batches: readonly KeptBatch[]): MailEntry {
+  if (batches.length === 0) return entry;
+  const to = batches.flatMap((batch) => envelopeOf(batch).to);
+  return {
+    ...entry,
+    kept: { to, isUnreported: batches.some(({ state }) => state === 'unreported') },
+  };
+}
+
+function isKeptFor({ kept }: MailEntry, { to }: MailFilter): boolean {
+  return kept?.to.some((address) => to === undefined || matchesAddress(address, to)) ?? false;
+}
+
 function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boolean {
   const { from, to, olderThanMs = 0 } = filter;
+  if (filter.unreported && !entry.kept?.isUnreported) return false;
   if (now - entry.receivedAt < olderThanMs) return false;
   if (from !== undefined && !matchesAddress(entry.from, from)) return false;
   return to === undefined || entry.to.some((address) => matchesAddress(address, to));

@@ -21,6 +21,7 @@ import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { acceptedEvents, filterEvents } from './entry-events.js';
 import { GroupHints } from './group-hints.js';
+import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LeaseCheck } from './lease-check.js';
 import type { RetryProgress } from './retry.js';
 import { senderLane } from './sender-lane.js';
@@ -59,6 +60,10 @@ export interface MessageFacts extends ReceivedMessage {
   readonly isInHistory?: boolean;
   /** A digest of the last deferral in the history. */
   readonly lastDeferral?: string;
+  /** The job whose copy is kept until this bounce is delivered. */
+  readonly bounceOf?: string;
+  /** The sources of the nodes whose address the destination has refused (DeliveringNode). */
+  readonly refusedFrom?: readonly string[];
 }
 
 export interface QueuedMessage {
@@ -149,6 +154,9 @@ export class MailQueue {
   readonly #intakeQueue: JobQueue;
   readonly #statistics: JobQueue['admin'];
   readonly #bodies: BodyStore;
+  /** For the reads that an outcome depends on. */
+  readonly #owedBodies: BodyStore;
+  readonly kept: KeptMail;
   readonly leases: LeaseCheck;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
@@ -175,6 +183,8 @@ export class MailQueue {
       clock,
     );
     const unbounded = { prefix, onDamage, timeoutMs: NO_TIMEOUT_MS };
+    this.#owedBodies = new BodyStore(storeFor('owed'), 'q', unbounded);
+    this.kept = new KeptMail(storeFor('owed'), prefix, clock, NO_TIMEOUT_MS);
     this.jobs = new JobQueue(storeFor('owed'), 'q', unbounded, timing, {
       avoidedGroups: () => this.avoided.avoidedGroups(),
       backOff: () => this.avoided.backOff(),
@@ -388,6 +398,23 @@ export class MailQueue {
     }
   }
 
+  /** Copies the message for recipients that are about to fail. Rejects with PartMissingError. */
+  keep({ id, token, payload }: Job, batches: readonly KeptBatch[]): Promise<void> {
+    const { facts, body = '', large } = payload as MailPayload;
+    const inline = Buffer.from(body, 'base64');
+    const request = {
+      id,
+      token,
+      batches,
+      parts: large?.parts ?? 1,
+      bytes: Math.max(facts.sizeBytes, inline.length),
+      retentionMs: this.#settings.failedRetentionMs,
+    };
+    return this.kept.keep(request, (first) =>
+      large === undefined ? [inline] : this.#owedBodies.read(large, first),
+    );
+  }
+
   /** Deletes the body. The rest of the message is kept for `failedRetentionMs`. */
   async fail(job: Job, failed: Failures, events: readonly MailEventData[] = []): Promise<boolean> {
     const { reason, recipients: failures } = failed;
@@ -411,6 +438,7 @@ export class MailQueue {
    */
   async purge(): Promise<number> {
     await this.#bodies.check();
+    await this.kept.sweep();
     return this.jobs.admin.purgeDead({ olderThanMs: this.#settings.failedRetentionMs });
   }
 
@@ -455,12 +483,18 @@ function noticeEvents(notice: NewMessage | null): MailEventData[] {
 
 /** Restricts a message's envelope to the given recipients. */
 export function factsFor(facts: MessageFacts, to: readonly string[]): MessageFacts {
-  const { dsn } = facts.envelope;
+  const { dsn, originals } = facts.envelope;
+  const aliased = originals && { originals: originals.filter(([target]) => to.includes(target)) };
   const asked = dsn === undefined ? {} : { dsn: dsnFor(dsn, to) };
-  return { ...facts, envelope: { ...facts.envelope, to, ...asked } };
+  return { ...facts, envelope: { ...facts.envelope, to, ...asked, ...aliased } };
 }
 
-function buildJob(id: string, group: string, facts: MessageFacts, body: BodyLocation): MailJob {
+export function buildJob(
+  id: string,
+  group: string,
+  facts: MessageFacts,
+  body: BodyLocation,
+): MailJob {
   const payload: MailPayload = { facts, failures: [], ...body };
   return {
     id,

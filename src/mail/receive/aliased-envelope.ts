@@ -3,10 +3,13 @@
 import type { SMTPServerAddress, SMTPServerEnvelope } from 'smtp-server';
 import { asciiDomain, isAscii } from '../address/domains.js';
 import { mailboxKey } from '../address/table-lookup.js';
+import type { Envelope } from '../message/envelope.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 /** The highest value of smtp.max_recipients. The queue adds a message in one atomic step. */
 const TARGETS_MAX = 10_000;
+/** A message records the first alias of each target, and this many further aliases. */
+const MORE_ORIGINALS_MAX = 1_000;
 const TOO_MANY = new SmtpReply(
   452,
   `4.5.3 Too many recipients, aliases expand to over ${TARGETS_MAX}`,
@@ -26,6 +29,29 @@ export class AliasedEnvelopes {
   add(envelope: SMTPServerEnvelope, alias: SMTPServerAddress, targets: readonly string[]): void {
     this.#targets.set(alias, targets);
     this.#addedCounts.set(envelope, (this.#addedCounts.get(envelope) ?? 0) + targets.length - 1);
+  }
+
+  /** The aliases behind each recipient of `expanded`, for the log and the history. */
+  originals(
+    envelope: SMTPServerEnvelope,
+    expanded: SMTPServerEnvelope,
+  ): Pick<Envelope, 'originals'> {
+    if (envelope === expanded) return {};
+    const aliases = new Map<string, string[]>();
+    let room = MORE_ORIGINALS_MAX;
+    for (const given of envelope.rcptTo) {
+      for (const target of this.#targets.get(given) ?? []) {
+        if (target === given.address) continue;
+        const known = aliases.get(mailboxKey(target));
+        if (known === undefined) aliases.set(mailboxKey(target), [given.address]);
+        else if (room-- > 0) known.push(given.address);
+      }
+    }
+    const originals = expanded.rcptTo.flatMap(({ address }) => {
+      const given = aliases.get(mailboxKey(address));
+      return given === undefined ? [] : [[address, given] as const];
+    });
+    return { originals };
   }
 
   /** Each mailbox occurs once. A target inherits the DSN request, with its alias as ORCPT. */

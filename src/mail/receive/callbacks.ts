@@ -430,6 +430,7 @@ export class SmtpCallbacks {
         eightBit: envelope.bodyType === '8bitmime',
         smtpUtf8: envelope.smtpUtf8 === true,
         dsn: dsnRequestOf(envelope),
+        ...this.#aliased.originals(session.envelope, envelope),
       },
       node: config.nodeId,
       clientIp: canonicalIp(session.remoteAddress),

@@ -134,6 +134,7 @@ class MessageWriter {
       givenSender,
       hostname,
       authorDomain,
+      recipientDomain: options.defaultDomain,
     };
     const header = origin.isOwn
       ? new SubmissionHeader(options.header, options.rewriter, submission)

@@ -14,6 +14,7 @@ import {
 } from '../../config/sources.js';
 import { externalAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
+import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { applyLegacySettings } from './legacy-translation.js';
 import { isSubmission } from './ports.js';
@@ -41,7 +42,11 @@ export function loadMailConfig(
 function resolveConfig(sources: Sources<MailSettings>, machineName: string): LoadedConfig {
   applyLegacySettings(sources);
   splitNextHopPort(sources);
-  return sources.finish(RULES, computedDefaults(machineName));
+  const loaded = sources.finish(RULES, computedDefaults(machineName));
+  const { values, origins } = loaded;
+  if (origins.limits.source === 'default')
+    exemptFromConnectionLimit(values.limits, values.mynetworks);
+  return loaded;
 }
 
 /** Loads the configuration from an object with the structure of the YAML file. */

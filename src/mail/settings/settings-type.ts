@@ -151,8 +151,9 @@ export interface SharedMailSettings {
     readonly region?: string | undefined;
   };
   /**
-   * Rate limits shared by all nodes; a list replaces both defaults. Default: name=ip of=connections
-   * by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m
+   * Rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts
+   * mynetworks. Default: name=ip of=connections by=client max=100 per=1m, name=logins
+   * of=failed-logins by=client max=10 per=15m
    */
   readonly limits?: readonly LimitRow[] | undefined;
   readonly sessions?: {
@@ -195,7 +196,7 @@ export interface SharedMailSettings {
     readonly commit_timeout?: Duration | undefined;
     /** How long the parts of an incomplete message are kept. Default: 30m */
     readonly orphan_ttl?: Duration | undefined;
-    /** How long /queue lists failed messages. Default: 168h */
+    /** How long failed messages are listed, and kept for a resend. Default: 168h */
     readonly failed_retention?: Duration | undefined;
   };
   readonly dkim?: {

@@ -331,7 +331,7 @@ export const mailSettings = {
     'limits',
     list(limitKind),
     'name=ip of=connections by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m',
-    'rate limits shared by all nodes; a list replaces both defaults',
+    'rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts mynetworks',
   ),
   sessionTtlMs: setting(
     'sessions.ttl',
@@ -409,7 +409,7 @@ export const mailSettings = {
     'queue.failed_retention',
     duration('1s', '8760h'),
     '168h',
-    'how long /queue lists failed messages',
+    'how long failed messages are listed, and kept for a resend',
   ),
   dkimKeys: setting(
     'dkim.keys',

@@ -3,10 +3,10 @@
 //   GET    /queue/messages            the oldest; ?state= from= to= older= limit=
 //   GET    /queue/messages/ID         envelope, header and last reply
 //   GET    /queue/messages/ID/body    the message as it was received
-//   POST   /queue/messages/ID/retry   also hold and release
+//   POST   /queue/messages/ID/retry   also hold, release and resend
 //   DELETE /queue/messages/ID
 //   GET    /queue/summary             messages by domain and age; ?by=from and the options above
-//   POST   /queue/retry               all that fit the options; also hold, release and delete
+//   POST   /queue/retry               all that fit the options; also the other changes
 //   GET    /queue/history             searches the history (mail/history/history-api.ts)
 //   GET    /queue/history/ID          the timeline of a message
 
@@ -139,7 +139,10 @@ function singleChangeRoute(change: MailChange): QueueRoute {
       const { changed } = await changeMessages(queue, change, [id]);
       if (changed > 0) return { changed };
       const { state } = await showMessage(queue, id);
-      throw new HttpError(409, `${id} is ${state}`);
+      throw new HttpError(
+        409,
+        change === 'resend' ? `${id} has no kept copy` : `${id} is ${state}`,
+      );
     },
   };
 }

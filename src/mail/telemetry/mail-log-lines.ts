@@ -66,10 +66,11 @@ const FORMATTERS: Readonly<Record<string, Formatter>> = {
 };
 
 function deliveryFormatter(status: string): Formatter {
-  return ({ from, to, relay, ageMs, ms, dsn, reply }) => {
+  return ({ from, to, originalTo, relay, ageMs, ms, dsn, reply }) => {
     const waited = Math.max(0, Number(ageMs) - Number(ms));
     const delays = `${formatSeconds(waited)}/0/0/${formatSeconds(ms)}`;
-    const ends = `from=<${sanitize(from)}>, to=<${sanitize(to)}>, relay=${relay}`;
+    const original = originalTo === undefined ? '' : `, orig_to=<${sanitize(originalTo)}>`;
+    const ends = `from=<${sanitize(from)}>, to=<${sanitize(to)}>${original}, relay=${relay}`;
     const times = `delay=${formatSeconds(ageMs)}, delays=${delays}, dsn=${dsn}`;
     return [['smtp', `${ends}, ${times}, status=${status} (${sanitize(reply)})`]];
   };

@@ -3,6 +3,7 @@
 
 import type { TLSSocket } from 'node:tls';
 import type { LogFields, Logger } from '../../observe/logger.js';
+import { originalsOf } from '../message/envelope.js';
 import type { MessageFacts, NewMessage, RecipientFailure } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
 
@@ -139,7 +140,18 @@ export function logAttempt(log: Logger, attempt: LoggedAttempt, outcome: LoggedO
   const line = (to: string, code: number, text: string): LogFields => {
     const { from } = facts.envelope;
     const dsn = enhancedCode(code, text);
-    return { id, from, to, relay: nextHop || 'none', attempt: number, ...times, dsn, reply: text };
+    const originalTo = originalsOf(facts.envelope, to);
+    return {
+      id,
+      from,
+      to,
+      ...(originalTo && { originalTo }),
+      relay: nextHop || 'none',
+      attempt: number,
+      ...times,
+      dsn,
+      reply: text,
+    };
   };
   for (const to of delivered) mail.info('sent', line(to, 250, outcome.replies?.get(to) ?? reply));
   for (const { to, code, reason } of deferred) {

@@ -53,6 +53,21 @@ describe('limits of SMTP nodes', () => {
     await sink.close();
   });
 
+  it.each([
+    ['a relay network', '127.0.0.0/8', LIMIT + 5],
+    ['other clients', '192.0.2.0/24', LIMIT],
+  ])('by default count %s (%s), and greet %i connections', async (_, network, greeted) => {
+    const yaml = testYaml({ smtp: `{ mynetworks: [${network}] }` }).replace('limits: []', '');
+    nodes.push(await startNode({ id: 'n', storeUrl: urlOf(store), nextHopPort: sink.port, yaml }));
+    const clients = Array.from({ length: LIMIT + 5 }, () => SmtpClient.open(portOf(0)));
+    const replies = await Promise.all(clients.map((client) => client.reply()));
+    for (const client of clients) client.end();
+    expect(replies.filter((reply) => reply.startsWith('220 '))).toHaveLength(greeted);
+    expect(await nodes[0]!.service.store.command('zcard', `${RATE_PREFIX}ip:127.0.0.1`)).toBe(
+      greeted,
+    );
+  });
+
   it(`accept exactly ${LIMIT} of ${CLIENTS} concurrent clients across all nodes`, async () => {
     const limits = perClientLimit(LIMIT, 'of: connections, per: 1h');
     await Promise.all([start({ limits }), start({ limits }), start({ limits })]);

@@ -1,13 +1,25 @@
 // Test fixture for outbound delivery: mail nodes, their log, mock providers and a DNS server.
 
-import { expect } from 'vitest';
+import type { ChildProcess } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { DnsServer } from '../../harness/dns-server.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { type MessageOptions, SmtpClient } from './client.js';
-import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
+import {
+  endProcess,
+  type LogLine,
+  recordingLogger,
+  spawnNode,
+  startNode,
+  testYaml,
+} from './node.js';
 import { Provider } from './provider.js';
 
 export class OutboundRig {
@@ -43,8 +55,9 @@ export class OutboundRig {
     count = 1,
     more: Record<string, string> = {},
   ): Promise<void> {
+    const dns = nextHop.includes('dns:') ? '' : `dns: ["${this.dns.address}"],`;
     const yaml = testYaml({
-      next_hop: `{ dns: ["${this.dns.address}"], drain_timeout: 0, ${nextHop} }`,
+      next_hop: `{ ${dns} drain_timeout: 0, ${nextHop} }`,
       queue: `{ commit_timeout: 30s, ${queue} }`,
       smtp: '{ hostname: mx.test, drain_timeout: 0 }',
       ...more,
@@ -71,6 +84,21 @@ export class OutboundRig {
       client.end();
     };
     await Promise.all(this.nodes.slice(0, count).map(submit));
+  }
+
+  /** Starts a node as a process, which is killed after the test. `checkout` selects a release. */
+  spawn(id: string, nextHopPort: number, queue = '', checkout?: string): ChildProcess {
+    const file = join(temporaryDirectory(), 'node.yaml');
+    writeFileSync(file, testYaml({ queue: `{ ${queue} }`, next_hop: '{ tls: none }' }));
+    const child = spawnNode({ id, storeUrl: this.storeUrl, nextHopPort }, file, checkout);
+    onTestFinished(() => endProcess(child, 'SIGKILL'));
+    return child;
+  }
+
+  /** The findings of `doctor` about mail nodes and the queue, one per line. */
+  async doctor(): Promise<string> {
+    const findings = await mailFindings(this.nodes[0]!.service.store, 'helios:mail:');
+    return findings.map(({ level, what }) => `${level}: ${what}`).join('\n');
   }
 
   events(event: string): LogLine[] {

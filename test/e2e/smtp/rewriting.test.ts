@@ -13,6 +13,7 @@ import {
   onTestFinished,
 } from 'vitest';
 import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
+import { postfixLines } from '../../../src/mail/telemetry/mail-log-lines.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -94,6 +95,39 @@ async function authorsAfter(from: string, header: string): Promise<string[]> {
   const [message] = await relay({ from, body: `${header}${TEXT}` });
   return message!.text.split('\r\n').filter((line) => /^(?:From|Sender|Reply-To):/.test(line));
 }
+
+it('completes the addresses in To and Cc of own mail', async () => {
+  await start({});
+  const body = `To: root, ann (Ann),\r\n "a, b" <bob>\r\nCc: Doe, Jo <jo@x.test>, none:;\r\n${TEXT}`;
+  expect((await relay({ body }))[0]!.text).toContain(body.replace(/root|ann|bob/g, '$&@corp.test'));
+  expect((await relay({ body, to: ['ann@corp.test'] }, OUTSIDER))[0]!.text).toContain(body);
+});
+
+it.each(['aliases: ["@x.test qa@far.test"]', 'redirect_to: qa@far.test'])(
+  'records the original recipients with %s',
+  async (rewrite) => {
+    await start({ rewrite });
+    const originalTo = ['a@x.test', 'b@x.test'];
+    await relay({ to: originalTo });
+    const [line] = await rig.logged('sent');
+    expect(postfixLines('mx', 1)('sent', line!)[0]).toContain(
+      'to=<qa@far.test>, orig_to=<a@x.test,b@x.test>, relay=',
+    );
+    expect((await rig.queue.history.search({ to: 'b@x.test' }, 9)).messages).toMatchObject([
+      { recipients: [{ to: 'qa@far.test', events: [{ originalTo }, { originalTo }] }] },
+    ]);
+  },
+);
+
+it.each([
+  ['RCPT', '550 5.7.64 TenantAttribution; Relay Access Denied'],
+  ['.', '554 5.2.0 STOREDRV.Submission.Exception:SendAsDeniedException'],
+  ['.', '554 Access denied: User is not authorized'],
+])('holds mail when the smarthost answers %s with %s', async (verb, reply) => {
+  await start({ queue: 'hold_refused: true', script: refusing(verb, reply) });
+  expect(await relay({})).toEqual([]);
+  expect(await rig.queue.counts()).toMatchObject({ hold: 1 });
+});
 
 describe('sender rewriting', () => {
   it('covers an unqualified sender, its generated From and its bounce', async () => {

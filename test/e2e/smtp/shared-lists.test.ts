@@ -607,6 +607,19 @@ describe('the suppression list', () => {
     expect(await rig.doctor()).toContain('suppressions are not checked');
   });
 
+  it('learns from a reply to the data only if there was one recipient', async () => {
+    const rig = await ListsRig.open(urlOf(store), {
+      data: () => refuse(552, '1 Requested mail action aborted, mailbox not found'),
+    });
+    const { smtpPort, service } = await rig.node();
+    await sendOne(smtpPort, { to: ['a@b.test', 'b@b.test'] });
+    await eventually('it has failed', async () => (await service.queue.depth()).failed === 2);
+    await sendOne(smtpPort, { to: ['c@b.test'] });
+    await expect
+      .poll(async () => addressesIn(await rig.smtp('suppressions')), { timeout: 10_000 })
+      .toEqual(['c@b.test']);
+  });
+
   it('is imported, paged, exported, and removed by domain and time', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const rows = Array.from({ length: 1_200 }, (_, at) => `Jürgen;u${at}@d${at % 2}.test`);

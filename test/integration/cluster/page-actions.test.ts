@@ -7,6 +7,7 @@ import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
+import { Provider } from '../../e2e/smtp/provider.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
@@ -36,6 +37,7 @@ const BY_USER = ['user', 'readonly'] as const;
 
 let daemon: Daemon;
 let mail: SmtpNode;
+let refusing: Provider;
 const tokens = new Map<string, string>();
 
 beforeAll(async () => {
@@ -48,11 +50,13 @@ beforeAll(async () => {
     tokens.set(name, (body as { token: string }).token);
   }
   client.close();
+  refusing = await Provider.start((verb) => (verb === 'RCPT' ? '550 no' : undefined));
   mail = await startNode({
     id: 'mx',
     storeUrl: `valkey://127.0.0.1:${daemon.port}`,
     nextHopPort: 1,
     yaml: testYaml({
+      next_hop: `{ tls: none, routes: [{ domain: refusing.test, host: "${refusing.address}" }] }`,
       queue: '{ retry_schedule: [1h] }',
       metrics: '{ host: 127.0.0.1, token: secret }',
     }),
@@ -60,6 +64,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await mail?.stop();
+  refusing?.close();
   await daemon?.kill();
 });
 
@@ -121,6 +126,12 @@ async function deferredMail(): Promise<string> {
 async function heldMail(): Promise<string> {
   const id = await deferredMail();
   await at(daemon, 'queue', 'hold', id);
+  return id;
+}
+
+async function keptMail(): Promise<string> {
+  const id = queueIdOf(await sendOne(mail.smtpPort, { to: ['a@refusing.test'] }));
+  await eventually('it has failed', async () => (await mailState(id)) === 'failed');
   return id;
 }
 
@@ -253,6 +264,10 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
   retryMail: changeMail('retry', deferredMail),
   holdMail: changeMail('hold', deferredMail),
   releaseMail: changeMail('release', heldMail),
+  resendMail: {
+    ...changeMail('resend', keptMail),
+    seen: async (id) => (await at(daemon, 'queue', 'cat', id)).code,
+  },
   deleteMail: changeMail('delete', deferredMail),
   addJob: {
     users: BY_USER,

@@ -219,6 +219,8 @@ tests:
     input_series:
       - {series: 'up{job="helios-mail", instance="m"}', values: "0x60"}
       - {series: 'valkey_up{job="helios-mail", instance="n"}', values: "0x60"}
+      - {series: 'queue_unreported_messages{job="helios-mail", instance="n"}', values: "0x9 1x60"}
+      - {series: 'queue_kept_dropped_total{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'queue_full{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'queue_depth{job="helios-mail", instance="n", state="pending"}', values: "0x9 200x60"}
     alert_rule_test:
@@ -238,6 +240,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios-mail, severity: critical}
             exp_annotations: {summary: New mail gets 452 because the queue or the store is full}
+      - {eval_time: 5m, alertname: HeliosBounceUndeliverable}
+      - eval_time: 15m
+        alertname: HeliosBounceUndeliverable
+        exp_alerts:
+          - exp_labels: {job: helios-mail, severity: warning}
+            exp_annotations: {summary: "Mail has failed, and so has its bounce"}
+      - {eval_time: 5m, alertname: HeliosKeptMailDropped}
+      - eval_time: 15m
+        alertname: HeliosKeptMailDropped
+        exp_alerts:
+          - exp_labels: {job: helios-mail, severity: critical}
+            exp_annotations: {summary: "Failed mail was dropped before its bounce was delivered"}
       - {eval_time: 30m, alertname: HeliosMailWaits}
       - eval_time: 45m
         alertname: HeliosMailWaits

@@ -8,6 +8,7 @@ import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
 import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
+import { addKeptMetrics } from '../../../src/mail/telemetry/kept-metrics.js';
 import { addCapacityMetrics, SmtpMetrics } from '../../../src/mail/telemetry/metrics.js';
 import { metricsText } from '../../../src/observe/metrics-text.js';
 import { Metrics } from '../../../src/store/metrics/metrics.js';
@@ -23,6 +24,7 @@ function mailMetricsText(): Promise<string> {
     activeDeliveries: () => 1,
     depth: () => Promise.reject(new Error('not connected')),
   });
+  addKeptMetrics(metrics.registry, async () => null);
   addCapacityMetrics(metrics.registry, () => ({
     bytes: 0,
     maxBytes: 0,

@@ -118,7 +118,7 @@ const MAIL_PARTS = [
   /^limits\//,
   /^access\//,
   /^filter\//,
-  /^deliver\/(?:feedback|send-error)\.ts/,
+  /^deliver\/(?:feedback|reply-causes|send-error)\.ts/,
   /^deliver\/routing\//,
   /^deliver\/dns\//,
   /^deliver\/smtp\//,

@@ -12,7 +12,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { canonicalIp } from '../../address/ip-address.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { Destination } from '../routing/routing.js';
-import { SendError } from '../send-error.js';
+import { LookupError, SendError } from '../send-error.js';
 import type { ResolverHealth } from './resolver-health.js';
 
 export interface MxHost {
@@ -172,8 +172,8 @@ export class MxLookup {
       if (NO_RECORD_CODES.includes(code)) this.#options.health?.reset();
       else this.#options.health?.noteFailure(domain, code);
       if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
-      if (code === 'ENOTFOUND') throw new SendError(550, `5.1.2 domain ${domain} does not exist`);
-      throw new SendError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
+      if (code === 'ENOTFOUND') throw new LookupError(550, `5.1.2 domain ${domain} does not exist`);
+      throw new LookupError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
     }
     throw new SendError(556, `5.1.10 ${domain} accepts no mail (null MX)`);
   }
@@ -189,9 +189,9 @@ export class MxLookup {
     if (found.length > 0) return found;
     for (const one of [four, six]) {
       if (one.status === 'fulfilled' || NO_RECORD_CODES.includes(one.reason.code)) continue;
-      throw new SendError(0, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
+      throw new LookupError(0, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
     }
-    throw new SendError(550, `5.4.4 the mail server ${name} has no address`);
+    throw new LookupError(550, `5.4.4 the mail server ${name} has no address`);
   }
 
   #isOwnServer(name: string, addresses: readonly string[]): boolean {

@@ -16,12 +16,13 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { pause } from '../../../platform/deadline.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
-import { GROUP_PREFIX } from '../../queue/destination-status.js';
+import { type DeliveringNode, GROUP_PREFIX } from '../../queue/destination-status.js';
 import type { GroupHints } from '../../queue/group-hints.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../feedback.js';
+import { concerns, isBlockedSession } from '../reply-causes.js';
 import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
@@ -45,7 +46,8 @@ export interface SchedulerOptions {
   readonly groupHints: GroupHints;
   readonly avoided: AvoidedGroups;
   readonly nodeId: string;
-  readonly deliveringNodes: () => Promise<readonly string[]>;
+  /** The other nodes that deliver mail. Never rejects. */
+  readonly peers: () => Promise<readonly DeliveringNode[]>;
   readonly servers: Pick<MxLookup, 'namesOf'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -87,6 +89,8 @@ export interface Deferral {
   readonly parking?: readonly string[];
   /** Set if other nodes should take the message, because this node failed or is paused. */
   readonly handover?: 'failed' | { readonly pauseMs: number };
+  /** How long the worker then leases no other message. */
+  readonly restMs?: number;
 }
 
 /** How long a worker waits for a slot or for a probe's result before it requeues its message. */
@@ -100,12 +104,8 @@ const FIRST_PAUSE_MS = 10_000;
 /** Providers lock an account after a few refused logins in quick succession. */
 const FIRST_LOGIN_PAUSE_MS = 60_000;
 const POSTPONE_MS_MIN = 1_000;
-const PEERS_CACHE_MS = 500;
 /** After a failure, other nodes get this long to take the message before this node tries again. */
 const HANDOVER_MS = 1_000;
-const CONNECTION_LIMIT =
-  /too many (?:\w+ ){0,2}(?:connections|sessions)|concurren|connection limit/i;
-const PERMANENT_REPLY = /(?:^|: )5\d\d[ -]/;
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
@@ -116,7 +116,6 @@ export class Scheduler {
   readonly #longestRetryMs: number;
   /** Destinations that had no free slot a moment ago. Asking again would only load the store. */
   readonly #recentlyFull = new Set<string>();
-  #peers: { readonly ids: Promise<string[]>; readonly until: number } | null = null;
   #isClosed = false;
 
   constructor(options: SchedulerOptions) {
@@ -188,9 +187,11 @@ export class Scheduler {
     return null;
   }
 
-  /** After a temporary DNS failure, another node's resolver gets one try. Null if there is none. */
-  async handOver({ job }: DeliveryRequest, { message }: SendError): Promise<Deferral | null> {
-    if (job === null || isHandedOver(job)) return null;
+  /** After a failed DNS lookup, another node's resolver gets one try. Null if there is none. */
+  async handOver({ job }: DeliveryRequest, { code, message }: SendError): Promise<Deferral | null> {
+    if (job === null || isHandedOver(job, this.#options.nodeId)) return null;
+    // A node that handed the job over for another reason has not confirmed a permanent failure.
+    if (isHandedOver(job) && (code === 0 || job.reason.includes(message))) return null;
     if ((await this.#readPeers()).length === 0) return null;
     const reason = oneLine(message);
     return { is: 'wait', group: job.group, pauseMs: 0, reason, handover: 'failed' };
@@ -286,20 +287,11 @@ export class Scheduler {
       const reason = oneLine(slot.channel.feedback.reason);
       return { ...waitAtLimit(limits.name), reason, handover: 'failed' };
     }
-    return reply?.isOverLimit ? waitAtLimit(limits.name) : null;
+    return reply?.isOverLimit || slot.channel.isAborted ? waitAtLimit(limits.name) : null;
   }
 
-  /** The other nodes that deliver mail. Never rejects. */
-  #readPeers(): Promise<string[]> {
-    const { clock, nodeId, deliveringNodes } = this.#options;
-    if (this.#peers === null || clock.monotonic() >= this.#peers.until) {
-      const ids = deliveringNodes().then(
-        (all) => all.filter((id) => id !== nodeId),
-        () => [],
-      );
-      this.#peers = { ids, until: clock.monotonic() + PEERS_CACHE_MS };
-    }
-    return this.#peers.ids;
+  async #readPeers(): Promise<string[]> {
+    return (await this.#options.peers()).map(({ id }) => id);
   }
 
   /** Waits for the granted start. A slot that is not granted goes back to the pool or is freed. */
@@ -353,7 +345,7 @@ export class Scheduler {
     const { signal } = slot.channel.feedback;
     // Other senders may get this text in a delay warning, so it must not name a recipient.
     const reason = oneLine(slot.channel.feedback.reason).replace(/[^\s<@]+@/g, '...@');
-    const namesLimit = CONNECTION_LIMIT.test(reason);
+    const namesLimit = concerns('connections', reason);
     try {
       const reply = await store.report({
         ...this.#scopes.blame(route, slot.channel.feedback, hadSession),
@@ -364,7 +356,7 @@ export class Scheduler {
         reason,
         route,
         peers,
-        mayBeLimit: signal === 'refused' && (namesLimit || !PERMANENT_REPLY.test(reason)),
+        mayBeLimit: signal === 'refused' && !isBlockedSession(reason),
         mayBeBlock: signal === 'refused' && !namesLimit && !this.#pool.holds(limits.name),
         threshold: isLoginFailure(signal) ? 1 : FAILURES_TO_PAUSE,
         firstPauseMs: isLoginFailure(signal) ? FIRST_LOGIN_PAUSE_MS : FIRST_PAUSE_MS,

@@ -16,6 +16,7 @@ import { domainOf } from '../../address/domains.js';
 import { mailboxKey } from '../../address/table-lookup.js';
 import { stableSender } from '../../address/tags.js';
 import type { Feedback } from '../feedback.js';
+import { concerns } from '../reply-causes.js';
 import { sanitizeName } from '../routing/destination-limits.js';
 import type { SmarthostLogin } from '../routing/logins.js';
 import type { Destination } from '../routing/routing.js';
@@ -71,10 +72,6 @@ const WIDER_SCOPES: readonly SuspectScope[] = [
   suspect('domain', 'sender'),
   suspect('allMail', 'sender', 'domain'),
 ];
-const BLAMES_SENDER_DOMAIN = /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/i;
-/** Replies about the whole server, or about this client. */
-const NAMES_WIDER_CAUSE =
-  /^\d{3}[ -]4\.(?:3\.2|4\.5|7\.28)\b|server busy|too many (?:con|sessions)|\byour (?:ip|host|account)\b|sending (?:rate|quota)/i;
 /** After a successful delivery, its sender and domain are not blamed as a whole for this long. */
 const SUCCESS_TTL_MS = 30_000;
 const SUCCESSES_MAX = 10_000;
@@ -147,7 +144,7 @@ export class PauseScopes {
 
   #blameTransaction(route: ScopedRoute, { stage = 'mail', reason }: Feedback): FailureScopes {
     const wider = this.#suspectScopes(route);
-    const isWider = NAMES_WIDER_CAUSE.test(reason) && !namesMailbox(route, reason);
+    const isWider = concerns('server or client', reason) && !namesMailbox(route, reason);
     if (stage === 'mail' || isWider) return { healthy: SESSION_SCOPES, failed: wider };
     const ifSpread = wider.map(({ kind, across }) => suspect(kind, ...across, 'mailbox'));
     return { healthy: SESSION_SCOPES, failed: [suspect('mailbox'), ...ifSpread] };
@@ -201,7 +198,7 @@ function namesMailbox({ mailbox }: ScopedRoute, reply: string): boolean {
 /** The sender's address or domain, if the reply text blames it. */
 function senderNamedIn(route: ScopedRoute, reply: string): ScopeKind | null {
   const { address, sender, domain } = route;
-  if (BLAMES_SENDER_DOMAIN.test(reply)) return 'namedSender';
+  if (concerns('sender domain', reply)) return 'namedSender';
   // A limit for one pair of sender and recipient names both.
   if (namesMailbox(route, reply)) return null;
   const words = wordsOf(reply);

@@ -5,7 +5,7 @@
 import type { Clock, Timer } from '../../../platform/clock.js';
 import { systemEntropy } from '../../../platform/entropy.js';
 import { Channel } from '../smtp/channel.js';
-import type { SlotName, SlotStore } from './slot-store.js';
+import { SLOT_LEASE_MS, type SlotName, type SlotStore } from './slot-store.js';
 
 const IDLE_TIMEOUT_MS = 5_000;
 const IDLE_CHECK_MS = 100;
@@ -34,7 +34,7 @@ export class SlotPool {
   readonly #heldSlots = new Set<DeliverySlot>();
   /** Idle slots and the time when each became idle, oldest first. */
   readonly #idleSince = new Map<DeliverySlot, number>();
-  readonly #pendingReleases = new Set<Promise<void>>();
+  readonly #pendingReleases = new Set<Promise<unknown>>();
   /** Deliveries that are waiting for a slot, with their destination, oldest first. */
   readonly #waiters = new Map<() => void, string>();
   #timers: readonly Timer[] = [];
@@ -85,6 +85,10 @@ export class SlotPool {
   }
 
   keepIdle(slot: DeliverySlot): void {
+    if (slot.channel.isAborted) {
+      this.release(slot);
+      return;
+    }
     const { clock, maxIdle } = this.#options;
     this.#idleSince.set(slot, clock.monotonic());
     const [oldest = slot] = this.#idleSince.keys();
@@ -137,13 +141,25 @@ export class SlotPool {
   }
 
   #renewLeases(): void {
-    const { store, leaseMs, onError } = this.#options;
-    this.#pendingRenewal ??= store
-      .renew([...this.#heldSlots], leaseMs)
-      .catch(onError)
+    if (this.#pendingRenewal !== null) return;
+    const { store, clock, leaseMs, onError } = this.#options;
+    const slots = [...this.#heldSlots];
+    // By then, other nodes may be about to take the slots.
+    const timer = clock.after(SLOT_LEASE_MS, () => this.#abort(slots));
+    this.#pendingRenewal = store
+      .renew(slots, leaseMs)
+      .then((lost) => this.#abort(slots.filter(({ id }) => lost.includes(id))), onError)
       .finally(() => {
+        timer.cancel();
         this.#pendingRenewal = null;
       });
+  }
+
+  #abort(lost: readonly DeliverySlot[]): void {
+    for (const slot of lost) {
+      slot.channel.abort();
+      if (this.#idleSince.has(slot)) this.release(slot);
+    }
   }
 
   #slotsIdleFor(ms: number): DeliverySlot[] {

@@ -33,6 +33,8 @@ import type { FailureScopes, ScopedRoute } from './scopes.js';
 export const PAUSE_MS_MAX = 300_000;
 /** The reason of a parked message begins with this text. */
 export const PAUSED_REASON = 'delivery paused: ';
+/** Shorter than a job's lease, since the slots of a crashed node hold up other mail. */
+export const SLOT_LEASE_MS = 7_500;
 const SWEEP_BATCH = 200;
 
 const LUA_CONSTANTS = {
@@ -46,6 +48,7 @@ const LUA_CONSTANTS = {
   COOLDOWN_MS: 5_000,
   /** How far ahead a delivery may reserve its start under a rate limit. */
   RESERVE_MS: 2_000,
+  SLOT_GRACE_MS: 3_000,
   WANTED_MS: 2_000,
   /** Longer than the longest interval between two renewals of a slot. */
   DESTINATION_TTL_MS: 1_800_000,
@@ -58,6 +61,7 @@ const report = queueScript('delivery_report', lua.report, LUA_CONSTANTS);
 const requeue = queueScript('delivery_requeue', lua.requeue, LUA_CONSTANTS);
 const renew = queueScript('delivery_renew', lua.renew, LUA_CONSTANTS);
 const unpark = queueScript('delivery_unpark', lua.unpark, LUA_CONSTANTS);
+const unblock = queueScript('delivery_unblock', lua.unblock, LUA_CONSTANTS);
 const sweep = queueScript('delivery_sweep', lua.sweep, LUA_CONSTANTS);
 
 interface JobLease {
@@ -173,10 +177,20 @@ export class SlotStore {
     return (await this.#runScript(requeue, request)) === 1;
   }
 
-  /** A `leaseMs` of 0 releases the slots. */
-  async renew(held: readonly SlotName[], leaseMs: number): Promise<void> {
+  /** A `leaseMs` of 0 releases the slots. Resolves with the IDs of those that are lost. */
+  async renew(held: readonly SlotName[], leaseMs: number): Promise<string[]> {
     const slots = held.map(({ destination, id }) => ({ destination, id }));
-    await this.#runScript(renew, { slots, leaseMs });
+    return (await this.#runScript<string>(renew, { slots, leaseMs })).split(' ').filter(Boolean);
+  }
+
+  /** True if mail waits for the limit of its job group. */
+  async hasBacklog(): Promise<boolean> {
+    return (await this.#store.command('exists', schedulerKey(this.#namespace, 'held'))) === 1;
+  }
+
+  /** See lua/unblock.lua. */
+  unblock(token: string): Promise<string> {
+    return this.#runScript(unblock, { token });
   }
 
   async wanted(): Promise<readonly string[]> {

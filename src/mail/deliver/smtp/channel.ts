@@ -22,10 +22,19 @@ export class Channel {
   feedback: Feedback = NO_FEEDBACK;
   /** The last delivery ended without a reply to its data, so the server may have the message. */
   isInDoubt = false;
+  /** The slot is lost, so the channel must not be used any more. */
+  isAborted = false;
   #socketClosed = Promise.resolve();
 
   isOpenFor(key: string): boolean {
     return this.connection?.key === key && this.connection.smtp.isUsable;
+  }
+
+  /** Does nothing after the final dot, when closing could cause a duplicate. */
+  abort(): void {
+    if (this.connection?.smtp.isUnanswered) return;
+    this.isAborted = true;
+    this.connection?.smtp.close();
   }
 
   /** Resolves once the socket is closed, and the server no longer counts it. Never rejects. */

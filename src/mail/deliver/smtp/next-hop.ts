@@ -8,13 +8,8 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
 import { tlsDetailsOf } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
-import {
-  type Feedback,
-  isLoginFailure,
-  isThrottling,
-  NO_FEEDBACK,
-  type Signal,
-} from '../feedback.js';
+import { type Feedback, isLoginFailure, NO_FEEDBACK, type Signal } from '../feedback.js';
+import { causeOf } from '../reply-causes.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError, STOPPING_REASON } from '../send-error.js';
 import { RecipientResults, type SentTo } from './answers.js';
@@ -34,6 +29,7 @@ import type { SmtpClient } from './smtp-client.js';
 
 /** Maximum servers offered the message in one attempt, not counting unreachable servers. */
 const SERVERS_TRIED_MAX = 2;
+const SLOT_LOST = '4.4.5 this node has lost its connection slot';
 /** If the servers fail in different ways, the earliest signal in this list is reported. */
 const SIGNAL_PRIORITY: readonly Signal[] = [
   'token',
@@ -85,8 +81,10 @@ export class NextHops {
       while (answers.open.length > 0 && asked.length < SERVERS_TRIED_MAX) {
         if (takeNextHost([...left], asked) === null) break;
         await channel.disconnect();
+        if (channel.isAborted) throw new SendError(0, SLOT_LOST);
         const opened = await this.#connectToAny(to, left, asked, message.isRetry);
         channel.connection = opened;
+        if (channel.isAborted) throw new SendError(0, SLOT_LOST);
         asked.push(opened.at);
         await this.#transact(opened, attempt);
       }
@@ -128,6 +126,18 @@ export class NextHops {
     }
   }
 
+  /** True if a server opens a session. Sends no login and no mail, and never rejects. */
+  async canConnect(to: Destination): Promise<boolean> {
+    try {
+      const servers = [...(await this.#deps.servers.find(to))];
+      const { smtp } = await this.#connectToAny({ ...to, login: null }, servers, [], true);
+      await smtp.disconnect();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
   /** True if the domain requires TLS by DANE or MTA-STS, or if DNS cannot rule that out. */
   async demandsTls(to: Destination): Promise<boolean> {
     if (!to.usesDomainPolicy) return false;
@@ -162,6 +172,7 @@ export class NextHops {
     const tls = tlsDetailsOf(smtp.tlsSocket);
     message.onTransaction?.(answers.open, {
       server,
+      recipients: answers.open.length,
       tls: tls ? `${tls.protocol} ${tls.cipher}` : '',
     });
     open.transactions += 1;
@@ -179,10 +190,10 @@ export class NextHops {
       const code = codeOf(error);
       if (isReused && !sending.dataStarted && !this.#closed) return false;
       const reason = code === 0 ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
-      channel.isInDoubt = code === 0 && sending.dataStarted;
+      channel.isInDoubt = code === 0 && sending.dataStarted && !channel.isAborted;
       const signal =
-        code === 0 ? 'failed' : isThrottling({ code, reason }) ? 'throttled' : 'answered';
-      const isOurFault = this.#closed || error instanceof UnreadableBodyError;
+        code === 0 ? 'failed' : causeOf({ code, reason }) === 'rate' ? 'throttled' : 'answered';
+      const isOurFault = this.#closed || channel.isAborted || error instanceof UnreadableBodyError;
       channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason, stage: sending.stage };
       answers.fail(new SendError(code, reason, server, 'none', sending.stage), channel.isInDoubt);
       return true;
@@ -225,7 +236,8 @@ export class NextHops {
 }
 
 function feedbackOf({ accepted, refused }: SendResult): Feedback {
-  const throttling = accepted.length === 0 ? refused.find(isThrottling) : undefined;
+  const throttling =
+    accepted.length === 0 ? refused.find((one) => causeOf(one) === 'rate') : undefined;
   if (throttling === undefined) return { signal: 'answered', reason: '' };
   return { signal: 'throttled', reason: throttling.reason, stage: throttling.stage };
 }

@@ -11,7 +11,7 @@ import {
 } from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
-import type { TransactionStage } from '../feedback.js';
+import type { TransactionStage } from '../reply-causes.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import {
   isPositive,
@@ -48,6 +48,8 @@ export interface ServerSession {
   readonly server: string;
   /** Protocol version and cipher; empty for plaintext. */
   readonly tls: string;
+  /** How many recipients the transaction has. */
+  readonly recipients: number;
 }
 
 export interface RecipientRefusal extends RecipientFailure {
@@ -61,6 +63,8 @@ export interface RecipientRefusal extends RecipientFailure {
   readonly isFromSmarthost?: boolean;
   /** The recipient was not offered, because its destination was at its limit. */
   readonly isUntried?: boolean;
+  /** This node's source, if the server refused it and a node with another source is to try. */
+  readonly refusedSource?: string;
 }
 
 export interface SendResult {

@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { StoreUnavailableError } from '../../../../src/client/connection/store.js';
 import type { Job } from '../../../../src/client/jobs/job.js';
 import { Delivery, type DeliveryOptions } from '../../../../src/mail/deliver/delivery.js';
+import type { Dispatcher } from '../../../../src/mail/deliver/dispatcher.js';
 import type { Scheduler } from '../../../../src/mail/deliver/scheduling/scheduler.js';
 import type { OutgoingMessage } from '../../../../src/mail/deliver/smtp/sending.js';
 import { systemClock } from '../../../../src/platform/clock.js';
@@ -11,13 +12,14 @@ import { systemClock } from '../../../../src/platform/clock.js';
 const envelope = { from: '', to: ['unknown@example.org', 'ann@example.org'] };
 
 /** A next hop that refuses the first recipient, and waits in vain for the data. */
-async function send(_destination: unknown, { to, body }: OutgoingMessage) {
+async function send(_job: Job, _request: unknown, { body }: OutgoingMessage) {
+  const { to } = envelope;
   await expect(body()[Symbol.asyncIterator]().next()).rejects.toThrow('no leader');
   const refused = [
     { to: to[0], code: 550, reason: 'no such user' },
     { to: to[1], code: 0, reason: 'no leader' },
   ];
-  return { accepted: [], refused, reply: '', server: 'mx' };
+  return { is: 'tried', result: { accepted: [], refused, reply: '', server: 'mx' } };
 }
 
 async function lastAttemptWith(readError: Error) {
@@ -26,6 +28,7 @@ async function lastAttemptWith(readError: Error) {
     head: () => Promise.reject(readError),
     fail: () => Promise.reject(new Error('the message has failed permanently')),
     retry: vi.fn(async () => true),
+    leases: { confirm: async () => {} },
     jobs: { release: vi.fn(), wakeWorker: vi.fn() },
   };
   const options = {
@@ -36,15 +39,11 @@ async function lastAttemptWith(readError: Error) {
     maxAgeMs: 1000,
     retryScheduleMs: [1000],
     random: () => 0,
-    nextHops: { send },
     routing: { destinationOf: () => ({ name: 'mx', host: null }), limits: { groupOf: () => 'mx' } },
   } as unknown as DeliveryOptions;
-  const scheduler = {
-    admit: async () => ({ slot: { channel: { isInDoubt: false } } }),
-    transactionSize: async () => 50,
-    finish: async () => null,
-  } as unknown as Scheduler;
-  expect(await new Delivery(options, scheduler).run({ id: '1' } as Job)).toBe('retried');
+  const scheduler = { transactionSize: async () => 50 } as unknown as Scheduler;
+  const delivery = new Delivery(options, scheduler, { send } as unknown as Dispatcher);
+  expect(await delivery.run({ id: '1' } as Job)).toBe('retried');
   return queue;
 }
 

@@ -16,9 +16,9 @@ it.each([
   ['550 5.1.1 <ann@a.test>... User unknown', false],
   ['550 5.1.1 Rejected as spam.', false],
   ['550 5.1.2 Unknown recipient domain', false],
-  ['550 5.2.1 Mailbox disabled', false],
+  ['550 5.2.1 Mailbox disabled', true],
   ['550 Requested action not taken: mailbox unavailable', false],
-  ['550 5.4.1 Recipient address rejected: Access denied', false],
+  ['550 5.4.1 Recipient address rejected: Access denied', true],
   ['554 5.7.1 Relay access denied', false],
 ])('%s: %s', (reply, expected) => {
   expect(isUnknownUser(reply, 'ann@a.test', 'bob@b.test')).toBe(expected);

@@ -45,10 +45,18 @@ local function saveDestination(name, destination)
   end
 end
 
--- Counts the live slots of a destination other than `slot`.
+-- Counts the live slots of a destination other than `slot`. After an outage of the store, live
+-- nodes hold expired slots too, so each gets one grace period, which half a millisecond marks.
 local function countOthers(name, slot)
   local slots = slotsOf(name)
-  call('ZREMRANGEBYSCORE', slots, '-inf', now)
+  local expired = call('ZRANGEBYSCORE', slots, '-inf', now, 'WITHSCORES')
+  for at = 1, #expired, 2 do
+    if expired[at + 1] % 1 == 0 then
+      call('ZADD', slots, format('%.0f.5', now + SLOT_GRACE_MS), expired[at])
+    else
+      call('ZREM', slots, expired[at])
+    end
+  end
   return call('ZCARD', slots) - (call('ZSCORE', slots, slot) and 1 or 0)
 end
 

@@ -1,7 +1,7 @@
 // Which route, fallback and limits a message gets, and which replies count as throttling.
 
 import { expect, it } from 'vitest';
-import { isThrottling } from '../../../../../src/mail/deliver/feedback.js';
+import { causeOf } from '../../../../../src/mail/deliver/reply-causes.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
 
@@ -67,7 +67,7 @@ it.each([
   ['452 4.5.3 Too many recipients', false],
   ['550 5.7.1 rate limit exceeded', false],
 ])('the SMTP reply %s is classified as throttling: %s', (reason, expected) => {
-  expect(isThrottling({ code: Number.parseInt(reason, 10), reason })).toBe(expected);
+  expect(causeOf({ code: Number.parseInt(reason, 10), reason }) === 'rate').toBe(expected);
 });
 
 it.each([

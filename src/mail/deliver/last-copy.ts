@@ -1,0 +1,80 @@
+// Keeps failed own mail until its bounce is delivered (queue/kept-mail.ts).
+
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
+import type { Job } from '../../client/jobs/job.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
+import { wantsNotice } from '../message/dsn.js';
+import type { KeptBatch } from '../queue/kept-mail.js';
+import {
+  factsFor,
+  type MailQueue,
+  type NewMessage,
+  newQueueId,
+  type QueuedMessage,
+} from '../queue/queue.js';
+import type { DeliveryOutcome } from './outcome.js';
+
+interface LastCopyParts {
+  readonly queue: MailQueue;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/**
+ * Call before the outcome is recorded. Rejects only if the store is unavailable, since any other
+ * error would recur, and the other recipients would get the message again and again.
+ */
+export async function keepFailed(
+  { queue, clock, log }: LastCopyParts,
+  job: Job,
+  outcome: DeliveryOutcome,
+  bounce: NewMessage | null,
+): Promise<void> {
+  const { facts, failures } = queue.message(job);
+  if (!facts.isOwn) return;
+  const batchOf = (to: readonly string[], bounceId: string): KeptBatch => ({
+    id: newQueueId(clock.now()),
+    offset: failures.length,
+    envelope: JSON.stringify(factsFor(facts, to).envelope),
+    bounce: bounceId,
+    state: bounceId === '' ? 'no bounce' : 'bouncing',
+  });
+  const failed = outcome.failed.map(({ to }) => to);
+  const silent = failed.filter(
+    (to) => bounce === null || !wantsNotice(facts.envelope.dsn ?? {}, to, 'FAILURE'),
+  );
+  const reported = failed.filter((to) => !silent.includes(to));
+  try {
+    await queue.keep(job, [
+      ...(reported.length > 0 ? [batchOf(reported, bounce!.id)] : []),
+      ...(silent.length > 0 ? [batchOf(silent, '')] : []),
+    ]);
+  } catch (error) {
+    if (error instanceof StoreUnavailableError) throw error;
+    log.error('Cannot keep a copy of a failed message', { id: job.id, reason: reasonOf(error) });
+    await queue.kept.abandon(job.id).catch(() => {});
+  }
+}
+
+/** Call after an attempt to deliver a bounce. Never rejects: the sweep catches up on failures. */
+export async function settleKept(
+  { queue, log }: LastCopyParts,
+  { id, facts: { bounceOf } }: QueuedMessage,
+  { delivered, deferred }: DeliveryOutcome,
+): Promise<void> {
+  if (bounceOf === undefined) return;
+  try {
+    if (delivered.length > 0) await queue.kept.release(bounceOf, id);
+    else if (deferred.length === 0) {
+      log.warn('Bounce undeliverable; see helios-cli queue --unreported', {
+        original: bounceOf,
+        bounce: id,
+      });
+      await queue.kept.review(bounceOf);
+    }
+  } catch (error) {
+    log.warn('Failed to update a kept message', { id: bounceOf, reason: reasonOf(error) });
+  }
+}

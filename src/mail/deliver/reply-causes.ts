@@ -1,0 +1,186 @@
+// Tells what a server's refusal is about. Many servers delay their verdict on the client or sender
+// until RCPT or the end of the data, so the status code and the text count more than the stage.
+// A cause only improves an outcome: failed mail is kept whatever its reply said (last-copy.ts).
+
+import { enhancedCode } from '../smtp-reply.js';
+
+/** The step of a transaction. `data` is the DATA command, and `message` its content. */
+export type TransactionStage = 'mail' | 'rcpt' | 'data' | 'message';
+
+export interface RefusingReply {
+  readonly code: number;
+  readonly reason: string;
+  /** Undefined if no transaction began. */
+  readonly stage?: TransactionStage | undefined;
+}
+
+export type ReplyCause =
+  /** The mailbox certainly does not exist, or is closed. */
+  | 'dead mailbox'
+  /** The address takes no mail, but the reply is too vague for a suppression. */
+  | 'invalid mailbox'
+  /** The mailbox is full or busy, or has another problem. */
+  | 'mailbox'
+  | 'sender'
+  /** The sending account or its quota. */
+  | 'account'
+  /** The client may not relay, which depends on its login, certificate or address. */
+  | 'relay access'
+  /** The client's IP address, its reverse DNS or its HELO name. */
+  | 'client address'
+  | 'content'
+  | 'rate'
+  | 'other';
+
+/** A rule applies if all its conditions hold. Texts are in lower case. */
+interface CauseRule {
+  readonly cause: ReplyCause;
+  readonly code?: number;
+  readonly status?: RegExp;
+  readonly text?: RegExp;
+  readonly unless?: RegExp;
+  readonly stage?: TransactionStage | 'none';
+}
+
+function anyOf(...patterns: readonly RegExp[]): RegExp {
+  return new RegExp(patterns.map(({ source }) => source).join('|'));
+}
+
+const CLIENT_TEXT = anyOf(
+  /\b(?:client host|helo|ehlo|dnsbl|rbl|spamhaus|spamcop|rdns|ptr|reverse (?:dns|hostname))\b/,
+  /\b(?:your|sending|sender|client|source|banned|blocked|this) ip\b|\bmta's poor reputation/,
+  /\bip\b.*\b(?:blocked|banned|b(?:lock|lack) ?list\w*|listed|reputation|not (?:allowed|authori[sz]ed))/,
+  /\b(?:blocked|banned|b(?:lock|lack) ?list\w*|listed|(?:connections?|messages|mail|accepted) from)\b.*\bip\b/,
+  /\b(?:host|server|network) (?:is )?(?:blocked|b(?:lock|lack)listed|listed)|\bblocked using\b/,
+);
+const SENDER_TEXT = anyOf(
+  /\b(?:sender|from) (?:address|domain|identity)\b|\bsend ?as(?:denied|\b)|\bnot verified\b/,
+  /\bsender (?:is )?(?:rejected|denied|not|verif)|\b(?:invalid|unknown|unauthori[sz]ed) sender\b/,
+);
+const ACCOUNT_TEXT = anyOf(
+  /\b(?:daily|hourly|monthly|send|sending|submission|relay|outgoing) ?(?:\w+ ){0,2}(?:quota|limit)/,
+  /\bcredits exceeded\b|\bsending (?:is )?(?:paused|suspended|disabled)|\bnot authorized to perform/,
+  /\byour account\b|^554 access denied/,
+);
+const RELAY_TEXT =
+  /\brelay(?:ing)? (?:access )?(?:denied|not)|\bto relay\b|\bauthentication (?:is )?required/;
+const DEAD_MAILBOX_TEXT = anyOf(
+  /\b(?:unknown|no such) (?:local )?(?:user|recipient|mailbox)\b(?! domain)/,
+  /\b(?:user|recipient|mailbox) ?(?:is )?(?:unknown|not ?found|does not exist|doesn't exist)\b/,
+  // Yahoo
+  /\bthis mailbox is disabled|\buser doesn't have an? +account|\bdisabled or discontinued/,
+);
+const MAILBOX = '(?:user|recipient|mailbox|address|account|local.part)';
+const INVALID_MAILBOX_TEXT = anyOf(
+  new RegExp(`\\b(?:unknown|invalid|no such|not a valid|non-?existent) (?:\\w+ )?${MAILBOX}`),
+  new RegExp(`${MAILBOX} (?:is |was )?(?:unknown|not (?:found|known)|unavailable|disabled)`),
+  new RegExp(`${MAILBOX}.{0,40} (?:does not|doesn't|not) exist`),
+  /\b(?:unroute?able address|no mailbox|no such person)\b/,
+);
+/** With these words, a reply says nothing about the existence of a mailbox, whatever its code. */
+const UNRELATED = anyOf(
+  /\b(?:sender|mail from|return.path|spf|authenticat\w+|starttls|b(?:lock|lack)list\w*|blocked)\b/,
+  /\b(?:full|(?:over)?quota|storage|rate)\b|\brelay(?:ing)?\b(?! recipient table)/,
+);
+/** A wrong suppression blocks a valid address for weeks. */
+const DOUBTFUL = anyOf(UNRELATED, /\b(?:spam|reputation|policy|temporar\w+)\b/);
+
+/** The first rule that applies decides. */
+const PERMANENT_RULES: readonly CauseRule[] = [
+  // Too large or malformed. 5.6.7 concerns an address.
+  { cause: 'content', status: /^5\.(?:3\.4|2\.3|6\.(?!7$)\d+)$/ },
+  { cause: 'content', text: /message size|size limit|too (?:big|large)/ },
+  { cause: 'other', stage: 'none' },
+  // SPF and reverse DNS (RFC 7372), and Microsoft's codes for banned addresses.
+  { cause: 'client address', status: /^5\.7\.(?:23|25|511|60[6-9]|6[1-4]\d|708)$/ },
+  { cause: 'client address', status: /^5\.7\.2[67]$/, text: /\bspf\b.*\bip\b/ },
+  { cause: 'sender', status: /^5\.(?:1\.[78]|7\.(?:26|27|60|509|515)|2\.25[12])$/ },
+  { cause: 'account', status: /^5\.(?:1\.90|4\.5|7\.(?:23[23]|50[1-3]|705|750))$/ },
+  { cause: 'relay access', status: /^5\.7\.(?:8|57|64|139)$/ },
+  { cause: 'relay access', code: 530 },
+  { cause: 'client address', text: CLIENT_TEXT, unless: /\bsender address\b/ },
+  { cause: 'relay access', text: RELAY_TEXT },
+  {
+    cause: 'content',
+    stage: 'message',
+    text: /\b(?:spam|virus|malware|content|attachment)\b/,
+    unless: /sendasdenied|submissionquota/,
+  },
+  { cause: 'sender', text: SENDER_TEXT },
+  { cause: 'account', text: ACCOUNT_TEXT },
+  { cause: 'sender', stage: 'mail' },
+  { cause: 'mailbox', status: /^5\.2\.2$/ },
+  { cause: 'dead mailbox', status: /^5\.1\.1$/, unless: DOUBTFUL },
+  { cause: 'dead mailbox', text: DEAD_MAILBOX_TEXT, unless: DOUBTFUL },
+  // Gmail, Outlook.com and Microsoft 365, in this order.
+  { cause: 'dead mailbox', status: /^5\.2\.1$/, text: /disabled|inactive/, unless: DOUBTFUL },
+  { cause: 'dead mailbox', status: /^5\.5\.0$/, text: /mailbox unavailable/, unless: DOUBTFUL },
+  { cause: 'dead mailbox', status: /^5\.4\.1$/, text: /recipient address rejected: access denied/ },
+  // Unknown mailbox or domain, bad syntax, moved, null MX, disabled (RFC 3463, RFC 7505).
+  { cause: 'invalid mailbox', status: /^5\.(?:1\.(?:[1236]|10)|2\.1)$/, unless: UNRELATED },
+  { cause: 'invalid mailbox', text: INVALID_MAILBOX_TEXT, unless: UNRELATED },
+  { cause: 'mailbox', status: /^5\.(?:1\.\d+|2\.1)$/ },
+  { cause: 'client address', text: /\bb(?:lock|lack) ?list/, stage: 'rcpt' },
+  { cause: 'other', stage: 'rcpt' },
+  { cause: 'account', text: /quota|limit/, unless: /mailbox|recipient/ },
+  { cause: 'mailbox', text: /quota|limit/ },
+  { cause: 'content', stage: 'message' },
+];
+
+const TEMPORARY_RULES: readonly CauseRule[] = [
+  // A busy mailbox and greylisting say nothing about the load on the destination.
+  { cause: 'mailbox', status: /^4\.[12]\./ },
+  { cause: 'other', text: /gr[ae]y.?list/ },
+  { cause: 'rate', code: 421 },
+  { cause: 'rate', status: /^4\.(?:3\.2|4\.5|7\.28)$/ },
+  {
+    cause: 'rate',
+    text: /\brate.?limit|throttl|slow down|server busy|too (?:many|much) (?:con|mail|messages|sessions)/,
+  },
+];
+
+export function causeOf({ code, reason, stage }: RefusingReply): ReplyCause {
+  if (code < 400) return 'other';
+  const status = enhancedCode(code, reason);
+  const text = wordingOf(reason);
+  const applies = (rule: CauseRule): boolean =>
+    (rule.code === undefined || rule.code === code) &&
+    (rule.stage === undefined || rule.stage === (stage ?? 'none')) &&
+    (rule.status?.test(status) ?? true) &&
+    (rule.text?.test(text) ?? true) &&
+    !rule.unless?.test(text);
+  return (code >= 500 ? PERMANENT_RULES : TEMPORARY_RULES).find(applies)?.cause ?? 'other';
+}
+
+/**
+ * Removes the codes of continuation lines. Also removes mail addresses, URLs and host names, which
+ * may contain any word, unless they name a DNSBL. An IP address becomes the word "ip".
+ */
+function wordingOf(reply: string): string {
+  return reply
+    .replace(/ [45]\d\d[ -][45]\.\d+\.\d+(?= )|\S*@\S*/g, '')
+    .replace(/\b\d{1,3}(?:\.\d{1,3}){3}\b|\b[\da-f]{4}(?::[\da-f]{0,4}){2,7}/gi, 'ip')
+    .replace(/\S*\w\.[a-z]\S*/g, (name) =>
+      /spamhaus|spamcop|dnsbl|\brbl\b/.test(name) ? 'dnsbl' : '',
+    )
+    .toLowerCase();
+}
+
+/** What a throttling reply or a refused session is limited to. Several of these may apply. */
+const EXTENTS = {
+  connections: /too many (?:\w+ ){0,2}(?:connections|sessions)|concurren|connection limit/,
+  'sender domain': /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/,
+  'server or client': anyOf(
+    /^\d{3}[ -]4\.(?:3\.2|4\.5|7\.28)\b|server busy|too many (?:con|sessions)/,
+    /\byour (?:ip|host|account)\b|sending (?:rate|quota)/,
+  ),
+};
+
+export function concerns(extent: keyof typeof EXTENTS, reply: string): boolean {
+  return EXTENTS[extent].test(reply.toLowerCase());
+}
+
+/** True if a server has refused a session permanently. `reason` may begin with its name. */
+export function isBlockedSession(reason: string): boolean {
+  return /(?:^|: )5\d\d[ -]/.test(reason) && !concerns('connections', reason);
+}

@@ -1,0 +1,191 @@
+// Copies of failed own mail. A next hop that refuses a message often refuses its bounce too, so the
+// message is kept until the bounce is delivered, and an operator can resend it (resend.ts).
+//
+// A copy is written before its failure is recorded, and counts only for the recipients that its job
+// lists as failed. Older nodes ignore these keys, which all expire (<q> as in client/jobs/keys.ts):
+//
+//   <q>kept                    hash, job id -> KeptCopy
+//   <q>job:kept:<message>:<n>  string, part n of the body; Helios keeps keys with this name on disk
+//   <q>kept-bodies             hash, message id -> size and reference count; '' -> all kept bytes
+//   <q>kept-expiry             zset, job id -> expiry
+//   <q>kept-reviews            zset, job id -> when its queued bounce is looked up again
+//   <q>kept-unreported         zset, job id -> expiry, if its bounce has failed
+//   <q>kept-dropped            string, the number of copies that were recently dropped early
+
+import { QueueKeys } from '../../client/jobs/keys.js';
+import { queueScript, type Script } from '../../client/jobs/lua.js';
+import { QueueSteps } from '../../client/jobs/steps.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { Clock } from '../../platform/clock.js';
+import { messageIdOf } from './bodies.js';
+import * as lua from './lua/texts.js';
+
+/** Recipients that failed in one attempt, and that one bounce reports. */
+export interface KeptBatch {
+  /** The queue ID under which they are resent. */
+  readonly id: string;
+  /** How many recipients of the job had failed before. */
+  readonly offset: number;
+  /** Their Envelope, as JSON. */
+  readonly envelope: string;
+  /** The queue ID of the bounce; empty if none was requested. */
+  readonly bounce: string;
+  /** `unknown`: an older node has delivered the bounce, or an operator has deleted it. */
+  readonly state: 'bouncing' | 'unreported' | 'unknown' | 'no bounce';
+}
+
+export interface KeptCopy {
+  readonly parts: number;
+  readonly expiresAt: number;
+  readonly batches: readonly KeptBatch[];
+}
+
+interface KeepRequest {
+  /** The job, and the token of its lease. */
+  readonly id: string;
+  readonly token: string;
+  readonly batches: readonly KeptBatch[];
+  readonly parts: number;
+  readonly bytes: number;
+  readonly retentionMs: number;
+}
+
+export interface KeptStatus {
+  readonly bytes: number;
+  /** Copies whose bounce has failed. */
+  readonly unreported: number;
+  /** Copies that were dropped early: ever, and since the last day without a drop. */
+  readonly dropped: number;
+  readonly recentlyDropped: number;
+}
+
+const LUA_CONSTANTS = {
+  BATCH_SIZE: 50,
+  /** The memory of a copy's record and index entries, without its envelopes. */
+  RECORD_BYTES: 1_000,
+  /** The indexes outlive the last copy, so that a node can still review it. */
+  INDEX_GRACE_MS: 3_600_000,
+  DROPS_SHOWN_MS: 86_400_000,
+};
+const TIMEOUT_MS = 10_000;
+
+const keep = queueScript('kept_add', lua.keep, LUA_CONSTANTS);
+const keepPart = queueScript('kept_part', lua.keepPart, LUA_CONSTANTS);
+const releaseKept = queueScript('kept_release', lua.releaseKept, LUA_CONSTANTS);
+const reviewKept = queueScript('kept_review', lua.reviewKept, LUA_CONSTANTS);
+const trimKept = queueScript('kept_trim', lua.trimKept, LUA_CONSTANTS);
+
+/** Every write runs exactly once, also in a full store. */
+export class KeptMail {
+  readonly #store: JobStore;
+  readonly #prefix: string;
+  readonly #clock: Clock;
+  readonly #steps: QueueSteps;
+
+  constructor(store: JobStore, namespace: string, clock: Clock, timeoutMs = TIMEOUT_MS) {
+    this.#store = store;
+    this.#prefix = `${namespace}{q}:`;
+    this.#clock = clock;
+    this.#steps = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, {
+      timeoutMs,
+      onDamage() {},
+    });
+  }
+
+  /** Does nothing if the job has another owner. The jobs of a message share one body. */
+  async keep(
+    request: KeepRequest,
+    readFrom: (part: number) => AsyncIterable<Buffer> | Iterable<Buffer>,
+  ): Promise<void> {
+    const message = messageIdOf(request.id);
+    const retentionMs = Math.ceil(request.retentionMs);
+    let part = Number(await this.#run(keep, { ...request, message, retentionMs }));
+    if (part < 0 || part === request.parts) return;
+    for await (const bytes of readFrom(part)) {
+      await this.#run(keepPart, { message, part, retentionMs }, bytes);
+      part += 1;
+    }
+  }
+
+  /** Counts a copy that could not be made, and deletes what there is of it. */
+  async abandon(id: string): Promise<void> {
+    await this.#run(releaseKept, { ids: [id], isLoss: true });
+  }
+
+  /** `batch` is the ID of a batch that was resent, or of its bounce that was delivered. */
+  async release(id: string, batch: string): Promise<void> {
+    await this.#run(releaseKept, { ids: [id], batch });
+  }
+
+  async delete(jobIds: readonly string[]): Promise<void> {
+    const copies = await this.copiesOf(jobIds);
+    const ids = jobIds.filter((_, at) => copies[at] !== null);
+    while (ids.length > 0)
+      await this.#run(releaseKept, { ids: ids.splice(0, LUA_CONSTANTS.BATCH_SIZE) });
+  }
+
+  /** Call after a bounce about this job has failed. */
+  async review(id: string): Promise<void> {
+    await this.#run(reviewKept, { id });
+  }
+
+  /** Deletes expired copies, and finds the failed bounces that no node has reported. */
+  async sweep(): Promise<void> {
+    if ((await this.bytes()) === 0) return;
+    const startedAt = this.#clock.monotonic();
+    for (let hasMore = true; hasMore; ) {
+      // Reviews that become due during this sweep are left to the next one.
+      const elapsedMs = Math.floor(this.#clock.monotonic() - startedAt);
+      hasMore = (await this.#run(reviewKept, { elapsedMs })) === '1';
+    }
+  }
+
+  /** Drops the oldest copies until the rest fits, and yields their job IDs. */
+  async *trim(maxBytes: number): AsyncGenerator<string[]> {
+    for (;;) {
+      const ids = await this.#run(trimKept, { maxBytes });
+      if (ids === '') return;
+      yield ids.split(' ');
+    }
+  }
+
+  async copiesOf(ids: readonly string[]): Promise<(KeptCopy | null)[]> {
+    if (ids.length === 0) return [];
+    const texts = await this.#store.command('hmget', `${this.#prefix}kept`, ...ids);
+    return (texts as (string | null)[]).map((text) => {
+      const copy = text === null ? null : (JSON.parse(text) as KeptCopy);
+      return copy !== null && copy.expiresAt > this.#clock.now() ? copy : null;
+    });
+  }
+
+  /** Stops early if the copy is deleted meanwhile. */
+  async *body(id: string, { parts }: KeptCopy): AsyncGenerator<Buffer> {
+    for (let part = 0; part < parts; part += 1) {
+      const bytes = await this.#store.bytes(`${this.#prefix}job:kept:${messageIdOf(id)}:${part}`);
+      if (bytes === null) return;
+      yield bytes;
+    }
+  }
+
+  bytes(): Promise<number> {
+    return this.#number('hget', 'kept-bodies', '');
+  }
+
+  async status(): Promise<KeptStatus> {
+    const [bytes, unreported, dropped, recentlyDropped] = await Promise.all([
+      this.bytes(),
+      this.#number('zcount', 'kept-unreported', String(this.#clock.now()), '+inf'),
+      this.#number('hget', 'counts', 'kept-dropped'),
+      this.#number('get', 'kept-dropped'),
+    ]);
+    return { bytes, unreported, dropped, recentlyDropped };
+  }
+
+  async #number(command: string, key: string, ...args: string[]): Promise<number> {
+    return Number(await this.#store.command(command, this.#prefix + key, ...args));
+  }
+
+  #run(script: Script, request: object, ...more: Buffer[]): Promise<string> {
+    return this.#steps.run(script, [JSON.stringify(request), ...more]);
+  }
+}

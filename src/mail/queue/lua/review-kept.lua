@@ -1,0 +1,31 @@
+--- Looks up the bounces of the job `request.id`, or of the copies whose review is due, and deletes
+--- expired copies. Older nodes fail a bounce without telling. Returns 1 if more work is due.
+--- include kept
+--- role: drains
+local function review(id)
+  local record = readRecord(KEPT, id)
+  if not record then return dropRecord(id, nil) end
+  local job = parse(call('HGET', STATE, id))
+  for _, batch in ipairs(record.batches) do
+    if batch.state == 'bouncing' then
+      local bounce = parse(call('HGET', STATE, batch.bounce))
+      if bounce and bounce.place == 'd' then batch.state = 'unreported' end
+      -- The bounce of an unfinished job may be about to be enqueued.
+      if not bounce and (not job or job.place == 'd') then batch.state = 'unknown' end
+    end
+  end
+  if record.expiresAt > now then return saveRecord(id, record) end
+  if hasState(record, 'bouncing') then countDropped() end
+  dropRecord(id, record)
+end
+
+if request.id then
+  review(request.id)
+  return done('0')
+end
+for _, index in ipairs({ EXPIRY, REVIEWS }) do
+  local due = call('ZRANGEBYSCORE', index, '-inf', now - request.elapsedMs, 'LIMIT', 0, BATCH_SIZE)
+  for _, id in ipairs(due) do review(id) end
+  if #due == BATCH_SIZE then return done('1') end
+end
+return done('0')
