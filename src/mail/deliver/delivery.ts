@@ -88,6 +88,8 @@ interface FinishedAttempt {
 
 /** A message fails after this many consecutive worker crashes during its delivery. */
 const CRASHES_MAX = 8;
+/** If only the shard of the bodies is down, a released message is leased again at once. */
+const STORE_RETRY_MS = 1_000;
 
 /** Attributes the recipients that got no reply to a failure of the store. */
 function asStoreFault(result: SentTo): SentTo {
@@ -169,6 +171,7 @@ export class Delivery {
         return 'lost';
       }
       if (!(error instanceof StoreUnavailableError)) throw error;
+      await pause(this.#options.clock, STORE_RETRY_MS);
       return this.#release(job);
     } finally {
       this.#awaitingFinalReply.delete(job.id);

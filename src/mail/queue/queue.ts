@@ -154,7 +154,7 @@ export class MailQueue {
   readonly #intakeQueue: JobQueue;
   readonly #statistics: JobQueue['admin'];
   readonly #bodies: BodyStore;
-  /** For the reads that an outcome depends on. */
+  /** For the calls that belong to an outcome. */
   readonly #owedBodies: BodyStore;
   readonly kept: KeptMail;
   readonly leases: LeaseCheck;
@@ -366,8 +366,11 @@ export class MailQueue {
     events: readonly MailEventData[] = [],
   ): Promise<boolean> {
     const { reason, recipients: failures } = failed;
+    const stored = job.payload as MailPayload;
+    // Until a partial delivery is recorded, a crash duplicates it. The body can move next time.
+    const isPartial = facts.envelope.to.length < stored.facts.envelope.to.length;
     const payload: MailPayload = {
-      ...(await this.#detachBody(job)),
+      ...(isPartial ? stored : await this.#detachBody(job)),
       facts: this.#markRecorded(facts),
       failures,
     };
@@ -429,7 +432,7 @@ export class MailQueue {
   /** Best effort: purge() deletes any body that is left behind. */
   async #releaseBody(job: Job): Promise<void> {
     const { large } = job.payload as MailPayload;
-    if (large !== undefined) await this.#bodies.release(large).catch(() => {});
+    if (large !== undefined) await this.#owedBodies.release(large).catch(() => {});
   }
 
   /**

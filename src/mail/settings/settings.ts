@@ -155,7 +155,7 @@ export const mailSettings = {
     'store.command_timeout',
     duration('10ms', '1m'),
     '1s',
-    'a store command that takes longer is repeated, on another member if possible',
+    'a store node that is silent for this long is left, and its calls are repeated',
   ),
   ratePrefix: setting(
     'store.rate_limit_prefix',

@@ -19,7 +19,7 @@ import { removeStore, startSingleStore, storeClient } from './store.js';
 
 interface Scenario {
   readonly name: string;
-  /** The next hop defers `later` once, and refuses `unknown`. */
+  /** The next hop defers `later` twice, and refuses `unknown`. */
   readonly to: readonly string[];
   readonly bytes: number;
   readonly hasLogin?: boolean;
@@ -73,7 +73,7 @@ function startHop(): Promise<Sink> {
   return startSink({
     rcpt(address) {
       if (address.startsWith('unknown')) refuse(550, '5.1.1 User unknown');
-      if (address.startsWith('later') && deferrals++ === 0) refuse(450, '4.2.0 Greylisted');
+      if (address.startsWith('later') && deferrals++ < 2) refuse(450, '4.2.0 Greylisted');
     },
   });
 }

@@ -9,9 +9,9 @@ import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually, until } from '../../harness/waiting.js';
-import { queueIdOf, SmtpClient, sendOne } from './client.js';
+import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { FaultyLink } from './faulty-link.js';
-import { type SinkRules, startSink } from './next-hop.js';
+import { refuse, type SinkRules, startSink } from './next-hop.js';
 import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
 import { removeStore, startSingleStore, storeClient, urlOf } from './store.js';
 
@@ -227,6 +227,21 @@ it('does not send the final dot of a message that was held while the node was fr
     return (await httpJson(ports.http_port, '/queue')).delivering_here === 0;
   });
   expect(hop.received).toEqual([]);
+});
+
+it('records a partial delivery without storing its body first', async () => {
+  const hop = await startHop({
+    rcpt: (to) => (to.startsWith('later') ? refuse(450, 'later') : undefined),
+  });
+  const { node, link } = await startLinked({}, hop.port);
+  const to = ['ann@example.net', 'later@example.net'];
+  await sendOne(node.smtpPort, { to, body: largeMessage(5_000) });
+  await eventually(
+    'the rest is deferred',
+    async () => (await redis.zcard('helios:mail:{q}:delayed')) === 1,
+  );
+  expect(hop.received).toHaveLength(1);
+  expect(link.calls.filter((call) => call.includes('{bodies}:job'))).toEqual([]);
 });
 
 it('keeps a job on hold when its former worker reports a failure', async () => {
