@@ -1,6 +1,16 @@
 // Which members count toward the quorum, and how many more voters may fail.
 
 import {
+  CONDITION,
+  type ConditionSet,
+  conditionSet,
+  hasAny,
+  listedStanding,
+  type MemberCondition,
+  type Standing,
+  standingOf,
+} from '../base/conditions.js';
+import {
   type InfoFields,
   type MemberView,
   numberedFields,
@@ -9,6 +19,54 @@ import {
 
 /** A member that lags by more entries than this does not count toward the quorum. */
 export const LAG_MAX = 1_000;
+
+/** The INFO fields from which the conditions of a member before version 0.7.0 follow. */
+const LEGACY_FIELDS: readonly (readonly [MemberCondition, field: string, value: string])[] = [
+  ['fenced', 'raft_fenced', '1'],
+  ['quarantined', 'raft_quarantined', '1'],
+  ['behind', 'raft_behind', '1'],
+  ['loading', 'loading', '1'],
+  ['joining', 'raft_standing', 'new'],
+  ['joining', 'raft_standing', 'joining'],
+  ['disk-full', 'helios_disk_full', '1'],
+  ['disk-stalled', 'helios_disk_stalled', '1'],
+];
+
+/** What the member says about itself, directly or through its peers. */
+export function reportedConditions({ info, conditions = [] }: MemberView): ConditionSet {
+  const own = info?.get('raft_conditions');
+  if (own !== undefined) return conditionSet(own.split(','));
+  const legacy = LEGACY_FIELDS.filter(([, field, value]) => info?.get(field) === value);
+  return conditionSet([...conditions, ...legacy.map(([name]) => name)]);
+}
+
+export function hasCondition(member: MemberView, name: MemberCondition): boolean {
+  return hasAny(reportedConditions(member), CONDITION[name]);
+}
+
+/** Adds what the leader observes to the member's own report. */
+export function memberStanding(member: MemberView): Standing {
+  const link = listedStanding({
+    connected: member.isConnected,
+    unresponsive: member.isUnresponsive,
+  });
+  const lag = (member.lag ?? 0) > LAG_MAX ? CONDITION.behind : 0;
+  return standingOf(reportedConditions(member) | link.conditions | lag);
+}
+
+/** True for a voter that runs on an empty data directory, which cannot vote for existing data. */
+export function isEmptyVoter(member: MemberView): boolean {
+  const { info, role } = member;
+  // A member that is still reading its files reports an empty log too, but no UUID.
+  const isEmpty = info?.get('raft_last_log_index') === '0' && Boolean(info.get('raft_node_uuid'));
+  return isEmpty && role !== 'learner' && hasCondition(member, 'joining');
+}
+
+/** The voters that could form a quorum if they were running and connected. */
+export function votersWithData(view: StoreView): MemberView[] {
+  const voters = view.members.filter(({ role }) => role !== 'learner');
+  return isForming(view) ? voters : voters.filter((voter) => !isEmptyVoter(voter));
+}
 
 /** A member may be unreachable from this machine but connected to its peers. */
 export function isUp({ info, isConnected }: MemberView): boolean {
@@ -24,6 +82,7 @@ export function isForming({ members }: StoreView): boolean {
 /** Why a member that is up takes no part in replication. */
 export type Detachment =
   | 'fenced'
+  | 'empty'
   | 'other cluster'
   | 'other timeline'
   | 'partitioned'
@@ -36,6 +95,7 @@ export function detachmentOf(
 ): Detachment | null {
   const { info, isConnected, isUnresponsive } = member;
   if (info?.get('raft_fenced') === '1') return 'fenced';
+  if (isEmptyVoter(member)) return 'empty';
   if (isConnected) return isUnresponsive ? 'unresponsive' : null;
   if (info === null) return null;
   // Links exist only within one cluster and timeline, so any connected member identifies both.
@@ -52,26 +112,8 @@ function identityConflict(a: InfoFields, b: InfoFields): Detachment | null {
     : 'other timeline';
 }
 
-export function isReplicating({ info, isConnected, isUnresponsive }: MemberView): boolean {
-  return isConnected && !isUnresponsive && info?.get('raft_fenced') !== '1';
-}
-
-/** INFO flags that prevent a running member from persisting entries. */
-const BLOCKING_FLAGS = [
-  'raft_quarantined',
-  'raft_behind',
-  'helios_disk_full',
-  'helios_disk_stalled',
-] as const;
-
-/** True if the member can currently contribute to a write quorum. */
-export function canAcknowledge(member: MemberView): boolean {
-  const { info, lag } = member;
-  return (
-    isReplicating(member) &&
-    (lag ?? 0) <= LAG_MAX &&
-    BLOCKING_FLAGS.every((name) => info?.get(name) !== '1')
-  );
+export function isReplicating(member: MemberView): boolean {
+  return memberStanding(member).reachable && !hasCondition(member, 'fenced');
 }
 
 /** How many more voters can fail. Negative if the write quorum is already lost. */
@@ -80,7 +122,9 @@ export function failureTolerance(members: readonly MemberView[]): number {
   const quorum = Math.floor(voters.length / 2) + 1;
   const faults = numberedFields({ members }, 'raft_fault');
   const working = voters
-    .filter((voter) => canAcknowledge(voter) && (voter.info !== null || !faults.has(voter.id)))
+    .filter(
+      (voter) => memberStanding(voter).dependable && (voter.info !== null || !faults.has(voter.id)),
+    )
     .map(({ id }) => id);
   const spare = working.length - quorum;
   const broken = brokenLinks(members);
@@ -97,7 +141,9 @@ export function failureTolerance(members: readonly MemberView[]): number {
 
 /** Pairs of voters that both replicate, although the first cannot connect to the second. */
 export function brokenLinks(members: readonly MemberView[]): [from: string, to: string][] {
-  const voters = members.filter((member) => member.role !== 'learner' && isReplicating(member));
+  const voters = members.filter(
+    (member) => member.role !== 'learner' && isReplicating(member) && !isEmptyVoter(member),
+  );
   return voters.flatMap(({ id: from, info }) => {
     const unreachable = info?.get('raft_unreachable_peers')?.split(',') ?? [];
     return voters

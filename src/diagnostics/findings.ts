@@ -1,5 +1,13 @@
 // Cluster health checks with suggested fixes. To add a check, list its function in CHECKS.
 
+import {
+  CONDITION,
+  conditionNames,
+  conditionSet,
+  EFFECTS,
+  hasAny,
+  REFUSES_WRITES,
+} from '../base/conditions.js';
 import { isOutOfConnections } from '../base/error-replies.js';
 import { bytesText, countText, formatDuration, pluralize } from '../base/quantities.js';
 import {
@@ -11,14 +19,17 @@ import {
 } from './cluster-view.js';
 import {
   brokenLinks,
-  canAcknowledge,
   type Detachment,
   detachmentOf,
   failureTolerance,
+  isEmptyVoter,
   isForming,
   isReplicating,
   isUp,
   LAG_MAX,
+  memberStanding,
+  reportedConditions,
+  votersWithData,
 } from './failures.js';
 
 export interface Finding {
@@ -84,7 +95,21 @@ export const CHECK_COUNT = CHECKS.length;
 
 export function findingsIn(view: StoreView): Finding[] {
   const all = CHECKS.flatMap((check) => check(view));
+  if (!isForming(view)) all.push(...view.members.flatMap((member) => unexplained(member, all)));
   return all.sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
+}
+
+/** The checks of the quorum and the links report these, whatever their level. */
+const EXPLAINED_CONDITIONS = conditionSet(['unreachable', 'unresponsive', 'leaderless']);
+
+/** Reports a member's serious conditions if no check has a more specific diagnosis. */
+function unexplained(member: MemberView, found: readonly Finding[]): Finding[] {
+  const hasProblem = found.some((each) => each.member === member.id && each.level === 'problem');
+  if (hasProblem || member.info?.get('raft_fenced') === '1') return [];
+  const advice = 'If this persists, check its log. docs/reference/conditions.md lists the effects.';
+  return conditionNames(reportedConditions(member) & ~EXPLAINED_CONDITIONS)
+    .filter((name) => EFFECTS[name].quorum !== 'counts' || hasAny(CONDITION[name], REFUSES_WRITES))
+    .map((name) => ({ level: 'problem', member: member.id, what: EFFECTS[name].meaning, advice }));
 }
 
 /** A finding's level, description and advice, or null if the check passed. */
@@ -169,6 +194,11 @@ function checkUnreachableMembers(view: StoreView): Finding[] {
 }
 
 const DIAGNOSES: Record<Exclude<Detachment, 'fenced'>, Pick<Finding, 'what' | 'advice'>> = {
+  empty: {
+    what: 'has an empty data directory, so it cannot vote',
+    advice:
+      'Check that its volume is mounted. If the data is lost, a leader resynchronizes it. Without a cluster secret, that needs helios-cli readmit.',
+  },
   partitioned: {
     what: 'answers clients, but its replication link is down',
     advice:
@@ -202,7 +232,12 @@ function checkDetachedMembers(view: StoreView): Finding[] {
     const isExplained =
       (member.info === null && faults.has(member.id)) ||
       member.info?.get('helios_directory_deleted') === '1';
-    if (isExplained) return [];
+    // Members refuse an empty node's links, so its view of them says nothing about the network.
+    const isRefusing =
+      detachment === 'partitioned' &&
+      view.members.filter(isReplicating).every(isEmptyVoter) &&
+      view.members.some(isEmptyVoter);
+    if (isExplained || isRefusing) return [];
     return [{ level: 'problem', member: member.id, ...DIAGNOSES[detachment] }];
   });
 }
@@ -287,9 +322,17 @@ function checkQuorum(view: StoreView): Finding[] {
     );
   }
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(isReplicating).length;
+  const withData = votersWithData(view);
+  const up = withData.filter(isReplicating).length;
   const majority = Math.floor(voters.length / 2) + 1;
-  if (up < majority && voters.filter(isUp).length >= majority) {
+  if (withData.length < majority) {
+    return about(
+      `${voters.length - withData.length} of ${voters.length} voters have lost their data: no quorum, so writes are refused`,
+      'If their volumes are permanently lost, run helios-cli recover on a member that has data, ' +
+        'after reading "Permanent loss of quorum" in docs/operate/disaster-recovery.md.',
+    );
+  }
+  if (up < majority && withData.filter(isUp).length >= majority) {
     return about(
       `only ${up} of ${voters.length} voters replicate: no quorum, so writes are refused`,
       'Enough voters are running, so do not use helios-cli recover. Fix their problems instead.',
@@ -309,7 +352,7 @@ function checkQuorum(view: StoreView): Finding[] {
     );
   }
   if (failureTolerance(members) <= 0 && voters.length > 2) {
-    const missing = voters.filter((voter) => !canAcknowledge(voter)).map(({ id }) => id);
+    const missing = voters.filter((voter) => !memberStanding(voter).dependable).map(({ id }) => id);
     const remedy =
       missing.length > 0
         ? `wait for ${missing.join(' and ')} to catch up`
@@ -356,7 +399,9 @@ function checkReplicationLag(info: InfoFields, member: MemberView): CheckResult 
     `is ${entries === 0 ? '' : `${countText(entries)} entries `}behind` +
       `${isOld ? ` (${formatDuration(seconds * 1_000)})` : ''}` +
       `${isBehind ? ', and refuses clients' : ''}`,
-    'It catches up automatically. If the lag does not shrink, its disk or network is too slow.',
+    memberStanding(member).acknowledges
+      ? 'It catches up automatically. If the lag does not shrink, its disk or network is too slow.'
+      : 'It cannot catch up until its other problems are fixed.',
   ];
 }
 

@@ -1,7 +1,7 @@
 // Builds the input of the checks from the members' replies.
 
 import { type InfoFields, type MemberView, numberIn, type StoreView } from './cluster-view.js';
-import { isReplicating, isUp } from './failures.js';
+import { hasCondition, isReplicating, isUp } from './failures.js';
 
 export function storeViewOf(polled: readonly MemberView[], at: number): StoreView {
   const members = polled.toSorted((a, b) => (a.id < b.id ? -1 : 1));
@@ -21,6 +21,7 @@ export function listedMember(peer: Record<string, string>): MemberView {
     isConnected: connected === 'yes',
     isStopped: stopped === 'yes',
     isUnresponsive: peer.unresponsive === 'yes',
+    conditions: peer.conditions?.split(','),
   };
   const silent = { info: null, problem: '', clockAhead: 0, clockError: 0 };
   return { id, role, address, ...state, lag, ...parsePlacement(peer), ...silent };
@@ -60,7 +61,7 @@ export function stateOf(member: MemberView): string {
   const { info, role, isConnected, isStopped } = member;
   if (isUp(member) && !isReplicating(member)) return 'detached';
   if (info === null) return isConnected ? 'hidden' : isStopped ? 'stopped' : 'down';
-  if (info.get('raft_quarantined') === '1') return 'quarantined';
+  if (hasCondition(member, 'quarantined')) return 'quarantined';
   if (info.get('raft_behind') === '1') return 'catching up';
   return role === 'learner' ? 'learner' : (info.get('raft_state') ?? '').toLowerCase();
 }

@@ -52,6 +52,10 @@ export interface ApiMember {
   readonly redis_addr: string;
   readonly raft_addr: string;
   readonly status: MemberState;
+  /** See docs/reference/conditions.md. */
+  readonly conditions: readonly string[];
+  /** True if its conditions keep clients or the quorum from relying on the member. */
+  readonly degraded: boolean;
   /** True if the member is down because of a graceful shutdown. */
   readonly stopped: boolean;
   readonly is_leader: boolean;

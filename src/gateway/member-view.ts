@@ -1,5 +1,6 @@
 // Describes the members for the HTTP API. Each node judges liveness from its own peer connections.
 
+import { conditionNames, listedStanding, standingOf } from '../base/conditions.js';
 import type { MemberInfo, PeerInfo } from '../store/replica/group.js';
 import type { Server } from '../store/server/server.js';
 import type { ApiMember, ClusterHealthName, MemberState } from './api-types.js';
@@ -24,24 +25,36 @@ function wantedRole({ promote, spare }: MemberInfo): ApiMember['wanted_role'] {
   return spare ? 'spare' : 'replica';
 }
 
+function healthFields(
+  member: MemberInfo,
+  leaderView: readonly MemberInfo[],
+  upMs: number,
+): Pick<ApiMember, 'status' | 'conditions' | 'degraded'> {
+  const atLeader = leaderView.find(({ id }) => id === member.id) ?? member;
+  const conditions = listedStanding(member).conditions | listedStanding(atLeader).conditions;
+  const { reachable, dependable, serves } = standingOf(conditions);
+  const status = stateOf({ ...member, connected: reachable }, upMs);
+  return {
+    status,
+    conditions: conditionNames(conditions),
+    degraded: status !== 'alive' || !dependable || !serves,
+  };
+}
+
 /** `leaderView` is the leader's member list. A member that it cannot replicate to is suspect. */
 export function membersOf(
   { group, clock, stats }: Server,
   leaderView: readonly MemberInfo[] = [],
 ): readonly ApiMember[] {
   const now = clock.now();
-  const isCutOff = (member: MemberInfo): boolean =>
-    [member, ...leaderView].some((it) => it.id === member.id && (!it.connected || it.unresponsive));
+  const upMs = clock.monotonic() - stats.startedAt;
   return group.membership().members.map((member) => ({
     id: member.id,
     addr: member.httpUrl.replace(/^https?:\/\//, ''),
     url: member.httpUrl,
     redis_addr: member.respAddress,
     raft_addr: member.address,
-    status: stateOf(
-      { ...member, connected: !isCutOff(member) },
-      clock.monotonic() - stats.startedAt,
-    ),
+    ...healthFields(member, leaderView, upMs),
     stopped: member.stopped,
     is_leader: member.leader,
     last_seen_unix: member.silentMs === null ? 0 : Math.floor((now - member.silentMs) / 1000),
@@ -54,10 +67,8 @@ export function membersOf(
   }));
 }
 
-/** `healthy` means that all members are alive, and `no_quorum` that there is no leader. */
-export function healthOf(server: Server, leaderView: readonly MemberInfo[]): ClusterHealthName {
+/** `no_quorum` means that there is no leader. */
+export function shardHealth(server: Server, leaderView: readonly MemberInfo[]): ClusterHealthName {
   if (server.group.leaderId === '' || server.group.removed) return 'no_quorum';
-  return membersOf(server, leaderView).every(({ status }) => status === 'alive')
-    ? 'healthy'
-    : 'degraded';
+  return membersOf(server, leaderView).some(({ degraded }) => degraded) ? 'degraded' : 'healthy';
 }

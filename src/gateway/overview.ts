@@ -3,7 +3,7 @@
 import type { MemberReport } from '../store/server/info/report.js';
 import type { Server } from '../store/server/server.js';
 import type { Overview } from './api-types.js';
-import { healthOf, membersOf } from './member-view.js';
+import { membersOf, shardHealth } from './member-view.js';
 import { shardsOf } from './sharding.js';
 
 export async function clusterOverview(server: Server): Promise<Overview> {
@@ -26,7 +26,7 @@ export async function clusterOverview(server: Server): Promise<Overview> {
     answered_by: nodeId,
     cluster: {
       id: clusterId,
-      health: healthOf(server, leaderView),
+      health: shardHealth(server, leaderView),
       leader: leaderId,
       term,
       commit_index: commitIndex,

@@ -1,5 +1,6 @@
 // `status`: prints a table of the members, and any health findings.
 
+import { conditionNames } from '../../base/conditions.js';
 import { bytesText, countText } from '../../base/quantities.js';
 import {
   infoOf,
@@ -8,7 +9,12 @@ import {
   numberIn,
   type StoreView,
 } from '../../diagnostics/cluster-view.js';
-import { failureTolerance, isReplicating } from '../../diagnostics/failures.js';
+import {
+  failureTolerance,
+  isReplicating,
+  memberStanding,
+  votersWithData,
+} from '../../diagnostics/failures.js';
 import { stateOf } from '../../diagnostics/member-views.js';
 import { allFindings } from './all-findings.js';
 import { ClusterWatch } from './cluster-watch.js';
@@ -56,12 +62,18 @@ async function showShard(session: CliSession, namespace: string | null): Promise
     const findings = await allFindings(session, view, namespace);
     const flagged = new Set(findings.map(({ member }) => member));
     const isPlaced = view.members.some(hasPlacement);
-    const heading = isPlaced ? [...HEADING, 'ZONE', ' PRIORITY', 'ROLE'] : HEADING;
+    const hasConditions = view.members.some((member) => conditionsOf(member).length > 0);
+    const heading = [
+      ...HEADING,
+      ...(isPlaced ? ['ZONE', ' PRIORITY', 'ROLE'] : []),
+      ...(hasConditions ? ['CONDITIONS'] : []),
+    ];
     const rows = view.members.map((member) => {
       const { id, lagSeconds, zone, priority, wantedRole } = member;
       const lag = lagSeconds === null ? '-' : `${lagSeconds.toFixed(1)} s`;
       const placement = isPlaced ? [zone || '-', String(priority), wantedRole] : [];
-      return [flagged.has(id) ? '!' : '', ...memberRow(member), lag, ...placement];
+      const conditions = hasConditions ? [conditionsOf(member).join()] : [];
+      return [flagged.has(id) ? '!' : '', ...memberRow(member), lag, ...placement, ...conditions];
     });
     const notes = findings.map(({ member, what }) => `! ${member}${member && ': '}${what}`);
     const advice = ['', ...notes, '', 'Run "helios-cli doctor" for suggested fixes.'];
@@ -99,9 +111,10 @@ async function readRaftStatus(session: CliSession): Promise<Record<string, strin
 }
 
 /** Summarizes the leader, the quorum and the failure tolerance in one line. */
-export function summary({ members, leader, term }: StoreView): string {
+export function summary(view: StoreView): string {
+  const { members, leader, term } = view;
   const voters = members.filter(({ role }) => role !== 'learner');
-  const up = voters.filter(isReplicating).length;
+  const up = votersWithData(view).filter(isReplicating).length;
   const spare = failureTolerance(members);
   const leads = leader === '' ? 'There is no leader' : `${leader} leads in term ${term}`;
   const can = spare > 0 ? `${spare} more can fail` : 'the next failure stops writes';
@@ -112,6 +125,10 @@ export function summary({ members, leader, term }: StoreView): string {
       : can
     : 'no quorum, so writes are refused';
   return `${leads}. ${up} of ${voters.length} voters are up: ${left}.`;
+}
+
+function conditionsOf(member: MemberView): string[] {
+  return conditionNames(memberStanding(member).conditions);
 }
 
 function hasPlacement({ zone, priority, wantedRole }: MemberView): boolean {
@@ -129,5 +146,10 @@ function memberRow(member: MemberView): string[] {
 
 function memberJson(member: MemberView): Record<string, unknown> {
   const { info, ...rest } = member;
-  return { ...rest, state: stateOf(member), info: info === null ? null : Object.fromEntries(info) };
+  return {
+    ...rest,
+    state: stateOf(member),
+    conditions: conditionsOf(member),
+    info: info === null ? null : Object.fromEntries(info),
+  };
 }

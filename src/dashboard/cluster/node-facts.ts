@@ -40,6 +40,8 @@ function reportRow(name: string, cell: (report: Report, all: readonly Report[]) 
 
 function stateCell({
   status,
+  conditions,
+  degraded,
   stopped,
   is_leader: leads,
   role,
@@ -58,6 +60,7 @@ function stateCell({
   if (report !== null && report.problem !== '') {
     return { text: 'Refuses clients', tone: 'odd', hint: report.problem };
   }
+  if (degraded) return { text: 'Degraded', tone: 'odd', hint: conditions.join(', ') };
   if (leads) return { text: 'Leader', tone: 'good' };
   if (role === 'learner' && wanted === 'spare') return { text: 'Spare replica', tone: 'good' };
   if (role === 'learner' && wanted === 'replica') return { text: 'Read replica', tone: 'good' };

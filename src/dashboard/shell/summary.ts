@@ -17,13 +17,17 @@ export function summaryOf({ cluster, members }: Overview): Summary {
   const impaired = members
     .filter(({ status, report }) => status === 'alive' && (report?.problem || report?.disk.full))
     .map(({ id }) => id);
-  const faults = gone.length + impaired.length;
+  const degraded = members.filter(
+    (member) => member.degraded && !gone.includes(member) && !impaired.includes(member.id),
+  );
+  const faults = gone.length + impaired.length + degraded.length;
   const missing = [
     ...(down.length === 0 ? [] : [`${list(down)} ${down.length === 1 ? 'does' : 'do'} not answer`]),
     ...(stopped.length === 0
       ? []
       : [`${list(stopped)} ${stopped.length === 1 ? 'was' : 'were'} stopped`]),
     ...(impaired.length === 0 ? [] : [`${list(impaired)} cannot accept writes`]),
+    ...degraded.map(({ id, conditions }) => `${id} is degraded (${conditions.join(', ')})`),
   ].join(', ');
   if (cluster.health === 'no_quorum') {
     const why = faults === 0 ? 'an election is under way' : missing;

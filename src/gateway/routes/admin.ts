@@ -5,7 +5,7 @@ import { json } from '../../service/response.js';
 import { Viewer } from '../../store/server/inspect/viewer.js';
 import { nameOf } from '../access/roles.js';
 import { withoutKeyName } from '../key-actions.js';
-import { healthOf, membersOf, stateOf } from '../member-view.js';
+import { membersOf, shardHealth, stateOf } from '../member-view.js';
 import { changeMembers } from '../membership.js';
 import { type Route, route } from '../route.js';
 
@@ -157,7 +157,7 @@ const readRoutes: readonly Route[] = [
         // Peer connections are always encrypted and mutually authenticated.
         tls: { enabled: true, verify_peer: true },
         uptime: Math.floor(upMs / 1000),
-        cluster_health: healthOf(server, listed),
+        cluster_health: shardHealth(server, listed),
         snapshot: {
           running: snapshotRunning,
           last_ok: lastSnapshotOk,

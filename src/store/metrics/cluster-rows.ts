@@ -1,5 +1,6 @@
 // Shard health metrics: CLUSTER INFO fields under redis_exporter's names, quorums and migrations.
 
+import { CONDITIONS, conditionNames } from '../../base/conditions.js';
 import {
   clusterInfo,
   isInClusterMode,
@@ -48,9 +49,23 @@ export const CLUSTER_ROWS: readonly MetricRow[] = [
   ),
   gauge(
     'helios_raft_voters_connected',
-    'Voters that this node reaches, including itself',
+    'Voters that this node reaches and that store entries, including itself',
     ({ server }) => server.topology.acknowledgingVoters,
   ),
+  {
+    name: 'helios_member_condition',
+    help: '1: a member is in this condition; other members have no series with the value 0',
+    kind: 'gauge',
+    read({ server, status }, emit) {
+      const own = conditionNames(server.readiness.conditions);
+      for (const condition of CONDITIONS) {
+        emit(Number(own.includes(condition)), { member: status.nodeId, condition });
+      }
+      for (const { id: member, conditions = [] } of status.peers) {
+        for (const condition of conditions) emit(1, { member, condition });
+      }
+    },
+  },
   gauge(
     'helios_slot_migration_blocked',
     '1: a slot migration is failing, or waits for the other shard to complete the handover',

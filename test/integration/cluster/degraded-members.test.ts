@@ -65,6 +65,7 @@ it('a member with writes that a rolled-back quorum has lost is fenced, and both 
   await intact.start();
 
   await doctorSays(behind, `${intact.id}: has committed writes that the leader lacks`);
+  expect((await raftInfo(intact.port)).raft_conditions).toMatch(/^diverged,fenced/);
   expect(await ask(intact.port, 'GET order')).toMatch(/^CLUSTERDOWN This node is fenced/);
   expect(await readFromRestored(cluster, intact, 'order')).toBe('1');
   await ask(intact.port, `RAFT.RESET ${intact.id}`);
@@ -114,6 +115,52 @@ it('a single node whose directory was deleted refuses writes, and still serves r
   expect(await ask(node.port, 'SET order 2')).toMatch(/^MISCONF/);
   await ask(node.port, 'SAVE');
   expect(await ask(node.port, 'GET order')).toBe('1');
+});
+
+it('a follower whose disk hangs blocks the removal of the healthy one, until a spare replaces it', async () => {
+  const flags = ['-raft-replication=3', '-raft-replace-after=3s'];
+  const cluster = await started(Cluster.start(4, flags, { command: FAULT_DAEMON }));
+  const leader = await eventually('one member is a spare', async () => {
+    const node = await cluster.leader();
+    const { raft_voters: voters, raft_pending_change: change } = await raftInfo(node.port);
+    return voters === '3' && change === 'none' && node;
+  });
+  const peers = (): Promise<string> => ask(leader.port, 'RAFT.LISTPEERS');
+  const listed = await peers();
+  const [hung, healthy] = cluster.daemons.filter(({ id }) => listed.includes(`${id} role=voter`));
+  const spare = cluster.daemons.find(({ id }) => listed.includes(`${id} role=learner`))!;
+  await spare.kill();
+  await injectFault(hung!, 'stall');
+  await ask(leader.port, 'SET order 1');
+  await eventually('the leader knows', async () => (await peers()).includes('disk-stalled'));
+  expect(await ask(leader.port, `RAFT.REMOVEPEER ${healthy!.id}`)).toMatch(
+    /is degraded .*disk-stalled.* the cluster would stop/,
+  );
+  await spare.start();
+  await eventually('the spare votes', async () =>
+    (await peers()).includes(`${spare.id} role=voter`),
+  );
+  await injectFault(hung!, 'flow');
+});
+
+it('doctor advises a recovery when two of three volumes are lost, and the recovery works', async () => {
+  const cluster = await started(Cluster.prepare(THREE_PEERS));
+  const survivor = await cluster.leader();
+  const wiped = cluster.others(survivor);
+  await ask(survivor.port, 'SET order 1');
+  await Promise.all(wiped.map((node) => node.kill()));
+  for (const { dataDir } of wiped) rmSync(dataDir, { recursive: true });
+  await cluster.startAll();
+  for (const node of [survivor, wiped[0]!]) {
+    const report = await doctorSays(node, '2 of 3 voters have lost their data');
+    expect(report).toContain('run helios-cli recover');
+    expect(report).not.toMatch(/firewall|do not use|catches up automatically/);
+  }
+  await eventually('the survivor is recovered', async () => {
+    expect(await ask(survivor.port, `RAFT.RECOVER ${survivor.id}`)).not.toMatch(/^ERR/);
+    return true;
+  });
+  expect(await ask(survivor.port, 'GET order')).toBe('1');
 });
 
 it('a clone of the leader is refused and reported', async () => {

@@ -264,3 +264,15 @@ it.each([
       .join(),
   ).toContain('cannot reach c');
 });
+
+it.each([{ raft_conditions: 'fenced' }, {}])(
+  'does not promise that a fenced member catches up: %j',
+  (info) => {
+    const fenced = { ...member('b', { ...info, raft_fenced: 1 }), lag: 5000 };
+    const members = [member('a', {}), fenced, member('c', {})];
+    const lag = findingsIn({ members, leader: 'a', term: 1, at: 0 }).find(
+      (it) => it.member === 'b',
+    );
+    expect(lag?.advice).toMatch(/^It cannot catch up/);
+  },
+);

@@ -22,6 +22,8 @@ const ELECTION_REPORT_TTL_MS = 500;
 /** Hysteresis, so that clients do not reconnect for a hiccup or follow a flapping member. */
 const WITHDRAW_AFTER_MS = 1000;
 const RESTORE_AFTER_MS = 2000;
+/** A restart has a clear beginning and end, so it needs no hysteresis. */
+const RESTARTING = CONDITION.unreachable | CONDITION.loading;
 
 type HealthContext = Pick<GroupContext, 'core' | 'links' | 'clock'>;
 
@@ -97,18 +99,18 @@ export class GroupHealth {
   /** True if clients should not be sent to this member, even if it is connected. */
   isWithdrawn(id: string): boolean {
     if (id === this.#context.core.leader) return false;
-    if (hasAny(this.standingOf(id).conditions, CONDITION.loading)) return true;
+    if (hasAny(this.standingOf(id).conditions, RESTARTING)) return true;
     const outage = this.#outages.get(id);
     return outage !== undefined && outage.until - outage.since >= WITHDRAW_AFTER_MS;
   }
 
-  /** Times the outages. A restart needs no hysteresis, and an election is no member's fault. */
+  /** Times the outages. An election is no member's fault. */
   poll(now: number): void {
     const { membership, peers, leader } = this.#context.core.status();
     const outages = new Map<string, Outage>();
     for (const id of allMembers(membership)) {
       const { conditions } = this.standingOf(id, peers.find((peer) => peer.id === id)?.alive);
-      if (hasAny(conditions, CONDITION.unreachable | CONDITION.loading)) continue;
+      if (hasAny(conditions, RESTARTING)) continue;
       const excused = leader === '' ? CONDITION.leaderless : 0;
       const last = this.#outages.get(id);
       if (!standingOf(conditions & ~excused).serves) {

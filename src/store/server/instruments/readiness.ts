@@ -49,7 +49,7 @@ export class Readiness {
   get conditions(): ConditionSet {
     const loading = this.loading ? CONDITION.loading : 0;
     const space = this.waitsForSpace() ? CONDITION['awaiting-space'] : 0;
-    return (this.#group.conditions & ~CONDITION.loading) | loading | space;
+    return this.#group.conditions | loading | space;
   }
 
   /** Set if loading cannot continue until an operator acts. */
