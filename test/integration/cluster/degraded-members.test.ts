@@ -150,7 +150,7 @@ it('doctor advises a recovery when two of three volumes are lost, and the recove
   await ask(survivor.port, 'SET order 1');
   await Promise.all(wiped.map((node) => node.kill()));
   for (const { dataDir } of wiped) rmSync(dataDir, { recursive: true });
-  await cluster.startAll();
+  await Promise.all(wiped.map((node) => node.start()));
   for (const node of [survivor, wiped[0]!]) {
     const report = await doctorSays(node, '2 of 3 voters have lost their data');
     expect(report).toContain('run helios-cli recover');

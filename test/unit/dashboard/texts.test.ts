@@ -54,6 +54,8 @@ function member(id: string, more: Partial<Member> = {}): Member {
     redis_addr: '',
     raft_addr: '',
     status: 'alive',
+    conditions: [],
+    degraded: false,
     is_leader: id === 'a',
     stopped: false,
     wanted_role: 'voter',
