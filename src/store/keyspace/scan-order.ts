@@ -38,7 +38,7 @@ const memberSpan = newSpan();
 export function scanByHash(set: ScannedSet, cursor: number, count: number): ScanPart {
   const bits = Math.max(1, Math.ceil(Math.log2(set.size / BUCKET_FILL)));
   const width = HASH_SPACE_SIZE / 2 ** Math.min(bits, BUCKET_BITS_MAX);
-  const fill = Math.max(BUCKET_FILL, set.size / 2 ** BUCKET_BITS_MAX);
+  const fill = (set.size * width) / HASH_SPACE_SIZE;
   const members: string[] = [];
   const scores: number[] = [];
   let from = cursor;

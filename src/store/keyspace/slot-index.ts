@@ -179,11 +179,14 @@ export class SlotIndex {
   /** Visits the entries whose unsigned hashes are in [first, last], in no defined order. */
   visitRange(first: number, last: number, visit: (hash: number, slot: number) => void): void {
     const shift = this.#prefixShift;
+    // With this bias, the unsigned comparison takes only int32 arithmetic.
+    const bias = (2 ** 31 - first) | 0;
+    const limit = (last + bias) | 0;
     for (const { buckets } of new Set(
       this.#segments.slice(first >>> shift, (last >>> shift) + 1),
     )) {
       for (let at = 0; at < buckets.length; at += 2) {
-        const isInRange = (buckets[at]! - first) >>> 0 <= last - first;
+        const isInRange = ((buckets[at]! + bias) | 0) <= limit;
         if (isInRange && buckets[at + 1] !== 0) visit(buckets[at]!, buckets[at + 1]! - 1);
       }
     }

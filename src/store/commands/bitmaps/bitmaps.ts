@@ -6,13 +6,7 @@ import { RawString } from '../../keyspace/raw-string.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { integer } from '../arguments.js';
-import {
-  type BitOperation,
-  type ByteSource,
-  byteOf,
-  combineAll,
-  combineInto,
-} from '../byte-kernels.js';
+import { type ByteSource, byteOf, combineAll, combineInto } from '../byte-kernels.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
@@ -29,6 +23,9 @@ import {
 import { admitResult, admitWorkingBytes } from '../working-memory.js';
 import { bitfieldCommands } from './bitfield.js';
 import { bitOffset, countBits, findBit } from './bits.js';
+
+/** A RawString of this length has a buffer of its own, instead of a part of its key's record. */
+const REUSED_BYTES_MIN = 32 * 1024;
 
 const BIT_NOT_INTEGER = new ErrorReply('ERR bit is not an integer or out of range');
 const BIT_NOT_BINARY = new ErrorReply('ERR The bit argument must be 1 or 0.');
@@ -129,21 +126,21 @@ function bitop(context: CommandContext, args: Args): Reply {
   const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
   admitResult(context, args[2]!, length);
   admitWorkingBytes(context, length);
-  const result = combineBytes(sources, length, name);
+  countBytes(length * sources.length);
+  const result = resultBuffer(context, args, length);
+  if (name === 'not') combineInto(result.fill(0xff), sources[0]!, 'xor');
+  else combineAll(result, sources, name);
   return store(context, args[2]!, new RawString(result), 'set');
 }
 
-/** Applies the operation byte by byte, padding shorter sources with zeros. */
-function combineBytes(
-  sources: readonly ByteSource[],
-  length: number,
-  operation: BitOperation | 'not',
-): Buffer {
-  const result = Buffer.allocUnsafeSlow(length);
-  countBytes(length * sources.length);
-  if (operation === 'not') combineInto(result.fill(0xff), sources[0]!, 'xor');
-  else combineAll(result, sources, operation);
-  return result;
+/** Reuses the destination's memory if possible, because a new buffer costs more than filling it. */
+function resultBuffer({ db, now }: CommandContext, args: Args, length: number): Buffer {
+  const key = args[2]!;
+  const old = length < REUSED_BYTES_MIN || args.includes(key, 3) ? undefined : db.peek(key, now);
+  if (!(old instanceof RawString) || old.length !== length) return Buffer.allocUnsafeSlow(length);
+  // A running snapshot saves the old bytes now.
+  db.lookupWrite(key, now);
+  return old.view();
 }
 
 const row = rowsOf('bitmap');

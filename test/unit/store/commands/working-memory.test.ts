@@ -13,6 +13,7 @@ import { overloadsOlderMembers } from '../../../../src/store/server/connection/h
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { plain } from '../../../harness/plain-reply.js';
 import { uncoveredCommands } from '../../../tools/memory-sweep/calls.js';
+import { removeTemporaryDirectories, temporaryDirectory } from '../storage/store-fixture.js';
 
 const MB = 2 ** 20;
 const REFUSED = { text: expect.stringMatching(/^OOM/) };
@@ -170,3 +171,26 @@ test.each(['GET k', 'GETRANGE k 0 -1', 'GETDEL k', 'SET k x GET'])(
     expect(encodeReply(member.write(...line.split(' ')), 3) === expected).toBe(true);
   },
 );
+
+test('BITOP reuses its destination without changing a copy or a running snapshot', () => {
+  const member = smallMember();
+  member.write('MSET', ...range(2000));
+  member.write('MSET', 'a', 'a'.repeat(50_000), 'b', 'b'.repeat(20_000));
+  member.write('BITOP', 'OR', 'result', 'a', 'b');
+  member.write('COPY', 'result', 'copy');
+  const { stateDigest } = member;
+  const finishSnapshot = member.beginSnapshot();
+  member.write('BITOP', 'AND', 'result', 'a', 'b');
+  expect(finishSnapshot().digest).toBe(stateDigest);
+  expect(member.read('GET', 'result')).toBe('`'.repeat(20_000).padEnd(50_000, '\0'));
+  expect(member.read('GET', 'copy')).toBe('c'.repeat(20_000).padEnd(50_000, 'a'));
+});
+
+test('a snapshot with long strings loads', async () => {
+  const member = smallMember();
+  member.write('MSET', ...longTexts(2, 9 * MB).flatMap((text, i) => [`k${i}`, text]), 'last', '1');
+  const { digest } = member;
+  await member.reload(`${temporaryDirectory()}/dump.rdb`);
+  removeTemporaryDirectories();
+  expect(member.digest).toEqual(digest);
+});
