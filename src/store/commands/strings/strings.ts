@@ -73,7 +73,7 @@ function set(context: CommandContext, args: Args): Reply {
   const old = options.get ? stringReply(context, current) : null;
   const found = reads ? current !== undefined : context.db.has(key, context.now);
   if (condition === (found ? 'nx' : 'xx')) return old;
-  if (compares && !conditionHolds(context, condition, options.expected, current)) return old;
+  if (compares && !conditionHolds(condition, options.expected, current)) return old;
   if (options.expiry === 'keepttl') {
     context.db.lookupWrite(key, context.now);
     context.db.update(key, args[2]!, 'set');
@@ -132,7 +132,7 @@ function getdel(context: CommandContext, args: Args): Reply {
 }
 
 function delifeq(context: CommandContext, args: Args): Reply {
-  if (!conditionHolds(context, 'ifeq', args[2]!, readStringValue(context, args[1]!))) return 0;
+  if (!conditionHolds('ifeq', args[2]!, readStringValue(context, args[1]!))) return 0;
   context.db.delete(args[1]!);
   return 1;
 }
@@ -145,7 +145,7 @@ function delex(context: CommandContext, args: Args): Reply {
     if (typeof value === 'object' && value.type !== 'string') throw NOT_A_STRING;
     const condition = args[2]!.toLowerCase();
     if (!isValueCondition(condition)) throw BAD_CONDITION;
-    if (!conditionHolds(context, condition, args[3]!, chargeForRead(context, value))) return 0;
+    if (!conditionHolds(condition, args[3]!, chargeForRead(context, value))) return 0;
   }
   context.db.delete(args[1]!);
   return 1;
@@ -153,7 +153,9 @@ function delex(context: CommandContext, args: Args): Reply {
 
 function digest(context: CommandContext, args: Args): Reply {
   const value = readStringValue(context, args[1]!);
-  return value === undefined ? null : stringDigest(context, value);
+  if (value === undefined) return null;
+  if (typeof value === 'string') context.memory.noteAllocation(value.length);
+  return stringDigest(value);
 }
 
 function getex(context: CommandContext, args: Args): Reply {

@@ -5,7 +5,6 @@ import { RawString } from '../../keyspace/raw-string.js';
 import type { StringValue } from '../../keyspace/value.js';
 import { countBytes } from '../../keyspace/work.js';
 import { ErrorReply } from '../../resp/reply.js';
-import type { CommandContext } from '../spec.js';
 import { lengthOf, textOf } from '../typed-lookup.js';
 
 export const VALUE_CONDITIONS = ['ifeq', 'ifne', 'ifdeq', 'ifdne'] as const;
@@ -20,16 +19,14 @@ export function isValueCondition(word: string): word is ValueCondition {
   return (VALUE_CONDITIONS as readonly string[]).includes(word);
 }
 
-export function stringDigest({ memory }: CommandContext, value: StringValue): string {
+export function stringDigest(value: StringValue): string {
   countBytes(HASH_COST * lengthOf(value));
   if (value instanceof RawString) return xxh3(value.view());
-  memory.noteAllocation(lengthOf(value));
   return xxh3(Buffer.from(textOf(value), 'latin1'));
 }
 
 /** `value` is undefined for a missing key, which differs from every string and every digest. */
 export function conditionHolds(
-  context: CommandContext,
   condition: ValueCondition,
   operand: string,
   value: StringValue | undefined,
@@ -39,5 +36,5 @@ export function conditionHolds(
   if (condition === 'ifeq' || condition === 'ifne')
     return (lengthOf(value) === operand.length && textOf(value) === operand) === wantsEqual;
   if (operand.length !== DIGEST_LENGTH) throw BAD_DIGEST;
-  return (stringDigest(context, value) === operand.toLowerCase()) === wantsEqual;
+  return (stringDigest(value) === operand.toLowerCase()) === wantsEqual;
 }
