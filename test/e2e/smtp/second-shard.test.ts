@@ -3,12 +3,13 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Store } from '../../../src/client/connection/store.js';
+import { type Store, StoreUnavailableError } from '../../../src/client/connection/store.js';
 import { limitPrefix } from '../../../src/mail/keys.js';
 import { RateLimits } from '../../../src/mail/limits/limits.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { ask } from '../../harness/resp-client.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { at } from '../../integration/cli/run-cli.js';
@@ -71,4 +72,30 @@ it('adding a shard preserves the counters on all mail nodes', async () => {
   const after = [await connect(0), await connect(1), await connect(0), await connect(1)];
   expect(after).toEqual([true, true, false, false]);
   expect(stores.map(({ isCluster }) => isCluster)).toEqual([true, true]);
+});
+
+it('a shard that is down fails only its own calls, and the node stays ready', async () => {
+  const calls = await connectCalls(
+    urlOf(first),
+    '--store-cluster=true',
+    '--queue-commit-timeout=2s',
+  );
+  stores.push(calls.store);
+  const home = 'helios:mail:{q}:probe';
+  const keys = Array.from({ length: 20 }, (_, n) => `helios:mail:${n}`);
+  const elsewhere = keys.find((key) => !calls.store.isSameShard(key, home))!;
+  const isAtFirst = !String(await ask(first.port, `GET ${elsewhere}`).catch(String)).includes(
+    'MOVED',
+  );
+  const lost = isAtFirst ? first : second;
+  await lost.kill();
+  await expect(calls.waiting.command('set', elsewhere, 1)).rejects.toThrow(StoreUnavailableError);
+  await expect(calls.advisory.command('get', elsewhere)).rejects.toMatchObject({
+    code: 'E_STORE_DOWN',
+  });
+  const owed = calls.owed.command('set', elsewhere, 2);
+  expect(await calls.advisory.command('set', home, 1)).toBe('OK');
+  expect(calls.isReady).toBe(true);
+  await lost.start();
+  expect(await owed).toBe('OK');
 });
