@@ -176,6 +176,7 @@ export class LeaderChanges {
     const seen = greeting && {
       uuid: greeting.uuid,
       key: greeting.key,
+      trusted: greeting.trusted,
       address: parseAddress(id, greeting.address) === null ? knownAddress : greeting.address,
       admitted: greeting.standing === 'admitted',
       level: greeting.level,

@@ -25,6 +25,8 @@ export interface SeenMember {
   readonly uuid: string;
   /** Fingerprint of the key that the member authenticated with. */
   readonly key: string;
+  /** The member has the cluster secret or a certificate, so it may connect with any key. */
+  readonly trusted?: boolean;
   readonly address: string;
   /** True if the member reports that it is admitted. */
   readonly admitted: boolean;

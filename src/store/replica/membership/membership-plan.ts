@@ -62,6 +62,8 @@ function planIdentity(membership: Membership, facts: MemberLookup): PlannedChang
     const { seen, reachedAt, standing } = facts(row.id);
     // Without a connection the greeting may be older than the roster.
     if (seen === null || seen.uuid !== row.uuid || !standing.reachable) continue;
+    // A link can be older than a key rotation. Restoring its key would lock the member out.
+    if (seen.key !== row.key && !seen.trusted && roster.removedKeys.includes(seen.key)) continue;
     const moved = seen.address !== row.address && reachedAt !== row.address;
     if (!moved && seen.key === row.key) continue;
     const address = moved ? seen.address : row.address;

@@ -20,6 +20,7 @@ export interface LastGreeting {
   readonly uuid: string;
   /** Fingerprint of the key that the member authenticated with. */
   readonly key: string;
+  readonly trusted: boolean;
   readonly clusterId: string;
   readonly standing: Admission;
   readonly level: number;
@@ -118,6 +119,7 @@ export class PeerCheck {
       this.#greetings.set(id, {
         uuid,
         key,
+        trusted: member.trusted,
         clusterId,
         standing,
         level,

@@ -86,6 +86,12 @@ describe('a leader', () => {
     expect(plan(membership('abc'), changed)).toBeNull();
   });
 
+  it('does not undo a key rotation because of a link from before it', () => {
+    const before = membership('abc');
+    const { roster } = plan(before, { b: { seen: seenMember('b', 'b-1', { key: 'new' }) } })!;
+    expect(plan({ ...before, roster })).toBeNull();
+  });
+
   it('records the new address of a member', () => {
     const moved = { b: { seen: seenMember('b', 'b-1', { address: 'b:2' }) } };
     expect(plan(membership('abc'), moved)).toMatchObject({
