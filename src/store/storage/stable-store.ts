@@ -52,7 +52,7 @@ export interface StableStore {
   /** Like saveFence, it applies only to the data with this UUID. */
   saveClockLag(uuid: string, lag: ClockLag): Promise<void>;
   /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
-  beginRejoin(nodeId: string, uuid: string): Promise<void>;
+  beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
   forget(uuid: string): Promise<void>;
   /** Changes the node id and clears the cluster membership. */
@@ -302,9 +302,9 @@ class SealedStore implements StableStore {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLag } : {}));
   }
 
-  beginRejoin(nodeId: string, uuid: string): Promise<void> {
+  beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void> {
     return this.#save(({ identity }) => {
-      const clusterId = identity?.clusterId ?? '';
+      const clusterId = identity?.clusterId ?? loggedClusterId ?? '';
       const marks = identity?.uuid === uuid ? {} : NO_DATA_MARKS;
       return { ...marks, identity: { clusterId, nodeId, uuid }, admitted: false, rejoining: true };
     });

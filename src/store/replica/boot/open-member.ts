@@ -214,8 +214,7 @@ async function openStable(options: OpenOptions, space: DiskSpace): Promise<Stabl
     const uuid = entropy.uuid();
     // Keep the cluster ID, or this node could bootstrap a new cluster with other empty nodes.
     const clusterId = (await logged())?.roster.clusterId ?? '';
-    await stable.saveIdentity({ clusterId, nodeId, uuid });
-    await stable.beginRejoin(nodeId, uuid);
+    await stable.beginRejoin(nodeId, uuid, clusterId);
   }
   return stable;
 }

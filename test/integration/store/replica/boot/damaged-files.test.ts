@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { OperationalError } from '../../../../../src/base/errors.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
@@ -22,6 +22,7 @@ import { keyspaceDigest } from '../../../../../src/store/commands/digest.js';
 import { dataCommands } from '../../../../../src/store/commands/registry.js';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { openMember } from '../../../../../src/store/replica/boot/open-member.js';
+import { openStableStore, setStableAside } from '../../../../../src/store/storage/stable-store.js';
 import { SCALE } from '../../../../harness/scale.js';
 import { memberConfig } from '../../../../harness/settings.js';
 import {
@@ -236,4 +237,22 @@ describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) =
       }
     }
   });
+});
+
+it('a member that has lost its term and vote rejoins, even after a crash at the first attempt', async () => {
+  if (!existsSync(join(root, 'member'))) await makeImage('member');
+  const directory = join(root, 'interrupted');
+  cpSync(join(root, 'member'), directory, { recursive: true });
+  const options = { ...systemPlatform, directory: join(directory, 'raft'), notice: () => {} };
+  const stable = await openStableStore(options);
+  await stable.close();
+  await setStableAside(options);
+  const crash = vi.spyOn(Object.getPrototypeOf(stable), 'beginRejoin');
+  crash.mockImplementationOnce(async function (this: typeof stable) {
+    await this.close();
+    throw new Error('crashed');
+  });
+  await expect(open(directory, 'member')).rejects.toThrow('crashed');
+  crash.mockRestore();
+  expect((await open(directory, 'member')).admission).toBe('joining');
 });
