@@ -212,7 +212,8 @@ it.each(SCENARIOS)(
   async (scenario) => {
     // The first run loads the scripts.
     await run(scenario);
-    const [first, second] = [await run(scenario), await run(scenario)];
+    const first = await run(scenario);
+    const second = await run(scenario);
     expect(
       first.keys.filter(
         (key) =>
