@@ -170,12 +170,17 @@ describe('the lock file', () => {
 
 /** A process that creates a lock file for itself and keeps running. */
 function lockHolderScript(): string {
+  const fromProc = `
+    const stat = fs.readFileSync('/proc/self/stat', 'latin1');
+    const start = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
+    const boot = fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();`;
+  const fromPs = `
+    const ps = 'LC_ALL=C TZ=UTC ps -o lstart= -p ' + process.pid;
+    const start = String(require('node:child_process').execSync(ps)).trim().replace(/ +/g, '-');
+    const boot = '';`;
   return `
     const fs = require('node:fs');
-    const read = (path) => (${HAS_PROC} ? fs.readFileSync(path, 'latin1') : '');
-    const stat = read('/proc/self/stat');
-    const start = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
-    const boot = read('/proc/sys/kernel/random/boot_id').trim();
+    ${HAS_PROC ? fromProc : fromPs}
     fs.writeFileSync(process.argv[1], process.pid + ' ' + start + ' ' + boot);
     console.log('held');
     setInterval(() => {}, 1000);`;

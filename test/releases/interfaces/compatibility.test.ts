@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
+import { HAS_PROC } from '../../harness/system-features.js';
 import { type ApiEntry, breakingChanges, parseEntries } from './api-entry.js';
 import { listInterfaces } from './list.js';
 
@@ -21,6 +22,8 @@ const exceptions = new Map(
     why,
   ]),
 );
+/** prom-client reads these metrics from /proc. */
+const LINUX_METRIC = / metric process_(?:heap_bytes|max_fds|open_fds|virtual_memory_bytes)$/;
 let current: readonly ApiEntry[];
 
 beforeAll(async () => {
@@ -29,7 +32,8 @@ beforeAll(async () => {
 
 it.each(RELEASES)('keeps every interface of %s', (version) => {
   const changes = breakingChanges(parseEntries(read(version)), current);
-  expect(changes.filter((change) => !exceptions.has(change))).toEqual([]);
+  const applicable = changes.filter((change) => HAS_PROC || !LINUX_METRIC.test(change));
+  expect(applicable.filter((change) => !exceptions.has(change))).toEqual([]);
 });
 
 it('the package version differs from every released version', () => {
