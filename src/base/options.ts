@@ -49,6 +49,8 @@ export const aSignal: OptionKind = {
   fits: (value) => value instanceof AbortSignal,
 };
 
+/** Bounds the warnings of a program that spreads arbitrary data into its options. */
+const WARNINGS_MAX = 100;
 const emittedWarnings = new Set<string>();
 
 /** Returns the options without undefined values. Throws an error with `code` if one is invalid. */
@@ -71,8 +73,32 @@ export function checkOptions<T extends object>(
   return Object.fromEntries(entries) as Partial<T>;
 }
 
-function warnOfUnknownOption(name: string, known: readonly string[]): void {
-  const text = `there is no option ${formatValue(name)}${didYouMean(name, known)}; it has no effect`;
+/**
+ * Returns a function that warns of options other than `names`, and is cheap enough for every job.
+ * `synonyms` maps the names that other libraries use to ours.
+ */
+export function unknownOptionCheck<T extends object>(
+  names: readonly (keyof T & string)[],
+  synonyms: Readonly<Record<string, string>> = {},
+): (given: T) => void {
+  const known = new Set<string>(names);
+  const meanings = new Map(Object.entries(synonyms));
+  return (given) => {
+    if (typeof given !== 'object') return;
+    for (const name in given) {
+      if (known.has(name) || given[name] === undefined || known.size > WARNINGS_MAX) continue;
+      known.add(name);
+      warnOfUnknownOption(name, names, meanings.get(name));
+    }
+  };
+}
+
+function warnOfUnknownOption(name: string, known: readonly string[], meaning?: string): void {
+  const hint = meaning === undefined ? didYouMean(name, known) : ` (did you mean "${meaning}"?)`;
+  warnOnce(`there is no option ${formatValue(name)}${hint}; it has no effect`);
+}
+
+export function warnOnce(text: string): void {
   if (emittedWarnings.has(text)) return;
   emittedWarnings.add(text);
   process.emitWarning(text, { type: 'HeliosWarning', code: 'HELIOS_OPTION' });

@@ -9,3 +9,11 @@ export function isoTime(ms: number): string {
 export function parseIsoTime(text: string): number {
   return Date.parse(text);
 }
+
+/** A number is Unix ms, and a string is ISO 8601. */
+export type PointInTime = Date | number | string;
+
+/** Unix ms, or NaN if `time` is invalid. */
+export function epochMsOf(time: PointInTime): number {
+  return new Date(typeof time === 'bigint' ? Number(time) : time).getTime();
+}

@@ -39,6 +39,7 @@ export const JOB_SCHEDULE_SUBCOMMANDS: readonly Subcommand[] = [
         help: 'interval instead of --cron, such as 10m',
         read: parseDurationMs,
       },
+      { flags: '--skip-overlap', help: 'skip a run while the previous job is unfinished' },
       {
         flags: '--attempts <n>',
         help: 'maximum attempts per job (default: 20)',
@@ -81,10 +82,10 @@ async function listSchedules(
   const found = all.map((each) => ({ ...each, next: nextRunAt(each, now) }));
   if (found.length === 0) return { lines: [`${name} has no schedules.`], data: [] };
   const timeText = (ms: number | null): string => (ms === null ? 'never' : isoTime(ms));
-  const rows = found.map(({ name: schedule, plan, last, next }) => {
+  const rows = found.map(({ name: schedule, plan, last, lastRun, next }) => {
     const { cron, timeZone = 'UTC', everyMs, job } = plan;
     const times = cron === undefined ? `every ${everyMs} ms` : `${cron} ${timeZone}`;
-    return [schedule, times, timeText(last), timeText(next), job ? 'nodes' : 'programs'];
+    return [schedule, times, timeText(lastRun ?? last), timeText(next), job ? 'nodes' : 'programs'];
   });
   return { lines: table(['NAME', 'TIMES', 'LAST', 'NEXT', 'ADDED BY'], rows), data: found };
 }
@@ -98,7 +99,8 @@ async function addSchedule(
   const usual = { headers: {}, priority: 5, group: '', keepResult: false };
   const job = { payloadText, ...usual, attempts: Number(attempts) };
   const everyMs = every === undefined ? undefined : Number(every);
-  const plan = serverSidePlan(name, { cron, timeZone, everyMs }, job);
+  const overlap = given.skipOverlap === true ? 'skip' : undefined;
+  const plan = serverSidePlan(name, { cron, timeZone, everyMs, overlap }, job);
   const { slots, admin } = new JobQueue(await session.store(), queue, {
     prefix: jobKeyPrefix(given),
   });

@@ -3,6 +3,7 @@
 // lease expires is considered failed.
 
 import { EventEmitter } from 'node:events';
+import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError } from '../../base/errors.js';
 import {
   aFunction,
@@ -60,6 +61,7 @@ export interface ClusterOptions<Config = unknown, About = Facts> {
    * fails. It also gets the errors of asynchronous writes if `writeFailed` has no listener.
    */
   readonly onError: (error: unknown) => void;
+  /** Default: the store's clock */
   readonly clock: Clock;
 }
 
@@ -198,15 +200,17 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     this.nodeId = nodeId;
     this.#store = store;
     const given = checkOptions('E_CLUSTER', options, OPTION_KINDS);
-    this.#options = { ...DEFAULTS, ...given } as ClusterOptions<Config, About>;
-    const { heartbeatMs, failureMs, clock } = this.#options;
+    const onError = guardErrorCallback(given.onError ?? DEFAULTS.onError);
+    const clock = given.clock ?? store.clock ?? DEFAULTS.clock;
+    this.#options = { ...DEFAULTS, ...given, clock, onError } as ClusterOptions<Config, About>;
+    const { heartbeatMs, failureMs } = this.#options;
     if (failureMs <= heartbeatMs) {
       const text = `failureMs is ${failureMs}; expected more than heartbeatMs (${heartbeatMs})`;
       throw new OperationalError('E_CLUSTER', text);
     }
-    this.#leaderTasks = new LeaderTasks((error) => this.#options.onError(error));
+    this.#leaderTasks = new LeaderTasks(onError);
     this.locks = new Locks(store, this.#options.prefix, clock);
-    const { prefix, copies, onError } = this.#options;
+    const { prefix, copies } = this.#options;
     this.shared = new SharedState(store, prefix, copies, clock, onError);
   }
 
@@ -246,11 +250,11 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
 
   /** Starts sending heartbeats. Resolves after the first attempt, even if the store is down. */
   async join(state: NodeState = 'active'): Promise<void> {
-    const { clock, heartbeatMs } = this.#options;
+    const { clock, heartbeatMs, onError } = this.#options;
     checkOptions('E_CLUSTER', { state }, STATE_VALIDATORS);
     this.#state = state;
     this.#heartbeatTimer?.cancel();
-    this.#heartbeatTimer = clock.every(heartbeatMs, () => void this.#heartbeat());
+    this.#heartbeatTimer = clock.every(heartbeatMs, () => void this.#heartbeat().catch(onError));
     await this.#heartbeat();
   }
 

@@ -1,6 +1,7 @@
 // Key-value state shared by all members. Each write is applied once, even if it is retried.
 
 import { EventEmitter } from 'node:events';
+import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError } from '../../base/errors.js';
 import {
   aFunction,
@@ -135,7 +136,8 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     options: Partial<WatchOptions> = {},
   ): () => void {
     const given = checkOptions('E_SHARED', options, WATCH_KINDS);
-    const { everyMs = 1_000, onError = () => {}, signal } = given;
+    const { everyMs = 1_000, signal } = given;
+    const onError = guardErrorCallback(given.onError ?? (() => {}));
     let last: string | null | undefined;
     let isPolling = false;
     let isStopped = false;

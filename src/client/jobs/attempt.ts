@@ -2,10 +2,12 @@
 // outcome. The handler's signal is aborted when the worker stops, when the lease is lost, and at
 // the time limit.
 
-import { OperationalError, reasonOf } from '../../base/errors.js';
+import { OperationalError } from '../../base/errors.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { describeFailure } from './failure-reason.js';
 import type { Job } from './job.js';
 import type { JobQueue } from './queue.js';
+import { WITHHELD } from './results.js';
 
 /**
  * Processes a job. Returning completes the job, and throwing fails the attempt. A handler may also
@@ -148,14 +150,16 @@ export class Attempt<Payload, Result> {
     if ('result' in outcome) {
       const { result } = outcome;
       if (result === LEFT) return true;
-      return (await queue.ack(job, job.keepsResult ? (result as Result) : undefined)) || wasEnded;
+      // The store refuses this ack if a flow has adopted the job and needs its result.
+      const mayWithhold = !job.keepsResult && result !== undefined;
+      if (mayWithhold && ((await queue.ack(job, WITHHELD as Result)) || wasEnded)) return true;
+      return (await queue.ack(job, result as Result)) || wasEnded;
     }
     if (this.#abortCause === 'lost lease') return false;
     if (this.#abortCause === 'stop') return wasEnded || queue.release(job);
     const { error } = outcome;
     this.#options.onError(error, job);
-    const stack = error instanceof Error ? String(error.stack ?? '') : '';
-    return (await queue.nack(job, { reason: reasonOf(error), stack })) !== 'lost' || wasEnded;
+    return (await queue.nack(job, describeFailure(error))) !== 'lost' || wasEnded;
   }
 
   async #extendLease(): Promise<void> {

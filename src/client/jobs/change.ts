@@ -1,9 +1,10 @@
 // Updates waiting jobs.
 
+import { unknownOptionCheck } from '../../base/options.js';
 import {
   checkIdentifier,
   DATA_BYTES_MAX,
-  DELAY_MS_MAX,
+  encodeStart,
   integer,
   type NewJob,
   payloadTextOf,
@@ -14,16 +15,27 @@ import type { StoreValue } from './store.js';
 
 /** Omitted fields keep their values. */
 export type JobChanges<Payload = unknown> = Partial<
-  Pick<NewJob<Payload>, 'payload' | 'priority' | 'delayMs' | 'group' | 'attempts'>
+  Pick<NewJob<Payload>, 'payload' | 'priority' | 'delayMs' | 'runAt' | 'group' | 'attempts'>
 >;
 
 export const change = queueScript('jobs_change', lua.change, { ...REFUSE_IF_FULL, DATA_BYTES_MAX });
 
-export function argsOf({ payload, priority, delayMs, group, attempts }: JobChanges): StoreValue[] {
+const warnOfUnknownChanges = unknownOptionCheck<JobChanges>([
+  'payload',
+  'priority',
+  'delayMs',
+  'runAt',
+  'group',
+  'attempts',
+]);
+
+export function argsOf(changes: JobChanges): StoreValue[] {
+  warnOfUnknownChanges(changes);
+  const { payload, priority, delayMs, runAt, group, attempts } = changes;
   return [
     payload === undefined ? '' : payloadTextOf(payload),
     priority === undefined ? '' : 9 - integer('priority', priority, 0, 9),
-    delayMs === undefined ? '' : integer('delayMs', delayMs, 0, DELAY_MS_MAX),
+    delayMs === undefined && runAt == null ? '' : encodeStart(changes),
     group === undefined ? '' : `=${group === '' ? '' : checkIdentifier('group', group)}`,
     attempts === undefined ? '' : integer('attempts', attempts, 1, 1_000),
   ];

@@ -15,6 +15,8 @@ export interface StoredEvent {
 }
 
 type RawEvent = readonly [id: string, fields: readonly string[]];
+/** With its RESP3 reply mapping, ioredis returns an object. */
+type ReadReply = [key: string, RawEvent[]][] | Record<string, RawEvent[]> | null;
 
 const READ_COUNT = 1_000;
 const RETRY_DELAY_MS = 200;
@@ -73,8 +75,9 @@ export class EventFeed {
       return (await this.#store.command(...range)) as readonly RawEvent[];
     }
     const read = ['xread', 'COUNT', READ_COUNT, 'BLOCK', ms, 'STREAMS', this.#key, last] as const;
-    const reply = (await this.#waiter.ask(ms, ...read)) as readonly [[string, RawEvent[]]] | null;
-    return reply?.[0][1] ?? [];
+    const reply = (await this.#waiter.ask(ms, ...read)) as ReadReply;
+    if (reply === null) return [];
+    return (Array.isArray(reply) ? reply[0]?.[1] : Object.values(reply)[0]) ?? [];
   }
 
   /** Rewinds if the stream was deleted and recreated with lower ids. */

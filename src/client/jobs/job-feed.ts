@@ -33,7 +33,7 @@ export class JobFeed<Payload> {
     const emptyMs = this.#emptyUntil - clock.monotonic();
     if (emptyMs > 0 && !closing.aborted && !isAcking()) {
       await wakeUps.wait(IDLE_WAIT_MS_MAX, emptyMs, signal);
-      if (signal.aborted) return [];
+      if (signal.aborted || closing.aborted) return [];
     }
     this.#emptyUntil = Number.NEGATIVE_INFINITY;
     const { jobs, dueMs } = await leases.ask({ max, leaseMs, keepsWatching: true });

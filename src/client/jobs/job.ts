@@ -1,7 +1,9 @@
 // The public job types, and the validation and encoding of new jobs.
 
 import { OperationalError } from '../../base/errors.js';
+import { unknownOptionCheck, warnOnce } from '../../base/options.js';
 import { systemEntropy } from '../../platform/entropy.js';
+import { epochMsOf, type PointInTime } from '../../platform/iso-time.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import { JsonText } from './json-text.js';
 import type { KeysOfJob } from './keys.js';
@@ -16,6 +18,8 @@ export interface NewJob<Payload = unknown> {
   readonly priority?: number;
   /** Delay before the job becomes ready. Default: 0 */
   readonly delayMs?: number;
+  /** The earliest start, by the store's clock: a Date, Unix ms or an ISO 8601 string. */
+  readonly runAt?: PointInTime;
   /** No worker gets the job until `admin.release()` is called for it. Overrides `delayMs`. */
   readonly held?: boolean;
   /**
@@ -35,7 +39,7 @@ export interface NewJob<Payload = unknown> {
   readonly keepResult?: boolean;
   /** Jobs that must complete before this job starts. See JobQueue.childResults(). */
   readonly children?: readonly Omit<NewJob<Payload>, 'idempotencyKey'>[];
-  /** Runs the job even if a child is dead-lettered. By default the job is dead-lettered too. */
+  /** Runs the job even without the result of a child. By default the job is dead-lettered then. */
   readonly evenIfChildrenDie?: boolean;
 }
 
@@ -141,6 +145,7 @@ interface ParentLink {
   readonly id: string;
   readonly part: number;
   readonly isTolerant: boolean;
+  readonly grandparent: ParentLink | undefined;
 }
 
 /** Prepares a job, followed by its descendants. `resultMs` is the TTL of kept results. */
@@ -159,6 +164,9 @@ export function prepareJobTree(
   }
   if (children.length > 0 && job.held === true)
     throw invalidJobError('a job with children cannot be held');
+  for (let ancestor = parent; ancestor !== undefined; ancestor = ancestor.grandparent) {
+    if (ancestor.id === job.id) throw invalidJobError(`job ${job.id} cannot wait for itself`);
+  }
   const ms = job.keepResult === true ? resultMs : 0;
   const part = parent === undefined ? '0' : `${parent.part}${parent.isTolerant ? '?' : ''}`;
   const link = `${children.length > 0 ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
@@ -167,12 +175,43 @@ export function prepareJobTree(
     if ((child as NewJob).idempotencyKey !== undefined) {
       throw invalidJobError('a child job cannot have an idempotencyKey');
     }
-    return prepareJobTree(child, now, resultMs, { id: own.id, part: parts + at, isTolerant });
+    return prepareJobTree(child, now, resultMs, {
+      id: own.id,
+      part: parts + at,
+      isTolerant,
+      grandparent: parent,
+    });
   });
   const flow = [own, ...others.flat()];
   if (flow.length <= BATCH_JOBS_MAX) return flow;
   throw invalidJobError(`the flow has ${flow.length} jobs; the limit is ${BATCH_JOBS_MAX}`);
 }
+
+const warnOfUnknownJobOptions = unknownOptionCheck<NewJob>(
+  [
+    'payload',
+    'headers',
+    'priority',
+    'delayMs',
+    'runAt',
+    'held',
+    'attempts',
+    'group',
+    'idempotencyKey',
+    'id',
+    'parts',
+    'keepResult',
+    'children',
+    'evenIfChildrenDie',
+  ],
+  {
+    data: 'payload',
+    jobId: 'id',
+    startAfter: 'runAt',
+    maxAttempts: 'attempts',
+    retries: 'attempts',
+  },
+);
 
 const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
@@ -185,8 +224,9 @@ export function prepare(
 ): PreparedJob {
   const { payload, headers = {}, priority = 5, attempts = 20, idempotencyKey } = job;
   const children = job.children?.length ?? 0;
-  // A parent job must wait for its children, so it is never ready immediately.
-  const delayMs = children > 0 ? 1 : delayOf(job);
+  if (children > 0 && link === '') throw invalidJobError('a follower cannot have children');
+  warnOfUnknownJobOptions(job);
+  const start = job.held === true ? HELD_UNTIL : encodeStart(job);
   for (const [name, value] of Object.entries(headers)) {
     if (typeof value !== 'string') throw invalidJobError(`header ${name} must be a string`);
   }
@@ -196,23 +236,46 @@ export function prepare(
   const parts = integer('parts', job.parts ?? 0, 0, PARTS_MAX);
   if (idempotencyKey !== undefined) checkIdentifier('idempotencyKey', idempotencyKey);
   const size = Buffer.byteLength(data);
-  const isInline = size <= INLINE_BYTES_MAX;
+  const isInline = size <= INLINE_BYTES_MAX || isNamedLikeResult(id, link);
   const hasKeys = !isInline || parts > 0 || idempotencyKey !== undefined || link !== '';
   const keys = `${isInline ? 0 : 1} ${parts} ${idempotencyKey === undefined ? 0 : 1}`;
   const args = [
     id,
     `${9 - integer('priority', priority, 0, 9)}${job[LANE] ?? ''}`,
     job.group === undefined || job.group === '' ? '' : checkIdentifier('group', job.group),
-    delayMs,
+    start,
     hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',
     `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${truncateReason(reason)}\n${data}`,
   ];
-  const prepared = { id, parts, isInline, idempotencyKey, args, size, isReady: delayMs === 0 };
+  const prepared = {
+    id,
+    parts,
+    isInline,
+    idempotencyKey,
+    args,
+    size,
+    isReady: start === 0 && children === 0,
+  };
   return job[JOURNAL] === undefined ? prepared : { ...prepared, [JOURNAL]: job[JOURNAL] };
 }
 
-function delayOf({ held, delayMs }: NewJob): number {
-  return held === true ? HELD_UNTIL : integer('delayMs', delayMs ?? 0, 0, DELAY_MS_MAX);
+/** The data key of a child `<parent>:1` would also be the key of one of its parent's results. */
+function isNamedLikeResult(id: string, link: string): boolean {
+  return link !== '' && /:\d+$/.test(id) && link.endsWith(` ${id.slice(0, id.lastIndexOf(':'))}`);
+}
+
+/** Encodes when a job may start (lua/start-time.lua). */
+export function encodeStart({
+  delayMs,
+  runAt,
+}: Pick<NewJob, 'delayMs' | 'runAt'>): number | string {
+  const delay = integer('delayMs', delayMs ?? 0, 0, DELAY_MS_MAX);
+  if (runAt == null) return delay;
+  const time = epochMsOf(runAt);
+  if (!Number.isNaN(time)) return `${delay}@${Math.min(Math.max(time, 0), HELD_UNTIL)}`;
+  // Released versions accepted any runAt, so this must not throw. Nor may the job run too early.
+  warnOnce('runAt is not a valid time; such jobs are held until they are released');
+  return HELD_UNTIL;
 }
 
 /** The reason, followed by each line of the stack trace after a tab (lua/state.lua). */

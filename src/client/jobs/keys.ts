@@ -22,7 +22,7 @@
 //                `<minute> <jobs refused in it>`
 //   <q>seq       counter for positions and lease tokens
 //   <q>wake      zset with one element while a waiting worker should look for jobs
-//   <q>links     hash of jobs that others wait for (lua/following.lua)
+//   <q>links     hash of jobs that others wait for (lua/links.lua)
 //   <q>events    stream of recent events, while there are subscribers or awaited jobs
 //   <q>history   stream of journal entries (journal.ts); only the mail queue has one
 //   <q>result:<id>  string, the progress of a job whose result is kept, then its result

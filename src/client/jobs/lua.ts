@@ -49,6 +49,8 @@ const QUEUE_SUBSTITUTIONS = {
   READ_STEP: 'GETEX',
   LEASE_EXPIRED: `'${LEASE_EXPIRED}'`,
   HELD_UNTIL,
+  /** The count of unfinished children of a parent that can never run (lua/links.lua). */
+  CHILD_LOST: 1_000_000,
   LOOK_MS,
   RECENT_MINUTES,
   INLINE_BYTES_MAX,

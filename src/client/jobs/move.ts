@@ -23,7 +23,11 @@ export async function moveJobs(
 ): Promise<boolean[]> {
   const moved = new Set<string>();
   for (let at = 0; at < ids.length; at += BATCH_SIZE) {
-    const some = await Promise.all(ids.slice(at, at + BATCH_SIZE).map((id) => from.admin.get(id)));
+    const batch = ids.slice(at, at + BATCH_SIZE);
+    const awaited = await from.admin.areAwaited(batch);
+    const some = await Promise.all(
+      batch.filter((_, i) => !awaited[i]).map((id) => from.admin.get(id)),
+    );
     for (const id of await moveBatch(from, to, some.filter(canMove))) moved.add(id);
   }
   return ids.map((id) => moved.has(id));

@@ -4,7 +4,6 @@ import { checkIdentifier, integer, invalidJobError } from './job.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import type { QueueKeys } from './keys.js';
 import { type JobState, QueueView } from './queue-view.js';
-import { loadStates } from './records.js';
 import { forEachJobBatch } from './repair.js';
 import { configure, hold, remove, retry } from './scripts.js';
 import type { QueueSteps } from './steps.js';
@@ -36,12 +35,12 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Removes jobs in any state, including leased. Returns whether each job existed. */
   remove(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(ids, (batch) => this.#remove(batch, 'wld'));
+    return this.#remove(ids, 'wld');
   }
 
   /** Removes jobs that wait for a worker: ready, delayed and held ones. */
   cancel(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(ids, (batch) => this.#remove(batch, 'w'));
+    return this.#remove(ids, 'w');
   }
 
   /**
@@ -64,6 +63,12 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
       left += ids.length - changed;
     }
     return count;
+  }
+
+  /** Whether each job keeps its result or belongs to a flow. `ids` must not be empty. */
+  async areAwaited(ids: readonly string[]): Promise<boolean[]> {
+    const links = await this.store.command('hmget', this.keys.named('links'), ...ids);
+    return (links as readonly (string | null)[]).map((link) => link !== null);
   }
 
   /** Removes all current jobs. */
@@ -111,7 +116,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Removes jobs that are dead. */
   purge(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(ids, (batch) => this.#remove(batch, 'd'));
+    return this.#remove(ids, 'd');
   }
 
   /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
@@ -163,18 +168,34 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     places: string,
     jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
-    const states = await loadStates(this.store, this.keys, ids);
-    const keys = ids.map((id, at) => this.keys.of({ id, parts: states[at]?.job.parts ?? 0 }));
-    const digits = keys.flatMap((group) => group.map((_, at) => (at === 0 ? '1' : '0')));
-    return this.#steps.each(remove, [places, ...digits], keys.flat(), jobs);
+    // A batch may remove the jobs of another batch, as descendants.
+    const removed = new Set(
+      await this.#inBatches(ids, (batch) => this.#removeBatch(batch, places, jobs)),
+    );
+    return ids.map((id) => removed.delete(id));
   }
 
-  async #inBatches(
+  /** Returns the ids of the removed jobs, including descendants. */
+  async #removeBatch(
     ids: readonly string[],
-    run: (batch: readonly string[]) => Promise<boolean[]>,
-  ): Promise<boolean[]> {
+    places: string,
+    jobs?: readonly Journaled[],
+  ): Promise<string[]> {
+    const removed: string[][] = [];
+    for (let keys = ids.map((id) => this.keys.job(id)); keys.length > 0; ) {
+      const [handled, ...found] = (await this.#steps.run(remove, [places], keys, jobs)).split(' ');
+      removed.push(found);
+      keys = keys.slice(Number(handled));
+    }
+    return removed.flat();
+  }
+
+  async #inBatches<T>(
+    ids: readonly string[],
+    run: (batch: readonly string[]) => Promise<T[]>,
+  ): Promise<T[]> {
     for (const id of ids) checkIdentifier('id', id);
-    const steps: Promise<boolean[]>[] = [];
+    const steps: Promise<T[]>[] = [];
     for (let at = 0; at < ids.length; at += JOBS_PER_BATCH) {
       steps.push(run(ids.slice(at, at + JOBS_PER_BATCH)));
     }

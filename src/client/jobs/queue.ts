@@ -10,6 +10,7 @@ import {
   checkOptions,
   numberFrom,
   type OptionKinds,
+  unknownOptionCheck,
 } from '../../base/options.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import { unlessAborted } from '../../platform/deadline.js';
@@ -179,6 +180,32 @@ const OPTION_KINDS: OptionKinds<QueueOptions> = {
   random: aFunction,
 };
 
+/** Other libraries take a job's options as the last argument. */
+const warnOfUnknownAddOptions = unknownOptionCheck<AddOptions>(['signal', 'evenIfFull'], {
+  delay: 'job.delayMs',
+  delayMs: 'job.delayMs',
+  runAt: 'job.runAt',
+  priority: 'job.priority',
+  attempts: 'job.attempts',
+  jobId: 'job.id',
+});
+const warnOfUnknownLeaseOptions = unknownOptionCheck<LeaseOptions>([
+  'max',
+  'maxBytes',
+  'leaseMs',
+  'waitMs',
+  'signal',
+]);
+const warnOfUnknownFailureOptions = unknownOptionCheck<Failure>([
+  'reason',
+  'stack',
+  'delayMs',
+  'dead',
+  'held',
+  'data',
+  'follower',
+]);
+
 export const LEASE_MS_MAX = 86_400_000;
 /** Marks a stored result that holds a failure reason instead of JSON. */
 const NO_RESULT_MARK = '!'.charCodeAt(0);
@@ -269,7 +296,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * @throws `E_JOB` if the job is invalid.
    * @throws EnqueueLimitedError if the enqueue rate limit is exceeded.
    */
-  async enqueue(job: NewJob<Payload>, { signal, evenIfFull }: AddOptions = {}): Promise<string> {
+  async enqueue(job: NewJob<Payload>, options: AddOptions = {}): Promise<string> {
+    warnOfUnknownAddOptions(options);
+    const { signal, evenIfFull } = options;
     signal?.throwIfAborted();
     const { clock, resultMs } = this.#options;
     const jobs = prepareJobTree(job, clock.now(), resultMs);
@@ -285,10 +314,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * Adds jobs in atomic batches of up to 1,000, and returns their ids. Throws like enqueue().
    * Earlier batches stay in the queue if one fails, so set job ids to make a retry safe.
    */
-  async enqueueAll(
-    jobs: readonly NewJob<Payload>[],
-    { signal, evenIfFull }: AddOptions = {},
-  ): Promise<string[]> {
+  async enqueueAll(jobs: readonly NewJob<Payload>[], options: AddOptions = {}): Promise<string[]> {
+    warnOfUnknownAddOptions(options);
+    const { signal, evenIfFull } = options;
     const { clock, resultMs } = this.#options;
     const families = jobs.map((job) => prepareJobTree(job, clock.now(), resultMs));
     const ids: string[] = [];
@@ -327,7 +355,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return reply === 1;
   }
 
-  /** Deletes a waiting job. Returns false if the job is running, completed or dead. */
+  /**
+   * Deletes a waiting job, and its descendants that nothing else needs. Returns false if the job is
+   * running, completed or dead.
+   */
   async cancel(id: string): Promise<boolean> {
     return (await this.admin.cancel([id]))[0]!;
   }
@@ -339,7 +370,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return (await this.#steps.run(progress, [lease.id, lease.token, `~${text}`])) === '1';
   }
 
-  /** Returns the results of a job's children in order, with undefined for a dead child. */
+  /** Returns the results of a job's children in order, with undefined for a missing result. */
   async childResults<Child = Result>(job: Job<Payload>): Promise<(Child | undefined)[]> {
     const first = job.parts - job.children;
     const parts = Array.from({ length: job.children }, (_, at) =>
@@ -355,6 +386,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   /** Leases ready jobs. Call ack(), nack() or release() for each, or use a JobWorker instead. */
   async lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
     const { clock } = this.#options;
+    warnOfUnknownLeaseOptions(options);
     const max = integer('max', options.max ?? 1, 1, 1_000);
     const { maxBytes } = options;
     if (maxBytes !== undefined) integer('maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
@@ -392,6 +424,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * `lost` if the lease is lost.
    */
   async nack(lease: Lease, failure: Failure<Payload>): Promise<'retry' | 'dead' | 'lost'> {
+    warnOfUnknownFailureOptions(failure);
     const { backoffMs, backoffMaxMs, random } = this.#options;
     const { delayMs, dead = false, held = false } = failure;
     if (held && !dead) return this.#endLease(lease, 'retry', [HELD_UNTIL, HELD_UNTIL, 1], failure);
@@ -460,7 +493,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     return this.#closeController.signal;
   }
 
-  /** Cancels waits and schedules, and closes blocking connections. The store stays open. */
+  /**
+   * Cancels waits and schedules, and closes blocking connections. Workers take no more jobs. The
+   * store stays open.
+   */
   close(): void {
     this.#closeController.abort();
     this.#wakeUps.close();

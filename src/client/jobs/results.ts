@@ -2,6 +2,7 @@
 // polling as a fallback for lost events.
 
 import { OperationalError } from '../../base/errors.js';
+import { unknownOptionCheck } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import type { EventFeed, StoredEvent } from './event-feed.js';
 import { checkIdentifier, DATA_BYTES_MAX, integer } from './job.js';
@@ -36,11 +37,21 @@ interface ResultWaiter {
 
 export const WAIT_MS_MAX = 86_400_000;
 
+/** Stands for a result that a worker sends only if the store asks for it (lua/ack.lua). */
+export const WITHHELD = Symbol('withheld result');
+
+const warnOfUnknownOptions = unknownOptionCheck<ResultOptions>(['waitMs', 'signal', 'onProgress'], {
+  timeout: 'waitMs',
+  timeoutMs: 'waitMs',
+});
+
 /** Encodes a result for the store (lua/following.lua). */
 export function encodeResult(result: unknown): string {
   if (result === undefined) return '+';
+  if (result === WITHHELD) return '?';
   try {
-    const text = JSON.stringify(result) ?? '';
+    const text = JSON.stringify(result) as string | undefined;
+    if (text === undefined) return `!its result is not JSON: it is of type ${typeof result}`;
     const size = Buffer.byteLength(text);
     if (size <= DATA_BYTES_MAX) return `+${text}`;
     return `!its result has ${size} bytes; the limit is ${DATA_BYTES_MAX}`;
@@ -71,7 +82,9 @@ export class JobResults {
     this.#feed = feed;
   }
 
-  wait(id: string, { waitMs = 30_000, signal, onProgress }: ResultOptions): Promise<unknown> {
+  wait(id: string, options: ResultOptions): Promise<unknown> {
+    warnOfUnknownOptions(options);
+    const { waitMs = 30_000, signal, onProgress } = options;
     checkIdentifier('id', id);
     integer('waitMs', waitMs, 0, WAIT_MS_MAX);
     return new Promise((resolve, reject) => {

@@ -1,5 +1,6 @@
 // Enqueues recurring jobs by cron expression or interval.
 
+import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
   aFunction,
@@ -46,7 +47,7 @@ export interface ScheduleOptions {
 /** The template for a schedule's jobs. Job ids derive from the schedule name and run time. */
 export type RepeatedJob<Payload = unknown> = Omit<
   NewJob<Payload>,
-  'id' | 'idempotencyKey' | 'delayMs' | 'children' | 'evenIfChildrenDie' | 'parts'
+  'id' | 'idempotencyKey' | 'delayMs' | 'runAt' | 'children' | 'evenIfChildrenDie' | 'parts'
 >;
 
 const OPTION_KINDS: OptionKinds<ScheduleOptions> = {
@@ -107,9 +108,10 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
     this.#runTimes = runTimesOf(plan);
     this.#missedRunPolicy = plan.missed ?? 'latest';
     this.#clock = clock ?? queue.clock;
-    this.#onError =
+    this.#onError = guardErrorCallback(
       onError ??
-      ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning'));
+        ((error) => process.emitWarning(`schedule ${name}: ${reasonOf(error)}`, 'HeliosWarning')),
+    );
     // Validate the template now instead of at the first run.
     if (typeof job !== 'function') this.#prepareJob(0);
     this.#stopSignals = [queue.closing, signal];
@@ -167,6 +169,7 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
 
   #prepareJob(at: number): PreparedJob {
     const job: NewJob = { ...this.#buildJob(at), id: jobIdForRun(this.name, at) };
+    if (job.children?.length) throw invalidJobError('a scheduled job cannot have children');
     return prepareJobTree(job, at, this.#queue.resultMs)[0]!;
   }
 }

@@ -1,6 +1,6 @@
 // Leases jobs from a queue and runs a handler on them concurrently.
 
-import { reasonOf } from '../../base/errors.js';
+import { guardErrorCallback } from '../../base/error-callback.js';
 import {
   aBoolean,
   aFunction,
@@ -15,6 +15,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import { systemProcess } from '../../platform/process.js';
 import { ABORT_MS, Attempt, type Handler } from './attempt.js';
+import { describeFailure } from './failure-reason.js';
 import { integer, type Job } from './job.js';
 import type { Presence } from './presence.js';
 import { type JobQueue, LEASE_MS_MAX } from './queue.js';
@@ -53,7 +54,7 @@ const DEFAULTS: Omit<WorkerOptions, 'leaseMsOf' | 'clock'> = {
   name: `${systemProcess.hostname}:${systemProcess.pid}`,
   onError: (error, job) => {
     const what = job === null ? 'the queue' : `job ${job.id}, attempt ${job.tries + 1}`;
-    process.emitWarning(`${what}: ${reasonOf(error)}`, 'HeliosWarning');
+    process.emitWarning(`${what}: ${describeFailure(error).reason}`, 'HeliosWarning');
   },
 };
 
@@ -103,7 +104,8 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     const given = checkOptions<WorkerOptions<Payload>>('E_JOB', options, OPTION_KINDS);
     const { leaseMs } = { ...DEFAULTS, ...given };
     const { clock } = queue;
-    this.#options = { ...DEFAULTS, clock, leaseMsOf: () => leaseMs, ...given };
+    const onError = guardErrorCallback(given.onError ?? DEFAULTS.onError);
+    this.#options = { ...DEFAULTS, clock, leaseMsOf: () => leaseMs, ...given, onError };
     this.#presence = queue.presence(this.#options.name);
     given.signal?.addEventListener('abort', () => void this.stop());
     if (given.signal?.aborted) this.#stopController.abort();
@@ -144,7 +146,8 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     const { concurrency, leaseMs, onError } = this.#options;
     const { signal } = this.#stopController;
     const feed = this.#queue.feed();
-    while (!signal.aborted) {
+    const isOver = (): boolean => signal.aborted || this.#queue.closing.aborted;
+    while (!isOver()) {
       const max = Math.min(Math.floor(concurrency) - this.#runningHandlers, 1_000);
       if (max <= 0) {
         await new Promise<void>((resolve) => (this.#wakeLeaseLoop = resolve));
@@ -152,14 +155,15 @@ export class JobWorker<Payload = unknown, Result = unknown> {
       }
       try {
         const jobs = await feed.next(max, integer('leaseMs', leaseMs, 1, LEASE_MS_MAX), signal);
-        if (signal.aborted) await Promise.all(jobs.map((job) => this.#queue.release(job)));
+        if (isOver()) await Promise.all(jobs.map((job) => this.#queue.release(job)));
         else for (const job of jobs) this.#startAttempt(job);
       } catch (error) {
         onError(error, null);
-        if (!signal.aborted) await pause(this.#options.clock, RETRY_DELAY_MS);
+        if (!isOver()) await pause(this.#options.clock, RETRY_DELAY_MS);
       }
     }
     feed.close();
+    void Promise.all(this.#activeAttempts.values()).finally(() => this.#presence.close());
   }
 
   #startAttempt(job: Job<Payload>): void {

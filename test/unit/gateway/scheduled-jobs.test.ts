@@ -55,3 +55,12 @@ test('an idle schedule takes a few kilobytes', async () => {
   expect((await queue.slots.all()).filter(({ last }) => last !== null)).toHaveLength(count + 1);
   expect((liveMemory().heap - before) / count).toBeLessThan(8_000);
 });
+
+test('new times apply from the next occurrence', async () => {
+  await saveSchedule('invoices', '10 * * * * *');
+  await clock.advance(30_000);
+  await saveSchedule('invoices', '20 * * * * *');
+  await clock.advance(60_000);
+  const jobs = await queue.lease({ max: 10 });
+  expect(jobs.map(({ id }) => id.slice(-10, -5))).toEqual(['00:10', '01:20']);
+});

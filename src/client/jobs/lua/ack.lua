@@ -3,6 +3,9 @@
 --- KEYS  the keys of each job; no job may occur twice
 --- ARGV  batches of jobs: lease token, keys per job, batch size, job ids
 ---       then '', and pairs of job id and result
+---
+--- The result `?` was withheld, because nobody needed it when the job was enqueued. If a flow has
+--- adopted the job since, its digit is 0, and the worker repeats the ack with the result.
 --- include step state leaving
 --- role: drains
 local ids, wanted, starts, jobs, key, at = {}, {}, {}, 0, FIRST_KEY, 2
@@ -26,6 +29,18 @@ for i, token in ipairs(call('ZMSCORE', TOKENS, unpack(ids))) do
 end
 local links, events = keyOf('links'), keyOf('events')
 local others = call('EXISTS', ACTIVE, HELD, links, events)
+if others > 0 and ARGV[at] and call('EXISTS', links) == 1 then
+  local isWithheld = {}
+  for i = at + 1, #ARGV, 2 do
+    local id, result = ARGV[i], ARGV[i + 1]
+    isWithheld[id] = result == '?'
+  end
+  for i, id in ipairs(ids) do
+    if isWithheld[id] and call('HEXISTS', links, 'alone ' .. id) == 1 then
+      wanted[i], isUsual = '', false
+    end
+  end
+end
 if isUsual then
   local texts = others > 0 and call('HMGET', STATE, unpack(ids)) or {}
   for _, text in ipairs(texts) do
@@ -69,7 +84,7 @@ if acked > 0 then
     local results = {}
     for i = at + 1, #ARGV, 2 do
       local id, result = ARGV[i], ARGV[i + 1]
-      results[id] = result
+      if result ~= '?' then results[id] = result end
     end
     listened = call('HGET', SETTINGS, 'listened')
     for i, link in ipairs(call('HMGET', links, unpack(ids))) do

@@ -1,11 +1,12 @@
 --- Adds jobs: call add() for each, then addAll(). add() returns '+', or '?' if a part is missing.
 ---
---- A job has JOB_ARGS arguments, starting at index `at`: id, 9 - priority, group, delay in ms, key
---- layout, and its state from `tries` on. Its keys start at index `key`.
+--- A job has JOB_ARGS arguments, starting at index `at`: id, 9 - priority, group, start
+--- (start-time.lua), key layout, and its state from `tries` on. Its keys start at index `key`.
 ---
 --- The layout is '' for a job without keys. Otherwise it counts the keys of each kind:
 --- `<data, 0 or 1> <parts> <idempotency key, 0 or 1>`. A job that is awaited or has children
---- (following.lua) appends ` <1 if it waits> <link>`.
+--- (links.lua) appends ` <1 if it has children> <link>`.
+--- include start-time
 local states, texts, used, delayed, links = {}, {}, 0, {}, nil
 -- `paused` in the settings, if the caller has read it.
 local paused
@@ -21,7 +22,7 @@ local function addKeys(key, id, layout, state)
   for part = first, last do call('PERSIST', KEYS[part]) end
   if link ~= '' then
     links = links or {}
-    links[#links + 1] = { id, match(link, '^(%d) (%d+ %S+ (.*))$') }
+    links[#links + 1] = { id = id, isParent = sub(link, 1, 1) == '1', text = sub(link, 3) }
   end
   if data == 0 then return state end
   local line = match(state, '^[^\n]*')
@@ -30,14 +31,18 @@ local function addKeys(key, id, layout, state)
   return line
 end
 local function add(key, at, seq)
-  local id, digit, group, delay, layout, state = unpack(ARGV, at, at + JOB_ARGS - 1)
+  local id, digit, group, start, layout, state = unpack(ARGV, at, at + JOB_ARGS - 1)
   if layout ~= '' then state = addKeys(key, id, layout, state) end
   if not state then return '?' end
   local position = positionOf(digit, seq)
-  if delay == '0' then
+  local due = start ~= '0' and startTimeOf(start)
+  local link = links and links[#links]
+  -- A parent is held for its children, and keeps its own start for later.
+  if link and link.id == id and link.isParent then link.due, due = due, HELD_UNTIL end
+  if not due then
     toReady(id, group, position, seq)
   else
-    delayed[#delayed + 1] = math.min(now + delay, HELD_UNTIL)
+    delayed[#delayed + 1] = due
     delayed[#delayed + 1] = id
   end
   states[used + 1] = id
@@ -49,23 +54,15 @@ local function addAll()
   announce()
   if used == 0 then return end
   if links then
-    local fields, children = {}, {}
+    local key = keyOf('links')
     for _, link in ipairs(links) do
-      local id, waits, own, parent = unpack(link)
-      fields[#fields + 1], fields[#fields + 2] = id, own
-      if waits == '1' then children[id] = children[id] or 0 end
-      if parent ~= '' then children[parent] = (children[parent] or 0) + 1 end
-      -- An earlier job with this id may have left a result.
+      local id = link.id
+      call('HSET', key, id, link.text)
+      -- An earlier job with this id may have left these behind.
+      call('HDEL', key, 'parents ' .. id, 'alone ' .. id, 'due ' .. id)
       call('DEL', keyOf('result:' .. id))
+      if link.due then call('HSET', key, 'due ' .. id, link.due) end
     end
-    for at = 2, #delayed, 2 do
-      local id, count = delayed[at], children[delayed[at]] or 0
-      if count > 0 then
-        delayed[at - 1] = HELD_UNTIL
-        fields[#fields + 1], fields[#fields + 2] = ' ' .. id, count
-      end
-    end
-    call('HSET', keyOf('links'), unpack(fields))
   end
   if #delayed > 0 then
     call('ZADD', DELAYED, unpack(delayed))

@@ -1,4 +1,4 @@
---- Adds jobs. A child job must come after its parent.
+--- Adds jobs. Each parent is followed by its descendants, which are skipped unless it is new.
 ---
 --- KEYS  the keys of each job (adding.lua)
 --- ARGV  TTL of idempotency keys in ms, the arguments of each job, an optional all-or-nothing flag
@@ -14,7 +14,7 @@ local idempotencyTtlMs = ARGV[2]
 local FIRST_JOB = 3
 local count = math.floor((#ARGV - FIRST_JOB + 1) / JOB_ARGS)
 local isAllOrNothing = ARGV[FIRST_JOB + count * JOB_ARGS]
-local ids, firstKeys, idempotencyKeys, parents, key = {}, {}, {}, {}, FIRST_KEY
+local ids, firstKeys, idempotencyKeys, jobLinks, key = {}, {}, {}, {}, FIRST_KEY
 local jobAt = FIRST_JOB
 for i = 1, count do
   local id, layout = ARGV[jobAt], ARGV[jobAt + 4]
@@ -24,7 +24,7 @@ for i = 1, count do
     local data, parts, owner, link = parseLayout(layout)
     key = key + data + parts + owner
     idempotencyKeys[i] = owner == 1 and KEYS[key - 1]
-    parents[i] = match(link, '^%d %d+ %S+ (.+)$')
+    jobLinks[i] = link ~= '' and link
   end
 end
 local limit
@@ -36,14 +36,19 @@ if isAllOrNothing and free < count then
 end
 local seq = call('INCRBY', SEQ, count) - count
 local reply, added, refused, fresh, owners = {}, 0, 0, {}, {}
+-- `isNew` is for the latest occurrence of an id, and `fresh` for any.
+local isNew, children, duplicates = {}, {}, {}
 jobAt = FIRST_JOB
 for i, state in ipairs(call('HMGET', STATE, unpack(ids))) do
   local id, owner = ids[i], idempotencyKeys[i]
   local known = owner and (owners[owner] or call('GET', owner))
+  local link, addedBefore = jobLinks[i], added
+  local parent = link and match(link, '^%d %d+ %S+ (.+)$')
   if known then
     reply[i] = known
-  elseif state or fresh[id] or parents[i] and not fresh[parents[i]] then
+  elseif state or fresh[id] or parent and not isNew[parent] then
     reply[i] = '+'
+    if not parent then duplicates[#duplicates + 1] = id end
   elseif added == free then
     reply[i], refused = '!' .. again - now, refused + 1
   else
@@ -53,6 +58,11 @@ for i, state in ipairs(call('HMGET', STATE, unpack(ids))) do
       if owner then owners[owner] = id end
     end
   end
+  if link then isNew[id] = added > addedBefore end
+  if parent and isNew[parent] then
+    children[#children + 1] =
+      { id = id, link = link, isNew = isNew[id], isMissing = reply[i] ~= '+' }
+  end
   jobAt = jobAt + JOB_ARGS
 end
 if addAll() then reply[count + 1] = 'new' end
@@ -61,6 +71,14 @@ if journal then
 end
 if listened then
   for at = 1, used, 2 do tell('added', states[at]) end
+end
+for _, id in ipairs(duplicates) do
+  if call('HEXISTS', keyOf('links'), id) == 1 then
+    call('HSET', keyOf('links'), 'alone ' .. id, 1)
+  end
+end
+if #children > 0 then
+  --- include joining
 end
 for owner, id in pairs(owners) do call('SET', owner, id, 'PX', idempotencyTtlMs) end
 spend(' enqueue', added)

@@ -16,6 +16,9 @@ for at = 2, #ARGV do
     if journal and tonumber(call('ZSCORE', DELAYED, id) or 0) < HELD_UNTIL then journal(id) end
     leave(id, job)
     call('ZADD', DELAYED, HELD_UNTIL, id)
+    if call('HEXISTS', keyOf('links'), ' ' .. id) == 1 then
+      call('HSET', keyOf('links'), 'due ' .. id, HELD_UNTIL)
+    end
     if token then
       job.place, job.token = 'w', 0
       save(id, job)

@@ -1,6 +1,6 @@
 --- Publishes a job's progress, `~<JSON>`, and stores it for callers that await the result later.
 --- Returns 0 if the lease is lost.
---- include step clock following
+--- include step clock state following
 --- role: drains
 local id, leaseToken, progress = ARGV[2], ARGV[3], ARGV[4]
 local token = call('ZSCORE', TOKENS, id)

@@ -10,6 +10,8 @@ for at = 2, #ARGV do
     call('ZADD', DEAD, 'NX', now, id)
   elseif job and token then
     call('ZADD', LEASED, 'NX', now, tonumber(token) < 0 and id or ' ' .. token)
+  elseif job and call('HEXISTS', keyOf('links'), ' ' .. id) == 1 then
+    call('ZADD', DELAYED, HELD_UNTIL, id)
   elseif job and not call('ZSCORE', DELAYED, id) then
     toReady(id, job.group, job.position)
   end

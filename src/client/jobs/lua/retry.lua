@@ -1,6 +1,6 @@
 --- Makes jobs ready, and resets the attempts of dead jobs. `places` selects the jobs by letter:
 --- d dead, w delayed, h held. Returns a digit per job: 1 if this step made it ready, or made it
---- wait for its children again.
+--- wait for only its children again. A parent that has lost a child stays dead (flows.lua).
 --- include step state ready
 --- role: drains
 local places, ids = ARGV[2], { unpack(ARGV, 3) }
@@ -13,9 +13,15 @@ for i, id in ipairs(ids) do
   local place = job and job.place == 'd' and 'd' or due and (due < HELD_UNTIL and 'w' or 'h')
   reply[i] = 0
   local isWanted = job and place and not moved[id] and string.find(places, place, 1, true)
-  if isWanted and place ~= 'w' and call('HEXISTS', keyOf('links'), ' ' .. id) == 1 then
-    -- It waits for other jobs, and goes on doing so.
-    if place == 'd' then
+  local children = isWanted and place ~= 'w' and call('HGET', keyOf('links'), ' ' .. id)
+  if children then
+    local canRun = tonumber(children) < CHILD_LOST / 2
+    local isOnHold = tonumber(call('HGET', keyOf('links'), 'due ' .. id) or 0) >= HELD_UNTIL
+    -- Releasing ends a hold. Only running the job now also ends its delay.
+    if canRun and (places == 'dwh' or places == 'h' and isOnHold) then
+      reply[i] = call('HDEL', keyOf('links'), 'due ' .. id)
+    end
+    if canRun and place == 'd' then
       job.place, job.tries = 'w', 0
       call('ZADD', DELAYED, HELD_UNTIL, id)
       save(id, job)
