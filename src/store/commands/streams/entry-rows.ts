@@ -16,6 +16,8 @@ const COPIED_ROW_BYTES = 64;
 const COPIED_ITEM_BYTES = 8;
 const STRING_ROW_BYTES = 192;
 const STRING_ITEM_BYTES = 32;
+/** A script holds each row as arrays with spare capacity, and again as Lua tables. */
+const SCRIPT_ROW_FACTOR = 4;
 
 /** Holds two 64-bit integers and a dash. */
 const idBytes = Buffer.allocUnsafeSlow(41);
@@ -75,10 +77,9 @@ export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLoca
   return COPIED_ROW_BYTES + itemCount * COPIED_ITEM_BYTES + node.writeItems(at, wire);
 }
 
-/** A script holds each row twice: as strings, and as Lua tables. */
 function admitRow(context: CommandContext, bytes: number): void {
   admitLegacyBytes(context, bytes);
-  admitReplyBytes(context, context.inScript ? 2 * bytes : bytes);
+  admitReplyBytes(context, context.inScript ? SCRIPT_ROW_FACTOR * bytes : bytes);
 }
 
 /** For reads of pending entries. Throws if another row does not fit into memory. */
