@@ -164,17 +164,17 @@ export function prepareJobTree(
   }
   if (children.length > 0 && job.held === true)
     throw invalidJobError('a job with children cannot be held');
-  for (let ancestor = parent; ancestor !== undefined; ancestor = ancestor.grandparent) {
-    if (ancestor.id === job.id) throw invalidJobError(`job ${job.id} cannot wait for itself`);
-  }
+  const isAwaited = children.map((child) => !isOwnAncestor(child, job, parent));
+  if (isAwaited.includes(false)) warnOnce("a child with its ancestor's id has no effect");
   const ms = job.keepResult === true ? resultMs : 0;
   const part = parent === undefined ? '0' : `${parent.part}${parent.isTolerant ? '?' : ''}`;
-  const link = `${children.length > 0 ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
+  const link = `${isAwaited.includes(true) ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
   const own = prepare(job, now, NO_FAILURES, link);
   const others = children.map((child, at) => {
     if ((child as NewJob).idempotencyKey !== undefined) {
       throw invalidJobError('a child job cannot have an idempotencyKey');
     }
+    if (!isAwaited[at]) return [];
     return prepareJobTree(child, now, resultMs, {
       id: own.id,
       part: parts + at,
@@ -185,6 +185,13 @@ export function prepareJobTree(
   const flow = [own, ...others.flat()];
   if (flow.length <= BATCH_JOBS_MAX) return flow;
   throw invalidJobError(`the flow has ${flow.length} jobs; the limit is ${BATCH_JOBS_MAX}`);
+}
+
+function isOwnAncestor({ id }: NewJob, parent: NewJob, grandparent?: ParentLink): boolean {
+  for (let ancestor = grandparent; ancestor !== undefined; ancestor = ancestor.grandparent) {
+    if (ancestor.id === id) return true;
+  }
+  return id !== undefined && id === parent.id;
 }
 
 const warnOfUnknownJobOptions = unknownOptionCheck<NewJob>(
@@ -224,7 +231,7 @@ export function prepare(
 ): PreparedJob {
   const { payload, headers = {}, priority = 5, attempts = 20, idempotencyKey } = job;
   const children = job.children?.length ?? 0;
-  if (children > 0 && link === '') throw invalidJobError('a follower cannot have children');
+  if (children > 0 && link === '') warnOnce('the children of a follower have no effect');
   warnOfUnknownJobOptions(job);
   const start = job.held === true ? HELD_UNTIL : encodeStart(job);
   for (const [name, value] of Object.entries(headers)) {

@@ -11,6 +11,7 @@ import {
   numberFrom,
   type OptionKinds,
   oneOf,
+  warnOnce,
 } from '../../base/options.js';
 import { type CronTimes, cronTimes, intervalTimes } from '../../platform/calendar.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -169,8 +170,8 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
 
   #prepareJob(at: number): PreparedJob {
     const job: NewJob = { ...this.#buildJob(at), id: jobIdForRun(this.name, at) };
-    if (job.children?.length) throw invalidJobError('a scheduled job cannot have children');
-    return prepareJobTree(job, at, this.#queue.resultMs)[0]!;
+    if (job.children?.length) warnOnce('the children of a scheduled job have no effect');
+    return prepareJobTree({ ...job, children: [] }, at, this.#queue.resultMs)[0]!;
   }
 }
 

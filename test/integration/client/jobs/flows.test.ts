@@ -75,10 +75,9 @@ describe.each(SERVERS)('flows on %s', (_, start) => {
     expect(await completeReady()).toEqual([]);
   });
 
-  it('a child with a missing part kills its parent, and a cycle is refused', async () => {
+  it('a child with a missing part kills its parent', async () => {
     await queue.enqueue(job('parent', { ...job('child'), parts: 1 }));
     expect((await queue.admin.get('parent'))?.place).toBe('dead');
-    await expect(queue.enqueue(job('a', job('b', job('a'))))).rejects.toThrow('wait for itself');
   });
 
   it('children can be numbered after their parent', async () => {

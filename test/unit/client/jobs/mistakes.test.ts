@@ -75,6 +75,17 @@ it('an unknown option gets one warning that names the likely option', async () =
   ]);
 });
 
+it('children that cannot be awaited cause a warning, and block nothing', async () => {
+  const flow = { payload: 0, children: [{ id: 'a', payload: 0 }] };
+  await queue.enqueue({ id: 'a', payload: 0, children: [flow] });
+  await queue.nack((await queue.lease())[0]!, { reason: 'again', follower: flow });
+  new JobSchedule(queue, 's', { everyMs: 10_000 }, flow);
+  new JobWorker(queue, () => {});
+  await clock.advance(15_000);
+  expect(await queue.admin.stats()).toMatchObject({ held: 0, totals: { acked: 4 } });
+  expect(warnings.join()).toMatch(/ancestor.*follower.*scheduled/);
+});
+
 it('closing a queue lets its running jobs finish, and ends all calls to the store', async () => {
   const slow = (): Promise<void> => new Promise((resolve) => clock.after(60_000, resolve));
   new JobWorker(queue, slow, { concurrency: 2 });
