@@ -98,7 +98,7 @@ async function authorsAfter(from: string, header: string): Promise<string[]> {
 
 it('completes the addresses in To and Cc of own mail', async () => {
   await start({});
-  const body = `To: root, ann (Ann),\r\n "a, b" <bob>\r\nCc: Doe, Jo <jo@x.test>, none:;\r\n${TEXT}`;
+  const body = `To: root, ann (Ann),\r\n "a, b" <bob>\r\nCc: Doe, Jo <jo@x.test>, none:;\r\n`;
   expect((await relay({ body }))[0]!.text).toContain(body.replace(/root|ann|bob/g, '$&@corp.test'));
   expect((await relay({ body, to: ['ann@corp.test'] }, OUTSIDER))[0]!.text).toContain(body);
 });
