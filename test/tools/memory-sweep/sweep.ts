@@ -152,7 +152,7 @@ class ShapeSweep {
   }
 
   async #expected(call: SweepCall, args: Command): Promise<ReplySummary> {
-    const name = `${titleOf(call)} ${args.length}`;
+    const name = args.join(' ');
     const { referencePort: port } = this.#options;
     if (!this.#answers.has(name)) {
       await this.#refill(port);

@@ -18,6 +18,8 @@ const STRING_ROW_BYTES = 192;
 const STRING_ITEM_BYTES = 32;
 /** A script holds each row as arrays with spare capacity, and again as Lua tables. */
 const SCRIPT_ROW_FACTOR = 4;
+/** A margin for the freed buffers of earlier replies, which the allocator keeps resident. */
+const COPIED_ROW_FACTOR = 1.5;
 
 /** Holds two 64-bit integers and a dash. */
 const idBytes = Buffer.allocUnsafeSlow(41);
@@ -79,7 +81,10 @@ export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLoca
 
 function admitRow(context: CommandContext, bytes: number): void {
   admitLegacyBytes(context, bytes);
-  admitReplyBytes(context, context.inScript ? SCRIPT_ROW_FACTOR * bytes : bytes);
+  admitReplyBytes(
+    context,
+    context.inScript ? SCRIPT_ROW_FACTOR * bytes : Math.floor(COPIED_ROW_FACTOR * bytes),
+  );
 }
 
 /** For reads of pending entries. Throws if another row does not fit into memory. */
