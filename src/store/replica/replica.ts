@@ -123,8 +123,8 @@ export class Replica {
   readonly #transfer: StateTransfer;
   #turnScheduled = false;
   #inTurn = false;
-  /** Monotonic ms when this node last knew a leader. */
-  #leaderSeenAt: number;
+  /** When this node noticed that it has no leader, in monotonic ms; Infinity while it has one. */
+  #leaderLostAt: number;
   #wasLeaderless = false;
   /**
    * Uptime excluding sleep and event-loop stalls, such as long scripts. Client timeouts use this
@@ -146,7 +146,7 @@ export class Replica {
     this.#writes = parts.writes;
     this.#reads = parts.reads;
     this.#transfer = parts.transfer;
-    this.#leaderSeenAt = parts.clock.monotonic();
+    this.#leaderLostAt = parts.clock.monotonic();
     this.quorumContact = new QuorumContact(parts.core);
     this.timers = new ReplicaTimers({
       clock: parts.clock,
@@ -228,7 +228,7 @@ export class Replica {
   /** No leader has been known for longer than a client waits. */
   get leaderless(): boolean {
     if (this.#core.leader !== '') return false;
-    return this.#clock.monotonic() - this.#leaderSeenAt > this.requestTimeoutMs;
+    return this.#clock.monotonic() - this.#leaderLostAt > this.requestTimeoutMs;
   }
 
   /** Updates the core's clock. Call this before each use of the read lease. */
@@ -317,7 +317,8 @@ export class Replica {
     if (change.role === 'candidate') this.elections++;
     this.timers.stayAwake();
     this.quorumContact.reset();
-    if (change.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
+    this.#leaderLostAt =
+      change.leader === '' ? Math.min(this.#leaderLostAt, this.#clock.monotonic()) : Infinity;
     // Update the liveness thread now, because a long command may block the next tick.
     this.#links.tick(change.term, change.leader);
     announceHistory(this.#parts, allMembers(this.#core.membership));
@@ -420,7 +421,6 @@ export class Replica {
   }
 
   #tick(ticks: number): void {
-    if (this.#core.leader !== '') this.#leaderSeenAt = this.#clock.monotonic();
     this.updateLeaseClock();
     // A removed leader keeps ticking, so that it notices the loss of its quorum. A fenced sole
     // member must elect itself to replay its log, which has the users who may lift the fence.
