@@ -95,13 +95,14 @@ export class KeptMail {
   /** Does nothing if the job has another owner. The jobs of a message share one body. */
   async keep(
     request: KeepRequest,
-    readFrom: (part: number) => AsyncIterable<Buffer> | Iterable<Buffer>,
+    body: Buffer | ((firstPart: number) => AsyncIterable<Buffer>),
   ): Promise<void> {
     const message = messageIdOf(request.id);
     const retentionMs = Math.ceil(request.retentionMs);
-    let part = Number(await this.#run(keep, { ...request, message, retentionMs }));
-    if (part < 0 || part === request.parts) return;
-    for await (const bytes of readFrom(part)) {
+    const inline = Buffer.isBuffer(body) ? [body] : [];
+    let part = Number(await this.#run(keep, { ...request, message, retentionMs }, ...inline));
+    if (Buffer.isBuffer(body) || part < 0 || part === request.parts) return;
+    for await (const bytes of body(part)) {
       await this.#run(keepPart, { message, part, retentionMs }, bytes);
       part += 1;
     }

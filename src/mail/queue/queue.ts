@@ -413,8 +413,9 @@ export class MailQueue {
       bytes: Math.max(facts.sizeBytes, inline.length),
       retentionMs: this.#settings.failedRetentionMs,
     };
-    return this.kept.keep(request, (first) =>
-      large === undefined ? [inline] : this.#owedBodies.read(large, first),
+    return this.kept.keep(
+      request,
+      large === undefined ? inline : (first) => this.#owedBodies.read(large, first),
     );
   }
 

@@ -1,8 +1,10 @@
 --- Adds the failed recipients of an attempt to a job's kept copy. Returns the first part of the
 --- body that is still to be copied, or -1 if the store would refuse the attempt's outcome.
+--- An inline body comes along as `inlineBody`.
 --- include kept
 --- role: drains
 local id, message = request.id, request.message
+local inlineBody = ARGV[3]
 local job = parse(call('HGET', STATE, id))
 if not job or (tokenOf(id, job) or job.token) ~= request.token then return done('-1') end
 
@@ -23,6 +25,7 @@ for _, batch in ipairs(request.batches) do table.insert(record.batches, batch) e
 record.parts, record.keptAt, record.expiresAt = request.parts, now, now + request.retentionMs
 saveRecord(id, record)
 
+if inlineBody then call('SET', partKey(message, 0), inlineBody, 'PX', request.retentionMs, 'NX') end
 local part = 0
 while part < request.parts and call('EXISTS', partKey(message, part)) == 1 do
   liveAtLeast(partKey(message, part), request.retentionMs)
