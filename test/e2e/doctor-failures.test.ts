@@ -145,7 +145,12 @@ const STANDALONE_SCENARIOS: Record<string, () => Promise<void>> = {
     await endProcess(node, 'SIGKILL');
     await expectProblem(store, 'PROBLEM SMTP node mx has failed');
   },
-  async 'the store is unavailable'() {
+  async 'a mail node freezes'() {
+    const { store, node } = await startMail('freeze');
+    node.kill('SIGSTOP');
+    await expectProblem(store, 'PROBLEM SMTP node mx has failed');
+  },
+  async 'the store is down'() {
     const store = await standaloneNodes.start('unavailable');
     await store.kill();
     await expectProblem(store, 'cannot be reached');
@@ -172,7 +177,10 @@ const STANDALONE_SCENARIOS: Record<string, () => Promise<void>> = {
 
 it('covers the failures in the manual, except job workers, which doctor does not check', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/operate/failures.md'), 'utf8');
-  const listed = [...page.matchAll(/^\| (?!failure )(.*?) \|/gm)].map(([, name]) => name!);
+  const tables = page.split('\n\n').filter((block) => block.startsWith('| failure '));
+  const listed = [...tables.join('\n').matchAll(/^\| (?!failure )(.*?) \|/gm)].map(
+    ([, name]) => name!,
+  );
   const covered = Object.keys({ ...CLUSTER_SCENARIOS, ...STANDALONE_SCENARIOS });
   const others = listed.filter((name) => !covered.some((prefix) => name.startsWith(prefix)));
   expect(others).toEqual(['a job worker crashes']);

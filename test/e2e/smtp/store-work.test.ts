@@ -1,6 +1,7 @@
 // Measures the store load per relayed message: scripts, reads, log entries and bytes. The next hop
 // lacks 8BITMIME, which must not cause a second read of the body.
 
+import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Store, StoreClient } from '../../../src/client/connection/store.js';
 import type { Daemon } from '../../harness/daemon.js';
@@ -37,15 +38,15 @@ afterAll(async () => {
  */
 async function relay(body: string): Promise<{ calls: Record<string, number>; bytes: number }> {
   const scripts = vi.spyOn(store, 'script');
-  const commands = vi.spyOn(store, 'command');
-  const reads = vi.spyOn(store, 'bytes');
+  const commands = vi.spyOn(Redis.prototype, 'call');
+  const reads = vi.spyOn(Redis.prototype, 'getBuffer');
   const count = rig.events('sent').length + 1;
   await rig.send(1, { body });
   const id = String((await rig.logged('sent', count)).at(-1)!.id);
   const sent = [
     ...scripts.mock.calls.map(([{ name }, keys, args]) => [name, ...keys, ...args]),
     // A worker lists its jobs for operators every ten seconds.
-    ...commands.mock.calls.filter(([name]) => name !== 'hset'),
+    ...commands.mock.calls.filter(([name]) => name !== 'hset' && !name.startsWith('eval')),
     ...reads.mock.calls.map(([key]) => ['get', key]),
   ].filter((words) => words.some((word) => String(word).includes(id)));
   vi.restoreAllMocks();
@@ -58,7 +59,7 @@ async function relay(body: string): Promise<{ calls: Record<string, number>; byt
 }
 
 it('an idle node writes only its heartbeat and the capacity probe', async () => {
-  const commands = vi.spyOn(store, 'command');
+  const commands = vi.spyOn(Redis.prototype, 'call');
   const scripts = vi.spyOn(store, 'script');
   const probes = vi.spyOn(rig.nodes[0]!.service.capacity, 'measureEarly');
   const hasRead = (command: string, suffix: string): boolean =>
@@ -92,7 +93,6 @@ it('each part of a 1 MB message is written once and read once, outside of script
     get: 16,
     delivery_acquire: 1,
     jobs_ack: 1,
-    hmget: 1,
     jobs_remove: 1,
   });
   expect(bytes).toBeLessThan(1_010_000);
