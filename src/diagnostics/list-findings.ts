@@ -8,6 +8,8 @@ import { checksSuppressions, listFactsOf, secretIdsOf } from '../mail/lists/foll
 import { listKeys } from '../mail/lists/list-keys.js';
 import type { Finding } from './findings.js';
 
+const NAMES_SHOWN = 5;
+
 export async function listFindings(store: JobStore, namespace: string): Promise<Finding[]> {
   const nodes = (await lookAtCluster(store, namespace)).nodes.filter(({ isRunning }) => isRunning);
   if (nodes.length === 0) return [];
@@ -23,12 +25,17 @@ export async function listFindings(store: JobStore, namespace: string): Promise<
       return 0;
     }
   };
-  const [logins, domains, suppressions, bounces] = await Promise.all([
+  const [logins, domains, suppressions, bounces, lost] = await Promise.all([
     sizeOf('hlen', keys.login),
     sizeOf('hlen', keys.domain),
     sizeOf('zcard', keys.suppressions),
     sizeOf('zcard', keys.expiries),
+    sizeOf('scard', keys.lost),
   ]);
+  // A node that still has its copies reports the loss itself.
+  if (lost > 0 && !nodes.some((node) => listFactsOf(node)?.vanished)) {
+    findings.push(await lostRecords(store, keys.lost, lost));
+  }
   const hasRecords = logins + domains > 0;
   const hasSecret = (node: ClusterNode): boolean => secretIdsOf(node).length > 0;
   const usesRecords = hasRecords || nodes.some(hasSecret);
@@ -42,6 +49,18 @@ export async function listFindings(store: JobStore, namespace: string): Promise<
       findings.push(ignores(node, 'warning', 'the suppression list', 'suppressions.enabled'));
   }
   return findings;
+}
+
+async function lostRecords(store: JobStore, key: string, count: number): Promise<Finding> {
+  const fields = (await store.command('srandmember', key, NAMES_SHOWN)) as string[];
+  const names = fields.map((field) => field.replace(':', ' ')).sort();
+  const more = count > names.length ? ` and ${count - names.length} more` : '';
+  return {
+    level: 'problem',
+    member: '',
+    what: `the store has lost mail records of which no node has a copy: ${names.join(', ')}${more}`,
+    advice: 'Run helios-cli restore --match with a backup, or add or remove each of them.',
+  };
 }
 
 function ignores(

@@ -43,6 +43,13 @@ export class CachedList<K extends ListKind> {
     return [...this.#vanished.keys()];
   }
 
+  /** The fields of the vanished records that have no successor in the store. */
+  get lostFields(): string[] {
+    return this.vanishedNames
+      .filter((name) => !this.#stored.has(name))
+      .map((name) => `${this.#kind}:${name}`);
+  }
+
   /** The stored records that are readable now, but not with these secrets. */
   namesLockedOutBy(secretIds: readonly string[]): string[] {
     return [...this.#stored]

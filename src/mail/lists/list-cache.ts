@@ -52,6 +52,7 @@ export class ListCache implements StoredDkimKeys {
   /** Never rejects. */
   refresh(): Promise<void> {
     this.#pendingRefresh ??= this.#load(this.store)
+      .then(() => this.store.noteLost([...this.#logins.lostFields, ...this.#domains.lostFields]))
       .then(
         () => this.#setError(''),
         (error: unknown) => {

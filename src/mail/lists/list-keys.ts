@@ -7,6 +7,8 @@ export interface ListKeys {
   /** Hashes: name -> summary in clear. Nodes never read them. */
   readonly login: string;
   readonly domain: string;
+  /** Set: `<kind>:<name>` of the records that vanished without being removed. */
+  readonly lost: string;
   /** Hash: domain -> result of its last DNS check. */
   readonly dnsChecks: string;
   /** Sorted set in lexical order (suppression-store.ts). */
@@ -23,6 +25,7 @@ export function listKeys(namespace: string): ListKeys {
     sealed: `${prefix}sealed`,
     login: `${prefix}logins`,
     domain: `${prefix}domains`,
+    lost: `${prefix}lost`,
     dnsChecks: `${prefix}dns-checks`,
     suppressions: `${prefix}suppressions`,
     expiries: `${prefix}expiries`,

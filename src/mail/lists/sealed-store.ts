@@ -28,6 +28,7 @@ const WRITE_TIMEOUT_MS = 10_000;
 const EMPTY_VERSION = '0 -';
 
 const putRecord = script('lists_put', lua.putRecord, { CHANGES_KEPT, TOMBSTONES_KEPT });
+const noteLost = script('lists_lost', lua.noteLost);
 
 interface RecordWrite {
   readonly expected: string;
@@ -160,6 +161,23 @@ export class SealedStore {
     }
   }
 
+  /** Records the loss of these fields, so `doctor` still reports it after all nodes restart. */
+  async noteLost(fields: readonly string[]): Promise<void> {
+    const { sealed, lost } = this.#keys;
+    if (fields.length === 0 || Number(await this.#store.command('scard', lost)) >= fields.length)
+      return;
+    for (let from = 0; from < fields.length; from += RECORDS_PER_READ) {
+      const batch = fields.slice(from, from + RECORDS_PER_READ);
+      await this.#store.script(noteLost, [sealed, lost], batch, WRITE_TIMEOUT_MS);
+    }
+  }
+
+  /** False also if the list of losses cannot be read. */
+  async isLost(kind: ListKind, name: string): Promise<boolean> {
+    const reply = this.#store.command('sismember', this.#keys.lost, `${kind}:${name}`);
+    return (await reply.catch(() => 0)) === 1;
+  }
+
   /** With an empty `expected`, only writes the tombstone of a record that does not exist. */
   removeIfEqual(kind: ListKind, name: string, expected: string): Promise<boolean> {
     return writeRecord(this.#store, this.#keys, kind, name, {
@@ -222,7 +240,7 @@ export async function writeRecord(
   const nonce = randomBytes(6).toString('hex');
   const result = await store.script(
     putRecord,
-    [keys.sealed, keys[kind], keys.dnsChecks],
+    [keys.sealed, keys[kind], keys.dnsChecks, keys.lost],
     [kind, name, expected, value, summary, nonce, max, mode],
     WRITE_TIMEOUT_MS,
   );

@@ -341,6 +341,27 @@ describe('after FLUSHALL', () => {
     expect(await working(fresh)).toEqual(['shop', 'off2']);
   });
 
+  it('doctor keeps reporting the loss after the last node has restarted', async () => {
+    const { rig, node, restore } = await fillLists('lost', 'unused');
+    for (let flushes = 0; flushes < 2; flushes++) {
+      await redis.flushall();
+      await eventually(
+        'the loss is recorded',
+        async () => (await redis.scard(listKeys('helios:mail:').lost)) === 3,
+      );
+    }
+    await node.stop();
+    await rig.node();
+    const doctor = async () => (await rig.cli('doctor')).out.replace(/\s+/g, ' ');
+    expect(await doctor()).toMatch(
+      /PROBLEM [^:]* a copy: domain example.org, login lost, login unused/,
+    );
+    expect(await rig.cli('smtp logins remove unused')).toMatchObject({ code: 0 });
+    expect(await doctor()).not.toContain('login unused');
+    await rig.cli(restore);
+    expect(await doctor()).not.toContain('has lost');
+  });
+
   it('an administrator restores the lists from a backup alone, without the secret', async () => {
     const { rig, node, working, restore } = await fillLists('bücher', 'off');
     await node.stop();

@@ -65,8 +65,9 @@ export async function removeRecord(
   name: string,
 ): Promise<boolean> {
   const { sealed, nodes } = await openForChange(session, given);
+  const wasLost = await sealed.isLost(kind, name);
   if (await sealed.remove(kind, name)) return true;
-  if (!nodes.some((node) => listFactsOf(node)?.vanished)) return false;
+  if (!wasLost && !nodes.some((node) => listFactsOf(node)?.vanished)) return false;
   session.terminal.error(`helios-cli: the store has no ${kind} ${name}; nodes drop any copy of it`);
   return true;
 }

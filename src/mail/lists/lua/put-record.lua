@@ -10,7 +10,7 @@
 --- `mode` is 'remove' to leave a tombstone, or 'restore' to yield to one.
 --- include ../../../client/jobs/lua/allow-oom
 --- role: drains
-local sealed, summaries, dnsChecks = KEYS[1], KEYS[2], KEYS[3]
+local sealed, summaries, dnsChecks, lost = unpack(KEYS)
 local kind, name, expected, value, summary, nonce, max, mode = unpack(ARGV)
 local field, counter = kind .. ':' .. name, 'count:' .. kind
 local current = redis.call('HGET', sealed, field) or ''
@@ -42,6 +42,7 @@ if mode == 'remove' then
 end
 
 -- Other users can overwrite these keys, which must not prevent a revocation.
+redis.pcall('SREM', lost, field)
 if kind == 'domain' and redis.pcall('HGET', summaries, name) ~= summary then
   redis.pcall('HDEL', dnsChecks, name)
 end
