@@ -15,6 +15,8 @@ const LOAD_FUEL = 40_000_000;
 /** Libraries are limited in size because every call copies the library's heap. */
 const LIBRARY_BYTES_MAX = 16 * 2 ** 20;
 const BYTES_PER_FUEL = 64;
+const TIMED_OUT_MAX = 1000;
+const LOAD_TIMEOUT = 'ERR FUNCTION LOAD timeout';
 
 export interface RegisteredFunction {
   readonly name: string;
@@ -26,6 +28,11 @@ export interface RegisteredFunction {
 export class LibraryEngine extends LuaEngine {
   /** The fuel that the last `load` used. It depends only on the code. */
   lastLoadFuel = 0;
+  /**
+   * The fuel of libraries whose load timed out. Every instance of an application loads the same
+   * library, and gets the same result, so an endless one runs only once.
+   */
+  readonly #timedOut = new Map<string, number>();
 
   constructor(interpreter: LuaInterpreter, makers: readonly LibraryMaker[]) {
     super(interpreter, makers, {
@@ -37,6 +44,11 @@ export class LibraryEngine extends LuaEngine {
 
   /** Runs a library and caches the VM's memory as `name`. Returns its functions or an error. */
   load(name: string, code: string): readonly RegisteredFunction[] | string {
+    const knownFuel = this.#timedOut.get(name);
+    if (knownFuel !== undefined) {
+      this.lastLoadFuel = knownFuel;
+      return registrationError(LOAD_TIMEOUT);
+    }
     const { vm } = this;
     vm.restore(this.base, LOAD_FUEL);
     const { lua, state } = vm;
@@ -55,10 +67,11 @@ export class LibraryEngine extends LuaEngine {
       this.remember(name, image);
       return functions;
     } catch (error) {
-      const isLong = this.reasonOf(error) === 'fuel';
-      return registrationError(
-        isLong ? 'ERR FUNCTION LOAD timeout' : 'ERR the library cannot be run',
-      );
+      if (this.reasonOf(error) !== 'fuel')
+        return registrationError('ERR the library cannot be run');
+      if (this.#timedOut.size === TIMED_OUT_MAX) this.#timedOut.clear();
+      this.#timedOut.set(name, LOAD_FUEL - vm.fuel);
+      return registrationError(LOAD_TIMEOUT);
     } finally {
       this.lastLoadFuel = LOAD_FUEL - vm.fuel;
     }
