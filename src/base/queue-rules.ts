@@ -31,10 +31,16 @@ export function isQueueScriptKey(key: string): boolean {
   return QUEUE_SCRIPT_KEY.test(key);
 }
 
-/** Like `isQueueScriptKey`, without locks such as `{order}:lock`, on which users' scripts spin. */
+/** The first key of the mail rate limit scripts (mail/limits/limit-steps.ts). */
+const LIMIT_STEP_KEY = /(?:\{l\}:|:_)step:/;
+
+/**
+ * Like `isQueueScriptKey`, with mail rate limits, and without locks such as `{order}:lock`, on
+ * which users' scripts spin.
+ */
 export function isNeverSuspended(firstKey: string): boolean {
   if (firstKey.endsWith('}:lock')) return /\{cluster\}:|\{q\}:lock$/.test(firstKey);
-  return isQueueScriptKey(firstKey);
+  return isQueueScriptKey(firstKey) || LIMIT_STEP_KEY.test(firstKey);
 }
 
 /** The audit log below feature level 3 (store/machine/audit-log.ts). */

@@ -1,7 +1,8 @@
 // Scripts that repeatedly exhaust their budget are suspended.
 
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import { SCRIPT_SUSPENSION_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { LuaVm } from '../../../../../src/store/lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../../storage/store-fixture.js';
@@ -97,6 +98,7 @@ test('many cached endless scripts suspend all scripts except those of queues', (
 test.each([
   ['app:{mail}:seq', 10],
   ['app:{cluster}:lock:a', 10],
+  ['mail:{l}:step:smtp-1.0', 10],
   ['{order}:lock', 2],
 ])('with the first key %s, an endless script runs %i times', (key, runs) => {
   expect(countRuns(withTinyBudget(), () => ['EVAL', LOOP, '1', key])).toBe(runs);
@@ -126,4 +128,15 @@ test('at an earlier level every logged call runs, and the node refuses to propos
     member.machine.scripting!.localRefusal(args, member.time),
   );
   expect(refusals.map(outcomeOf)).toEqual(['suspended', null]);
+});
+
+test('a library that loops while it loads runs only once', () => {
+  const member = withTinyBudget();
+  const load = () => member.write('FUNCTION', 'LOAD', `#!lua name=l\n${LOOP}`);
+  const first = load();
+  expect(first).toMatchObject({ text: expect.stringContaining('FUNCTION LOAD timeout') });
+  const runs = vi.spyOn(LuaVm.prototype, 'restore');
+  expect(load()).toEqual(first);
+  expect(runs).not.toHaveBeenCalled();
+  runs.mockRestore();
 });
