@@ -113,7 +113,11 @@ export const systemProcess: ProcessInfo = {
     if (isSmall()) globalThis.gc(LAST_RESORT_GC);
     return true;
   },
-  collectOnce: () => void globalThis.gc?.(),
+  collectOnce() {
+    globalThis.gc?.();
+    // Another thread frees dead buffers. The next collection waits until it has finished.
+    globalThis.gc?.({ type: 'minor' });
+  },
   limitHeapGrowth: (limits) => setFlagsFromString(`--heap-growing-percent=${limits ? 25 : 0}`),
   keepCode(keeps) {
     if (!process.versions.node.startsWith('24.')) return;

@@ -2,6 +2,7 @@
 // disconnected, except those with CLIENT NO-EVICT. Queued input alone does not trigger this,
 // because a connection may buffer only as much as is still free.
 
+import { replyBytesMax } from '../../commands/memory-budget.js';
 import type { AtlasValues } from '../../settings/atlas-settings.js';
 import type { Session, SessionServer } from './session.js';
 
@@ -42,6 +43,11 @@ export class ClientMemory {
     return Number.isFinite(configured) ? Math.min(configured, this.#budgetBytes) : configured;
   }
 
+  get #largestReplyBytes(): number {
+    const { group, settings } = this.#server;
+    return Math.min(clientMemoryLimit(settings.values), replyBytesMax(group.capacities.own));
+  }
+
   get #trafficBytes(): number {
     const { bytesIn, bytesOut } = this.#server.stats;
     return bytesIn + bytesOut;
@@ -72,8 +78,11 @@ export class ClientMemory {
     const evictable = [...clients.values()].filter(({ noEvict }) => !noEvict);
     let excess = evictable.reduce((sum, { memory }) => sum + memory, -limit);
     if (excess <= 0) return;
+    evictable.sort((a, b) => b.memory - a.memory);
+    // The store admits a reply that is somewhat larger than the budget, so one such reply may stay.
+    if (evictable[0]!.memory > limit / 2 && limit + excess <= this.#largestReplyBytes) return;
     const evicted = stats.clientsEvicted;
-    for (const client of evictable.sort((a, b) => b.memory - a.memory)) {
+    for (const client of evictable) {
       if (excess <= 0) break;
       excess -= client.memory;
       stats.clientsEvicted++;

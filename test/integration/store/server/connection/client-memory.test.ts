@@ -87,3 +87,14 @@ test('a transaction that has grown too large holds no memory', async () => {
   await client.answer(/too large[^\n]*\n/);
   expect([...node.server.clients.values()][0]!.memory).toBeLessThan(MIB);
 });
+
+test('delivers one reply that is larger than the capacity', async () => {
+  Object.assign(node.server.group.capacities, { own: 8 * MIB });
+  setConfig(node.settings, ['client-query-buffer-limit', '4mb']);
+  const client = new RawClient(node.port);
+  open.push(client);
+  const value = 'v'.repeat(MIB);
+  await client.send(resp('SET', 'k', value)).expect('+OK\r\n');
+  await client.send(resp('MGET', ...Array(24).fill('k'))).expect(resp(...Array(24).fill(value)));
+  expect(node.server.stats.clientsEvicted).toBe(0);
+});
