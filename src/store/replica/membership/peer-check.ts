@@ -235,7 +235,14 @@ export class PeerCheck {
 
   #isFellowMember(member: AuthenticatedPeer, row: RosterMember | null, committed: Roster): boolean {
     const { clusterId, standing, trusted } = member;
-    if (clusterId === '' || clusterId !== this.clusterId || standing !== 'admitted') return false;
+    if (clusterId === '' || standing !== 'admitted') return false;
+    if (this.clusterId === '') {
+      // A joining node that has seen no commit yet knows keys only from the start of its log.
+      const { roster } = this.#parts.membership();
+      const hasCredentials = trusted || !this.#parts.requiresCredentials();
+      return hasCredentials && clusterId === roster.clusterId && isVouchedFor(member, roster);
+    }
+    if (clusterId !== this.clusterId) return false;
     return (
       trusted ||
       (row !== null && this.#holdsMemberKey(member, row)) ||

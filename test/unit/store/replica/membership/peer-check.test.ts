@@ -188,6 +188,12 @@ describe('a member of a cluster', () => {
     expect(check.isKnown(hello('b', 'b-1'))).toBe(true);
   });
 
+  it('accepts a vouched key before it has seen the first commit', () => {
+    const check = peerCheckFor(MEMBERS, '', membershipOf(['a', 'b', 'c']));
+    expect(check.checkHello(hello('b', 'b-1', { key: 'z' }))?.cause).toBe('key');
+    expect(check.checkHello(hello('b', 'b-1', { key: 'z', vouchedBy: ['a-key'] }))).toBeNull();
+  });
+
   it('tells a node that it was removed only when that is committed', () => {
     const before = membershipOf(['a', 'x'], [], { ...ROSTER, removed: [] });
     const leaving = hello('x', 'x-1', { standing: 'new' });
