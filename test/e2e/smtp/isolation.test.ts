@@ -72,19 +72,27 @@ describe('a faulty node', () => {
     await rig.start(`${via(hop)}, ${good}`);
     await rig.start(`${via(hop)}, ${bad}`);
     let count = 0;
+    // The node pauses after several failures, unless a peer's delivery proves its fault earlier.
+    const findings = async () => [
+      ...(await doctor()),
+      ...rig.nodes.flatMap(({ service }, i) =>
+        service.problems.map((problem) => `SMTP node node-${i}: ${problem}`),
+      ),
+    ];
     await eventually(
-      'the node pauses',
+      'the node notices its fault',
       async () => {
         await rig.send(10);
         count += 10;
-        return rig.events('Delivery paused').length > 0;
+        return (await findings()).length > 0;
       },
       50_000,
     );
     await rig.send(20);
     await rig.logged('sent', count + 20);
     expect(rig.events('deferred')).toEqual([]);
-    expect(await doctor()).toEqual([expect.stringMatching(/^SMTP node node-1: /)]);
+    const named = (await findings()).map((finding) => finding.split(':')[0]);
+    expect(new Set(named)).toEqual(new Set(['SMTP node node-1']));
   });
 
   it('lets another node repeat a failed MX lookup before the attempt counts', async () => {
