@@ -228,11 +228,13 @@ export function queueTests(member: () => Daemon): void {
         '{"to": "ann"}',
         '--cron',
         '0 3 * * *',
+        '--skip-overlap',
       ];
       expect((await at(member(), ...scheduleArgs)).out).toMatch(/ due .*T03:00:00\.000Z\./);
       expect((await at(member(), 'jobs', 'schedules', 'letters')).out).toMatch(
         /^night +0 3 \* \* \* UTC .*T03:00:00\.000Z +nodes$/m,
       );
+      expect(await queue.slots.all()).toMatchObject([{ plan: { overlap: 'skip' } }]);
       expect((await at(member(), 'jobs', 'unschedule', 'letters', 'night')).code).toBe(0);
       const kept = await queue.enqueue({ payload: 3, keepResult: true });
       expect((await at(member(), 'jobs', 'result', 'letters', kept)).out).toBe(

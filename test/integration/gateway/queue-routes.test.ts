@@ -122,7 +122,14 @@ describe('the job queue API', () => {
     const job = '{"payload": 12345678901234567890, "every_ms": 100, "priority": 7}';
     expect((await gateway.call('PUT', `${path}/often`, job)).status).toBe(200);
     expect(
-      (await put('late', { payload: 1, cron: '0 3 * * *', time_zone: 'Asia/Tokyo' })).status,
+      (
+        await put('late', {
+          payload: 1,
+          cron: '0 3 * * *',
+          time_zone: 'Asia/Tokyo',
+          overlap: 'skip',
+        })
+      ).status,
     ).toBe(200);
     const wrong = await put('wrong', { payload: 1, cron: '0 3 * *' });
     expect(wrong).toMatchObject({ status: 400, body: { error: expect.stringMatching(/^cron/) } });
@@ -133,7 +140,7 @@ describe('the job queue API', () => {
     await expect.poll(text, { timeout: 20_000 }).toMatch(/often@.*"payload":12345678901234567890/);
     const { schedules } = await get(path);
     expect(schedules).toMatchObject([
-      { name: 'late', next_at: expect.any(Number) },
+      { name: 'late', overlap: 'skip', next_at: expect.any(Number) },
       { name: 'often', every_ms: 100, priority: 7 },
     ]);
     const [{ next_at: next }] = schedules as [{ next_at: number }];
