@@ -23,6 +23,7 @@ const RESET_DELAY_MS = 50;
 
 export class OwnOperations {
   readonly #parts: OwnOperationsParts;
+  #isRotating = false;
 
   constructor(parts: OwnOperationsParts) {
     this.#parts = parts;
@@ -84,7 +85,13 @@ export class OwnOperations {
     const known = rosterMember(core.committedMembership.roster, nodeId)?.key ?? '';
     // One rotation at a time: peers accept a new key only if the key they know endorses it.
     if (known !== net.key) return refused('the present key is not known to all members yet');
-    return done(`key=${await replaceKey()}`);
+    if (this.#isRotating) return refused('another rotation is in progress');
+    this.#isRotating = true;
+    try {
+      return done(`key=${await replaceKey()}`);
+    } finally {
+      this.#isRotating = false;
+    }
   }
 
   /** The other members according to the local log, including uncommitted changes. */
