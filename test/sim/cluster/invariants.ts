@@ -312,6 +312,8 @@ export class Invariants {
     const led =
       observed.role === 'leader' && observed.term === counting && observed.membership !== null;
     const inForce = led ? [observed.membership!] : [core.membership, before];
+    // A change of one voter takes effect when it is appended, and may complete a quorum at once.
+    if (led && isSingleStep(observed.membership!, core.membership)) inForce.push(core.membership);
     const isDurable = (index: number, by: Membership): boolean =>
       this.#durableOn(by, index, observed.terms.get(index) ?? counting);
     if (inForce.some((membership) => isDurable(core.commitIndex, membership))) return;
@@ -411,4 +413,12 @@ export function digestOf(process: SimProcess): string {
 
 function fingerprint(record: LogRecord): string {
   return `${record.kind}/${record.time}/${record.seed}/${record.payload.length}`;
+}
+
+/** Whether exactly one voter is added or removed, so that all majorities overlap. */
+function isSingleStep(from: Membership, to: Membership): boolean {
+  const changed = [...from.voters, ...to.voters].filter(
+    (id) => from.voters.includes(id) !== to.voters.includes(id),
+  );
+  return changed.length === 1 && !isJoint(from) && !isJoint(to);
 }
