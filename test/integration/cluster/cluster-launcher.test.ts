@@ -50,7 +50,7 @@ process.on('SIGTERM', () => {
 `;
 const DRIVER = `
 import { LocalCluster } from ${module('cluster')};
-import { planCluster } from ${module('cluster-plan')};
+import { planCluster } from ${module('assign-ports')};
 import { loadClusterOptions } from ${module('cluster-options')};
 const plan = await planCluster(
   loadClusterOptions({ argv: process.argv.slice(2), env: {} }).config,
