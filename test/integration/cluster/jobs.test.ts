@@ -121,14 +121,14 @@ it('runs the examples of the manual', async () => {
   // The node that was killed may still refuse clients.
   const REDIS_URL = `redis://127.0.0.1:${(await cluster.leader()).port}`;
   run(['--input-type=module', '--eval', example.join('')], lines, { REDIS_URL });
-  // How many events the example sees depends on how fast the jobs are.
-  const exampleLines = (): string[] => lines.filter((line) => !/^[\da-f-]{36} [a-z]+$/.test(line));
-  await eventually('it has printed', () => exampleLines().length >= 5);
+  // Which events and progress values the example sees depends on how fast the jobs are.
+  const exampleLines = (): string[] =>
+    lines.filter((line) => !/^(?:[\da-f-]{36} [a-z]+|adding)$/.test(line));
+  await eventually('it has printed', () => exampleLines().length >= 4);
   expect(exampleLines().sort()).toEqual([
     '6',
     'Mail to ann@example.net, attempt 1',
     'Mail to eva@example.net, attempt 1',
-    'adding',
     'report sales stock',
   ]);
   const printed: string[] = [];
