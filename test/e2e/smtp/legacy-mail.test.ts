@@ -40,7 +40,8 @@ it('0.1.0 mail is visible before migration, and delivered once when nodes start 
   const ids = ['node-1', 'node-2', 'node-3'];
   const nodes = await Promise.all(ids.map((id) => startNode({ ...plan, id })));
   await sink.until(() => sink.received.length === 5);
-  expect(await report()).toEqual({ list: 'No messages.', mail: [] });
+  // The nodes record a delivery after the next hop has the message.
+  await expect.poll(report, { timeout: 30_000 }).toEqual({ list: 'No messages.', mail: [] });
   await Promise.all(nodes.map((node) => node.stop()));
   await sink.close();
 
