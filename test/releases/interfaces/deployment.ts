@@ -49,10 +49,15 @@ export async function startDeployment(root: string): Promise<Deployment> {
   const [first, second] = cluster.daemons as [Cluster['daemons'][0], Cluster['daemons'][0]];
   const store = `--valkey-url=valkey://127.0.0.1:${first.port}`;
   const nextHop = ['--next-hop-host=127.0.0.1', `--next-hop-port=${await freePort()}`];
-  const token = { METRICS_TOKEN: TOKEN };
+  const mailEnv = {
+    METRICS_TOKEN: TOKEN,
+    // The default connection limit refuses only clients outside the relay networks.
+    SMTP_MYNETWORKS: '192.0.2.0/24',
+    SMTP_RELAY_DOMAINS: 'example.net',
+  };
   const proxyProgram = join(root, 'bin/helios-proxy');
   const [node, proxy] = await Promise.all([
-    startMail(join(root, 'bin/helios-smtp'), [store, '--node-id=mail-1', ...nextHop], token),
+    startMail(join(root, 'bin/helios-smtp'), [store, '--node-id=mail-1', ...nextHop], mailEnv),
     existsSync(proxyProgram) ? startMail(proxyProgram, [store]) : null,
     first.start().then(() => first.prints('Entering leader state')),
     second.start(),
@@ -63,7 +68,8 @@ export async function startDeployment(root: string): Promise<Deployment> {
   // Mail is refused until the node has reached the store.
   const queued = (): Promise<string> =>
     eventually('a message is accepted', async () => {
-      return /queued as (\S+)/.exec(await sender.message())?.[1] ?? null;
+      const body = 'Message-ID: <1@example.org>\r\nSubject: test\r\n\r\nHello.\r\n';
+      return /queued as (\S+)/.exec(await sender.message({ body }))?.[1] ?? null;
     });
   const messages = [await queued(), await queued()] as const;
   await fillMetrics(node);
