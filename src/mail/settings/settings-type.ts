@@ -34,7 +34,9 @@ export interface SharedMailSettings {
     readonly zone?: string | undefined;
     /** Also fail over to Helios members that store.url does not list. Default: true */
     readonly learn_members?: boolean | undefined;
-    /** A store node that is silent for this long is left, and its calls are repeated. Default: 1s */
+    /**
+     * A store node that is silent for this long is left, and its calls are repeated. Default: 1s
+     */
     readonly command_timeout?: Duration | undefined;
     /** Prefix of rate limit keys. Default: elemta:ratelimit: */
     readonly rate_limit_prefix?: string | undefined;
