@@ -172,7 +172,7 @@ export class SealedStore {
     }
   }
 
-  /** False also if the list of losses cannot be read. */
+  /** Whether a node has reported this record as lost. Returns false on a store error. */
   async isLost(kind: ListKind, name: string): Promise<boolean> {
     const reply = this.#store.command('sismember', this.#keys.lost, `${kind}:${name}`);
     return (await reply.catch(() => 0)) === 1;

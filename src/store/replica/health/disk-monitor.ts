@@ -31,7 +31,7 @@ const VERY_SLOW_MS = 200;
 
 export class DiskMonitor {
   conditions: ConditionSet = 0;
-  /** True while this node refuses writes that need disk space, because no quorum has any. */
+  /** True if no quorum has free disk space. This node then refuses writes that need space. */
   groupFull = false;
   /** True if every working quorum has a disk that is low or full. */
   groupLow = false;
