@@ -32,6 +32,7 @@ import type { Group } from '../store/replica/group.js';
 import { GroupMember, type RestartRequest } from '../store/replica/group-member.js';
 import { loadingGroup } from '../store/replica/loading-group.js';
 import { placementProfile } from '../store/replica/membership/declared-placement.js';
+import { offerProfile } from '../store/replica/membership/level-offer.js';
 import { formatAddress } from '../store/replica/membership/member-addresses.js';
 import type { ReloadBackoff } from '../store/replica/reload-backoff.js';
 import { buildUsers, ConfiguredUsers } from '../store/server/acl/configured-users.js';
@@ -105,6 +106,7 @@ function profileOf({ config, platform, version: program }: LifecycleOptions): Me
     compression,
     runId: platform.entropy.uuid(),
     ...placementProfile(config),
+    ...offerProfile(config.maxFeatureLevel),
   };
 }
 
@@ -113,7 +115,7 @@ export class NodeLifecycle {
   audit: Audit | null = null;
   readonly #options: LifecycleOptions;
   readonly #member: GroupMember;
-  /** Shared with the member, and updated in place when the zone or the priority changes. */
+  /** Shared with the member, and updated in place when the placement or the level cap changes. */
   readonly #profile: MemberProfile;
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
@@ -457,6 +459,10 @@ export class NodeLifecycle {
     const { configFile } = config;
     const runId = entropy.bytes(20).toString('hex');
     const settings = new Settings(config);
+    settings.onChange(({ maxFeatureLevel }, changed) => {
+      if (!changed.includes(atlasSettings.maxFeatureLevel)) return;
+      Object.assign(this.#profile, offerProfile(maxFeatureLevel));
+    });
     const identity = { version, runId, replicationId, configFile };
     const instruments = new Instruments(settings, process, identity);
     instruments.configStatus = () => this.#configStatus();

@@ -1,4 +1,5 @@
-// All feature gates. A cluster's feature level is the highest level that every member supports.
+// All feature gates. A cluster's feature level is the highest level that every member supports
+// and offers (`atlas.max_feature_level`).
 //
 // A change needs a gate if an older member would apply an entry differently or reject a message: a
 // new command, a different result or work count, a new cluster setting. Below its gate the code
@@ -7,6 +8,21 @@
 
 /** The level of the first release, and of everything without a gate. */
 export const BASE_LEVEL = 1;
+
+/** By major and minor version. 0.2.0 supports level 2, but reports itself as 0.1.0. */
+const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
+  ['0.1', BASE_LEVEL],
+  ['0.3', 3],
+  ['0.4', 4],
+  ['0.5', 5],
+  ['0.6', 6],
+  ['0.7', 7],
+]);
+
+/** The highest level that a version such as `0.6.0` supports. Null for an unknown or later one. */
+export function featureLevelOf(version: string): number | null {
+  return LEVELS_OF_VERSIONS.get(/^\d+\.\d+/.exec(version)?.[0] ?? '') ?? null;
+}
 
 // Level 2.
 
@@ -195,3 +211,5 @@ export const SHARED_READS_LEVEL = 7;
 
 /** Members report their conditions, but only to peers that support this level. */
 export const CONDITIONS_LEVEL = 7;
+/** Members announce a changed `max_feature_level`, but only to peers that support this level. */
+export const LEVEL_OFFER_LEVEL = 7;

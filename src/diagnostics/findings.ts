@@ -89,6 +89,7 @@ const CHECKS: readonly Check[] = [
   perMember(checkLastBackup),
   checkBackupAge,
   checkMixedVersions,
+  checkLevelCap,
 ];
 
 export const CHECK_COUNT = CHECKS.length;
@@ -689,4 +690,37 @@ function checkMixedVersions({ members }: StoreView): Finding[] {
   const advice =
     'Finish the rolling upgrade: new features stay off until all members run the same version.';
   return [{ level: 'warning', member: '', what: `members run ${text.join(' and ')}`, advice }];
+}
+
+/** While versions are mixed, checkMixedVersions says that the upgrade is unfinished. */
+function checkLevelCap({ members }: StoreView): Finding[] {
+  const answering = members.filter(({ info }) => info !== null);
+  const level = Math.max(0, ...answering.map(({ info }) => numberIn(info, 'raft_feature_level')));
+  const supportedBy = ({ info }: MemberView) => numberIn(info, 'raft_feature_level_supported');
+  const offeredBy = ({ info }: MemberView) => numberIn(info, 'raft_feature_level_offered');
+  const capped = answering.filter((member) => offeredBy(member) < supportedBy(member));
+  const ids = (some: readonly MemberView[]): string => some.map(({ id }) => id).join(', ');
+  const findings: Finding[] = [];
+  const supported = Math.min(...answering.map(supportedBy));
+  const holding = capped.filter((member) => offeredBy(member) <= level);
+  if (holding.length > 0 && supported > level) {
+    findings.push({
+      level: 'warning',
+      member: '',
+      what: `the upgrade is not final: max_feature_level on ${ids(holding)} holds the feature level at ${level} of ${supported}`,
+      advice:
+        'New features stay off until you finalize the upgrade: remove atlas.max_feature_level ' +
+        'from all members, and reload them. After that, you cannot roll back.',
+    });
+  }
+  const below = capped.filter((member) => offeredBy(member) < level);
+  if (below.length > 0) {
+    findings.push({
+      level: 'warning',
+      member: '',
+      what: `max_feature_level on ${ids(below)} is below the cluster's feature level ${level}`,
+      advice: `The level never decreases, so versions without level ${level} cannot run here. Remove the setting, or raise it.`,
+    });
+  }
+  return findings;
 }

@@ -47,6 +47,8 @@ export interface MemberProfile {
   readonly replication?: string;
   /** Random for each start, to tell a member from its clone. Missing before version 0.6.0. */
   readonly runId?: string;
+  /** Its `max_feature_level`, if it has one; see level-offer.ts. */
+  readonly maxLevel?: string | undefined;
 }
 
 export interface MemberIdentity extends Partial<MemberProfile> {
@@ -180,6 +182,7 @@ const OPTIONAL_FIELDS = [
   'role',
   'replication',
   'runId',
+  'maxLevel',
   'wipes',
 ] as const;
 /** Maximum length of a string field in a handshake. */

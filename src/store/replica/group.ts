@@ -218,6 +218,13 @@ export interface MembershipStatus {
   readonly removed: number;
   /** The replication factor, if one is set. */
   readonly replication?: number | undefined;
+  /** Missing while the data is loading. */
+  readonly featureLevel?: {
+    /** The latest level in this node's log, even if it is not committed yet. */
+    readonly cluster: number;
+    readonly offered: number;
+    readonly supported: number;
+  };
   readonly members: readonly MemberInfo[];
 }
 

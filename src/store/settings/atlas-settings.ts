@@ -119,6 +119,13 @@ export const atlasSettings = {
     '',
     'log entries to skip, as named by the E_ENTRY error; set it on all members',
   ),
+  maxFeatureLevel: setting(
+    'atlas.max_feature_level',
+    optional(integer(1)),
+    '',
+    'feature level above which the cluster does not rise, so that an upgrade can be rolled back; empty: no cap',
+    { set: 'live' },
+  ),
   readLevel: setting(
     'atlas.read_level',
     choice(['linearizable', 'local'], {}, { 'read-your-writes': 'local' }),

@@ -31,6 +31,41 @@ function findingsWith(info: Readonly<Record<string, string | number>>): string[]
   return findingsIn(view).map(({ level, member: id, what }) => `${level} ${id}: ${what}`);
 }
 
+describe('a cap on the feature level', () => {
+  /** Each member is `[cluster, offered, supported]`, or null for a version that reports no level. */
+  function findingsAt(...levels: (readonly [number, number, number] | null)[]): string[] {
+    const members = levels.map((each, i) =>
+      member(
+        'abc'[i]!,
+        each === null
+          ? {}
+          : {
+              raft_feature_level: each[0],
+              raft_feature_level_offered: each[1],
+              raft_feature_level_supported: each[2],
+            },
+      ),
+    );
+    return findingsIn({ members, leader: 'a', term: 1, at: 0 }).map(({ what }) => what);
+  }
+
+  it('is reported with the members that hold the upgrade back', () => {
+    expect(findingsAt([6, 6, 7], [6, 7, 7], [6, 6, 7])).toEqual([
+      'the upgrade is not final: max_feature_level on a, c holds the feature level at 6 of 7',
+    ]);
+  });
+
+  it('is not blamed while an older member holds the level down', () => {
+    expect(findingsAt([6, 6, 7], [6, 6, 7], null)).toEqual([]);
+  });
+
+  it('is reported if it comes too late for a rollback', () => {
+    expect(findingsAt([7, 7, 7], [7, 6, 7], [7, 7, 7])).toEqual([
+      "max_feature_level on b is below the cluster's feature level 7",
+    ]);
+  });
+});
+
 describe('findingsIn', () => {
   it('finds nothing in a healthy cluster', () => {
     expect(findingsWith({})).toEqual([]);

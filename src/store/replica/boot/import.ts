@@ -5,6 +5,7 @@
 import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
+import { dataCommands } from '../../commands/registry.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { Machine } from '../../machine/machine.js';
 import { findForeignData, installStagedLog } from '../../storage/foreign-data.js';
@@ -23,6 +24,8 @@ export interface ImportOptions {
   readonly clusterId: string;
   /** The configured Redis file names and persistence mode. */
   readonly given: Directives;
+  /** The feature level of the new cluster. */
+  readonly level: number;
   readonly store: LogStoreOptions;
   readonly stable: StableStore;
   readonly platform: Platform;
@@ -44,7 +47,8 @@ export async function importPlainDirectory(options: ImportOptions): Promise<void
     if (data === null) return;
     if (!options.alone) throw multiNodeImportError(directory, data.description);
     const begun = clock.monotonic();
-    const machine = new Machine({ node: options.nodeId, incarnation: 0 }, interpreter);
+    const self = { node: options.nodeId, incarnation: 0 };
+    const machine = new Machine(self, interpreter, dataCommands, options.level);
     const report = await withValueFile(machine.keyspace, platform, directory, async () => {
       const loaded = await loadPlainData(disk, data, machine, clock.now());
       await writeFirstSnapshot(machine, { ...options, now: clock.now() });

@@ -244,7 +244,9 @@ async function openDirectories(
   if (!state.rejoining) {
     const interpreter = luaOf(platform);
     const ports = { store: storeOptions, stable, platform, interpreter, logger };
-    await importPlainDirectory({ nodeId, alone, clusterId, given: config.redisFiles, ...ports });
+    const level = Math.min(options.level, config.maxFeatureLevel ?? options.level);
+    const given = config.redisFiles;
+    await importPlainDirectory({ nodeId, alone, clusterId, given, level, ...ports });
   }
   const { hardState } = await stable.load();
   const recovered = await openLog(storeOptions, state.rejoining, logger).catch((error) => {

@@ -26,6 +26,7 @@ import { declaredPlacement } from './declared-placement.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
+import { LevelOffer, type LevelOfferParts, OFFER_REQUEST } from './level-offer.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberLookup } from './member-facts.js';
 import { MemberReports, REPORT_REQUEST } from './member-reports.js';
@@ -52,14 +53,16 @@ import {
   type OwnPlacementParts,
   PLACEMENT_REQUEST,
 } from './own-placement.js';
-import { untrusted } from './peer-check.js';
+import { type PeerCheck, untrusted } from './peer-check.js';
 import { Recovery, type RecoveryParts, SURVIVOR_REPORT } from './recovery.js';
 import { reasonNotToWipe } from './returning-member.js';
 
 export interface AdministrationParts
   extends OwnOperationsParts,
     RecoveryParts,
+    Pick<LevelOfferParts, 'level' | 'config'>,
     Pick<OwnPlacementParts, 'profile' | 'health'> {
+  readonly peerCheck: PeerCheck;
   readonly times: StandingTimes;
   readonly leadership: Leadership;
   readonly capacities: Capacities;
@@ -194,6 +197,7 @@ export class Administration {
   readonly #requests: LeaderRequests;
   readonly #ownOperations: OwnOperations;
   readonly #placement: OwnPlacement;
+  readonly #offer: LevelOffer;
   readonly #recovery: Recovery;
   readonly #send: (to: string, request: AdminRequest) => void;
   readonly reports: MemberReports;
@@ -213,10 +217,13 @@ export class Administration {
       leader: () => (core.role === 'leader' || links.isUp(core.leader) ? core.leader : ''),
       execute: (words, again) => this.#execute(words, again),
     });
+    const notify = (to: string, words: readonly string[]): void =>
+      this.#send(to, { id: ++this.#lastRequestId, words });
+    this.#offer = new LevelOffer({ ...parts, notify });
     this.#placement = new OwnPlacement({
       ...parts,
       askLeader: (words) => this.#requests.ask(words),
-      notify: (to, words) => this.#send(to, { id: ++this.#lastRequestId, words }),
+      notify,
     });
     this.reports = new MemberReports({
       ...asking,
@@ -248,6 +255,10 @@ export class Administration {
     }
     if (words[0] === HEALTH_REQUEST) {
       this.#parts.times.onReport(from, words[1] === 'yes');
+      return;
+    }
+    if (words[0] === OFFER_REQUEST) {
+      this.#parts.peerCheck.noteOffer(from, words[1] ?? '');
       return;
     }
     const isReport = words[0] === REPORT_REQUEST;
@@ -286,6 +297,7 @@ export class Administration {
   poll(): void {
     this.#requests.follow();
     this.#placement.poll();
+    this.#offer.poll();
   }
 
   /** `again`: an earlier leader may have executed the request. */

@@ -9,6 +9,7 @@ import type { Config } from '../../settings/load.js';
 import type { Capacities } from '../capacity.js';
 import { STEADY_MS } from '../health/standing-times.js';
 import { declaredPlacement } from './declared-placement.js';
+import { offeredLevel } from './level-offer.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
 import type { Members, MembersParts } from './members.js';
@@ -169,7 +170,8 @@ export class LeaderChanges {
     if (id === nodeId) {
       const own = { uuid, key: net.key, address: raftAddress };
       const declared = declaredPlacement(this.#parts.profile);
-      const seen = { ...own, admitted: true, level, fresh: true, declared };
+      const offered = offeredLevel(level, this.#parts.profile);
+      const seen = { ...own, admitted: true, level: offered, fresh: true, declared };
       return { seen, standing, caughtUp: true, reachedAt: '', knownAddress };
     }
     const greeting = peerCheck.lastGreeting(id);
@@ -179,7 +181,7 @@ export class LeaderChanges {
       trusted: greeting.trusted,
       address: parseAddress(id, greeting.address) === null ? knownAddress : greeting.address,
       admitted: greeting.standing === 'admitted',
-      level: greeting.level,
+      level: greeting.offeredLevel,
       declared: greeting.declared,
       fresh: clock.monotonic() - greeting.at < GREETING_TTL_MS,
     };

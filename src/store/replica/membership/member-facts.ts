@@ -30,7 +30,7 @@ export interface SeenMember {
   readonly address: string;
   /** True if the member reports that it is admitted. */
   readonly admitted: boolean;
-  /** The highest feature level it supports. */
+  /** The feature level that it offers. */
   readonly level: number;
   /** The greeting is recent, so the node is running. */
   readonly fresh: boolean;

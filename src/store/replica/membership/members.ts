@@ -12,6 +12,7 @@ import type { GroupContext } from '../group-context.js';
 import type { GroupHealth } from '../health/group-health.js';
 import type { StandingTimes } from '../health/standing-times.js';
 import type { Fence } from './fence.js';
+import { offeredLevel } from './level-offer.js';
 import { formatAddress, formatMembers, parseAddress } from './member-addresses.js';
 import { listMembers, pendingChange } from './member-list.js';
 import type { PeerCheck } from './peer-check.js';
@@ -144,7 +145,7 @@ export class Members {
   }
 
   status(): MembershipStatus {
-    const { core, uuid, peerCheck, timelines, fence } = this.#parts;
+    const { core, uuid, level, profile, peerCheck, timelines, fence } = this.#parts;
     const { roster } = core.membership;
     return {
       clusterId: peerCheck.clusterId || roster.clusterId,
@@ -162,6 +163,11 @@ export class Members {
       transferee: core.status().transferee,
       removed: roster.removed.length,
       replication: roster.replication,
+      featureLevel: {
+        cluster: roster.level,
+        offered: offeredLevel(level, profile),
+        supported: level,
+      },
       members: this.list(),
     };
   }

@@ -117,7 +117,7 @@ function planPromotion(membership: Membership, facts: MemberLookup): PlannedChan
   };
 }
 
-/** The feature level rises once every member, learners too, supports a higher one. */
+/** The feature level rises once every member, learners too, offers a higher one. */
 function planLevel(membership: Membership, facts: MemberLookup): PlannedChange | null {
   const { voters, learners, roster } = membership;
   const level = commonLevel(roster.members, facts);

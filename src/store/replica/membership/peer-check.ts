@@ -13,6 +13,7 @@ import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
 import type { Admission, Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
+import { offeredLevel } from './level-offer.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
 /** Data from a member's last handshake. */
@@ -23,7 +24,9 @@ export interface LastGreeting {
   readonly trusted: boolean;
   readonly clusterId: string;
   readonly standing: Admission;
+  /** The highest feature level that the member supports. */
   readonly level: number;
+  readonly offeredLevel: number;
   /** Raft address, `host:port`. */
   readonly address: string;
   /** The peer's member list; see MemberIdentity.members. */
@@ -80,6 +83,14 @@ export class PeerCheck {
     return this.#greetings.get(id) ?? null;
   }
 
+  /** A member has changed its `max_feature_level` since its handshake. */
+  noteOffer(id: string, maxLevel: string): void {
+    const greeting = this.#greetings.get(id);
+    if (greeting === undefined) return;
+    const offered = offeredLevel(greeting.level, { maxLevel });
+    this.#greetings.set(id, { ...greeting, offeredLevel: offered });
+  }
+
   /** The vouchers that prove this key to a member that does not know it yet. */
   vouchersFor(key: string): readonly Voucher[] {
     return vouchersFor(this.#rosterOrStored(this.#parts.membership()), key);
@@ -123,6 +134,7 @@ export class PeerCheck {
         clusterId,
         standing,
         level,
+        offeredLevel: offeredLevel(level, member),
         address,
         members,
         capacity,

@@ -4,7 +4,7 @@
 import { conditionNames, standingOf } from '../../../base/conditions.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
-import type { GroupStatus, Latencies } from '../../replica/group.js';
+import type { GroupStatus, Latencies, MembershipStatus } from '../../replica/group.js';
 import { type ConnectedClient, hostFor } from '../instruments/client-port.js';
 import type { ReplicaStatus, Server } from '../server.js';
 import type { InfoField } from './format.js';
@@ -110,17 +110,7 @@ export function raftFields(server: Server): InfoField[] {
     ['raft_learners', learners],
     ['raft_replication_factor', membership.replication ?? 0],
     ['raft_configured_role', server.settings.values.raftRole],
-    ['raft_cluster_id', membership.clusterId],
-    ['raft_timeline', membership.timeline?.id ?? ''],
-    ['raft_fenced', membership.fence === undefined ? 0 : 1],
-    ['raft_fence_cause', membership.fence ?? ''],
-    ['raft_claimed_by', membership.claimedBy ?? ''],
-    ['raft_split_from', membership.timeline?.rivals.join(',') ?? ''],
-    ['raft_node_uuid', membership.uuid],
-    ['raft_standing', membership.standing],
-    ['raft_pending_change', membership.pending],
-    ['raft_transferee', membership.transferee],
-    ['raft_removed_uuids', membership.removed],
+    ...membershipFields(membership),
     ['raft_elections', status.elections],
     ['raft_lease', status.lease.state],
     ['raft_lease_ms_left', Math.floor(status.lease.msLeft)],
@@ -168,6 +158,32 @@ export function endpointFields(server: Server, client: ConnectedClient): InfoFie
     `raft_endpoint${i}`,
     `uuid=${uuids.get(member.id)},addr=${formatEndpoint(member)}`,
   ]);
+}
+
+function membershipFields(membership: MembershipStatus): InfoField[] {
+  return [
+    ['raft_cluster_id', membership.clusterId],
+    ...featureLevelFields(membership),
+    ['raft_timeline', membership.timeline?.id ?? ''],
+    ['raft_fenced', membership.fence === undefined ? 0 : 1],
+    ['raft_fence_cause', membership.fence ?? ''],
+    ['raft_claimed_by', membership.claimedBy ?? ''],
+    ['raft_split_from', membership.timeline?.rivals.join(',') ?? ''],
+    ['raft_node_uuid', membership.uuid],
+    ['raft_standing', membership.standing],
+    ['raft_pending_change', membership.pending],
+    ['raft_transferee', membership.transferee],
+    ['raft_removed_uuids', membership.removed],
+  ];
+}
+
+function featureLevelFields({ featureLevel }: MembershipStatus): InfoField[] {
+  if (featureLevel === undefined) return [];
+  return [
+    ['raft_feature_level', featureLevel.cluster],
+    ['raft_feature_level_offered', featureLevel.offered],
+    ['raft_feature_level_supported', featureLevel.supported],
+  ];
 }
 
 function linkFields({ links }: GroupStatus, now: number): InfoField[] {

@@ -39,6 +39,7 @@ function nodeA() {
   } as unknown as Clock;
   const parts = {
     nodeId: 'a',
+    config: {},
     clock,
     core: {
       get membership() {
