@@ -9,6 +9,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
+import { SilenceLimit } from './silence-limit.js';
 import { resolveSrvHosts, StoreHosts } from './store-hosts.js';
 import type { StoreAddress, StoreHost } from './store-url.js';
 
@@ -42,6 +43,7 @@ export interface StoreClientOptions {
   /**
    * Makes `commandTimeoutMs` limit a node's silence, after which the connection is replaced. While
    * other replies arrive, a command may take this long: a repeat would only queue up behind it.
+   * While the store is slow, the limit on silence rises up to this value too.
    */
   readonly busyTimeoutMs?: number;
   readonly tls: StoreTls;
@@ -67,10 +69,15 @@ export class StoreClients {
   members: readonly StoreHost[] = [];
   /** The member that the last failover found. The URL may not list it. */
   confirmedMember: StoreHost | null = null;
+  /** Null without `busyTimeoutMs`. */
+  readonly silenceLimit: SilenceLimit | null;
   #options: StoreClientOptions;
 
   constructor(options: StoreClientOptions) {
+    const { commandTimeoutMs, busyTimeoutMs, clock } = options;
     this.#options = options;
+    this.silenceLimit =
+      busyTimeoutMs === undefined ? null : new SilenceLimit(commandTimeoutMs, busyTimeoutMs, clock);
     this.hosts = new StoreHosts(options.address, this.#createHostLookup(), options.log);
   }
 
@@ -114,6 +121,16 @@ export class StoreClients {
     });
   }
 
+  /** A handshake does not wait for the quorum, so it keeps the configured limit. */
+  #supplySilenceLimit(client: Redis, timeoutMs: number): void {
+    const { silenceLimit } = this;
+    if (silenceLimit === null) return;
+    Object.defineProperty(client.options, 'socketTimeout', {
+      enumerable: true,
+      get: () => (client.status === 'ready' ? Math.max(timeoutMs, silenceLimit.ms) : timeoutMs),
+    });
+  }
+
   #createHostLookup(): (() => Promise<StoreHost[]>) | null {
     const { address, dns = [] } = this.#options;
     const { service, discoveryNames: names } = address;
@@ -153,6 +170,7 @@ export class StoreClients {
       },
     });
     this.#supplyCredentials(client, () => this.#hostTls(current));
+    this.#supplySilenceLimit(client, timeoutMs);
     const connect = async (): Promise<void> => {
       while (hosts.all.length === 0 && client.status !== 'end') {
         await hosts.refresh();
@@ -185,9 +203,10 @@ export class StoreClients {
         return Math.min(50 * times, 1_000);
       },
     });
-    return cluster.on('+node', (node: Redis) =>
-      this.#supplyCredentials(node, () => this.#memberTls(this.hostOf(node))),
-    );
+    return cluster.on('+node', (node: Redis) => {
+      this.#supplyCredentials(node, () => this.#memberTls(this.hostOf(node)));
+      this.#supplySilenceLimit(node, timeoutMs);
+    });
   }
 
   #hostTls(at: StoreHost | undefined): ConnectionOptions {

@@ -217,10 +217,13 @@ export class Store implements JobStore {
       const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
       const reply = await this.#gate.run(attempt);
       failed = false;
-      this.#memberFailover.noteReply(this.#clock.monotonic() - started);
+      const ms = this.#clock.monotonic() - started;
+      this.#clients.silenceLimit?.noteReply(ms);
+      this.#memberFailover.noteReply(ms);
       return reply;
     } catch (error) {
       if (isTemporary(error)) {
+        this.#clients.silenceLimit?.noteFailure(this.#clock.monotonic() - started);
         this.#zonePreference?.fallBack();
         if (client === this.#client) this.#memberFailover.noteFailure();
       }

@@ -35,7 +35,8 @@ export interface SharedMailSettings {
     /** Also fail over to Helios members that store.url does not list. Default: true */
     readonly learn_members?: boolean | undefined;
     /**
-     * A store node that is silent for this long is left, and its calls are repeated. Default: 1s
+     * Calls move on from a store node that is silent for this long; rises while the store is slow.
+     * Default: 1s
      */
     readonly command_timeout?: Duration | undefined;
     /** Prefix of rate limit keys. Default: elemta:ratelimit: */

@@ -155,7 +155,7 @@ export const mailSettings = {
     'store.command_timeout',
     duration('10ms', '1m'),
     '1s',
-    'a store node that is silent for this long is left, and its calls are repeated',
+    'calls move on from a store node that is silent for this long; rises while the store is slow',
   ),
   ratePrefix: setting(
     'store.rate_limit_prefix',

@@ -159,6 +159,10 @@ it('refuses MAIL and stays unready without a quorum, although it keeps reconnect
   await eventually('the node is ready', isReady);
 });
 
+function setSyncDelay(ms: number): Promise<boolean[]> {
+  return Promise.all(cluster.daemons.map((member) => injectFault(member, `slow ${ms}`)));
+}
+
 /** How many log entries `work` takes. */
 async function entriesOf(leader: Daemon, work: () => Promise<unknown>): Promise<number> {
   const lastIndex = async () => Number((await raftInfo(leader.port)).raft_last_log_index);
@@ -170,14 +174,27 @@ async function entriesOf(leader: Daemon, work: () => Promise<unknown>): Promise<
 it('does not spend a commit on each read between writes when disks are slow', async () => {
   const leader = await cluster.leader();
   const { waiting } = await open(urlOf(leader));
-  const setDelay = (ms: number) =>
-    Promise.all(cluster.daemons.map((member) => injectFault(member, `slow ${ms}`)));
-  expect(await setDelay(300)).toEqual([true, true, true]);
-  onTestFinished(async () => void (await setDelay(0)));
+  expect(await setSyncDelay(300)).toEqual([true, true, true]);
+  onTestFinished(async () => void (await setSyncDelay(0)));
   const writeAndRead = () => Promise.all([waiting.command('set', 'a', 1), waiting.command('time')]);
   await eventually('ten writes share their entries', async () => {
     return (
       (await entriesOf(leader, () => Promise.all(Array.from({ length: 10 }, writeAndRead)))) < 5
     );
   });
+});
+
+it('delivers a message once while every write takes longer than the command timeout', async () => {
+  const sections = { store: '{ command_timeout: 100ms }', queue: '{ commit_timeout: 10s }' };
+  const { node, hop, lines } = await start(urlOf(await cluster.leader()), sections);
+  expect(await setSyncDelay(250)).toEqual([true, true, true]);
+  onTestFinished(async () => void (await setSyncDelay(0)));
+  expect(await sendOne(node.smtpPort)).toMatch(/^250 /);
+  await until(() => hop.received.length > 0);
+  await eventually('the outcome is recorded', async () => {
+    const { pending, leased } = await node.service.queue.depth();
+    return pending + leased === 0;
+  });
+  expect(hop.received).toHaveLength(1);
+  expect(lines.map(({ event }) => event)).toContain('Store lost');
 });
