@@ -5,7 +5,7 @@ import { checkIdentifier, integer, type Job, type StoredData } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
 import { type WorkerInfo, workersOf } from './presence.js';
-import { type JobRecord, loadData, loadStates, PAYLOAD_OFFSET } from './records.js';
+import { type JobRecord, loadData, loadMovedData, loadStates, PAYLOAD_OFFSET } from './records.js';
 import { type JobStore, storeTime } from './store.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -286,7 +286,12 @@ export class QueueView<Payload = unknown> {
     const read = (id: string, at: number): unknown =>
       states[at]?.data?.slice(start, start + bytes) ??
       this.store.command('getrange', this.keys.job(id), start, start + bytes - 1);
-    return (await Promise.all(ids.map(read))) as string[];
+    const texts = (await Promise.all(ids.map(read))) as string[];
+    const missing = [...ids.keys()].filter((at) => states[at] !== null && texts[at] === '');
+    for (const [at, data] of await loadMovedData(this.store, this.keys, ids, missing)) {
+      texts[at] = data.slice(start, start + bytes);
+    }
+    return texts;
   }
 
   /** Counts jobs whose lease has expired but that have not been requeued yet. */

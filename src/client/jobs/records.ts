@@ -115,5 +115,22 @@ export async function loadData(
     const found = await store.command('mget', ...wanted.map((at) => keys.job(ids[at]!)));
     for (const [i, text] of (found as (string | null)[]).entries()) texts[wanted[i]!] = text;
   }
+  const missing = large.filter((at) => texts[at] === null);
+  for (const [at, text] of await loadMovedData(store, keys, ids, missing)) texts[at] = text;
   return texts.map(readData);
+}
+
+/**
+ * A nack or an update moves data that has become small from its own key into the state record. That
+ * can happen between the reads of both. Returns such data for the `missing` indexes into `ids`.
+ */
+export async function loadMovedData(
+  store: Commands,
+  keys: QueueKeys,
+  ids: readonly string[],
+  missing: readonly number[],
+): Promise<[at: number, text: string][]> {
+  const missingIds = missing.map((at) => ids[at]!);
+  const states = await loadStates(store, keys, missingIds);
+  return states.flatMap((state, i) => (state?.data ? [[missing[i]!, state.data]] : []));
 }

@@ -2,12 +2,11 @@
 // request. Messages that are still in the 0.1.0 queue are included.
 
 import { Semaphore } from '../../base/semaphore.js';
-import { StoreUnavailableError } from '../../client/connection/store.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
-import type { JobStore } from '../../client/jobs/store.js';
+import { isTemporary, type JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
@@ -235,7 +234,7 @@ export class QueueControl {
     try {
       return await this.#readPayloads(ids.map((id) => ({ id })));
     } catch (error) {
-      if (error instanceof StoreUnavailableError) throw error;
+      if (isTemporary(error)) throw error;
       if (ids.length === 1) return [null];
       return (await Promise.all(ids.map((id) => this.#readablePayloads([id])))).flat();
     }

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Store } from '../../../../src/client/connection/store.js';
 import { parseStoreUrl, type StoreAddress } from '../../../../src/client/connection/store-url.js';
 import type { Job } from '../../../../src/client/jobs/job.js';
+import type { JobStore, StoreValue } from '../../../../src/client/jobs/store.js';
 import {
   type Failures,
   MailQueue,
@@ -171,6 +172,41 @@ describe('MailQueue', () => {
       return (await queue.depth()).failed === 0;
     });
     expect(await redis.keys('t:*job:*')).toEqual([]);
+  });
+
+  /** A deferral moves the job's data into its state record just before the read of its own key. */
+  async function controlBesideDeferral(): Promise<QueueControl> {
+    const facts = { ...FACTS, isInHistory: true };
+    await queue.commit('m1', facts, Buffer.alloc(20_000, 'x'));
+    const job = await leaseOne();
+    const command = async (name: string, ...args: readonly StoreValue[]): Promise<unknown> => {
+      if (name === 'getrange' || name === 'mget') {
+        await queue.retry(job, facts, 60_000, { reason: 'later', recipients: [], bounce: null });
+        expect(await redis.exists('t:{q}:job:m1')).toBe(0);
+      }
+      return store.command(name, ...args);
+    };
+    const racing: JobStore = {
+      command,
+      script: (...call) => store.script(...call),
+      bytes: (key) => store.bytes(key),
+      openWaiter: () => store.openWaiter(),
+    };
+    return new QueueControl(racing, 't:', systemClock);
+  }
+
+  it('records the deletion of a message that is being deferred', async () => {
+    const control = await controlBesideDeferral();
+    expect(await control.change('delete', ['m1'])).toEqual([true]);
+    const events = await redis.xrange('t:{q}:history', '-', '+');
+    expect(events.map(([, [, event]]) => JSON.parse(event!))).toMatchObject([
+      { type: 'deleted', to: 'c@d' },
+    ]);
+  });
+
+  it('shows a message that is being deferred', async () => {
+    const control = await controlBesideDeferral();
+    expect(await control.show('m1')).toMatchObject({ from: 'a@b', to: ['c@d'] });
   });
 
   it('creates one job per destination, all sharing a large body', async () => {
