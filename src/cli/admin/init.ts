@@ -1,11 +1,11 @@
-// `init`: generates a production deployment, and later adds hosts and rotates its credentials.
+// `init`: generates a production deployment, and later changes its hosts and credentials.
 
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { CERTIFICATE_DAYS } from '../init/certificates.js';
 import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
 import { DeploymentDirectory } from '../init/directory.js';
-import { LOCAL_BACKUPS, shellWord } from '../init/templates.js';
+import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../init/templates.js';
 import { CliError } from './errors.js';
 import type { Answer, Subcommand, SubcommandOption } from './subcommand.js';
 
@@ -28,9 +28,15 @@ export function directoryOf({ dir }: Flags): DeploymentDirectory {
   return new DeploymentDirectory(resolve(String(dir ?? DEFAULT_DIRECTORY)));
 }
 
+const SSH_OPTION: SubcommandOption = {
+  flags: '--ssh <host=destination...>',
+  help: 'ssh destination of a new host, if it differs from its address',
+};
+
 const ADDITION_OPTIONS: readonly SubcommandOption[] = [
   { flags: '--mail <hosts...>', help: 'hosts of mail nodes' },
   { flags: '--client <names...>', help: 'applications that need a client certificate' },
+  SSH_OPTION,
 ];
 
 export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
@@ -51,8 +57,32 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
   initSubcommand(add, {
     name: 'init add',
     args: '[hosts...]',
-    help: 'add store hosts, mail hosts or client certificates',
-    options: ADDITION_OPTIONS,
+    help: 'add store hosts, a shard, mail hosts or client certificates',
+    options: [
+      ...ADDITION_OPTIONS,
+      {
+        flags: '--shard <number>',
+        help: 'shard of the store hosts; a new number adds a shard',
+        read: parseShard,
+      },
+      { flags: '--replica', help: 'add the store hosts as read replicas' },
+    ],
+  }),
+  initSubcommand(replace, {
+    name: 'init replace',
+    args: '<old=new...>',
+    help: 'replace nodes or hosts by new hosts with the same settings',
+    options: [SSH_OPTION],
+  }),
+  initSubcommand(remove, {
+    name: 'init remove',
+    args: '<nodes...>',
+    help: 'remove nodes, or all nodes of a host',
+  }),
+  initSubcommand(update, {
+    name: 'init update',
+    args: '',
+    help: 'apply your edits of hosts.yaml, or write that file for an older directory',
   }),
   initSubcommand(renew, {
     name: 'init renew',
@@ -91,7 +121,7 @@ async function open(directory: DeploymentDirectory): Promise<Deployment> {
 }
 
 async function create(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
-  const { Deployment, PROFILE_FILE } = await loadDeployment();
+  const { Deployment } = await loadDeployment();
   const additions = additionsOf(hosts, given);
   const backupTo = String(given.backupTo ?? LOCAL_BACKUPS);
   Deployment.create(directory, additions, backupTo);
@@ -114,17 +144,35 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
 }
 
 async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
-  const folders = (await open(directory)).add(additionsOf(hosts, given));
-  if (folders.length === 0) throw new CliError('nothing to add; name hosts, --mail or --client');
-  const wrote = `Wrote ${folders.join(', ')} in ${directory.path}.`;
-  const nodes = folders.filter((folder) => !folder.startsWith('client-'));
-  if (nodes.length === 0) return [wrote];
-  return [
-    wrote,
-    'Repeat your own configuration changes there, then run:',
-    `${deployCommand(directory)} ${nodes.join(' ')}`,
-    '  helios-cli doctor',
-  ];
+  const additions = additionsOf(hosts, given);
+  const deployment = await open(directory);
+  const lines = deployment.add(additions);
+  if (lines.length === 0) throw new CliError('nothing to add; name hosts, --mail or --client');
+  if (additions.storeHosts.length + additions.mailHosts.length === 0) return lines;
+  const { shard } = additions;
+  const { length } = deployment.logins.filter((node) => node.shard === shard);
+  const isSharded = deployment.logins.some((node) => node.shard > 0 && node.shard !== shard);
+  if (isSharded && length === additions.storeHosts.length && length > 0)
+    lines.push('Warning: with a new shard, clients need Cluster mode. See: helios-cli shards');
+  return withNextStep(directory, lines);
+}
+
+async function replace(directory: DeploymentDirectory, given: Flags, pairs: readonly string[]) {
+  const deployment = await open(directory);
+  return withNextStep(directory, deployment.replace(splitList(pairs), splitList(given.ssh)));
+}
+
+async function remove(directory: DeploymentDirectory, _given: Flags, names: readonly string[]) {
+  return withNextStep(directory, (await open(directory)).remove(splitList(names)));
+}
+
+async function update(directory: DeploymentDirectory) {
+  const lines = (await open(directory)).update();
+  return withNextStep(directory, [...lines, 'The peer lists and URLs follow hosts.yaml.']);
+}
+
+function withNextStep(directory: DeploymentDirectory, lines: readonly string[]): string[] {
+  return [...lines, 'Run:', deployCommand(directory)];
 }
 
 async function renew(directory: DeploymentDirectory) {
@@ -151,10 +199,24 @@ async function rotatePasswords(directory: DeploymentDirectory, given: Flags) {
   ];
 }
 
-function additionsOf(hosts: readonly string[], { mail, client }: Flags): DeploymentAdditions {
-  const split = (words: unknown = []): string[] =>
-    (words as readonly string[]).flatMap((word) => word.split(','));
-  return { storeHosts: split(hosts), mailHosts: split(mail), clients: split(client) };
+function additionsOf(hosts: readonly string[], given: Flags): DeploymentAdditions {
+  return {
+    storeHosts: splitList(hosts),
+    mailHosts: splitList(given.mail),
+    clients: splitList(given.client),
+    ssh: splitList(given.ssh),
+    shard: given.shard as number | undefined,
+    areReplicas: given.replica === true,
+  };
+}
+
+function splitList(words: unknown = []): string[] {
+  return (words as readonly string[]).flatMap((word) => word.split(','));
+}
+
+function parseShard(text: string): number {
+  if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('expected a number from 1 to 9999');
 }
 
 function parseBackupTarget(text: string): string {

@@ -1,44 +1,47 @@
 // Creates and changes a deployment: a CA, secrets, and one folder for each node and client.
-// Operators edit the generated files, so later commands replace only certificates and passwords.
+// Operators edit the generated files, so later commands replace only certificates, passwords and
+// what follows from the inventory.
 
 import { randomBytes } from 'node:crypto';
-import { isIP } from 'node:net';
 import { z } from 'zod';
-import { packagePath, readPackageFile } from '../../platform/process.js';
+import { packagePath } from '../../platform/process.js';
 import { CliError } from '../admin/errors.js';
-import { createCa, isIssuedBy, issueCertificate } from './certificates.js';
+import { createCa } from './certificates.js';
 import { type DeploymentDirectory, STATE_FILE } from './directory.js';
+import { stagePeerLists, stageStoreUrls } from './host-lists.js';
 import {
-  aclFile,
+  INVENTORY_FILE,
+  Inventory,
+  type InventoryNode,
+  isStoreNode,
+  shardsOf,
+} from './inventory.js';
+import { InventoryEdits, type NewHosts } from './inventory-edits.js';
+import { configNameOf, NodeConfig } from './node-config.js';
+import { NodeFiles } from './node-files.js';
+import { type NodeRecord, readNodeRecords, stageNodeRecords } from './node-records.js';
+import {
   adminProfile,
-  BUCKET_ENVIRONMENT,
-  type DeployedNode,
   deployScript,
-  mailConfig,
+  LISTS_SECRET_FILE,
+  newSecret,
+  PROFILE_FILE,
   passwordRule,
-  storeConfig,
   storeUrl,
   USERS,
   type UserPasswords,
 } from './templates.js';
 
-export interface DeploymentAdditions {
-  readonly storeHosts: readonly string[];
-  readonly mailHosts: readonly string[];
+export { PROFILE_FILE };
+
+export interface DeploymentAdditions extends NewHosts {
   readonly clients: readonly string[];
 }
 
-export interface NodeLogin extends DeployedNode {
-  /** The ssh destination: `host` or `user@host`. */
-  readonly login: string;
-}
+export type NodeLogin = InventoryNode;
 
 /** Lists the nodes that have received the new passwords of a rotation. */
 const ROTATION_FILE = 'private/rotation-deployed';
-const LISTS_SECRET_FILE = 'admin/lists.secret';
-export const PROFILE_FILE = 'admin/profile.yaml';
-/** The last label is not numeric, so a mistyped IPv4 address is not a name. */
-const HOST_NAME = /^(?:[a-z\d][a-z\d-]{0,62}\.)*(?!\d+$)[a-z\d][a-z\d-]{0,62}$/i;
 
 const passwordsSchema = z.object({ default: z.string().min(1), smtp: z.string().min(1) });
 const stateSchema = z.object({
@@ -51,16 +54,17 @@ const stateSchema = z.object({
   nextPasswords: passwordsSchema.nullable(),
 });
 type State = z.infer<typeof stateSchema>;
-type NodeKind = 'node' | 'mail';
 
 /** Methods only stage their changes; the caller commits the directory. They throw CliError. */
 export class Deployment {
   readonly #directory: DeploymentDirectory;
   readonly #state: State;
+  readonly #files: NodeFiles;
 
   private constructor(directory: DeploymentDirectory, state: State) {
     this.#directory = directory;
     this.#state = state;
+    this.#files = new NodeFiles(directory, state);
   }
 
   static create(
@@ -83,9 +87,10 @@ export class Deployment {
     directory.stage('private/ca.key', ca.key);
     deployment.#stageScript();
     directory.stage(LISTS_SECRET_FILE, `${newSecret()}\n`);
-    const peers = deployment.#add(additions, newSecret(), aclFile(passwords));
-    directory.stage(PROFILE_FILE, adminProfile(storeUrl('default', passwords.default, peers)));
-    deployment.#certify('admin');
+    deployment.add(additions);
+    const stores = deployment.logins.filter(isStoreNode);
+    directory.stage(PROFILE_FILE, adminProfile(storeUrl('default', passwords.default, stores)));
+    deployment.#files.certify('admin', null);
   }
 
   static open(directory: DeploymentDirectory): Deployment {
@@ -100,9 +105,33 @@ export class Deployment {
     }
   }
 
-  /** The store nodes, then the mail nodes. */
+  /** The store nodes, then the mail nodes. Throws if their files lag behind the inventory. */
   get logins(): NodeLogin[] {
-    return [...this.#nodes('node'), ...this.#nodes('mail')];
+    const { nodes } = this.#readInventory();
+    const placeOf = ({ id, host, role, shard }: InventoryNode) => [id, host, role, shard].join();
+    const places = (some: readonly InventoryNode[]): string => some.map(placeOf).sort().join();
+    if (places(nodes) !== places(this.#recorded('listed')))
+      throw new CliError(`${INVENTORY_FILE} was edited. Run "helios-cli init update" first`);
+    this.#refuseMissingFolders(nodes);
+    return nodes;
+  }
+
+  /** The nodes that have left the inventory, and that no deployment has retired yet. */
+  get leaving(): NodeLogin[] {
+    return this.#recorded('leaving');
+  }
+
+  /** Every node that the deployment has had. */
+  get records(): NodeRecord[] {
+    return readNodeRecords(this.#directory, this.#state.folders);
+  }
+
+  /** Deletes the folder of a node that has left the cluster and its host. */
+  noteRetired(id: string): void {
+    const retire = (node: NodeRecord): NodeRecord =>
+      node.id === id ? { ...node, state: 'retired' } : node;
+    stageNodeRecords(this.#directory, this.records.map(retire));
+    this.#directory.stageRemoval(id);
   }
 
   /** Replaces the deploy.sh of version 0.5.0, which verifies nothing. Returns lines to print. */
@@ -138,21 +167,41 @@ export class Deployment {
     return rotation === passwordRule(next.default) ? ids : [];
   }
 
-  /** Returns the new folders. Existing folders stay unchanged. */
+  /** This method and the next three return lines to print. */
   add(additions: DeploymentAdditions): string[] {
-    const [first] = this.#nodes('node');
-    if (first === undefined) throw new CliError("no store node's folder is left to copy from");
-    const count = this.#state.folders.length;
-    const copy = (name: string): string => this.#directory.read(`${first.id}/etc/${name}`);
-    this.#add(additions, copy('cluster.secret'), copy('users.acl'));
-    return this.#state.folders.slice(count);
+    const hasHosts = additions.storeHosts.length + additions.mailHosts.length > 0;
+    const lines = hasHosts ? this.#editInventory((edits) => edits.add(additions)) : [];
+    for (const name of new Set(additions.clients)) {
+      if (!/^\w[\w.-]{0,49}$/.test(name)) {
+        throw new CliError(`"${name}" is not a client name; expected letters, digits, . _ and -`);
+      }
+      this.#claimFolder(`client-${name}`);
+      this.#files.certify(`client-${name}`, null);
+      lines.push(`Wrote client-${name}.`);
+    }
+    this.#stageState();
+    return lines;
+  }
+
+  replace(pairs: readonly string[], ssh: readonly string[]): string[] {
+    return this.#editInventory((edits) => edits.replace(pairs, ssh));
+  }
+
+  remove(names: readonly string[]): string[] {
+    return this.#editInventory((edits) => edits.remove(names));
+  }
+
+  /** Applies the operator's edits of the inventory, or writes it for an older directory. */
+  update(): string[] {
+    return this.#editInventory(() => {});
   }
 
   /** Replaces the certificates that the CA issued, and their keys. Returns the skipped folders. */
   renew(): string[] {
     const skipped: string[] = [];
-    for (const folder of this.#folders()) {
-      if (!this.#certify(folder)) skipped.push(folder);
+    const hosts = new Map([...this.logins, ...this.leaving].map(({ id, host }) => [id, host]));
+    for (const folder of this.#state.folders.filter((name) => this.#directory.has(name))) {
+      if (!this.#files.certify(folder, hosts.get(folder) ?? null)) skipped.push(folder);
     }
     return skipped;
   }
@@ -187,14 +236,14 @@ export class Deployment {
 
   #stageRotation(next: UserPasswords, accepted: readonly UserPasswords[]): void {
     const { passwords } = this.#state;
-    for (const { id } of this.#nodes('node')) {
+    for (const { id } of this.logins.filter(isStoreNode)) {
       for (const user of USERS) {
         const known = [passwords, next].map((each) => passwordRule(each[user]));
         const rules = accepted.map((each) => passwordRule(each[user])).join(' ');
         this.#replacePassword(`${id}/etc/users.acl`, [known.join(' '), ...known], rules);
       }
     }
-    for (const { id } of this.#nodes('mail')) {
+    for (const { id } of this.logins.filter((node) => !isStoreNode(node))) {
       this.#replacePassword(`${id}/etc/store.url`, [passwords.smtp, next.smtp], next.smtp);
     }
   }
@@ -211,54 +260,95 @@ export class Deployment {
     this.#directory.stage(file, text.replaceAll(found, replacement));
   }
 
-  /** Returns all store nodes. */
-  #add(additions: DeploymentAdditions, clusterSecret: string, users: string): DeployedNode[] {
-    const directory = this.#directory;
-    const { backupTo, passwords, nextPasswords } = this.#state;
-    const stores = this.#createNodes('node', additions.storeHosts);
-    const peers = [...this.#nodes('node'), ...stores];
-    for (const node of stores) {
-      const { id } = node;
-      directory.stage(`${id}/etc/atlasd.yaml`, storeConfig(node, peers, backupTo));
-      directory.stage(`${id}/etc/cluster.secret`, clusterSecret);
-      directory.stage(`${id}/etc/users.acl`, users);
-      if (backupTo.startsWith('s3://')) directory.stage(`${id}/etc/backup.env`, BUCKET_ENVIRONMENT);
-    }
-    const url = storeUrl('smtp', (nextPasswords ?? passwords).smtp, peers);
-    // Deployments from before 0.6.0 have no such secret.
-    const listsSecret = directory.has(LISTS_SECRET_FILE) ? directory.read(LISTS_SECRET_FILE) : null;
-    for (const node of this.#createNodes('mail', additions.mailHosts)) {
-      directory.stage(`${node.id}/etc/smtp.yaml`, mailConfig(node, listsSecret !== null));
-      if (listsSecret !== null) directory.stage(`${node.id}/etc/lists.secret`, listsSecret);
-      directory.stage(`${node.id}/etc/store.url`, `${url}\n`);
-    }
-    for (const name of new Set(additions.clients)) {
-      if (!/^\w[\w.-]{0,49}$/.test(name)) {
-        throw new CliError(`"${name}" is not a client name; expected letters, digits, . _ and -`);
-      }
-      this.#claimFolder(`client-${name}`);
-      this.#certify(`client-${name}`);
-    }
-    this.#stageState();
-    return peers;
+  #readInventory(): Inventory {
+    if (this.#directory.has(INVENTORY_FILE))
+      return new Inventory(this.#directory.read(INVENTORY_FILE));
+    const inventory = new Inventory();
+    for (const node of this.#recorded('listed')) inventory.add(node);
+    return inventory;
   }
 
-  /** Assigns IDs, and stages the files that both kinds of node have. */
-  #createNodes(kind: NodeKind, hosts: readonly string[]): DeployedNode[] {
+  #recorded(wanted: NodeRecord['state']): NodeLogin[] {
+    return this.records.filter(({ state }) => state === wanted);
+  }
+
+  #editInventory(edit: (edits: InventoryEdits) => void): string[] {
     const directory = this.#directory;
-    const taken = new Map(this.#nodes(kind).map(({ id, host }) => [host, id]));
-    const service = kind === 'node' ? 'helios-atlasd.service' : 'helios-smtp.service';
-    return hosts.map(parseLogin).map(({ host, login }) => {
-      if (taken.has(host)) throw new CliError(`${host} is already the host of ${taken.get(host)}`);
-      const id = `${kind}-${this.#state.folders.filter((each) => each.startsWith(kind)).length + 1}`;
-      taken.set(host, id);
-      this.#claimFolder(id);
-      directory.stage(`${id}/host`, `${login}\n`);
-      directory.stage(`${id}/identity`, `${this.#state.id}-${id}\n`);
-      directory.stage(`${id}/systemd/${service}`, readPackageFile(`examples/systemd/${service}`));
-      this.#certify(id);
-      return { id, host };
+    const { records, leaving } = this;
+    const before = this.#recorded('listed');
+    const inventory = this.#readInventory();
+    const edits = new InventoryEdits(inventory, this.#state.folders, leaving);
+    edit(edits);
+    const after = inventory.nodes;
+    const isListed = ({ id }: InventoryNode): boolean => after.some((node) => node.id === id);
+    const gone = [...before, ...leaving].filter((node) => !isListed(node));
+    refuseInvalidInventory(after, gone);
+    // New folders are copied from the old ones, whose URLs then change together.
+    const lines = after.flatMap((node) => {
+      const record = records.find(({ id }) => id === node.id);
+      if (record !== undefined) return this.#changeNode(record, node);
+      return this.#createNode(node, edits.replaced.get(node.id), before, after);
     });
+    stagePeerLists(directory, { before, after }, this.#state.folders);
+    for (const name of stageStoreUrls(directory, { before, after }))
+      lines.push(`Warning: ${name} does not list the store hosts, so it is unchanged.`);
+    for (const { id, host } of gone) lines.push(`The next deployment removes ${id} (${host}).`);
+    directory.stage(INVENTORY_FILE, inventory.text);
+    stageNodeRecords(directory, [
+      ...after.map((node): NodeRecord => ({ ...node, state: 'listed' })),
+      ...gone.map((node): NodeRecord => ({ ...node, state: 'leaving' })),
+      ...records.filter(({ state }) => state === 'retired'),
+    ]);
+    this.#stageState();
+    for (const { id } of before) directory.stageRemoval(`${id}/host`);
+    return lines;
+  }
+
+  #createNode(
+    node: InventoryNode,
+    replaced: InventoryNode | undefined,
+    before: readonly InventoryNode[],
+    after: readonly InventoryNode[],
+  ): string[] {
+    const { id, host } = node;
+    if (this.#state.folders.includes(id)) throw new CliError(`the ID ${id} has been used already`);
+    this.#claimFolder(id);
+    const model = [replaced ?? [], before.filter(({ shard }) => shard === node.shard), before]
+      .flat()
+      .filter((other) => isStoreNode(other) === isStoreNode(node))
+      .find((other) => this.#directory.has(configNameOf(other.id)));
+    if (model === undefined) {
+      if (isStoreNode(node) && before.length > 0)
+        throw new CliError("no store node's folder is left to copy from");
+      this.#files.generate(node, after);
+      return [`Wrote ${id} for ${host}.`];
+    }
+    this.#files.copy(model, node);
+    const review = new NodeConfig(this.#directory, id).machineSettings;
+    const advice = review.length > 0 ? ` Review ${review.join(', ')} there.` : '';
+    return [`Wrote ${id} for ${host}, with the settings of ${model.id}.${advice}`];
+  }
+
+  #changeNode(old: NodeRecord, node: InventoryNode): string[] {
+    const { id, host, role } = node;
+    if (old.state === 'retired') throw new CliError(`the ID ${id} has been used already`);
+    if (old.shard !== node.shard)
+      throw new CliError(
+        `${id} cannot change its shard. Remove it, deploy, and add its host again`,
+      );
+    this.#refuseMissingFolders([node]);
+    const config = new NodeConfig(this.#directory, id);
+    if (old.role !== role) config.setRole(role);
+    if (old.host === host) return old.state === 'leaving' ? [`${id} stays on ${host}.`] : [];
+    config.moveHost(old.host, host);
+    const isCertified = this.#files.certify(id, host);
+    return [`${id} is now at ${host}.${isCertified ? '' : ' Replace its certificate yourself.'}`];
+  }
+
+  #refuseMissingFolders(nodes: readonly InventoryNode[]): void {
+    const { id } = nodes.find((node) => this.#directory.filesIn(node.id).length === 0) ?? {};
+    if (id === undefined) return;
+    throw new CliError(`${id} has no folder. Put it back, or run "helios-cli init remove ${id}"`);
   }
 
   #claimFolder(folder: string): void {
@@ -268,63 +358,29 @@ export class Deployment {
     this.#state.folders.push(folder);
   }
 
-  /** Returns false, and keeps the files, if the folder has a certificate from another CA. */
-  #certify(folder: string): boolean {
-    const directory = this.#directory;
-    const ca = { cert: directory.read('private/ca.pem'), key: directory.read('private/ca.key') };
-    const issue = (location: string, name: string, hosts: readonly string[]): boolean => {
-      const file = `${location}/${name}.pem`;
-      if (directory.has(file) && !isIssuedBy(ca, directory.read(file))) return false;
-      const { cert, key } = issueCertificate(ca, folder, hosts);
-      directory.stage(file, cert);
-      directory.stage(`${location}/${name}.key`, key);
-      // An operator may have appended other CAs.
-      if (!directory.has(`${location}/ca.pem`)) directory.stage(`${location}/ca.pem`, ca.cert);
-      return true;
-    };
-    if (folder.startsWith('node-')) {
-      const hosts = [this.#loginOf(folder).host, 'localhost', '127.0.0.1', '::1'];
-      return issue(`${folder}/etc`, 'atlasd', hosts);
-    }
-    if (folder.startsWith('mail-'))
-      return issue(`${folder}/etc`, 'smtp', [this.#loginOf(folder).host]);
-    return issue(folder, 'client', []);
-  }
-
-  /** The folders on disk. An operator retires a node or client by deleting its folder. */
-  #folders(): string[] {
-    return this.#state.folders.filter((folder) => this.#directory.has(folder));
-  }
-
-  #nodes(kind: NodeKind): NodeLogin[] {
-    const ids = this.#folders().filter((folder) => folder.startsWith(kind));
-    return ids.map((id) => ({ id, ...this.#loginOf(id) }));
-  }
-
-  #loginOf(id: string): Omit<NodeLogin, 'id'> {
-    return parseLogin(this.#directory.read(`${id}/host`).trim());
-  }
-
   #stageState(): void {
     this.#directory.stage(STATE_FILE, `${JSON.stringify(this.#state, null, 2)}\n`);
   }
 }
 
-function parseLogin(text: string): Omit<NodeLogin, 'id'> {
-  const user = text.slice(0, text.lastIndexOf('@') + 1);
-  if (!/^(?:\w[\w.@-]*@)?$/.test(user)) throw new CliError(`"${text}" has an invalid user name`);
-  const host = parseHost(text.slice(user.length));
-  return { host, login: user + host };
-}
-
-function parseHost(text: string): string {
-  const isAddress = isIP(text) !== 0 && !/^[0.:]+$|%/.test(text);
-  if (isAddress || HOST_NAME.test(text)) return text.toLowerCase();
-  throw new CliError(`"${text}" is not a host; expected a DNS name or IP address without a port`);
-}
-
-function newSecret(): string {
-  return randomBytes(32).toString('hex');
+function refuseInvalidInventory(
+  nodes: readonly InventoryNode[],
+  leaving: readonly InventoryNode[],
+): void {
+  const shards = shardsOf(nodes);
+  if (shards.length === 0) throw new CliError('a deployment needs a store node');
+  for (const shard of shards) {
+    if (!nodes.some((node) => node.shard === shard && node.role === 'voter'))
+      throw new CliError(`shard ${shard} needs a voter`);
+  }
+  for (const node of nodes) {
+    const isRival = (other: InventoryNode): boolean =>
+      other.host === node.host && isStoreNode(other) === isStoreNode(node);
+    const first = leaving.find(isRival) ?? nodes.find(isRival)!;
+    if (first === node) continue;
+    const advice = leaving.includes(first) ? ', until the next deployment removes it' : '';
+    throw new CliError(`${node.host} is already the host of ${first.id}${advice}`);
+  }
 }
 
 function newPasswords(): UserPasswords {

@@ -6,6 +6,8 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -16,7 +18,8 @@ export const STATE_FILE = 'private/state.json';
 
 export class DeploymentDirectory {
   readonly path: string;
-  readonly #staged = new Map<string, string>();
+  readonly #staged = new Map<string, Buffer>();
+  readonly #removals = new Set<string>();
 
   constructor(path: string) {
     this.path = path;
@@ -26,32 +29,58 @@ export class DeploymentDirectory {
     return !existsSync(this.path) || withCliError(() => readdirSync(this.path)).length === 0;
   }
 
-  /** True if the file or folder is on disk. */
+  /** True if the file or folder is on disk, or the file is staged. */
   has(name: string): boolean {
     return this.#staged.has(name) || existsSync(join(this.path, name));
   }
 
   read(name: string): string {
-    const file = join(this.path, name);
-    return this.#staged.get(name) ?? withCliError(() => readFileSync(file, 'utf8'));
+    return this.readBytes(name).toString();
   }
 
-  stage(name: string, text: string): void {
-    this.#staged.set(name, text);
+  readBytes(name: string): Buffer {
+    return this.#staged.get(name) ?? withCliError(() => readFileSync(join(this.path, name)));
   }
 
-  /** Writes the staged files in order, each atomically and for the owner only. Returns the names. */
+  /** The files in a folder and below it. Follows links. */
+  filesIn(folder: string): string[] {
+    const below = (name: string): string[] => {
+      const path = join(this.path, name);
+      if (!statSync(path).isDirectory()) return [name];
+      return readdirSync(path).flatMap((child) => below(`${name}/${child}`));
+    };
+    const staged = [...this.#staged.keys()].filter((name) => name.startsWith(`${folder}/`));
+    const stored = existsSync(join(this.path, folder)) ? withCliError(() => below(folder)) : [];
+    return [...new Set([...stored, ...staged])];
+  }
+
+  stage(name: string, contents: string | Buffer): void {
+    this.#staged.set(name, Buffer.from(contents));
+  }
+
+  /** The file or folder is deleted after the staged files have been written. */
+  stageRemoval(name: string): void {
+    this.#removals.add(name);
+  }
+
+  /** Writes the staged files in order, atomically and for the owner only. Returns the names. */
   commit(): string[] {
-    for (const [name, text] of this.#staged) {
+    const names = [...this.#staged.keys()];
+    for (const [name, contents] of this.#staged) {
       const file = join(this.path, name);
       const temporary = join(dirname(file), `.new-${process.pid}`);
+      const mode = name.endsWith('.sh') ? 0o700 : 0o600;
       withCliError(() => {
         mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-        writeFileSync(temporary, text, { mode: name.endsWith('.sh') ? 0o700 : 0o600, flush: true });
+        writeFileSync(temporary, contents, { mode, flush: true });
         renameSync(temporary, file);
       });
     }
-    return [...this.#staged.keys()];
+    for (const name of this.#removals)
+      withCliError(() => rmSync(join(this.path, name), { recursive: true, force: true }));
+    this.#staged.clear();
+    this.#removals.clear();
+    return names;
   }
 }
 

@@ -1,7 +1,8 @@
 // The configuration files that `init` generates.
 
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { formatEndpoint } from '../../config/endpoint.js';
+import type { Peer } from '../../config/peers.js';
 
 export interface DeployedNode {
   readonly id: string;
@@ -13,19 +14,17 @@ export const USERS = ['default', 'smtp'] as const;
 export type UserPasswords = Readonly<Record<(typeof USERS)[number], string>>;
 
 export const LOCAL_BACKUPS = '/var/backups/helios';
+export const PROFILE_FILE = 'admin/profile.yaml';
+export const LISTS_SECRET_FILE = 'admin/lists.secret';
+export const RAFT_PORT = 7000;
 const CLIENT_PORT = 6379;
-const RAFT_PORT = 7000;
 
-export function storeConfig(
-  { id, host }: DeployedNode,
-  peers: readonly DeployedNode[],
-  backupTo: string,
-): string {
-  const peerLines = peers.map((peer) => {
-    const address = formatEndpoint({ host: peer.host, port: RAFT_PORT });
-    return `      - { id: ${peer.id}, address: "${address}" }`;
-  });
-  return `# Store node ${id}. Edit this file in the deployment directory, then run deploy.sh.
+export function peerText({ id, address }: Peer): string {
+  return `{ id: ${id}, address: "${formatEndpoint(address)}" }`;
+}
+
+export function storeConfig({ id, host }: DeployedNode, backupTo: string): string {
+  return `# A store node. Edit this file in the deployment directory, then run deploy.sh.
 # docs/reference/configuration.md lists all settings.
 atlas:
   data_dir: /var/lib/helios/atlasd
@@ -54,9 +53,9 @@ atlas:
     enabled: true
     node_id: ${id}
     bind_addr: ":${RAFT_PORT}"
-    # An empty node finds its cluster through this list.
+    # An empty node finds its cluster through this list, which follows hosts.yaml.
     peers:
-${peerLines.join('\n')}
+      - ${peerText({ id, address: { host, port: RAFT_PORT } })}
 
 # The dashboard and the HTTP API, over HTTPS. To open it, run: helios-cli dashboard
 gateway:
@@ -71,7 +70,7 @@ observability:
 }
 
 export function mailConfig({ id, host }: DeployedNode, hasListsSecret: boolean): string {
-  return `# Mail node ${id}. Edit this file in the deployment directory, then run deploy.sh.
+  return `# A mail node. Edit this file in the deployment directory, then run deploy.sh.
 # docs/reference/mail-configuration.md lists all settings.
 node_id: ${id}
 
@@ -101,6 +100,10 @@ smtp:
 # Without a smarthost, mail goes to the MX hosts of each recipient's domain.
 # next_hop: { host: smtp.example.org, port: 25 }
 `;
+}
+
+export function newSecret(): string {
+  return randomBytes(32).toString('hex');
 }
 
 /** The ACL rule that adds a password by its hash. */

@@ -64,7 +64,7 @@ export function testRestoreRunbooks(
   it('refuses a restore while the host of a possibly newer backup is unreachable', async () => {
     const site = siteOf();
     await site.withEdits(async () => {
-      await site.run('echo bob@10.0.0.2 >helios-deploy/node-2/host');
+      await site.run("sed -i '/^node-2:/s/ }/, ssh: bob@10.0.0.2 }/' helios-deploy/hosts.yaml");
       const output = await site.run("! helios-cli restore --from helios-deploy --match '*'");
       expect(output).toMatch(/backups of node-2 cannot be read.*--accept-older/s);
     });

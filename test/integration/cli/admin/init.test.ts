@@ -18,6 +18,7 @@ import { createCa } from '../../../../src/cli/init/certificates.js';
 import { Deployment } from '../../../../src/cli/init/deployment.js';
 import { DeploymentDirectory } from '../../../../src/cli/init/directory.js';
 import { hasPrograms, run } from '../../../harness/programs.js';
+import { hasRelease, releaseDirectory } from '../../../harness/releases.js';
 import { REPOSITORY } from '../../../harness/repository.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
@@ -39,6 +40,20 @@ function files(): Record<string, string> {
       .filter((name) => statSync(pathOf(name)).isFile())
       .map((name) => [name, readFileSync(pathOf(name), 'utf8')]),
   );
+}
+
+const inventory = () => parse(files()['hosts.yaml']!);
+const peersOf = (id: string): string[] =>
+  parse(files()[`${id}/etc/atlasd.yaml`]!).atlas.raft.peers.map(
+    (peer: Record<string, string>) => `${peer.id}=${peer.address}`,
+  );
+const hostsIn = (name: string): string => /@([^"\n]+)/.exec(files()[name]!)![1]!;
+const opened = () => Deployment.open(new DeploymentDirectory(directory));
+
+function edit(name: string, from: string | RegExp, to: string): void {
+  const text = files()[name]!;
+  expect(text).toMatch(from);
+  writeFileSync(pathOf(name), text.replace(from, to));
 }
 
 /** Runs a command that must succeed, and returns the existing files that it changed. */
@@ -71,7 +86,7 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
 
   it('issues strictly valid certificates for one host and purpose each', async () => {
     await changedBy('Ann@a.test,192.0.2.1,root@2001:db8::1');
-    expect(files()['node-1/host']).toBe('Ann@a.test\n');
+    expect(inventory()['node-1']).toMatchObject({ host: 'a.test', ssh: 'Ann@a.test' });
     const anHourAgo = Math.floor(Date.now() / 1_000) - 3_600;
     for (const [file, flags, isValid] of [
       ['node-1/etc/atlasd.pem', '-purpose sslserver -verify_hostname a.test', true],
@@ -98,6 +113,9 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     ['a.test --client ../x', 'not a client name'],
     ['a.test --backup-to backups', 'absolute path'],
     ['a.test --backup-to /home/ann', 'cannot use home'],
+    ['a.test --ssh b.test=b', 'not one of the new hosts'],
+    ['a.test --ssh a.test=-oX', 'not an ssh destination'],
+    ['db=a.test', 'expected a name such as node-4'],
     ['renew', 'check --dir'],
   ])('refuses "%s" and writes nothing', async (words, message) => {
     expect((await init(words)).error).toContain(message);
@@ -124,17 +142,6 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
       expect((await init(words)).code, words).toBe(1);
     }
     expect(files()).toEqual(before);
-  });
-
-  it('adds a host without reusing the ID of a deleted one', async () => {
-    await changedBy('a.test b.test --backup-to s3://bucket/helios');
-    rmSync(pathOf('node-2'), { recursive: true });
-    expect(await changedBy('add b.test')).toEqual(['private/state.json']);
-    expect(parse(files()['node-3/etc/atlasd.yaml']!).atlas.raft.peers).toEqual([
-      { id: 'node-1', address: 'a.test:7000' },
-      { id: 'node-3', address: 'b.test:7000' },
-    ]);
-    expect(Object.keys(files())).toContain('node-3/etc/backup.env');
   });
 
   it('renews only keys and certificates, and keeps the CA', async () => {
@@ -181,6 +188,138 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     await changedBy('rotate-passwords');
     expect((await init('rotate-passwords --finish')).error).toContain('not deployed');
   });
+});
+
+describe.skipIf(!hasPrograms('openssl'))('the inventory', () => {
+  const CONFIG = 'node-1/etc/atlasd.yaml';
+
+  it("gives a new node the operator's settings, and changes only the lists of the others", async () => {
+    await changedBy('a.test b.test --mail m.test');
+    edit(CONFIG, 'atlas:\n', '$&  maxclients:   77 # ours\n  availability_zone: a\n');
+    edit(CONFIG, 'metrics_port: 127.0.0.1', 'metrics_port: a.test');
+    writeFileSync(pathOf('node-1/etc/binary'), Buffer.from([0xff, 0]));
+    const before = files()[CONFIG]!;
+    const { out } = await init('add c.test --ssh c.test=ann@alias --mail n.test');
+    expect(out).toContain('settings of node-1. Review atlas.availability_zone');
+    const line = '      - { id: node-3, address: "c.test:7000" }\n';
+    expect(files()[CONFIG]).toBe(before.replace(/.*b\.test:7000.*\n/, `$&${line}`));
+    expect(parse(files()['node-3/etc/atlasd.yaml']!)).toMatchObject({
+      atlas: { maxclients: 77, advertise_addr: 'c.test:6379', raft: { node_id: 'node-3' } },
+      observability: { metrics_port: 'c.test:9090' },
+    });
+    expect(peersOf('node-3')).toEqual(peersOf('node-1'));
+    expect(readFileSync(pathOf('node-3/etc/binary'))).toEqual(Buffer.from([0xff, 0]));
+    expect(new X509Certificate(files()['node-3/etc/atlasd.pem']!).checkHost('c.test')).toBeTruthy();
+    expect(parse(files()['mail-2/etc/smtp.yaml']!).node_id).toBe('mail-2');
+    for (const name of ['admin/profile.yaml', 'mail-1/etc/store.url', 'mail-2/etc/store.url'])
+      expect(hostsIn(name)).toBe('a.test:6379,b.test:6379,c.test:6379');
+    expect(opened().logins[2]).toMatchObject({ host: 'c.test', login: 'ann@alias' });
+  });
+
+  it('replaces all nodes of a host, and never reuses an ID', async () => {
+    await changedBy('a.test b.test --mail b.test');
+    edit('node-2/etc/atlasd.yaml', 'backup_keep: 7', 'backup_keep: 3');
+    await changedBy('replace b.test=c.test');
+    expect(Object.keys(inventory())).toEqual(['node-1', 'node-3', 'mail-2']);
+    expect(files()['node-3/etc/atlasd.yaml']).toContain('backup_keep: 3');
+    expect(peersOf('node-1')).toEqual(['node-1=a.test:7000', 'node-3=c.test:7000']);
+    expect(hostsIn('mail-2/etc/store.url')).toBe('a.test:6379,c.test:6379');
+    expect(opened().leaving.map(({ id }) => id)).toEqual(['node-2', 'mail-1']);
+    const staged = new DeploymentDirectory(directory);
+    Deployment.open(staged).noteRetired('node-2');
+    staged.commit();
+    await changedBy('add b.test');
+    expect(peersOf('node-4').at(-1)).toBe('node-4=b.test:7000');
+    expect(readdirSync(directory)).not.toContain('node-2');
+  });
+
+  it('undoes a removal if the host is added again before a deployment', async () => {
+    await changedBy('a.test b.test');
+    const before = files();
+    await changedBy('remove node-2');
+    expect(peersOf('node-1')).toEqual(['node-1=a.test:7000']);
+    await changedBy('add b.test');
+    expect(files()).toEqual(before);
+  });
+
+  it('gives a shard its own peers, and a read replica its role', async () => {
+    await changedBy('a.test');
+    expect((await init('add b.test c.test --shard 2')).out).toContain('Cluster mode');
+    expect((await init('add d.test')).error).toContain('which shard?');
+    await changedBy('add d.test --shard 1 --replica');
+    expect(peersOf('node-3')).toEqual(['node-2=b.test:7000', 'node-3=c.test:7000']);
+    expect(peersOf('node-4')).toEqual(['node-1=a.test:7000', 'node-4=d.test:7000']);
+    expect(parse(files()['node-4/etc/atlasd.yaml']!).atlas.raft.role).toBe('replica');
+    expect(hostsIn('admin/profile.yaml')).toBe('a.test:6379,d.test:6379');
+  });
+
+  it('needs "init update" after an edit, except of an ssh destination', async () => {
+    await changedBy('node-2=a.test node-5=b.test');
+    edit('hosts.yaml', 'host: a.test', '$&, ssh: alias');
+    expect(opened().logins[0]!.login).toBe('alias');
+    edit('hosts.yaml', /host: b.test.*/, 'host: c.test } # moved\nnode-7: { host: d.test }');
+    expect(() => opened().logins).toThrow('init update');
+    await changedBy('update');
+    expect(files()['hosts.yaml']).toContain('# moved');
+    expect(peersOf('node-2')).toEqual([
+      'node-2=a.test:7000',
+      'node-5=c.test:7000',
+      'node-7=d.test:7000',
+    ]);
+    expect(new X509Certificate(files()['node-5/etc/atlasd.pem']!).checkHost('c.test')).toBeTruthy();
+    expect(await changedBy('update')).toEqual([]);
+  });
+
+  it('refuses invalid changes, and writes nothing', async () => {
+    await changedBy('a.test b.test');
+    const before = files();
+    for (const [words, message] of [
+      ['remove node-9', 'not a node or a host'],
+      ['remove node-1 node-2', 'needs a store node'],
+      ['replace node-1', 'expected OLD=NEW'],
+      ['replace node-1=a.test', 'just deploy'],
+      ['replace node-1=b.test', 'already the host of node-2'],
+      ['replace node-1=c.test node-2=a.test', 'until the next deployment'],
+      ['add c.test --shard 2 --replica', 'shard 2 needs a voter'],
+      ['add node-2=c.test', 'used already'],
+    ]) {
+      expect((await init(words!)).error, words).toContain(message);
+    }
+    expect(files()).toEqual(before);
+    for (const [line, message] of [
+      ['node-3: { host: c.test, port: 1 }', /node-3: .*"port"/],
+      ['node-3: { host: c.test, role: mail }', /cannot have the role/],
+      ['node-1: { host: c.test }', /hosts.yaml: .*unique/],
+    ] as const) {
+      writeFileSync(pathOf('hosts.yaml'), `${before['hosts.yaml']}${line}\n`);
+      expect((await init('update')).error).toMatch(message);
+    }
+  });
+
+  for (const release of ['0.5.0', '0.6.0'] as const) {
+    it.skipIf(!hasRelease(release))(`keeps the edits in a directory of ${release}`, async () => {
+      const hosts = ['a.test', 'b.test', 'c.test', '--mail', 'm.test', 'n.test'];
+      const program = join(releaseDirectory(release), 'bin/helios-cli');
+      expect((await run(program, ['init', ...hosts, '--dir', directory])).code).toBe(0);
+      rmSync(pathOf('node-3'), { recursive: true });
+      edit('node-2/host', /^/, 'ann@');
+      edit(CONFIG, 'b.test:7000" }', 'b.private:7000" }\n      - other:x.test:7000');
+      edit('mail-1/etc/store.url', ',c.test:6379', '');
+      edit('mail-2/etc/store.url', /@.*/, '@balancer.test:6379');
+      expect(opened().logins[1]).toMatchObject({ id: 'node-2', login: 'ann@b.test', shard: 1 });
+      expect((await init('add d.test')).out).toContain('mail-2/etc/store.url does not list');
+      expect(peersOf('node-1')).toEqual([
+        'node-1=a.test:7000',
+        'node-2=b.private:7000',
+        'node-4=d.test:7000',
+        'other=x.test:7000',
+      ]);
+      expect(hostsIn('mail-1/etc/store.url')).toBe('a.test:6379,b.test:6379,d.test:6379');
+      expect(hostsIn('mail-2/etc/store.url')).toBe('balancer.test:6379');
+      expect(inventory()['node-2'].ssh).toBe('ann@b.test');
+      expect(Object.keys(files()).filter((name) => name.endsWith('/host'))).toEqual([]);
+    });
+  }
 });
 
 it.each(['url: "valkey://:secret@a', 'secret', '', 'url: secret', '{ url: "valkey://a", ca: x }'])(
