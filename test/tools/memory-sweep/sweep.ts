@@ -1,7 +1,7 @@
 // Runs calls on a node with 512 MB: alone, in a transaction and in a script. Each must give Redis's
 // answer or a clean error, and the node's peak resident memory must stay within its limit.
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Daemon, END_WITH_PARENT, startAlone } from '../../harness/daemon.js';
 import { ask, type Command, fieldsOf } from '../../harness/resp-client.js';
@@ -74,6 +74,11 @@ function changesInput({ command, words }: SweepCall): boolean {
   return command.isWrite && command.name !== 'sort' && !words.includes('result');
 }
 
+function replaceDirectory(path: string, source: string): void {
+  rmSync(path, { recursive: true, force: true });
+  cpSync(source, path, { recursive: true });
+}
+
 /** Sends the commands on a new connection, and returns their replies. */
 async function send(port: number, commands: readonly Command[]): Promise<ReplySummary[]> {
   const client = new SummaryClient(port);
@@ -90,6 +95,8 @@ class ShapeSweep {
   /** The ports of the servers that have to be filled again. */
   readonly #changed = new Set<number>();
   readonly #answers = new Map<string, ReplySummary>();
+  /** A copy of the node's filled directory. Loading it is much faster than filling the node. */
+  #savedDirectory: string | null = null;
 
   constructor(node: Daemon, shape: ShapeName, options: SweepOptions) {
     this.#node = node;
@@ -107,6 +114,7 @@ class ShapeSweep {
     const calls = this.#options.calls.filter(({ shape }) => shape === this.#shape);
     for (const call of calls.filter((each) => !changesInput(each))) await this.#runModes(call);
     if (this.#options.restarts) await this.#restart();
+    if (this.#options.restarts && calls.some(changesInput)) await this.#saveDirectory();
     for (const call of calls.filter(changesInput)) await this.#runModes(call);
   }
 
@@ -188,17 +196,34 @@ class ShapeSweep {
     const node = this.#node;
     const before = await this.#dataBytes();
     await node.kill();
-    await node.start();
-    await eventually(
-      'the node serves',
-      async () => (await ask(node.port, 'DEL result', WAIT_MS_MAX)) === '0',
-      WAIT_MS_MAX,
-    );
+    await this.#startNode();
     this.#report(
       `${this.#shape}: restart`,
       (await this.#dataBytes()) === before ? 'right' : 'failed',
       '',
     );
+  }
+
+  async #startNode(): Promise<void> {
+    await this.#node.start();
+    await eventually(
+      'the node serves',
+      async () => (await ask(this.#node.port, 'DEL result', WAIT_MS_MAX)) === '0',
+      WAIT_MS_MAX,
+    );
+  }
+
+  async #saveDirectory(): Promise<void> {
+    const { port, dataDir } = this.#node;
+    await eventually(
+      'the snapshot is written',
+      async () => (await ask(port, 'SAVE', WAIT_MS_MAX)) === 'OK',
+      WAIT_MS_MAX,
+    );
+    await this.#node.kill();
+    this.#savedDirectory = `${dataDir}.saved`;
+    replaceDirectory(this.#savedDirectory, dataDir);
+    await this.#startNode();
   }
 
   #report(title: string, outcome: SweepResult['outcome'], detail: string): void {
@@ -223,6 +248,12 @@ class ShapeSweep {
 
   async #refill(port: number): Promise<void> {
     if (!this.#changed.delete(port)) return;
+    if (port === this.#node.port && this.#savedDirectory !== null) {
+      await this.#node.kill();
+      replaceDirectory(this.#node.dataDir, this.#savedDirectory);
+      await this.#startNode();
+      return;
+    }
     await ask(port, 'FLUSHALL', WAIT_MS_MAX);
     for (let from = 0; from < this.#steps; from += 200) {
       await this.#addSteps(port, from, Math.min(this.#steps, from + 200));
