@@ -70,7 +70,7 @@ const BEFORE_VALUE = /^[\s\u200b\u2060-]*(?:[\w.-]+:)?[\s\u200b\u2060]*/;
  * Normalizes line endings and the Unicode spaces that pasting from web pages introduces. Such
  * spaces become ASCII spaces before a value, and are trimmed after it.
  */
-function normalizeWhitespace(source: string): string {
+export function normalizeWhitespace(source: string): string {
   const lines = linesOf(source).map((line) => {
     let end = line.length;
     while (end > 0 && /[\s\u200b\u2060]/.test(line[end - 1]!)) end--;

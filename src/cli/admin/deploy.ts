@@ -2,10 +2,11 @@
 
 import { basename } from 'node:path';
 import { DIRECTORY_OPTION, directoryOf } from './init.js';
-import type { Subcommand } from './subcommand.js';
+import { STATUS, type Subcommand } from './subcommand.js';
 import { parseDurationMs } from './values.js';
 
 const DEFAULT_TIMEOUT_MS = 600_000;
+const GOALS = ['finalize', 'rollback', 'uninstall'] as const;
 
 export const DEPLOY_SUBCOMMAND: Subcommand = {
   name: 'deploy',
@@ -14,6 +15,13 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   options: [
     DIRECTORY_OPTION,
     { flags: '--dry-run', help: 'check the hosts, and print what would change' },
+    { flags: '--finalize', help: 'enable the features of an upgrade, and give up its rollback' },
+    { flags: '--rollback', help: 'return to the version before the upgrade, with all data' },
+    { flags: '--restart', help: 'also restart the nodes that are up to date, one at a time' },
+    { flags: '--uninstall', help: 'remove the services, their configuration and the package' },
+    { flags: '--delete-data', help: 'with --uninstall: also delete the data' },
+    { flags: '--delete-backups', help: 'with --uninstall: also delete the backup directories' },
+    { flags: '--overwrite-newer', help: 'deploy although the hosts have a newer revision' },
     {
       flags: '--timeout <time>',
       help: 'how long a node may load or catch up (default: 10m)',
@@ -24,14 +32,32 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   ],
   isOffline: true,
   async run(session, nodes, given) {
+    const problem = conflictIn(given);
+    if (problem !== '') {
+      session.terminal.error(`helios-cli: ${problem}`);
+      return { lines: [], data: { problem }, status: STATUS.usage };
+    }
     const { deploy } = await import('../deploy/deploy.js');
     return deploy(session, directoryOf(given), {
+      goal: GOALS.find((goal) => given[goal] === true) ?? 'deploy',
       // Shell completion gives the path of a folder.
       ids: nodes.map((name) => basename(name)),
       isDryRun: given.dryRun === true,
+      restartsAll: given.restart === true,
+      overwritesNewer: given.overwriteNewer === true,
+      deletesData: given.deleteData === true,
+      deletesBackups: given.deleteBackups === true,
       skipsBackups: given.skipBackup === true,
       allowsLowMaxmemory: given.allowLowMaxmemory === true,
       timeoutMs: Number(given.timeout ?? DEFAULT_TIMEOUT_MS),
     });
   },
 };
+
+function conflictIn(given: Readonly<Record<string, unknown>>): string {
+  const chosen = [...GOALS, ...(given.uninstall ? ['restart'] : [])].filter((name) => given[name]);
+  if (chosen.length > 1) return `--${chosen[0]} cannot be combined with --${chosen[1]}`;
+  if ((given.deleteData || given.deleteBackups) && !given.uninstall)
+    return '--delete-data and --delete-backups need --uninstall';
+  return '';
+}

@@ -1,5 +1,6 @@
 // helios-cli deploy: makes the hosts run this package with the files of a deployment directory.
 
+import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { pluralize } from '../../base/quantities.js';
 import { mailSettings } from '../../mail/settings/settings.js';
@@ -12,9 +13,17 @@ import { Deployment, PROFILE_FILE } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
 import { DeployBackups } from './backups.js';
 import { ClusterProbe, type LiveNode } from './cluster-probe.js';
-import type { HostLink } from './host-link.js';
+import {
+  awaitFinalLevel,
+  checkRollback,
+  chooseReleases,
+  copyFallback,
+  levelCapOf,
+} from './fallback.js';
+import { HostLocks } from './locks.js';
+import { checkNetwork } from './network-check.js';
 import { readNodeFolders } from './node-folder.js';
-import { connectHosts, prepareHosts } from './preflight.js';
+import { inspectHosts, prepareHosts } from './preflight.js';
 import { PackedRelease } from './release.js';
 import {
   adoptedLimit,
@@ -24,8 +33,17 @@ import {
   replicatedChanges,
   runningValues,
 } from './replicated-settings.js';
+import { Revisions } from './revisions.js';
 import { Rollout } from './rollout.js';
-import { type DeployOptions, type DeployRun, RolledBackError, type TargetNode } from './run.js';
+import {
+  type DeployContext,
+  type DeployOperation,
+  type DeployOptions,
+  type DeployRun,
+  RolledBackError,
+  type TargetNode,
+} from './run.js';
+import { Uninstallation } from './uninstall.js';
 import { reportDrift, verifyNode } from './verification.js';
 
 const CONCLUSIONS = {
@@ -50,10 +68,10 @@ export async function deploy(
     return { lines: [], data: { problem }, status: STATUS.usage };
   }
   const warnings = new Set<string>();
-  const run: DeployRun = {
+  const context: DeployContext = {
     options,
     folders,
-    release: new PackedRelease(),
+    origin: `${userName()}@${hostname()}:${directory.path}`,
     cluster: new ClusterProbe(
       terminal,
       await readProfile(join(directory.path, PROFILE_FILE)),
@@ -66,45 +84,95 @@ export async function deploy(
       warnings.add(line);
     },
   };
-  const steps = new DeploySteps(run);
+  const revisions = new Revisions(directory.path, context);
+  const own = new PackedRelease();
+  const locks = new HostLocks(context);
+  let operation: DeployOperation | undefined;
   const report = () => ({
-    version: run.release.version,
-    ...steps.changes,
+    version: own.version,
+    nodes: {},
+    settings: {},
+    ...operation?.changes,
     warnings: [...warnings],
   });
   try {
-    const verified = await steps.run();
-    if (options.isDryRun) return { lines: ['Dry run: nothing was changed.'], data: report() };
-    deployment.noteDeployed(verified);
-    for (const line of deployment.upgradeScript()) run.say(line);
-    directory.commit();
-    const result = steps.hasChanged ? 'Deployed' : 'Nothing to change';
-    const line = `${result}: verified Helios ${run.release.version} on ${pluralize(verified.length, 'node')}.`;
-    return { lines: [verified.length > 0 ? line : UNVERIFIED], data: report() };
+    await locks.lockAll();
+    revisions.compareWith(locks.hosts);
+    if (options.goal === 'uninstall') operation = new Uninstallation(context, locks);
+    else {
+      const run = { ...context, ...chooseReleases(context, locks.hosts, own, revisions.fallback) };
+      operation = new DeploySteps(run, { directory, deployment }, locks, revisions);
+    }
+    const lines = await operation.run();
+    return { lines: options.isDryRun ? ['Dry run: nothing was changed.'] : lines, data: report() };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
-    const otherwise = steps.hasChanged ? STATUS.unknown : STATUS.failed;
+    const otherwise = operation?.hasChanged ? STATUS.unknown : STATUS.failed;
     const status = error instanceof RolledBackError ? STATUS.rolledBack : otherwise;
     for (const line of error.message.split('\n')) terminal.error(`helios-cli: ${line}`);
     return { lines: [CONCLUSIONS[status]], data: { ...report(), problem: error.message }, status };
   } finally {
-    steps.close();
+    locks.close();
   }
 }
 
-class DeploySteps {
+/** A container may run under an ID that has no name. */
+function userName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return String(process.getuid?.());
+  }
+}
+
+function nextSteps(run: DeployRun): string[] {
+  if (run.options.goal === 'rollback')
+    return ['To stay on this version, deploy later edits with --rollback too.'];
+  if (run.options.goal === 'finalize' && run.options.ids.length === 0)
+    return ['The upgrade is final.'];
+  if (levelCapOf(run) === null) return [];
+  return [
+    'The upgrade is not final, so new store features are off.',
+    `Deploy with --finalize to enable them, or with --rollback to return to ${run.fallback!.version}.`,
+  ];
+}
+
+interface OpenDirectory {
+  readonly directory: DeploymentDirectory;
+  /** Opened together with the folders, whose rotation step it records as deployed. */
+  readonly deployment: Deployment;
+}
+
+class DeploySteps implements DeployOperation {
   readonly #run: DeployRun;
+  readonly #directory: DeploymentDirectory;
+  readonly #deployment: Deployment;
+  readonly #locks: HostLocks;
+  readonly #revisions: Revisions;
   readonly #rollout: Rollout;
-  readonly #links: HostLink[] = [];
   #applied: ReplicatedChanges = new Map();
 
-  constructor(run: DeployRun) {
+  constructor(
+    run: DeployRun,
+    { directory, deployment }: OpenDirectory,
+    locks: HostLocks,
+    revisions: Revisions,
+  ) {
     this.#run = run;
+    this.#directory = directory;
+    this.#deployment = deployment;
+    this.#locks = locks;
+    this.#revisions = revisions;
     this.#rollout = new Rollout(run);
   }
 
-  get changes(): { readonly nodes: object; readonly settings: object } {
-    return { nodes: this.#rollout.actions, settings: Object.fromEntries(this.#applied) };
+  get changes(): object {
+    return {
+      version: this.#run.release.version,
+      fallback: this.#run.fallback?.version ?? null,
+      nodes: this.#rollout.actions,
+      settings: Object.fromEntries(this.#applied),
+    };
   }
 
   get hasChanged(): boolean {
@@ -114,15 +182,33 @@ class DeploySteps {
     );
   }
 
-  /** Returns the IDs of the verified nodes. */
   async run(): Promise<string[]> {
+    const { options, release, say } = this.#run;
+    const verified = await this.#deploy();
+    if (options.isDryRun) return [];
+    this.#deployment.noteDeployed(verified);
+    for (const line of this.#deployment.upgradeScript()) say(line);
+    this.#directory.commit();
+    if (verified.length === 0) return [UNVERIFIED];
+    const done = options.goal === 'rollback' ? 'Rolled back' : 'Deployed';
+    const result = this.hasChanged ? done : 'Nothing to change';
+    return [
+      `${result}: verified Helios ${release.version} on ${pluralize(verified.length, 'node')}.`,
+      ...nextSteps(this.#run),
+    ];
+  }
+
+  /** Returns the IDs of the verified nodes. */
+  async #deploy(): Promise<string[]> {
     const run = this.#run;
-    const { ids, isDryRun } = run.options;
-    const selected = run.folders.filter(({ id }) => ids.length === 0 || ids.includes(id));
-    const nodes = await connectHosts(run, selected, this.#links);
+    const { goal, ids, isDryRun } = run.options;
+    const { hosts } = this.#locks;
+    const fallback = run.fallback?.id ?? null;
+    const nodes = await prepareHosts(run, await inspectHosts(run, this.#locks));
+    await checkNetwork(run, nodes, hosts);
     const stores = nodes.filter(({ isStore }) => isStore);
     const backups = new DeployBackups(run, stores);
-    await prepareHosts(run, nodes);
+    if (goal === 'rollback') await checkRollback(run, stores);
     const running = await runningValues(run, stores);
     const replicated = replicatedChanges(run.folders, nodes, running);
     await refuseLowMaxmemory(
@@ -136,6 +222,8 @@ class DeploySteps {
       await this.#describe(nodes, replicated);
       return [];
     }
+    await copyFallback(run, hosts);
+    await this.#revisions.record(hosts, fallback);
     await this.#rollout.deployStores(stores);
     // The data may have grown during the restarts.
     await refuseLowMaxmemory(run, nodes, replicated);
@@ -147,17 +235,14 @@ class DeploySteps {
       await this.#rollout.deployMail(node);
     run.say('cluster: verifying');
     const verified = await this.#verify(nodes);
+    if (goal === 'finalize' && ids.length === 0) await awaitFinalLevel(run, stores);
     for (const { id, link } of verified.keys()) {
-      for (const warning of await link.call('cleanUp')) run.warn(`${id}: ${warning}`);
+      for (const warning of await link.call('cleanUp', fallback)) run.warn(`${id}: ${warning}`);
     }
     const [member] = stores.flatMap((node) => verified.get(node) ?? []);
     if (member !== undefined) await backups.verify(member);
     if (verified.size > 0) await this.#reportFindings();
     return [...verified.keys()].map(({ id }) => id);
-  }
-
-  close(): void {
-    for (const link of this.#links) link.close();
   }
 
   async #describe(nodes: readonly TargetNode[], replicated: ReplicatedChanges): Promise<void> {

@@ -130,7 +130,7 @@ export class HostLink {
       case EXIT.oldNode:
         return `Node is too old (${output}). ${installNode}`;
       case EXIT.ssh:
-        return `ssh failed (${output}). Make "ssh ${this.#login}" work, or correct the node's host file`;
+        return `ssh failed (${output}). Make "ssh ${this.#login}" work, or set the node's ssh in hosts.yaml`;
       default:
         return `cannot run Node as root: ${this.#errorOutput.trim() || output}`;
     }

@@ -4,36 +4,28 @@ import { resolve } from 'node:path';
 import { formatDuration } from '../../base/quantities.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
-import { HostLink } from './host-link.js';
+import { newerKeysIn, withLevelCap, withoutKeys } from './config-edits.js';
+import { clusterLevelAt, levelCapOf, levelOf } from './fallback.js';
+import type { HostLink } from './host-link.js';
+import type { HostLocks } from './locks.js';
 import type { NodeFolder } from './node-folder.js';
 import { NodeSettings } from './node-settings.js';
 import { configFileOf, type HostFacts, SERVICE_HOME, SERVICE_USER } from './protocol.js';
 import { compareVersions } from './release.js';
-import { type DeployRun, forEachNode, settleMsOf, type TargetNode, waitOut } from './run.js';
+import { type DeployRun, forEachNode, isSelected, type TargetNode } from './run.js';
 
 const CLOCK_OFFSET_MS_MAX = 30_000;
 /** Distributions allocate system users from 100 upwards and from 999 downwards. */
 const PREFERRED_USER_ID = 637;
 
-/** Reports the problems of all hosts together. Adds each connection to `links`. */
-export async function connectHosts(
-  run: DeployRun,
-  folders: readonly NodeFolder[],
-  links: HostLink[],
-): Promise<TargetNode[]> {
+/** Returns the nodes of this run. Reports the problems of all hosts together. */
+export async function inspectHosts(run: DeployRun, locks: HostLocks): Promise<TargetNode[]> {
+  const folders = run.folders.filter((folder) => isSelected(run, folder));
   const nodes: TargetNode[] = [];
-  // One host at a time: ssh may prompt, and concurrent runs take their locks in the same order.
-  let turn: Promise<unknown> = Promise.resolve();
-  await forEachNode(folders, (folder) => {
-    const connected = turn.then(async () => {
-      run.say(`${folder.id}: checking ${folder.login}`);
-      const link = await HostLink.open(folder.login);
-      links.push(link);
-      link.onSlowCall = (ms) => run.say(`${folder.id}: still working after ${formatDuration(ms)}`);
-      nodes.push(await inspectHost(run, folder, link));
-    });
-    turn = connected.catch(() => {});
-    return connected;
+  await forEachNode(folders, async (folder) => {
+    const { link } = locks.hostOf(folder);
+    const capped = withLevelCap(folder, levelCapOf(run));
+    nodes[folders.indexOf(folder)] = await inspectHost(run, capped, link);
   });
   await forEachNode(nodes, async (node) => {
     refuseConflictingFiles(node, run.folders);
@@ -47,13 +39,8 @@ async function inspectHost(
   folder: NodeFolder,
   link: HostLink,
 ): Promise<TargetNode> {
-  const { id, service, identity, files } = folder;
-  const backupDirectory = run.options.skipsBackups ? '' : folder.backupDirectory;
-  const desired = { service, identity, files, backupDirectory, release: run.release.id };
-  const obstacle = await waitOut(run, id, settleMsOf(run), async () =>
-    (await link.call('claim', desired)) ? '' : 'another deployment is still at work on this host',
-  );
-  if (obstacle !== '') throw new CliError(`${obstacle}. Try again when it has finished`);
+  const { service } = folder;
+  await claim(run, folder, link);
   const facts = await link.call('inspect');
   const previous =
     configFileOf(service) in facts.baseline ? new NodeSettings(service, facts.baseline) : null;
@@ -69,6 +56,12 @@ async function inspectHost(
   ];
   if (problems.length > 0) throw new CliError(problems.join('\n'));
   return node;
+}
+
+function claim({ options, release }: DeployRun, folder: NodeFolder, link: HostLink): Promise<void> {
+  const { service, identity, files } = folder;
+  const backupDirectory = options.skipsBackups ? '' : folder.backupDirectory;
+  return link.call('claim', { service, identity, files, backupDirectory, release: release.id });
 }
 
 async function clockProblems(link: HostLink): Promise<string[]> {
@@ -119,7 +112,11 @@ function refuseConflictingFiles(node: NodeFolder, folders: readonly NodeFolder[]
 
 async function refuseDowngrade(run: DeployRun, node: TargetNode): Promise<void> {
   const { version } = run.release;
-  if (!node.isStore || compareVersions(node.facts.version, version) <= 0) return;
+  // checkRollback() decides about a rollback, whose nodes may be down.
+  if (!node.isStore || node.facts.version === '' || run.options.goal === 'rollback') return;
+  if (levelOf(node.facts.version) <= levelOf(version)) return;
+  const level = await clusterLevelAt(run, node);
+  if (level !== null && level <= levelOf(version)) return;
   if (await hasMemberUpTo(run, node, version)) return;
   throw new CliError(
     `it has Helios ${node.facts.version}, whose data ${version} may not open. Upgrade helios-cli on this machine`,
@@ -169,8 +166,14 @@ export function chooseUserId(
   return id;
 }
 
-/** Creates the service user, copies the package, and validates each configuration. */
-export async function prepareHosts(run: DeployRun, nodes: readonly TargetNode[]): Promise<void> {
+/**
+ * Creates the service user, copies the package, and validates each configuration. Returns the nodes
+ * with the files that they will get.
+ */
+export async function prepareHosts(
+  run: DeployRun,
+  nodes: readonly TargetNode[],
+): Promise<TargetNode[]> {
   const { release, options } = run;
   const userId = chooseUserId(nodes.map(({ facts }) => facts));
   for (const { id, link } of nodes.filter(({ facts }) => facts.userId === null)) {
@@ -179,16 +182,33 @@ export async function prepareHosts(run: DeployRun, nodes: readonly TargetNode[])
     );
     if (!options.isDryRun) await link.call('createUser', userId);
   }
-  await forEachNode(nodes, async ({ id, link, facts }) => {
+  const prepared: TargetNode[] = [];
+  await forEachNode(nodes, async (node) => {
+    const { id, link, facts } = node;
     if (!facts.hasRelease) {
       run.say(
         `${id}: copying Helios ${release.version}${options.isDryRun ? ' for the checks' : ''}`,
       );
-      await link.call('addRelease', release.archive, options.isDryRun);
+      await link.call('addRelease', release.id, await release.archive(), options.isDryRun);
     }
-    const { status, error } = await link.call('checkConfig');
-    if (status !== 0)
-      throw new CliError(`the user ${SERVICE_USER} cannot use this configuration:\n${error}`);
-    for (const line of error.split('\n').filter(Boolean)) run.warn(`${id}: ${line}`);
+    prepared[nodes.indexOf(node)] = await checkConfig(run, node);
   });
+  return prepared;
+}
+
+/** A rollback leaves out the settings that the previous program does not know. */
+async function checkConfig(run: DeployRun, node: TargetNode): Promise<TargetNode> {
+  const { id, link, service } = node;
+  const { status, error } = await link.call('checkConfig');
+  if (status === 0) {
+    for (const line of error.split('\n').filter(Boolean)) run.warn(`${id}: ${line}`);
+    return node;
+  }
+  const keys = run.options.goal === 'rollback' ? newerKeysIn(error, node) : [];
+  const reduced = keys.length > 0 ? withoutKeys(node, keys) : node;
+  if (reduced.files[configFileOf(service)] === node.files[configFileOf(service)])
+    throw new CliError(`the user ${SERVICE_USER} cannot use this configuration:\n${error}`);
+  run.warn(`${id}: leaving out ${keys.join(', ')}, unknown to Helios ${run.release.version}`);
+  await claim(run, reduced, link);
+  return checkConfig(run, reduced);
 }

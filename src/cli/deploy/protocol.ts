@@ -1,6 +1,7 @@
 // The calls from the workstation to the agent that runs as root on a host. Requests and replies are
 // lines of JSON on one ssh connection.
 
+import type { Endpoint } from '../../config/endpoint.js';
 import type { StoredFile } from '../../store/backup/target.js';
 
 export const SERVICES = ['helios-atlasd', 'helios-smtp'] as const;
@@ -43,6 +44,37 @@ export interface DesiredNode {
   readonly backupDirectory: string;
 }
 
+/** One state of the deployment directory that was deployed. */
+export interface Revision {
+  readonly id: string;
+  readonly parent: string | null;
+  readonly number: number;
+  /** ISO 8601. */
+  readonly at: string;
+  /** The user, the workstation and the directory. */
+  readonly from: string;
+  /** A hash of the files of all nodes. */
+  readonly contents: string;
+  /** The release that a rollback returns to; null once the upgrade is final. */
+  readonly fallback: string | null;
+}
+
+export interface DeployedRevision {
+  /** Of the node. */
+  readonly identity: string;
+  readonly revision: Revision;
+}
+
+export interface HostState {
+  /** Null if only versions before 0.7.0 have deployed here. */
+  readonly deployed: DeployedRevision | null;
+  /** The version that the service would start now; empty if there is none. */
+  readonly version: string;
+  /** The release that the service would start now; empty if npm installed it, or there is none. */
+  readonly release: string;
+  readonly releases: readonly string[];
+}
+
 export interface ServiceState {
   readonly state: 'running' | 'starting' | 'stopped';
   readonly pid: number;
@@ -70,6 +102,8 @@ export interface HostFacts {
 export interface PendingChanges {
   readonly files: readonly string[];
   readonly program: boolean;
+  /** The process runs another Node than a restart would. */
+  readonly runtime: boolean;
   /** The program, a unit or an environment file differs from what the process started with. */
   readonly needsRestart: boolean;
   /** How far an interrupted deployment got; null if there is none. */
@@ -107,7 +141,7 @@ export interface NodeCalls {
   state(): ServiceState;
   createUser(id: number): void;
   /** `archive` is a gzipped FileSet, in base64. A temporary release is removed with the agent. */
-  addRelease(archive: string, isTemporary: boolean): void;
+  addRelease(release: string, archive: string, isTemporary: boolean): void;
   /** Runs the new program with -check-config on a copy of the new files, as the service user. */
   checkConfig(): ProgramResult;
   /** Returns true if the directory had to be created, or given to the service user. */
@@ -124,16 +158,30 @@ export interface NodeCalls {
   commit(): void;
   /** Records that the installed files are in effect, and forgets the attempts. */
   updateBaseline(): void;
-  /** Removes what nothing uses any more. Returns warnings. */
-  cleanUp(): readonly string[];
+  /** Removes what nothing uses any more, except the release `fallback`. Returns warnings. */
+  cleanUp(fallback: string | null): readonly string[];
+  /** Stops the service, and removes its files and its package. */
+  uninstall(): void;
 }
 
 export interface HostCalls {
   now(): number;
   freeMemory(): number;
   exists(path: string): boolean;
-  /** Locks the service until the agent exits. False if another agent holds the lock. */
-  claim(node: DesiredNode): boolean;
+  /** Locks the service until the agent exits. Returns null, or the holder if it is locked. */
+  lock(service: ServiceName, holder: string): string | null;
+  hostState(service: ServiceName): HostState;
+  saveRevision(service: ServiceName, deployed: DeployedRevision): void;
+  /** Says what the locked service should run. A later call replaces an earlier one. */
+  claim(node: DesiredNode): void;
+  /** Returns an archive for addRelease(). */
+  packRelease(release: string): string;
+  /** port-probe.ts describes these three. */
+  openPort(at: Endpoint, greeting: string): string;
+  probePort(at: Endpoint, greeting: string): string;
+  closePorts(): void;
+  deleteData(directory: string, backupDirectory: string): void;
+  deleteBackups(directory: string): void;
   /** Gives up root, which may have no access to network storage. */
   becomeServiceUser(): void;
   backupFolders(directory: string): readonly string[];

@@ -17,7 +17,20 @@ const CODE_CACHE = /^dist\/.*\.cjs\.\w+$/;
 /** The contents of one node_modules folder of the release: source directories by package name. */
 type Scope = Map<string, string>;
 
-export class PackedRelease {
+/** A package that the hosts can run. */
+export interface HostRelease {
+  /** The version, and a hash of the files. */
+  readonly id: string;
+  readonly version: string;
+  /** The argument of the agent's addRelease(). */
+  archive(): Promise<string>;
+}
+
+export function versionOf(releaseId: string): string {
+  return releaseId.slice(0, releaseId.lastIndexOf('-'));
+}
+
+export class PackedRelease implements HostRelease {
   readonly version = packageVersion();
   /** Changes whenever the code does, even within one version. */
   readonly id: string;
@@ -36,8 +49,7 @@ export class PackedRelease {
     this.id = `${this.version}-${hash.digest('hex').slice(0, 12)}`;
   }
 
-  /** The argument of the agent's addRelease(). */
-  get archive(): string {
+  async archive(): Promise<string> {
     if (this.#archive === null) {
       const files = [...this.#files].map(([name, bytes]) => [name, bytes.toString('base64')]);
       const json = JSON.stringify(Object.fromEntries(files));

@@ -5,9 +5,9 @@ import { checkJoinRequest } from '../../diagnostics/findings.js';
 import { CliError } from '../admin/errors.js';
 import { isTimeout } from '../admin/session.js';
 import type { LiveNode } from './cluster-probe.js';
+import { levelOf } from './fallback.js';
 import { hasMemberUpTo, memberIdOf } from './preflight.js';
 import type { RestartOptions, RollbackResult } from './protocol.js';
-import { compareVersions } from './release.js';
 import { type RestartVerdict, restartVerdict } from './restart-gate.js';
 import { type DeployRun, RolledBackError, settleMsOf, type TargetNode, waitOut } from './run.js';
 
@@ -105,11 +105,11 @@ export class Rollout {
   }
 
   async #plan(node: TargetNode): Promise<NodePlan> {
-    const { cluster, release } = this.#run;
+    const { cluster, release, options } = this.#run;
     if ((await node.link.call('state')).state === 'stopped') {
       return { action: 'start', reason: `Helios ${release.version}`, live: null };
     }
-    const { files, program, needsRestart, unfinished } = await node.link.call('changes');
+    const { files, program, runtime, needsRestart, unfinished } = await node.link.call('changes');
     const status = await cluster.status(node);
     const live = typeof status === 'string' ? null : status;
     const names = files.map((path) => path.split('/').at(-1)).join(', ');
@@ -118,6 +118,8 @@ export class Rollout {
       return { action: 'restart', reason: `Helios ${release.version}`, live };
     }
     if (needsRestart) return { action: 'restart', reason, live };
+    if (runtime) return { action: 'restart', reason: 'Node has changed', live };
+    if (options.restartsAll) return { action: 'restart', reason: names || 'as requested', live };
     const isCurrent =
       files.length === 0 && unfinished === null && (live === null || staleConfig(live) === '');
     return { action: isCurrent ? 'none' : 'reload', reason, live };
@@ -192,12 +194,12 @@ export class Rollout {
   }
 
   async #restartOptions(node: TargetNode): Promise<RestartOptions> {
-    const { release, options } = this.#run;
+    const { release, fallback, options } = this.#run;
     const { previousVersion: version } = node.facts;
     const mayRevertProgram =
       !node.isStore ||
       version === '' ||
-      compareVersions(version, release.version) >= 0 ||
+      levelOf(version) >= levelOf((fallback ?? release).version) ||
       (await hasMemberUpTo(this.#run, node, version));
     return { timeoutMs: options.timeoutMs, mayRevertProgram };
   }

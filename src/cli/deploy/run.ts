@@ -7,7 +7,7 @@ import type { HostLink } from './host-link.js';
 import type { NodeFolder } from './node-folder.js';
 import type { NodeSettings } from './node-settings.js';
 import type { HostFacts } from './protocol.js';
-import type { PackedRelease } from './release.js';
+import type { HostRelease } from './release.js';
 
 /** How long a node may take for a step that does not depend on the size of the data. */
 const SETTLE_MS = 30_000;
@@ -15,9 +15,15 @@ const POLL_MS = 250;
 const PROGRESS_MS = 10_000;
 
 export interface DeployOptions {
+  readonly goal: 'deploy' | 'finalize' | 'rollback' | 'uninstall';
   /** Empty for all nodes. */
   readonly ids: readonly string[];
   readonly isDryRun: boolean;
+  /** Also restart the nodes that are up to date. */
+  readonly restartsAll: boolean;
+  readonly overwritesNewer: boolean;
+  readonly deletesData: boolean;
+  readonly deletesBackups: boolean;
   readonly skipsBackups: boolean;
   readonly allowsLowMaxmemory: boolean;
   /** How long a node may take to load its data, and to catch up. */
@@ -34,9 +40,11 @@ export interface TargetNode extends NodeFolder {
   readonly attempts: readonly NodeSettings[];
 }
 
-export interface DeployRun {
+/** What a run knows before it has connected to the hosts. */
+export interface DeployContext {
   readonly options: DeployOptions;
-  readonly release: PackedRelease;
+  /** The user, the workstation and the directory. */
+  readonly origin: string;
   /** All nodes of the directory, including those that this run leaves out. */
   readonly folders: readonly NodeFolder[];
   readonly cluster: ClusterProbe;
@@ -44,12 +52,32 @@ export interface DeployRun {
   warn(line: string): void;
 }
 
+export interface DeployRun extends DeployContext {
+  /** What the hosts should run: this package, or the fallback in a rollback. */
+  readonly release: HostRelease;
+  /** What a rollback returns to; null if the upgrade is final. */
+  readonly fallback: HostRelease | null;
+}
+
+/** What a run does once the hosts are locked. */
+export interface DeployOperation {
+  /** For --json. */
+  readonly changes: object;
+  readonly hasChanged: boolean;
+  /** Returns the lines of the result. */
+  run(): Promise<string[]>;
+}
+
+export function isSelected({ options: { ids } }: DeployContext, { id }: NodeFolder): boolean {
+  return ids.length === 0 || ids.includes(id);
+}
+
 /** A node rejected its change, and has its previous files again. */
 export class RolledBackError extends CliError {}
 
 /** Polls until `obstacle` returns ''. After the timeout, returns the last obstacle instead. */
 export async function waitOut(
-  { say }: DeployRun,
+  { say }: DeployContext,
   subject: string,
   timeoutMs: number,
   obstacle: () => Promise<string>,
@@ -68,7 +96,7 @@ export async function waitOut(
   }
 }
 
-export function settleMsOf({ options }: DeployRun): number {
+export function settleMsOf({ options }: DeployContext): number {
   return Math.min(SETTLE_MS, options.timeoutMs);
 }
 

@@ -1,7 +1,13 @@
 // Deploys good and bad changes to the cluster of production.test.ts.
 
 import { expect, it } from 'vitest';
-import { MAIL_HOST, NO_FAILURES, type ProductionSite, STORE_HOSTS } from './production-site.js';
+import {
+  MAIL_HOST,
+  NO_FAILURES,
+  PRIVILEGED_PORT,
+  type ProductionSite,
+  STORE_HOSTS,
+} from './production-site.js';
 
 export function testDeployChanges(siteOf: () => ProductionSite): void {
   it('changes nothing in a second run', async () => {
@@ -9,6 +15,7 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
     const before = await site.fingerprint();
     expect(await site.deploy(0)).toMatch(/is intact.*Nothing to change/s);
     expect(await site.fingerprint()).toBe(before);
+    await site.run('cp -aT helios-deploy first-copy');
   });
 
   it('applies each kind of setting, and restarts the leader last', async ({ task }) => {
@@ -35,6 +42,27 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
     await site.run('helios-cli call CONFIG SET lfu-log-factor 10');
   });
 
+  it('refuses an older copy of the directory, and names the newer deployment', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    expect(await site.deploy(1, '--dir first-copy mail-1')).toMatch(
+      /out of date: the hosts have revision \d+, deployed at \d{4}-\S+ from \S+@\S+\/helios-deploy\./,
+    );
+    expect(await site.fingerprint()).toBe(before);
+  });
+
+  it('refuses a port that is in use', async () => {
+    const site = siteOf();
+    const before = await site.fingerprint();
+    await site.withEdits(async () => {
+      await site.setOnStores({ metrics_port: '127.0.0.1:22' });
+      expect(await site.deploy(1, 'node-2')).toContain(
+        'node-2: it cannot listen on 127.0.0.1:22: the port is in use',
+      );
+    });
+    expect(await site.fingerprint()).toBe(before);
+  });
+
   it('reports the problems of all hosts, and changes nothing', async () => {
     const site = siteOf();
     const before = await site.fingerprint();
@@ -44,9 +72,8 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
       "printf '#!/bin/sh\\necho v18.19.0' | install /dev/stdin /usr/local/bin/node",
     );
     await site.withEdits(async () => {
-      await site.run(
-        'cd helios-deploy; echo bob@10.0.0.2 >node-2/host; echo >>mail-1/etc/store.url; cd ..',
-      );
+      await site.breakLogin('node-2');
+      await site.run('echo >>helios-deploy/mail-1/etc/store.url');
       await site.run('echo other >helios-deploy/mail-1/identity');
       const output = await site.deploy(1).finally(async () => {
         await site.on('10.0.0.1', "sed -i 's/^bob/ann/' /etc/sudoers");
@@ -79,12 +106,12 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
   it('rolls back a node that fails to start, and stops there', async () => {
     const site = siteOf();
     await site.withEdits(async () => {
-      await site.setOnStores({ metrics_port: '127.0.0.1:22' });
+      await site.setOnStores({ metrics_port: PRIVILEGED_PORT });
       const output = await site.deploy(4);
       expect(output).toMatch(/failed to start.*E_LISTEN.*previous files/s);
       expect(output.match(/: restarting/g)).toHaveLength(1);
     });
-    await site.run('! grep :22 hosts/*/etc/helios/atlasd.yaml');
+    await site.run('! grep :23 hosts/*/etc/helios/atlasd.yaml');
     await site.healthy();
   });
 

@@ -3,7 +3,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { MAIL_HOST, type ProductionSite, STORE_HOSTS } from './production-site.js';
+import { MAIL_HOST, PRIVILEGED_PORT, type ProductionSite, STORE_HOSTS } from './production-site.js';
 
 let metricsPort = 9200;
 
@@ -51,7 +51,7 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     const site = siteOf();
     const values = () => site.run('helios-cli call CONFIG GET maxmemory');
     await site.withEdits(async () => {
-      await site.setOnStores({ maxmemory: '700mb', metrics_port: '127.0.0.1:22' });
+      await site.setOnStores({ maxmemory: '700mb', metrics_port: PRIVILEGED_PORT });
       await site.deploy(4);
     });
     // A cluster that has never changed a setting has adopted this value by itself.
@@ -177,7 +177,7 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     const site = siteOf();
     for (const host of STORE_HOSTS) await site.on(host, 'systemctl stop helios-atlasd');
     await site.withEdits(async () => {
-      await site.run("sed -i 's/^/bob@/' helios-deploy/node-[23]/host");
+      for (const id of ['node-2', 'node-3']) await site.breakLogin(id);
       expect(await site.deploy(0, 'node-1')).toContain('node-1 runs, but the store has no quorum');
     });
     await site.deploy(0);

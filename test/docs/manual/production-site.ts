@@ -3,13 +3,22 @@
 // addresses, ports and paths are the documented ones. sshd and sudo are real, and site/host/ has
 // stand-ins for systemd.
 
-import { chmodSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { blocksOf } from '../../harness/manual.js';
 import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
+import { type Release, releaseDirectory } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
@@ -19,7 +28,7 @@ export const STORE_HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
 export const MAIL_HOST = '10.0.0.4';
 const WORKSTATION = '10.0.0.100';
 /** One command can start four services in turn. */
-const COMMAND_TIMEOUT_MS = 180_000;
+const COMMAND_TIMEOUT_MS = 300_000;
 
 /** Filled by scripts/fetch-ssh-packages.sh. */
 const SSH_PACKAGES = join(
@@ -33,6 +42,8 @@ export const CAN_RUN_SITE =
   hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter', 'curl') &&
   sandboxUnavailableReason() === null;
 export const IS_DRILL = process.env.HELIOS_TEST_DEPLOY === 'all';
+/** Passes all checks, but the service user may not listen there, so the node fails to start. */
+export const PRIVILEGED_PORT = '127.0.0.1:23';
 export const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };
 
 export interface LoadFailures {
@@ -43,6 +54,8 @@ export interface LoadFailures {
 export class ProductionSite {
   /** The working directory of the workstation. */
   readonly directory = temporaryDirectory();
+  /** Where underLoad() sends its mail. */
+  mailHost = MAIL_HOST;
   readonly #sandbox: Sandbox;
   #loadRuns = 0;
 
@@ -82,6 +95,30 @@ export class ProductionSite {
     await this.runSection('docs/deploy/tls.md', 'Connect an application');
   }
 
+  /** Generates and deploys the cluster with a released version, which stays in `old/`. */
+  async installRelease(release: Release): Promise<void> {
+    await this.run(`mkdir old && mount --rbind ${quote(releaseDirectory(release))} old`);
+    await this.boot();
+    // This version expects that npm has installed it on the hosts.
+    for (const host of release === '0.5.0' ? [...STORE_HOSTS, MAIL_HOST] : [])
+      await this.on(host, `ln -s ${this.directory}/old/bin/helios-* /usr/local/bin/`);
+    await this.run(`old/bin/helios-cli init ${STORE_HOSTS} --mail ${MAIL_HOST} --client shop`);
+    this.configure();
+    await this.run('PATH=$PWD/old/bin:$PATH helios-deploy/deploy.sh');
+    await this.run('export HELIOS_PROFILE=$PWD/helios-deploy/admin/profile.yaml');
+    await this.healthy();
+  }
+
+  /** Starts new, empty hosts. */
+  async bootHosts(...hosts: readonly string[]): Promise<void> {
+    for (const host of hosts) await this.run(`boot-host ${host}`);
+  }
+
+  /** Kills the hosts' processes, and moves their disks away. */
+  async powerOff(...hosts: readonly string[]): Promise<void> {
+    for (const host of hosts) await this.run(`power-off ${host}`);
+  }
+
   /** Sets the smarthost, and adapts intervals to a short test on a busy machine. */
   configure(): void {
     const edit = (name: string, from: RegExp, to: string): void => {
@@ -90,7 +127,8 @@ export class ProductionSite {
       expect(text).toMatch(from);
       writeFileSync(file, text.replace(from, to));
     };
-    for (const id of ['node-1', 'node-2', 'node-3']) {
+    const folders = readdirSync(join(this.directory, 'helios-deploy'));
+    for (const id of folders.filter((name) => name.startsWith('node-'))) {
       edit(`${id}/etc/atlasd.yaml`, /backup_log_interval: 1m/, 'backup_log_interval: 1s');
       edit(`${id}/etc/atlasd.yaml`, /^ {2}raft:$/m, '$&\n    election_timeout: 1s');
     }
@@ -136,10 +174,20 @@ export class ProductionSite {
     }
   }
 
+  /** Makes ssh fail for a node, because its host has no such user. */
+  async breakLogin(id: string): Promise<void> {
+    await this.run(
+      `sed -i -E '/^${id}:/s/host: ([^,]+)/&, ssh: bob@\\1/' helios-deploy/hosts.yaml`,
+    );
+  }
+
   /** Afterwards reverts the edits that `action` made in the deployment directory. */
   async withEdits(action: () => Promise<void>): Promise<void> {
     await this.run('cp -a helios-deploy unedited');
-    await action().finally(() => this.run('rm -r helios-deploy && mv unedited helios-deploy'));
+    const keepHistory = 'cp helios-deploy/private/revisions.json unedited/private/';
+    await action().finally(() =>
+      this.run(`${keepHistory}; rm -r helios-deploy && mv unedited helios-deploy`),
+    );
   }
 
   /** Changes when a service restarts or reloads, or a deployed file is written. */
@@ -196,7 +244,7 @@ export class ProductionSite {
   async underLoad(action: () => Promise<unknown>): Promise<LoadFailures> {
     const run = `run${++this.#loadRuns}`;
     await this.run(
-      `on-host ${MAIL_HOST} "cd $SITE && node site/load.mjs ${run}" >${run}.log 2>&1 &`,
+      `on-host ${this.mailHost} "cd $SITE && node site/load.mjs ${run}" >${run}.log 2>&1 &`,
     );
     try {
       await this.until(`cat ${run}.log`, /started .*started /s);

@@ -1,36 +1,17 @@
-// Upgrades a cluster that version 0.5.0 generated and deployed, under load.
+// Upgrades clusters that released versions generated and deployed, under load.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
-import {
-  CAN_RUN_SITE,
-  IS_DRILL,
-  MAIL_HOST,
-  ProductionSite,
-  STORE_HOSTS,
-} from './production-site.js';
+import { hasRelease } from '../../harness/releases.js';
+import { testLifecycle } from './deploy-lifecycle.js';
+import { CAN_RUN_SITE, IS_DRILL, PRIVILEGED_PORT, ProductionSite } from './production-site.js';
 
 const UNITS = '/etc/systemd/system';
-
-async function deployRelease(site: ProductionSite): Promise<void> {
-  await site.run(`mkdir old && mount --rbind '${releaseDirectory('0.5.0')}' old`);
-  await site.boot();
-  for (const host of [...STORE_HOSTS, MAIL_HOST]) {
-    await site.on(host, `ln -s ${site.directory}/old/bin/helios-* /usr/local/bin/`);
-  }
-  await site.run(`old/bin/helios-cli init ${STORE_HOSTS} --mail ${MAIL_HOST} --client shop`);
-  site.configure();
-  await site.run(
-    'helios-deploy/deploy.sh && export HELIOS_PROFILE=$PWD/helios-deploy/admin/profile.yaml',
-  );
-  await site.healthy();
-}
 
 /** A failed start reverts the program only while another member holds the feature level down. */
 async function failUpgrades(site: ProductionSite): Promise<void> {
   const versionAfterFailure = async (): Promise<string> => {
     await site.withEdits(async () => {
-      await site.setOnStores({ metrics_port: '127.0.0.1:22' });
+      await site.setOnStores({ metrics_port: PRIVILEGED_PORT });
       await site.deploy(4, 'node-3');
     });
     return site.until('helios-cli --host 10.0.0.3 call INFO server', /helios_version/);
@@ -51,7 +32,7 @@ it.skipIf(!CAN_RUN_SITE || !hasRelease('0.5.0'))(
       if (task.result?.state === 'fail') process.stderr.write(await site.logs());
       await site.close();
     });
-    await deployRelease(site);
+    await site.installRelease('0.5.0');
     await site.on('10.0.0.1', `printf '[Service]\\nUser=ann\\n' >${UNITS}/helios-worker.service`);
     await site.on(
       '10.0.0.2',
@@ -75,6 +56,8 @@ it.skipIf(!CAN_RUN_SITE || !hasRelease('0.5.0'))(
 );
 
 if (IS_DRILL) {
+  testLifecycle();
+
   it.skipIf(!CAN_RUN_SITE)(
     'upgrades a store node and a mail node on one host',
     { timeout: 600_000 },
@@ -98,12 +81,18 @@ if (IS_DRILL) {
       await site.on('10.0.0.1', 'systemctl stop helios-atlasd');
       await newBuild('third');
       await site.deploy(0);
-      expect(await site.on('10.0.0.1', 'ls /opt/helios/releases')).toMatch(/^\S+third\S+\n$/);
+      const releases = () => site.on('10.0.0.1', 'ls /opt/helios/releases');
+      expect(await releases()).toMatch(/^\S+second\S+\n\S+third\S+\n$/);
+      expect(await site.deploy(0, '--rollback')).toMatch(/Rolled back: .*second on 2 nodes/);
+      expect(await releases()).toMatch(/^\S+second\S+\n$/);
       await site.run('helios-cli del kept');
       await site.run(
         'helios-cli restore --from hosts/10.0.0.1/var/backups/helios/before-*/node-1-* --match kept',
       );
       expect(await site.run('helios-cli get kept')).toBe('yes\n');
+      await site.deploy(0, '--uninstall mail-1');
+      await site.on('10.0.0.1', '[ -e /etc/helios/ca.pem ] && [ ! -e /etc/helios/smtp.yaml ]');
+      await site.deploy(0);
     },
   );
 }

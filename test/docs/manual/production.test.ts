@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { hasPrograms } from '../../harness/programs.js';
 import { testDeployChanges } from './deploy-changes.js';
 import { testDeployFaults } from './deploy-faults.js';
+import { testDeployOperations } from './deploy-operations.js';
 import {
   CAN_RUN_SITE,
   DEPLOY_PAGE,
@@ -146,22 +147,9 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
     await site.until('helios-cli listpeers', /node-1\b.*(?:voter|leader|follower)/);
   });
 
-  it('adds a host', async () => {
-    await site.run('boot-host 10.0.0.5 && cp helios-deploy/private/state.json .');
-    try {
-      await site.runSection(DEPLOY_PAGE, 'Add or remove a host');
-      const advice = await site.until('helios-cli doctor', /asks to join|4 voters tolerate/);
-      const [addPeer] = /helios-cli addpeer node-4 \S+/.exec(advice) ?? [];
-      if (addPeer !== undefined) await site.until(addPeer, /^OK|a member already/);
-      await site.until('helios-cli doctor', /4 voters tolerate/);
-      await site.until('helios-cli removepeer node-4', /^OK|removed|not a member/i);
-    } finally {
-      await site.run('rm -rf helios-deploy/node-4 && mv state.json helios-deploy/private/');
-      await site.on('10.0.0.5', 'systemctl stop helios-atlasd');
-    }
-    await site.healthy();
-  });
-
   testRestoreRunbooks(() => site, redisCli);
-  if (IS_DRILL) testDeployFaults(() => site);
+  if (IS_DRILL) {
+    testDeployOperations(() => site);
+    testDeployFaults(() => site);
+  }
 });

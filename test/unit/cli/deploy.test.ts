@@ -1,14 +1,18 @@
 // The decisions of helios-cli deploy. test/docs/manual/production.test.ts runs it on hosts.
 
 import { describe, expect, it } from 'vitest';
+import { newerKeysIn, withLevelCap, withoutKeys } from '../../../src/cli/deploy/config-edits.js';
+import { fallbackAfter } from '../../../src/cli/deploy/fallback.js';
 import { NodeSettings } from '../../../src/cli/deploy/node-settings.js';
 import { chooseUserId } from '../../../src/cli/deploy/preflight.js';
+import { textIn } from '../../../src/cli/deploy/protocol.js';
 import { compareVersions } from '../../../src/cli/deploy/release.js';
 import { adoptedLimit, replicatedChanges } from '../../../src/cli/deploy/replicated-settings.js';
 import { restartVerdict } from '../../../src/cli/deploy/restart-gate.js';
 import { directiveValues, parseEnvironment } from '../../../src/cli/deploy/units.js';
 import type { MemberView } from '../../../src/diagnostics/cluster-view.js';
 import { listedMember } from '../../../src/diagnostics/member-views.js';
+import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 
 const MEMBER_STATES: Readonly<Record<string, Partial<MemberView>>> = {
   up: {},
@@ -95,6 +99,50 @@ it('a new host gets the user ID of the backups or of the other hosts, if it is f
   expect(chooseUserId([{ ...empty, backupOwner: 997 }])).toBe(997);
   expect(chooseUserId([empty, { ...empty, userId: 998, takenUserIds: [998] }])).toBe(998);
   expect(chooseUserId([empty, { ...empty, userId: 999 }])).toBe(638);
+});
+
+it.each([
+  ['a first installation', [], null, null],
+  ['an upgrade', ['0.6.0-a', '0.6.0-a'], null, '0.6.0-a'],
+  ['an upgrade from a program that npm installed', ['', '0.6.0-a'], null, null],
+  ['a repeated upgrade', ['0.7.1-c', '0.6.0-a'], '0.6.0-a', '0.6.0-a'],
+  ['an edit before the upgrade is final', ['0.7.1-c'], '0.6.0-a', '0.6.0-a'],
+  ['an edit after the upgrade is final', ['0.7.1-c'], null, null],
+  ['a second upgrade before the first is final', ['0.7.0-b'], '0.6.0-a', '0.6.0-a'],
+  ['a second upgrade within one feature level', ['0.7.0-b'], '0.7.0-a', '0.7.0-b'],
+  ['a return to the fallback', ['0.7.2-d', '0.7.1-c'], '0.7.1-c', null],
+  ['a downgrade from an unknown version', ['9.0.0-z'], null, null],
+])('chooses the fallback for %s', (_, installed, kept, fallback) => {
+  expect(fallbackAfter(installed, '0.7.1-c', kept)).toBe(fallback);
+});
+
+describe("a host's configuration", () => {
+  const path = '/etc/helios/atlasd.yaml';
+  const nodeWith = (yaml: string) => {
+    const service = 'helios-atlasd' as const;
+    const files = { [path]: Buffer.from(yaml).toString('base64') };
+    return { service, isStore: true, files, settings: new NodeSettings(service, files) };
+  };
+
+  it.each([
+    ['atlas:\r\n\u00a0 maxclients: 7\r\n', 6],
+    ['{"atlas": {"maxclients": 7}}', 6],
+    ['atlas: { maxclients: 7, max_feature_level: 7 }', 6],
+    ['atlas: { maxclients: 7, max_feature_level: 5 }', 5],
+  ])('%j is capped at level %i', (yaml, level) => {
+    const { settings } = withLevelCap(nodeWith(yaml), 6);
+    expect(settings.given(atlasSettings.maxFeatureLevel)).toBe(level);
+    expect(settings.given(atlasSettings.maxclients)).toBe(7);
+  });
+
+  it('loses newer settings in a rollback, but not misspelt ones', () => {
+    const kept = '# Ours.\natlas:\n  unixsocketperm: 0600\n  misspelt: 1\n';
+    const node = nodeWith(`${kept}  max_feature_level: 6\n`);
+    const errors = ['4:3: atlas.misspelt', '5:3: atlas.max_feature_level']
+      .map((place) => `${path}:${place}: unknown key; expected data_dir`)
+      .join('\n');
+    expect(textIn(withoutKeys(node, newerKeysIn(errors, node)).files, path)).toBe(kept);
+  });
 });
 
 it('versions compare by number, whatever their commit', () => {

@@ -1,7 +1,8 @@
 // Installs a node's files. An undo record is saved before the first change and kept until the node
 // is known to work, so any later run can finish the change or roll it back.
 
-import { rmSync, statSync } from 'node:fs';
+import { existsSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import {
   CONFIG_DIRECTORY,
   configFileOf,
@@ -11,15 +12,23 @@ import {
   SERVICES,
   type ServiceName,
   textIn,
+  UNIT_DIRECTORY,
   USERS_FILE,
 } from '../protocol.js';
 import { directivesOf, environmentFilesOf } from '../units.js';
 import { installedVersion, linkTarget, programIn, setLink } from './releases.js';
-import { checksumOf, type FileAccess, readBase64, readText, replaceFile } from './system.js';
+import {
+  checksumOf,
+  type FileAccess,
+  listDirectory,
+  readBase64,
+  readText,
+  replaceFile,
+} from './system.js';
 import { unitText } from './systemd.js';
 
-const RECORDS = '/var/lib/helios-deploy';
-const ROOT_ONLY: FileAccess = { mode: 0o600, group: 0 };
+export const RECORDS = '/var/lib/helios-deploy';
+export const ROOT_ONLY: FileAccess = { mode: 0o600, group: 0 };
 
 type Checksums = Readonly<Record<string, string>>;
 
@@ -90,12 +99,9 @@ export class Installation {
 
   /** Files that were deleted from the node's folder, and that the host's other node does not use. */
   get obsoleteFiles(): string[] {
-    const { service, files } = this.#node;
     const { checksums, undo } = this.#record;
-    const others = SERVICES.filter((each) => each !== service).map(recordOf);
-    return Object.keys({ ...checksums, ...undo?.files }).filter(
-      (path) => !(path in files) && !others.some((other) => other?.checksums[path]),
-    );
+    const installed = Object.keys({ ...checksums, ...undo?.files });
+    return this.#unshared(installed.filter((path) => !(path in this.#node.files)));
   }
 
   /** Files that would be overwritten or deleted, although this node did not install them. */
@@ -108,7 +114,7 @@ export class Installation {
     });
   }
 
-  changes(group: number): PendingChanges {
+  changes(group: number): Omit<PendingChanges, 'runtime'> {
     const { service, release, files: wanted } = this.#node;
     const { undo } = this.#record;
     const differing = Object.keys(wanted).filter((path) => !this.#isInstalled(path, group));
@@ -182,6 +188,24 @@ export class Installation {
 
   updateBaseline(): void {
     this.#save({ baseline: this.#readBaseline(), attempts: [] });
+  }
+
+  /** Removes the node's files. The record goes last, so an interrupted call can be repeated. */
+  remove(): void {
+    const { service, files } = this.#node;
+    const paths = [...this.#unshared(Object.keys(files)), ...this.obsoleteFiles];
+    for (const path of [...paths, this.#historyFile]) rmSync(path, { force: true });
+    for (const folder of [...new Set(paths.map(dirname))].sort().reverse()) {
+      const isUnused = existsSync(folder) && listDirectory(folder).length === 0;
+      if (isUnused && folder !== UNIT_DIRECTORY) rmdirSync(folder);
+    }
+    rmSync(`${RECORDS}/${service}.json`, { force: true });
+  }
+
+  /** Leaves out the files that the host's other node uses. */
+  #unshared(paths: readonly string[]): string[] {
+    const others = SERVICES.filter((each) => each !== this.#node.service).map(recordOf);
+    return paths.filter((path) => !others.some((other) => other?.checksums[path]));
   }
 
   #readBaseline(): FileSet {

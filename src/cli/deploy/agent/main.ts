@@ -2,10 +2,10 @@
 // It answers one call at a time, and exits when the workstation is gone and the call has finished.
 
 import { existsSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { freemem } from 'node:os';
 import { createInterface } from 'node:readline';
 import { reasonOf } from '../../../base/errors.js';
+import { closePorts, openPort, probePort } from '../port-probe.js';
 import {
   type AgentCalls,
   type AgentReply,
@@ -17,7 +17,10 @@ import {
   SERVICE_USER,
 } from '../protocol.js';
 import { backupFiles, backupFolders, readRange } from './backup-directory.js';
+import { deleteBackups, deleteData } from './deletion.js';
+import { hostState, lock, saveRevision } from './host-state.js';
 import { NodeAgent } from './node-agent.js';
+import { packRelease } from './releases.js';
 import { findAccount } from './service-user.js';
 import { outputOf } from './system.js';
 
@@ -31,11 +34,18 @@ const hostCalls: CallHandlers<HostCalls> = {
   now: Date.now,
   freeMemory: freemem,
   exists: existsSync,
-  async claim(node) {
-    if (!(await lock(node.service))) return false;
+  lock,
+  hostState,
+  saveRevision,
+  claim(node) {
     nodeAgent = new NodeAgent(node);
-    return true;
   },
+  packRelease,
+  openPort,
+  probePort,
+  closePorts,
+  deleteData,
+  deleteBackups,
   async becomeServiceUser() {
     const account = await findAccount();
     if (account === null) return;
@@ -47,15 +57,6 @@ const hostCalls: CallHandlers<HostCalls> = {
   backupFiles,
   read: readRange,
 };
-
-/** The kernel releases an abstract socket with its process, so the lock never goes stale. */
-function lock(service: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    createServer((socket) => socket.destroy())
-      .on('error', () => resolve(false))
-      .listen(`\0${service}-deploy`, () => resolve(true));
-  });
-}
 
 function reply(message: AgentReply): void {
   process.stdout.write(`${REPLY_MARK}${JSON.stringify(message)}\n`);

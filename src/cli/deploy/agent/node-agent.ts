@@ -1,6 +1,6 @@
 // Answers the calls that concern one node. protocol.ts describes them.
 
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, rmSync, statSync } from 'node:fs';
 import {
   BACKUP_DROP_IN,
   type CallHandlers,
@@ -13,6 +13,7 @@ import {
   type RestartOptions,
   type RestartResult,
   type RollbackResult,
+  SERVICES,
   type ServiceState,
   UNIT_DIRECTORY,
 } from '../protocol.js';
@@ -20,6 +21,7 @@ import { ownerOf, prepareBackupDirectory } from './backup-directory.js';
 import { hasUnfinishedService, Installation } from './installation.js';
 import {
   installedVersion,
+  linkOtherPrograms,
   linkTarget,
   pruneReleases,
   publishRelease,
@@ -39,6 +41,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   readonly createUser = createAccount;
   readonly #node: DesiredNode;
   readonly #installation: Installation;
+  #nodePath: string | undefined;
 
   constructor(node: DesiredNode) {
     this.#node = node;
@@ -81,16 +84,17 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   }
 
   async changes(): Promise<PendingChanges> {
-    return this.#installation.changes(await serviceGroup());
+    const runtime = await this.#hasNodeChanged();
+    return { ...this.#installation.changes(await serviceGroup()), runtime };
   }
 
   state(): Promise<ServiceState> {
     return serviceState(this.#node.service);
   }
 
-  async addRelease(archive: string, isTemporary: boolean): Promise<void> {
+  async addRelease(release: string, archive: string, isTemporary: boolean): Promise<void> {
     unpackRelease(archive, this.trial.uploadDirectory);
-    if (!isTemporary) await publishRelease(this.trial.uploadDirectory, this.#node.release);
+    if (!isTemporary) await publishRelease(this.trial.uploadDirectory, release);
   }
 
   checkConfig(): Promise<ProgramResult> {
@@ -164,11 +168,35 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
     this.#installation.updateBaseline();
   }
 
-  async cleanUp(): Promise<readonly string[]> {
+  async cleanUp(fallback: string | null): Promise<readonly string[]> {
     // A rollback of the host's other node would need its previous release and the shared drop-in.
     if (hasUnfinishedService()) return [];
-    pruneReleases(this.#node.release);
+    linkOtherPrograms(this.#node.release);
+    pruneReleases(fallback);
     return removeSharedDropIn();
+  }
+
+  async uninstall(): Promise<void> {
+    const { service } = this.#node;
+    const hasUnit = (name: string): boolean => existsSync(`${UNIT_DIRECTORY}/${name}.service`);
+    if (hasUnit(service)) {
+      await outputOf('systemctl', 'disable', '--quiet', service);
+      await outputOf('systemctl', 'stop', service);
+    }
+    this.#installation.remove();
+    await outputOf('systemctl', 'daemon-reload');
+    if (SERVICES.some(hasUnit)) return;
+    linkOtherPrograms(null);
+    pruneReleases(null);
+  }
+
+  /** A package manager replaces the file, so the running process keeps the old one. */
+  async #hasNodeChanged(): Promise<boolean> {
+    const { state, pid } = await this.state();
+    if (state !== 'running') return false;
+    this.#nodePath ??= await this.trial.nodePath();
+    const [running, installed] = [`/proc/${pid}/exe`, this.#nodePath].map(fileIdentityOf);
+    return running !== null && installed !== null && running !== installed;
   }
 
   async #install(): Promise<void> {
@@ -180,6 +208,16 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
 
   #limitRollback({ mayRevertProgram }: RestartOptions): void {
     if (!mayRevertProgram) this.#installation.updateUndo({ mayRevertProgram });
+  }
+}
+
+/** Null if the file cannot be examined. */
+function fileIdentityOf(path: string): string | null {
+  try {
+    const { ino, size, mtimeMs } = statSync(path);
+    return `${ino} ${size} ${mtimeMs}`;
+  } catch {
+    return null;
   }
 }
 

@@ -4,6 +4,8 @@
 import {
   existsSync,
   mkdirSync,
+  readdirSync,
+  readFileSync,
   readlinkSync,
   realpathSync,
   renameSync,
@@ -12,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { type FileSet, SERVICE_PATH, SERVICES, UNIT_DIRECTORY } from '../protocol.js';
 import { listDirectory, outputOf, readText, syncDirectory, unlessMissing } from './system.js';
 
@@ -27,6 +29,29 @@ export function releasePath(release: string): string {
 
 export function programIn(release: string, program: string): string {
   return `${releasePath(release)}/bin/${program}`;
+}
+
+export function listReleases(): string[] {
+  return listDirectory(RELEASES).filter((name) => !name.startsWith('.'));
+}
+
+/** Empty if the program is not a link into a release. */
+export function linkedRelease(program: string): string {
+  const target = linkTarget(program);
+  return listReleases().find((release) => target === programIn(release, program)) ?? '';
+}
+
+export function packRelease(release: string): string {
+  const files: Record<string, string> = {};
+  const add = (folder: string): void => {
+    for (const entry of readdirSync(join(releasePath(release), folder), { withFileTypes: true })) {
+      const name = join(folder, entry.name);
+      if (entry.isDirectory()) add(name);
+      else files[name] = readFileSync(join(releasePath(release), name), 'base64');
+    }
+  };
+  add('');
+  return gzipSync(JSON.stringify(files), { level: 1 }).toString('base64');
 }
 
 export function unpackRelease(archive: string, directory: string): void {
@@ -83,15 +108,19 @@ export function installedVersion(program: string): string {
   return manifest === '' ? '' : String(JSON.parse(manifest).version);
 }
 
-/** Links the programs that are not services on this host, and removes the unlinked releases. */
-export function pruneReleases(current: string): void {
+/** Links the programs that are not services on this host. A null release removes those links. */
+export function linkOtherPrograms(release: string | null): void {
   for (const program of PROGRAMS) {
     if (existsSync(`${UNIT_DIRECTORY}/${program}.service`)) continue;
-    setLink(program, programIn(current, program));
+    setLink(program, release === null ? null : programIn(release, program));
   }
+}
+
+/** Removes the unlinked releases, except `fallback`. */
+export function pruneReleases(fallback: string | null): void {
   const discarded = releasePath('.discarded');
   rmSync(discarded, { recursive: true, force: true });
-  for (const release of listDirectory(RELEASES)) {
+  for (const release of listReleases().filter((each) => each !== fallback)) {
     if (PROGRAMS.some((program) => linkTarget(program) === programIn(release, program))) continue;
     // A partly deleted release must not look installed.
     renameSync(releasePath(release), discarded);

@@ -85,6 +85,16 @@ export class Trial {
     return result;
   }
 
+  /** The Node binary that the service would start with now; empty if that fails. */
+  async nodePath(): Promise<string> {
+    const { PATH, HOME } = this.#environment();
+    const command = ['sh', '-c', 'exec node -p process.execPath'];
+    const user = await asServiceUser(this.#words('SupplementaryGroups'));
+    const env = { PATH: `${PATH}:${SERVICE_PATH}`, HOME };
+    const { status, out } = await runProgram([...user, ...command], { env });
+    return status === 0 ? out : '';
+  }
+
   /** Stops a running program, whose result nobody would read. */
   cancel(): void {
     this.#cancellation.abort();

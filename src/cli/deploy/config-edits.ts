@@ -1,0 +1,66 @@
+// Changes the configuration file that a host gets. The file in the deployment directory stays as
+// the operator wrote it.
+
+import { type Document, isMap, isScalar, parseDocument } from 'yaml';
+import { decodeText } from '../../base/text-encoding.js';
+import { normalizeWhitespace } from '../../config/yaml-file.js';
+import { MAIL } from '../../mail/settings/settings.js';
+import { ATLASD, atlasSettings } from '../../store/settings/atlas-settings.js';
+import type { NodeFolder } from './node-folder.js';
+import { NodeSettings } from './node-settings.js';
+import { configFileOf } from './protocol.js';
+
+type ConfiguredNode = Pick<NodeFolder, 'service' | 'isStore' | 'files' | 'settings'>;
+
+/** A lower cap in the operator's file takes precedence. */
+export function withLevelCap<Node extends ConfiguredNode>(node: Node, level: number | null): Node {
+  if (level === null || !node.isStore) return node;
+  const { path } = atlasSettings.maxFeatureLevel;
+  const own = node.settings.given(atlasSettings.maxFeatureLevel) ?? Number.POSITIVE_INFINITY;
+  if (own <= level) return node;
+  return edited(node, (document) => {
+    removeKeys(document.contents, '', [path]);
+    const value = document.createNode(String(level));
+    value.comment = ' Set by helios-cli deploy until the upgrade is final.';
+    // At the end, so that errors name the same lines as in the operator's file.
+    document.set(path, value);
+  });
+}
+
+export function withoutKeys<Node extends ConfiguredNode>(
+  node: Node,
+  paths: readonly string[],
+): Node {
+  return edited(node, (document) => removeKeys(document.contents, '', paths));
+}
+
+/** The keys that an older program's -check-config rejects, although this version knows them. */
+export function newerKeysIn(errors: string, { isStore }: ConfiguredNode): string[] {
+  const known = [...(isStore ? ATLASD : MAIL).byPath.keys()];
+  return [...errors.matchAll(/:\d+:\d+: ([\w.-]+): unknown key/g)]
+    .map(([, path]) => path!)
+    .filter((path) => known.some((each) => each === path || each.startsWith(`${path}.`)));
+}
+
+function edited<Node extends ConfiguredNode>(node: Node, edit: (document: Document) => void): Node {
+  const path = configFileOf(node.service);
+  const source = normalizeWhitespace(decodeText(Buffer.from(node.files[path]!, 'base64')));
+  // The failsafe schema keeps values such as 0600 as they are written.
+  const document = parseDocument(source, { schema: 'failsafe', logLevel: 'silent' });
+  // The host's -check-config explains what is wrong with the file.
+  if (document.errors.length > 0 || !isMap(document.contents)) return node;
+  edit(document);
+  const contents = Buffer.from(document.toString({ lineWidth: 0 })).toString('base64');
+  const files = { ...node.files, [path]: contents };
+  return { ...node, files, settings: new NodeSettings(node.service, files) };
+}
+
+/** A key may contain dots, so `a: { b: 1 }` and `a.b: 1` have the same path. */
+function removeKeys(section: unknown, prefix: string, paths: readonly string[]): void {
+  if (!isMap(section)) return;
+  section.items = section.items.filter(({ key, value }) => {
+    const path = `${prefix}${isScalar(key) ? key.value : key}`;
+    removeKeys(value, `${path}.`, paths);
+    return !paths.includes(path);
+  });
+}

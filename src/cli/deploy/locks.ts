@@ -1,0 +1,73 @@
+// Connects to the hosts and locks them. A run also locks the hosts that it does not change, because
+// two runs that each restart one member would lose the quorum together.
+
+import { formatDuration } from '../../base/quantities.js';
+import { CliError } from '../admin/errors.js';
+import { HostLink } from './host-link.js';
+import type { NodeFolder } from './node-folder.js';
+import type { HostState } from './protocol.js';
+import { type DeployContext, isSelected, settleMsOf, waitOut } from './run.js';
+
+export interface LockedHost {
+  readonly folder: NodeFolder;
+  readonly link: HostLink;
+  readonly state: HostState;
+}
+
+class HostBusyError extends CliError {}
+
+export class HostLocks {
+  /** In the order of the folders. */
+  readonly hosts: LockedHost[] = [];
+  readonly #context: DeployContext;
+  readonly #links: HostLink[] = [];
+  readonly #failures = new Map<string, CliError>();
+
+  constructor(context: DeployContext) {
+    this.#context = context;
+  }
+
+  /** Rejects if another run holds a lock. hostOf() reports the hosts that are unreachable. */
+  async lockAll(): Promise<void> {
+    const context = this.#context;
+    // One host at a time: ssh may prompt, and concurrent runs take their locks in the same order.
+    for (const folder of context.folders) {
+      try {
+        this.hosts.push(await this.lock(folder));
+      } catch (error) {
+        if (!(error instanceof CliError) || error instanceof HostBusyError) throw error;
+        this.#failures.set(folder.id, error);
+        if (!isSelected(context, folder)) context.warn(`skipping ${folder.id}: ${error.message}`);
+      }
+    }
+  }
+
+  /** Throws the reason if the host is unreachable. */
+  hostOf({ id }: NodeFolder): LockedHost {
+    const host = this.hosts.find(({ folder }) => folder.id === id);
+    if (host === undefined) throw this.#failures.get(id);
+    return host;
+  }
+
+  /** The lock lasts until close(). */
+  async lock(folder: NodeFolder): Promise<LockedHost> {
+    const context = this.#context;
+    const { id, login, service } = folder;
+    context.say(`${id}: checking ${login}`);
+    const link = await HostLink.open(login);
+    this.#links.push(link);
+    link.onSlowCall = (ms) => context.say(`${id}: still working after ${formatDuration(ms)}`);
+    const obstacle = await waitOut(context, id, settleMsOf(context), async () => {
+      const holder = await link.call('lock', service, context.origin);
+      if (holder === null) return '';
+      return `another deployment${holder && ` from ${holder}`} is still at work on this host`;
+    });
+    if (obstacle !== '')
+      throw new HostBusyError(`${id}: ${obstacle}. Try again when it has finished`);
+    return { folder, link, state: await link.call('hostState', service) };
+  }
+
+  close(): void {
+    for (const link of this.#links) link.close();
+  }
+}
