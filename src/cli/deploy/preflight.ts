@@ -99,7 +99,7 @@ async function movedDataProblems({
 }
 
 function refuseConflictingFiles(node: NodeFolder, folders: readonly NodeFolder[]): void {
-  for (const other of folders.filter(({ host }) => host === node.host)) {
+  for (const other of folders.filter(({ id, host }) => host === node.host && id !== node.id)) {
     const path = Object.keys(other.files).find(
       (each) => each in node.files && node.files[each] !== other.files[each],
     );
