@@ -1,13 +1,30 @@
-// What `doctor` reports about split brain and fenced nodes.
+// What `doctor` reports about split brain, fenced nodes and a missing restore.
 
-import type { InfoFields, StoreView } from './cluster-view.js';
+import { type InfoFields, keysIn, type StoreView } from './cluster-view.js';
 import type { Finding } from './findings.js';
 
 export function recoveryFindings({ members }: StoreView): Finding[] {
-  return members.flatMap(({ id, info }): Finding[] => {
+  const ofMembers = members.flatMap(({ id, info }): Finding[] => {
     const found = info && (diagnoseFence(id, info) ?? diagnoseSplitBrain(info));
     return found === null ? [] : [{ level: 'problem', member: id, ...found }];
   });
+  return [...ofMembers, ...unrestoredFindings(members)];
+}
+
+function unrestoredFindings(members: StoreView['members']): Finding[] {
+  const info = members.find((member) => member.info?.get('backup_unrestored'))?.info;
+  if (!info) return [];
+  const backup = info.get('backup_unrestored');
+  return [
+    {
+      level: keysIn(info) === 0 ? 'problem' : 'warning',
+      member: '',
+      what: `this cluster started empty, but an earlier cluster has left backups: ${backup}`,
+      advice:
+        'To get that data back, follow "Restore" in docs/operate/backup.md. If it is not needed, ' +
+        "move that cluster's backups out of backup_to.",
+    },
+  ];
 }
 
 type Diagnosis = Pick<Finding, 'what' | 'advice'> | null;

@@ -7,6 +7,7 @@ import { hasBackups, noBackupsError } from '../../store/backup/catalogue.js';
 import { isBackupName } from '../../store/backup/names.js';
 import { isBucket, openTarget } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
+import type { NodeFolder } from '../deploy/node-folder.js';
 import { DeploymentDirectory, STATE_FILE } from '../init/directory.js';
 import { CliError } from './errors.js';
 import type { CliSession } from './session.js';
@@ -18,12 +19,24 @@ export async function withBackupSource<T>(
   use: (place: BackupTarget) => Promise<T>,
   onUnreachable = (problem: string): void => session.terminal.error(`Warning: ${problem}`),
 ): Promise<T> {
-  const only = isBackupName(basename(from)) ? basename(from) : '';
-  const directory = new DeploymentDirectory(only === '' ? from : dirname(from));
+  const directory = new DeploymentDirectory(isBackupName(basename(from)) ? dirname(from) : from);
   if (!directory.has(STATE_FILE)) return use(await openTarget(from, systemDisk, session.variable));
-  const { bucketVariables, readNodeFolders } = await import('../deploy/node-folder.js');
+  const { readNodeFolders } = await import('../deploy/node-folder.js');
+  return withNodeBackups(session, from, readNodeFolders(directory), use, onUnreachable);
+}
+
+/** `from` is the deployment directory, or one backup in it. */
+export async function withNodeBackups<T>(
+  session: CliSession,
+  from: string,
+  folders: readonly NodeFolder[],
+  use: (place: BackupTarget) => Promise<T>,
+  onUnreachable: (problem: string) => void,
+): Promise<T> {
+  const { bucketVariables } = await import('../deploy/node-folder.js');
   const { HostBackups } = await import('../deploy/host-backups.js');
-  const nodes = readNodeFolders(directory).filter(({ backupTo }) => backupTo !== '');
+  const only = isBackupName(basename(from)) ? basename(from) : '';
+  const nodes = folders.filter(({ backupTo }) => backupTo !== '');
   const bucket = nodes.find(({ backupTo }) => isBucket(backupTo));
   const useIfFilled = async (place: BackupTarget): Promise<T> => {
     if (!(await hasBackups(place))) throw await noBackupsError(place);

@@ -137,6 +137,7 @@ function describeBackup({ title, about, last, bytes }: StoredBackup) {
     bytes,
     cluster: about.cluster,
     timeline: about.timeline ?? '',
+    node: about.node,
   };
 }
 

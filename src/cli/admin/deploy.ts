@@ -1,6 +1,7 @@
 // `deploy`: installs this package and the files of `init` on their hosts.
 
 import { basename } from 'node:path';
+import { clusterRestoreOf, DEPLOY_RESTORE_OPTIONS, restoreConflictIn } from './deploy-restore.js';
 import { DIRECTORY_OPTION, directoryOf } from './init.js';
 import { STATUS, type Subcommand } from './subcommand.js';
 import { parseDurationMs } from './values.js';
@@ -18,6 +19,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
     { flags: '--finalize', help: 'enable the features of an upgrade, and give up its rollback' },
     { flags: '--rollback', help: 'return to the version before the upgrade, with all data' },
     { flags: '--restart', help: 'also restart the nodes that are up to date, one at a time' },
+    ...DEPLOY_RESTORE_OPTIONS,
     { flags: '--uninstall', help: 'remove the services, their configuration and the package' },
     { flags: '--delete-data', help: 'with --uninstall: also delete the data' },
     { flags: '--delete-backups', help: 'with --uninstall: also delete the backup directories' },
@@ -32,7 +34,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   ],
   isOffline: true,
   async run(session, nodes, given) {
-    const problem = conflictIn(given);
+    const problem = conflictIn(given) || restoreConflictIn(given, nodes);
     if (problem !== '') {
       session.terminal.error(`helios-cli: ${problem}`);
       return { lines: [], data: { problem }, status: STATUS.usage };
@@ -49,6 +51,8 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
       deletesBackups: given.deleteBackups === true,
       skipsBackups: given.skipBackup === true,
       allowsLowMaxmemory: given.allowLowMaxmemory === true,
+      allowsEmpty: given.allowEmpty === true,
+      restore: clusterRestoreOf(given),
       timeoutMs: Number(given.timeout ?? DEFAULT_TIMEOUT_MS),
     });
   },

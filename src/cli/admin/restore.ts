@@ -18,7 +18,7 @@ import { type Answer, STATUS, type Subcommand, type SubcommandOption } from './s
 
 type Flags = Readonly<Record<string, unknown>>;
 
-const RESTORE_POINT_OPTION: SubcommandOption = {
+export const RESTORE_POINT_OPTION: SubcommandOption = {
   flags: '--at <time>',
   help: 'point-in-time recovery: a time such as 2026-01-31T12:00:00, or a log index (see "log")',
   read(text) {

@@ -66,7 +66,7 @@ async function mayResolve(hosts: readonly string[]): Promise<boolean> {
 /** Another command is changing the membership, and a retry would undo its work. */
 class MembershipConflictError extends CliError {}
 
-class MembershipChange {
+export class MembershipChange {
   readonly #session: CliSession;
   readonly #goal: MembershipGoal;
   /** The client address of every member that this run has seen, by ID. */

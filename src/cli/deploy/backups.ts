@@ -9,11 +9,15 @@ import { dataDirectoryOf } from './preflight.js';
 import { type FileSet, SERVICE_USER } from './protocol.js';
 import { type DeployRun, forEachNode, type TargetNode } from './run.js';
 
-interface ListedBackup {
+export interface ListedBackup {
   readonly backup: string;
   readonly cluster: string;
   readonly timeline: string;
   readonly index: number;
+  /** The time of its last write. */
+  readonly ends: string;
+  /** The member that it came from. Missing if the host's helios-cli is older than 0.7.0. */
+  readonly node?: string;
 }
 
 const SKIP_ADVICE = 'To deploy without backups, add --skip-backup';
@@ -28,6 +32,11 @@ export class DeployBackups {
     this.#run = run;
     this.#stores = run.options.skipsBackups ? [] : stores;
     this.#scheduled = this.#stores.filter(({ backupTo }) => backupTo !== '');
+  }
+
+  /** What checkLocations() has found. */
+  get listed(): ListedBackup[] {
+    return [...this.#listed.values()].flat();
   }
 
   /** Checks that every node can write backups, and read those of the others. */
@@ -88,14 +97,14 @@ export class DeployBackups {
     const [first] = this.#scheduled;
     if (first === undefined) return;
     const [newest] = [...this.#listed]
-      .flatMap(([node, backups]) => backups.map((backup) => ({ ...backup, node })))
+      .flatMap(([node, backups]) => backups.map((backup) => ({ ...backup, holder: node })))
       .filter(
         ({ cluster, timeline }) =>
           cluster === info.get('raft_cluster_id') && timeline === info.get('raft_timeline'),
       )
       .sort((a, b) => b.index - a.index);
     if (newest !== undefined && info.get('backup_overdue') !== '1') {
-      return this.#load(newest.node, newest.backup);
+      return this.#load(newest.holder, newest.backup);
     }
     this.#run.say(`${first.id}: backing up to ${first.backupTo}`);
     await this.#load(first, await this.#create(first, first.backupTo));

@@ -20,6 +20,7 @@ import {
   copyFallback,
   levelCapOf,
 } from './fallback.js';
+import { LeavingNodes } from './leaving-nodes.js';
 import { HostLocks } from './locks.js';
 import { checkNetwork } from './network-check.js';
 import { readNodeFolders } from './node-folder.js';
@@ -43,6 +44,7 @@ import {
   RolledBackError,
   type TargetNode,
 } from './run.js';
+import { DeployTopology } from './topology.js';
 import { Uninstallation } from './uninstall.js';
 import { reportDrift, verifyNode } from './verification.js';
 
@@ -87,6 +89,7 @@ export async function deploy(
   const revisions = new Revisions(directory.path, context);
   const own = new PackedRelease();
   const locks = new HostLocks(context);
+  const leaving = new LeavingNodes(context, directory);
   let operation: DeployOperation | undefined;
   const report = () => ({
     version: own.version,
@@ -97,11 +100,12 @@ export async function deploy(
   });
   try {
     await locks.lockAll();
-    revisions.compareWith(locks.hosts);
+    await leaving.lock(locks);
+    revisions.compareWith([...locks.hosts, ...leaving.hosts]);
     if (options.goal === 'uninstall') operation = new Uninstallation(context, locks);
     else {
       const run = { ...context, ...chooseReleases(context, locks.hosts, own, revisions.fallback) };
-      operation = new DeploySteps(run, { directory, deployment }, locks, revisions);
+      operation = new DeploySteps(run, { directory, deployment, leaving }, locks, revisions);
     }
     const lines = await operation.run();
     return { lines: options.isDryRun ? ['Dry run: nothing was changed.'] : lines, data: report() };
@@ -141,12 +145,14 @@ interface OpenDirectory {
   readonly directory: DeploymentDirectory;
   /** Opened together with the folders, whose rotation step it records as deployed. */
   readonly deployment: Deployment;
+  readonly leaving: LeavingNodes;
 }
 
 class DeploySteps implements DeployOperation {
   readonly #run: DeployRun;
   readonly #directory: DeploymentDirectory;
   readonly #deployment: Deployment;
+  readonly #leaving: LeavingNodes;
   readonly #locks: HostLocks;
   readonly #revisions: Revisions;
   readonly #rollout: Rollout;
@@ -154,13 +160,14 @@ class DeploySteps implements DeployOperation {
 
   constructor(
     run: DeployRun,
-    { directory, deployment }: OpenDirectory,
+    { directory, deployment, leaving }: OpenDirectory,
     locks: HostLocks,
     revisions: Revisions,
   ) {
     this.#run = run;
     this.#directory = directory;
     this.#deployment = deployment;
+    this.#leaving = leaving;
     this.#locks = locks;
     this.#revisions = revisions;
     this.#rollout = new Rollout(run);
@@ -217,6 +224,14 @@ class DeploySteps implements DeployOperation {
       new Map([...adoptedLimit(stores, running), ...replicated]),
     );
     await backups.checkLocations();
+    const topology = new DeployTopology({
+      run,
+      nodes,
+      directory: this.#directory,
+      leaving: this.#leaving,
+      rollout: this.#rollout,
+    });
+    await topology.check(backups);
     await backups.beforeUpgrade();
     if (isDryRun) {
       await this.#describe(nodes, replicated);
@@ -224,7 +239,9 @@ class DeploySteps implements DeployOperation {
     }
     await copyFallback(run, hosts);
     await this.#revisions.record(hosts, fallback);
+    await topology.beforeStores();
     await this.#rollout.deployStores(stores);
+    await topology.afterStores();
     // The data may have grown during the restarts.
     await refuseLowMaxmemory(run, nodes, replicated);
     this.#applied = replicated;
@@ -233,6 +250,7 @@ class DeploySteps implements DeployOperation {
     await this.#verify(stores);
     for (const node of nodes.filter(({ isStore }) => !isStore))
       await this.#rollout.deployMail(node);
+    await topology.afterMail();
     run.say('cluster: verifying');
     const verified = await this.#verify(nodes);
     if (goal === 'finalize' && ids.length === 0) await awaitFinalLevel(run, stores);

@@ -14,7 +14,7 @@ export interface LockedHost {
   readonly state: HostState;
 }
 
-class HostBusyError extends CliError {}
+export class HostBusyError extends CliError {}
 
 export class HostLocks {
   /** In the order of the folders. */

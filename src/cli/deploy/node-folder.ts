@@ -8,6 +8,8 @@ import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import { Deployment, type NodeLogin } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
+import { isStoreNode } from '../init/inventory.js';
+import { mailConfig, storeConfig } from '../init/templates.js';
 import { NodeSettings } from './node-settings.js';
 import {
   BACKUP_DROP_IN,
@@ -36,13 +38,39 @@ export interface NodeFolder extends NodeLogin, Omit<DesiredNode, 'release'> {
 
 /** Store nodes come first. Throws CliError. */
 export function readNodeFolders(directory: DeploymentDirectory): NodeFolder[] {
-  return Deployment.open(directory).logins.map((node) => {
-    try {
-      return readNodeFolder(join(directory.path, node.id), node);
-    } catch (error) {
-      throw new CliError(`${node.id}: ${reasonOf(error)}`);
-    }
+  return Deployment.open(directory).logins.map((node) => readWithId(directory, node));
+}
+
+/** A node can leave although its folder has been deleted. Throws CliError. */
+export function readLeavingFolders(directory: DeploymentDirectory): NodeFolder[] {
+  const deployment = Deployment.open(directory);
+  return deployment.leaving.map((node) => {
+    if (directory.has(node.id)) return readWithId(directory, node);
+    const isStore = isStoreNode(node);
+    const service = isStore ? 'helios-atlasd' : 'helios-smtp';
+    const config = isStore ? storeConfig(node, '') : mailConfig(node, false);
+    const files = { [configFileOf(service)]: Buffer.from(config).toString('base64') };
+    const settings = new NodeSettings(service, files);
+    const identity = deployment.identityOf(node.id);
+    return {
+      ...node,
+      isStore,
+      service,
+      identity,
+      files,
+      settings,
+      backupTo: '',
+      backupDirectory: '',
+    };
   });
+}
+
+function readWithId(directory: DeploymentDirectory, node: NodeLogin): NodeFolder {
+  try {
+    return readNodeFolder(join(directory.path, node.id), node);
+  } catch (error) {
+    throw new CliError(`${node.id}: ${reasonOf(error)}`);
+  }
 }
 
 export function bucketVariables({ files }: NodeFolder): Record<string, string> {
@@ -50,7 +78,7 @@ export function bucketVariables({ files }: NodeFolder): Record<string, string> {
 }
 
 function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
-  const isStore = node.id.startsWith('node-');
+  const isStore = isStoreNode(node);
   const service = isStore ? 'helios-atlasd' : 'helios-smtp';
   const unit = `${UNIT_DIRECTORY}/${service}.service`;
   const files = Object.fromEntries([

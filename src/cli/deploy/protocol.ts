@@ -3,6 +3,7 @@
 
 import type { Endpoint } from '../../config/endpoint.js';
 import type { StoredFile } from '../../store/backup/target.js';
+import type { DataCalls } from './data-protocol.js';
 
 export const SERVICES = ['helios-atlasd', 'helios-smtp'] as const;
 export type ServiceName = (typeof SERVICES)[number];
@@ -190,7 +191,7 @@ export interface HostCalls {
   read(path: string, position: number, length: number): string;
 }
 
-export interface AgentCalls extends HostCalls, NodeCalls {}
+export interface AgentCalls extends HostCalls, DataCalls, NodeCalls {}
 
 export type CallHandlers<Calls> = {
   [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => infer Result

@@ -84,6 +84,13 @@ export class Rollout {
     await this.#confirmIfPossible(unconfirmed);
   }
 
+  /** Starts a stopped node. deployStores() confirms it later. */
+  async start(node: TargetNode): Promise<void> {
+    await this.#awaitLoading(node);
+    const plan = await this.#plan(node);
+    if (plan.action === 'start') await this.#restart(node, plan);
+  }
+
   async deployMail(node: TargetNode): Promise<void> {
     const run = this.#run;
     await this.#awaitLoading(node);

@@ -1,6 +1,7 @@
 // What the steps of one deployment share.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterRestoreOptions } from '../admin/deploy-restore.js';
 import { CliError } from '../admin/errors.js';
 import type { ClusterProbe } from './cluster-probe.js';
 import type { HostLink } from './host-link.js';
@@ -26,6 +27,8 @@ export interface DeployOptions {
   readonly deletesBackups: boolean;
   readonly skipsBackups: boolean;
   readonly allowsLowMaxmemory: boolean;
+  readonly allowsEmpty: boolean;
+  readonly restore: ClusterRestoreOptions | null;
   /** How long a node may take to load its data, and to catch up. */
   readonly timeoutMs: number;
 }

@@ -126,6 +126,10 @@ export class Deployment {
     return readNodeRecords(this.#directory, this.#state.folders);
   }
 
+  identityOf(id: string): string {
+    return this.#files.identityOf(id);
+  }
+
   /** Deletes the folder of a node that has left the cluster and its host. */
   noteRetired(id: string): void {
     const retire = (node: NodeRecord): NodeRecord =>
@@ -283,6 +287,7 @@ export class Deployment {
     const isListed = ({ id }: InventoryNode): boolean => after.some((node) => node.id === id);
     const gone = [...before, ...leaving].filter((node) => !isListed(node));
     refuseInvalidInventory(after, gone);
+    refuseReusedShard(after, records);
     // New folders are copied from the old ones, whose URLs then change together.
     const lines = after.flatMap((node) => {
       const record = records.find(({ id }) => id === node.id);
@@ -381,6 +386,14 @@ function refuseInvalidInventory(
     const advice = leaving.includes(first) ? ', until the next deployment removes it' : '';
     throw new CliError(`${node.host} is already the host of ${first.id}${advice}`);
   }
+}
+
+/** The first shard stands for the cluster, and a number tells whose backups belong to a shard. */
+function refuseReusedShard(nodes: readonly InventoryNode[], records: readonly NodeRecord[]): void {
+  const current = shardsOf(records.filter(({ state }) => state !== 'retired'));
+  const last = shardsOf(records).at(-1) ?? 0;
+  if (shardsOf(nodes).some((shard) => shard <= last && !current.includes(shard)))
+    throw new CliError(`a new shard needs a number above ${last}`);
 }
 
 function newPasswords(): UserPasswords {

@@ -99,8 +99,13 @@ export class NodeFiles {
     return issue(`${folder}/etc`, 'atlasd', [host, 'localhost', '127.0.0.1', '::1']);
   }
 
+  /** Unique among all deployments. */
+  identityOf(id: string): string {
+    return `${this.#facts.id}-${id}`;
+  }
+
   #identify({ id, host }: InventoryNode): void {
-    this.#directory.stage(`${id}/identity`, `${this.#facts.id}-${id}\n`);
+    this.#directory.stage(`${id}/identity`, `${this.identityOf(id)}\n`);
     this.certify(id, host);
   }
 }

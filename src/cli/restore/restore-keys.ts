@@ -66,7 +66,9 @@ export async function restoreKeys(
     await cluster.discover();
     const live = (await cluster.askShards('INFO', 'raft')).map(infoOf);
     const isStored = isBucket(from) || (await hasBackups(place));
-    const backups = isStored ? await ShardBackups.find(place, moment, live) : null;
+    const backups = isStored
+      ? await ShardBackups.find(place, moment, live, session.terminal.error)
+      : null;
     const restore = new KeyRestore(session, request, cluster, await liveFeedStreams(cluster));
     const run = (): Promise<Answer> => restore.run(backups);
     return await (dryRun ? run() : runAudited(session, action, run));

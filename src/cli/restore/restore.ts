@@ -11,13 +11,20 @@ import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
+import { chooseCluster } from './choose-cluster.js';
 import { NEWER_LOG_ADVICE, type Warn, warningLogger, withAdvice } from './messages.js';
+
+const STRICT_ADVICE =
+  "Pass a member's data directory with a newer log to --from, or omit --strict to restore " +
+  'without the later writes.';
 
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
   readonly from: string;
   readonly place: BackupTarget;
   readonly acceptOlder?: boolean;
+  /** Selects a cluster's backups in a location that has several. */
+  readonly cluster?: string | undefined;
   /** Environment variables, which supply the S3 credentials. */
   readonly env: Variables;
   /** The recovery point. Later writes are not restored. */
@@ -28,17 +35,35 @@ export interface RestoreRequest {
   readonly alone?: boolean;
   /** Fails instead of warning if the log ends before the recovery point. */
   readonly strict?: boolean;
+  /** What to do about that failure. */
+  readonly strictAdvice?: string;
   readonly skipEntry: readonly EntryMark[];
 }
 
 /** Returns the lines of a report for the operator. Rejects with an OperationalError. */
 export async function restore(request: RestoreRequest, warn: Warn): Promise<readonly string[]> {
-  const { dataDir, nodeId } = request;
+  const { dataDir, nodeId, place, moment } = request;
+  const cluster = (await hasBackups(place)) ? await chooseCluster(place, moment, warn) : undefined;
+  const { lines, isGroup } = await restoreData({ ...request, cluster }, warn);
+  const claim = 'This node belongs to a shard. It serves keys after "helios-cli shards claim".';
+  return [
+    ...lines,
+    ...(isGroup ? [claim] : []),
+    `Start it with -data-dir=${dataDir} -raft=true -raft-node-id=${nodeId}`,
+  ];
+}
+
+/** The lines say what was restored. `isGroup` is true for a shard. Rejects like restore(). */
+export async function restoreData(
+  request: RestoreRequest,
+  warn: Warn,
+): Promise<{ readonly lines: readonly string[]; readonly isGroup: boolean }> {
+  const checkEnd = (end: ReplayEnd): void => refuseEarlyEnd(end, request.strictAdvice);
   const logger = warningLogger(warn);
   const options = { ...request, commands: allCommands, platform: systemPlatform, logger };
   try {
     const report = await restoreBackup(
-      request.strict === true ? { ...options, checkEnd: refuseEarlyEnd } : options,
+      request.strict === true ? { ...options, checkEnd } : options,
     );
     const { from, keys, index, time, expired, cutBytes, libraries, plain } = report;
     const taken =
@@ -52,22 +77,17 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
     if (expired > 0) lines.push(`Skipped ${expired} keys that have expired since.`);
     if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);
     for (const library of libraries) lines.push(`Skipped the function library ${library}`);
-    lines.push(...report.users);
-    if (report.isGroup) {
-      lines.push('This node belongs to a shard. It serves keys after "helios-cli shards claim".');
-    }
-    return [...lines, `Start it with -data-dir=${dataDir} -raft=true -raft-node-id=${nodeId}`];
+    return { lines: [...lines, ...report.users], isGroup: report.isGroup };
   } catch (error) {
     throw withAdvice(error, 'Nothing was restored: use another backup, or copy the files again.');
   }
 }
 
-function refuseEarlyEnd({ last, endsEarly }: ReplayEnd): void {
+function refuseEarlyEnd({ last, endsEarly }: ReplayEnd, advice = STRICT_ADVICE): void {
   if (!endsEarly) return;
   throw new OperationalError(
     'E_BACKUP',
     `the log ends at ${isoTime(last.time)} (index ${last.index}), before --at. ` +
-      "Nothing was restored. Pass a member's data directory with a newer log to --from, " +
-      'or omit --strict to restore without the later writes.',
+      `Nothing was restored. ${advice}`,
   );
 }

@@ -16,7 +16,8 @@ import { startOf } from '../../store/backup/names.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
 import { CliError } from '../admin/errors.js';
-import { NEWER_LOG_ADVICE } from './messages.js';
+import { chooseCluster } from './choose-cluster.js';
+import { NEWER_LOG_ADVICE, type Warn } from './messages.js';
 
 export class ShardBackups {
   /** For each cluster that is not loaded yet, its backup of the restore point. Newest first. */
@@ -33,6 +34,7 @@ export class ShardBackups {
     place: BackupTarget,
     moment: RestorePoint | null,
     live: readonly InfoFields[],
+    warn: Warn,
   ): Promise<ShardBackups> {
     const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
       live.find((info) => info.get('raft_cluster_id') === about.cluster);
@@ -41,7 +43,9 @@ export class ShardBackups {
     );
     const own = all.filter((backup) => infoOf(backup) !== undefined);
     // Another cluster's backups are used only if the location has nothing else.
-    const chosen = own.length > 0 ? own : [await findBackupCovering(place, moment)];
+    const foreign = async (): Promise<StoredBackup> =>
+      findBackupCovering(place, moment, undefined, await chooseCluster(place, moment, warn));
+    const chosen = own.length > 0 ? own : [await foreign()];
     if (moment !== null && 'index' in moment && live.length > 1 && chosen[0]!.folder !== '') {
       throw new CliError(
         'each shard numbers its own log entries: give --at a time, or name one backup',

@@ -23,6 +23,7 @@ import {
 } from '../backup/write-backup.js';
 import type { MemberInfo } from '../replica/group.js';
 import { BackupAge, CLOCK_SKEW_MS_MAX } from './backup-age.js';
+import { EarlierBackups } from './earlier-backups.js';
 import type { MemberReport } from './info/report.js';
 import type { BackupStatus, Server } from './server.js';
 
@@ -79,11 +80,13 @@ export function backupMember(
 export class ScheduledBackups {
   readonly #options: BackupScheduleOptions;
   readonly #age: BackupAge;
+  readonly #earlier: EarlierBackups;
   readonly status: BackupStatus = {
     madeAt: 0,
     loggedAt: 0,
     problem: '',
     latest: () => this.#age.latest,
+    unrestored: () => this.#earlier.newest,
   };
   #currentRun: BackupRun | null = null;
   #stopped = false;
@@ -93,6 +96,7 @@ export class ScheduledBackups {
     this.#options = options;
     const { server, intervalMs, logIntervalMs } = options;
     this.#age = new BackupAge(() => server.clock.now(), intervalMs, logIntervalMs);
+    this.#earlier = new EarlierBackups(server, options.openTarget);
     this.#loopDone = this.#runLoop();
   }
 
@@ -122,6 +126,7 @@ export class ScheduledBackups {
         if (problem !== this.status.problem) logger.error('Backup failed', { problem });
         this.status.problem = problem;
       }
+      await this.#earlier.refresh();
       await this.#sleepUntil(server.clock.monotonic() + logIntervalMs);
     }
   }

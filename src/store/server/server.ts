@@ -35,6 +35,8 @@ export interface BackupStatus {
   /** Why the last attempt failed; empty if it did not. */
   problem: string;
   readonly latest: () => LatestBackup;
+  /** The newest backup of an earlier cluster, if this one started empty beside it; else empty. */
+  readonly unrestored: () => string;
 }
 
 /** What a node knows about its shard's scheduled backups, whichever member took them. */

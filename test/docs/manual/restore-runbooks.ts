@@ -103,16 +103,14 @@ export function testRestoreRunbooks(
         value = await loseKey(site, 'helios-cli del user:1');
       });
       await site.until(`grep -r ${id} mailbox`, new RegExp(id));
-      await site.runSection(PAGE, '1. Stop the old cluster');
-      await site.run(`old_backups=$(echo ${BACKUPS}/*)`);
-      await site.runSection(PAGE, '2. Restore one node and start all');
-      await site.run('rm -r $old_backups');
-      await site.runSection(PAGE, '3. Hold the mail queue');
+      expect(await site.runSection(PAGE, 'Restore')).toMatch(/moved its data.*holding \d+ mess/s);
       expect(await site.run('helios-cli --host 10.0.0.3 get user:1')).toContain(value);
       expect(await site.run('helios-cli queue --state hold')).toContain(id);
       expect(await site.run(`grep -rl ${id} mailbox | wc -l`)).toBe('1\n');
       await site.run(`helios-cli queue delete ${id}`);
-      await site.until(`find ${BACKUPS}`, /backup\.json/);
+      await site.run('helios-cli set user:1 later');
+      expect(await site.runSection(PAGE, 'Restore')).toContain('not restored again');
+      expect(await site.run('helios-cli get user:1')).toBe('later\n');
       await site.run(`${redis} DEL count`);
       await site.until(`${redis} GET count`, /^\d+$/m);
     } finally {

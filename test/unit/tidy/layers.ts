@@ -66,6 +66,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   'cli/restore/': `store/replica/boot/restore store/replica/boot/key-history
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
     store/keyspace store/machine/machine store/server/eviction/protected-keys`,
+  // Marks a data directory as unfinished while it copies a restore to a host.
+  'cli/deploy/host-data': 'store/storage/restore-mark',
   // Reads the data of other servers.
   'cli/import/': 'store/storage store/keyspace store/commands store/resp',
 };

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { freemem } from 'node:os';
 import { createInterface } from 'node:readline';
 import { reasonOf } from '../../../base/errors.js';
+import type { DataCalls } from '../data-protocol.js';
 import { closePorts, openPort, probePort } from '../port-probe.js';
 import {
   type AgentCalls,
@@ -17,6 +18,7 @@ import {
   SERVICE_USER,
 } from '../protocol.js';
 import { backupFiles, backupFolders, readRange } from './backup-directory.js';
+import { dataCalls } from './data-directory.js';
 import { deleteBackups, deleteData } from './deletion.js';
 import { hostState, lock, saveRevision } from './host-state.js';
 import { NodeAgent } from './node-agent.js';
@@ -30,7 +32,8 @@ let nodeAgent: NodeAgent | null = null;
 let lastCall = Promise.resolve();
 let missedKeepalives = 0;
 
-const hostCalls: CallHandlers<HostCalls> = {
+const hostCalls: CallHandlers<HostCalls & DataCalls> = {
+  ...dataCalls,
   now: Date.now,
   freeMemory: freemem,
   exists: existsSync,

@@ -13,6 +13,7 @@ import {
   olderBackupError,
   type StoredBackup,
 } from '../../backup/catalogue.js';
+import { restoredClusterId } from '../../backup/lineage.js';
 import type { RestorePoint } from '../../backup/moment.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
 import type { BackupTarget } from '../../backup/target.js';
@@ -102,7 +103,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
 }
 
 async function restoreWith(machine: Machine, options: RestoreOptions): Promise<RestoreReport> {
-  const { last, ...loaded } = await loadSource(options, machine);
+  const { last, sourceCluster, ...loaded } = await loadSource(options, machine);
   options.checkEnd?.({ last, endsEarly: loaded.endsEarly });
   const { slots } = machine;
   // An older feature level would discard these keys, which may be the only copy.
@@ -111,7 +112,7 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
   if (options.alone === true) slots.standAlone();
   else slots.disown();
   const keys = machine.keyspace.size;
-  await writeDirectory(options, machine);
+  await writeDirectory(options, machine, sourceCluster);
   const left = machine.keyspace.size;
   const { appliedIndex: index } = machine;
   const isGroup = slots.map !== null;
@@ -119,7 +120,10 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
 }
 
 type LoadResult = ReplayEnd &
-  Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'>;
+  Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'> & {
+    /** Known only for a backup from a backup target. */
+    readonly sourceCluster?: string;
+  };
 
 /** Loads the source into a state machine that exists only during `use`. */
 export async function withRestoredData<T>(
@@ -153,7 +157,13 @@ async function loadSource(options: RestoreSource, machine: Machine): Promise<Loa
       );
     }
     const reached = await loadStoredData(options, backup, machine, moment);
-    return { ...own, ...reached, cutBytes: 0, from: backup.title };
+    return {
+      ...own,
+      ...reached,
+      cutBytes: 0,
+      from: backup.title,
+      sourceCluster: backup.about.cluster,
+    };
   }
   const found = await findBackup(disk, from);
   if ('directory' in found) {
@@ -200,7 +210,11 @@ async function refuseUsedDirectory(disk: Disk, directory: string): Promise<void>
   );
 }
 
-async function writeDirectory(options: RestoreOptions, machine: Machine): Promise<void> {
+async function writeDirectory(
+  options: RestoreOptions,
+  machine: Machine,
+  sourceCluster: string | undefined,
+): Promise<void> {
   const { dataDir: directory, nodeId, platform, logger } = options;
   const { disk, clock, entropy, openKeyValue } = platform;
   await disk.makeDirectory(directory);
@@ -219,7 +233,8 @@ async function writeDirectory(options: RestoreOptions, machine: Machine): Promis
       await stable.saveIdentity({ clusterId: '', nodeId, uuid });
       const onFatal = (): void => {};
       const store = { disk, clock, directory, owner: uuid, fsync: 'every', onFatal } as const;
-      const clusterId = entropy.uuid();
+      const random = entropy.uuid();
+      const clusterId = restoredClusterId(random, sourceCluster ?? random);
       await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     } finally {
       await stable.close();

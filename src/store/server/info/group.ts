@@ -281,6 +281,7 @@ function backupFields({ backups, clock }: Server): InfoField[] {
     ['backup_age_seconds', ageOf(latest.made_at)],
     ['backup_log_age_seconds', ageOf(latest.logged_at)],
     ['backup_overdue', latest.overdue ? 1 : 0],
+    ['backup_unrestored', backups.unrestored()],
   ];
 }
 

@@ -1,0 +1,132 @@
+// Finds the backup of each shard for `deploy --restore`, and loads it on this machine.
+
+import { resolve } from 'node:path';
+import { OperationalError, reasonOf } from '../../base/errors.js';
+import { hasBackups, olderBackupError, type StoredBackup } from '../../store/backup/catalogue.js';
+import { isBucket } from '../../store/backup/open-target.js';
+import type { BackupTarget } from '../../store/backup/target.js';
+import { withBackupSource, withNodeBackups } from '../admin/backup-source.js';
+import type { ClusterRestoreOptions } from '../admin/deploy-restore.js';
+import { CliError } from '../admin/errors.js';
+import type { InventoryNode } from '../init/inventory.js';
+import { chooseCluster } from '../restore/choose-cluster.js';
+import { restoreData } from '../restore/restore.js';
+import type { DeployedShard } from './deployed-shard.js';
+import type { NodeFolder } from './node-folder.js';
+import { memberIdOf } from './preflight.js';
+import type { DeployRun } from './run.js';
+
+export interface BackupLoaderParts {
+  readonly run: DeployRun;
+  readonly options: ClusterRestoreOptions;
+  /** The deployment directory. */
+  readonly path: string;
+  /** The shards of the inventory. */
+  readonly shards: readonly DeployedShard[];
+  /** The nodes whose hosts may have backups. */
+  readonly holders: readonly NodeFolder[];
+  /** Every node that the deployment has had. */
+  readonly records: readonly InventoryNode[];
+}
+
+/** The first voter gets the data, and adds the other nodes when they start. */
+export function firstVoterOf({ listed }: DeployedShard): NodeFolder {
+  return listed.find(({ role }) => role === 'voter') ?? listed[0]!;
+}
+
+export class BackupLoader {
+  readonly #parts: BackupLoaderParts;
+
+  constructor(parts: BackupLoaderParts) {
+    const { options, shards } = parts;
+    if (options.sources.length > 1 && options.sources.length !== shards.length)
+      throw new CliError(`--from needs one source, or one for each shard (${shards.length})`);
+    if (options.moment !== null && 'index' in options.moment && shards.length > 1)
+      throw new CliError('each shard numbers its own log entries, so --at needs a time');
+    this.#parts = parts;
+  }
+
+  /** Identifies the restore, so that a repeat of the command is recognized. */
+  get request(): string {
+    const { moment, sources } = this.#parts.options;
+    const places = sources.map((source) => (isBucket(source) ? source : resolve(source)));
+    return JSON.stringify({ moment, places });
+  }
+
+  /**
+   * Writes the data directory `dataDir`. Returns false instead if the latest state is wanted, and
+   * the backups are those of the cluster `running`, which has later writes.
+   */
+  load(shard: DeployedShard, dataDir: string, running: string | undefined): Promise<boolean> {
+    const { run, options } = this.#parts;
+    const { moment, sources, acceptsOlder } = options;
+    return this.#open(shard, async (place, from) => {
+      const isStored = await hasBackups(place);
+      const cluster = isStored
+        ? await chooseCluster(place, moment, run.say, (backup) => this.#isOf(shard, backup))
+        : undefined;
+      if (running !== undefined && running === cluster && moment === null && sources.length === 0)
+        return false;
+      if (this.#sharesSource() && cluster === undefined)
+        throw new CliError(`${from} has no backup of ${shard.name}`);
+      run.say(`cluster: loading the backup of ${shard.name}`);
+      const request = {
+        from,
+        place,
+        cluster,
+        moment,
+        dataDir,
+        nodeId: memberIdOf(firstVoterOf(shard)),
+        acceptOlder: acceptsOlder,
+        strict: !acceptsOlder,
+        strictAdvice: 'Wait for backup_log_interval if the cluster runs, or add --accept-older.',
+        env: (name: string) => process.env[name],
+        skipEntry: [],
+      };
+      const { lines, isGroup } = await restoreData(request, run.say);
+      if (!isGroup && shard !== this.#parts.shards[0])
+        throw new CliError(`${shard.name} was not part of the cluster at that time`);
+      for (const line of lines) run.say(`cluster: ${line}`);
+      return true;
+    });
+  }
+
+  /** True if several shards must find their backups in one location. */
+  #sharesSource(): boolean {
+    return this.#parts.shards.length > 1 && this.#parts.options.sources.length < 2;
+  }
+
+  #isOf(shard: DeployedShard, { about }: StoredBackup): boolean {
+    if (!this.#sharesSource()) return true;
+    const recorded = this.#parts.records.filter((node) => node.shard === shard.number);
+    return [...recorded.map(({ id }) => id), ...shard.listed.map(memberIdOf)].includes(about.node);
+  }
+
+  async #open<T>(
+    shard: DeployedShard,
+    use: (place: BackupTarget, from: string) => Promise<T>,
+  ): Promise<T> {
+    const { run, options, path, shards, holders } = this.#parts;
+    const { sources, acceptsOlder } = options;
+    const source = sources[sources.length > 1 ? shards.indexOf(shard) : 0];
+    const onUnreachable = (problem: string): void => {
+      if (!acceptsOlder) throw olderBackupError(problem);
+      run.warn(problem);
+    };
+    if (source === undefined && holders.every(({ backupTo }) => backupTo === ''))
+      throw new CliError('no node has backup_to. Name a backup with --from');
+    const outcome = await run.cluster.use(null, (session) => {
+      const opened =
+        source === undefined
+          ? withNodeBackups(session, path, holders, (place) => use(place, path), onUnreachable)
+          : withBackupSource(session, source, (place) => use(place, source), onUnreachable);
+      // Settled here, because the probe would put a message of several lines into one.
+      return Promise.allSettled([opened]);
+    });
+    const [result] = outcome;
+    if (result.status === 'fulfilled') return result.value;
+    throw result.reason instanceof OperationalError
+      ? new CliError(reasonOf(result.reason))
+      : result.reason;
+  }
+}

@@ -1,0 +1,251 @@
+// helios-cli deploy --restore: replaces the data of the shards with that of their backups. Every
+// host records the progress, so a repeated command continues, and never restores over later writes.
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { pluralize } from '../../base/quantities.js';
+import { QueueControl } from '../../mail/queue/queue-control.js';
+import { mailSettings } from '../../mail/settings/settings.js';
+import { systemClock } from '../../platform/clock.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { atlasSettings } from '../../store/settings/atlas-settings.js';
+import { CliError } from '../admin/errors.js';
+import { BackupLoader, type BackupLoaderParts, firstVoterOf } from './backup-loader.js';
+import type { RestoreRecord } from './data-protocol.js';
+import type { DeployedShard } from './deployed-shard.js';
+import { replaceData } from './host-data.js';
+import type { LeavingNodes } from './leaving-nodes.js';
+import { memberIdOf } from './preflight.js';
+import { forEachNode, type TargetNode, waitOut } from './run.js';
+
+/** Holds the loaded data until the hosts have it. */
+const STAGING_FOLDER = 'private/restoring';
+
+export interface ClusterRestoreParts extends BackupLoaderParts {
+  readonly nodes: readonly TargetNode[];
+  readonly leaving: LeavingNodes;
+  /** What was done to each node. */
+  readonly actions: Record<string, string>;
+}
+
+/** The furthest state of the latest restore that any of these hosts has recorded. */
+export async function latestRestore(nodes: readonly TargetNode[]): Promise<RestoreRecord | null> {
+  const records = await Promise.all(nodes.map(({ link }) => link.call('restoreRecord')));
+  const progressOf = ({ installed, isFinished }: RestoreRecord): number =>
+    installed.length + Number(isFinished);
+  const sorted = records
+    .filter((record) => record !== null)
+    .sort((a, b) => a.startedAt.localeCompare(b.startedAt) || progressOf(a) - progressOf(b));
+  return sorted.at(-1) ?? null;
+}
+
+export class ClusterRestore {
+  readonly #parts: ClusterRestoreParts;
+  readonly #loader: BackupLoader;
+  readonly #staging: string;
+  /** Null if there is nothing to restore. */
+  #record: RestoreRecord | null = null;
+
+  constructor(parts: ClusterRestoreParts) {
+    this.#parts = parts;
+    this.#loader = new BackupLoader(parts);
+    this.#staging = join(parts.path, STAGING_FOLDER);
+  }
+
+  /** The numbers of the shards that this run restores. */
+  get shards(): readonly number[] {
+    return this.#record?.shards ?? [];
+  }
+
+  /** Loads the backups while the old cluster still runs. Changes nothing on the hosts. */
+  async load(): Promise<void> {
+    const { run, nodes, shards } = this.#parts;
+    const { request } = this.#loader;
+    const latest = await latestRestore(nodes);
+    const repeated = latest?.request === request ? latest : null;
+    const resumed = repeated?.isFinished === false ? repeated : null;
+    const restored: number[] = [];
+    const installed: number[] = [];
+    this.discardLoadedData();
+    for (const shard of shards) {
+      if (repeated !== null && (await this.#keepsData(shard, repeated))) {
+        if (resumed?.installed.includes(shard.number)) installed.push(shard.number);
+        continue;
+      }
+      refuseForeignPeers(shard);
+      const running = (await shard.servingMember())?.info.get('raft_cluster_id');
+      if (await this.#loader.load(shard, this.#folderOf(shard), running))
+        restored.push(shard.number);
+      else run.warn(`${shard.name} is not restored, because it runs and has later writes`);
+    }
+    if (restored.length + installed.length === 0) return;
+    await this.#refuseUnstoppableNodes(restored);
+    this.#record = {
+      startedAt: resumed?.startedAt ?? isoTime(Date.now()),
+      request,
+      shards: [...installed, ...restored],
+      installed,
+      isFinished: false,
+    };
+    if (run.options.isDryRun) run.say('cluster: would stop, and set the current data aside');
+  }
+
+  /** Stops the nodes, and puts the loaded data in place. The rollout then starts them. */
+  async install(): Promise<void> {
+    if (this.#record === null) return;
+    const { run, shards } = this.#parts;
+    const { startedAt, installed } = this.#record;
+    const pending = shards.filter(
+      ({ number }) => this.shards.includes(number) && !installed.includes(number),
+    );
+    await this.#save({});
+    // Mail nodes need the store to finish their deliveries.
+    await this.#stop((shard) => shard === 0);
+    await this.#stop((shard) => shard > 0 && this.#isReplaced(shard) && !installed.includes(shard));
+    for (const shard of pending) {
+      await forEachNode(shard.targets, (node) => {
+        const isFirst = node.id === firstVoterOf(shard).id;
+        return replaceData(run, node, startedAt, isFirst ? this.#folderOf(shard) : null);
+      });
+      await this.#save({ installed: [...this.#record.installed, shard.number] });
+    }
+    this.discardLoadedData();
+  }
+
+  /** Call when the shards serve their slots, and before a mail node starts. */
+  async finish(): Promise<void> {
+    if (this.#record === null) return;
+    const { run, leaving } = this.#parts;
+    const { namespace } = mailSettings;
+    const mailNodes = [...run.folders, ...leaving.folders].filter(({ isStore }) => !isStore);
+    const namespaces = new Set(mailNodes.map(({ settings }) => settings.value(namespace)));
+    run.say('cluster: holding the restored mail');
+    for (const name of namespaces.size > 0 ? namespaces : [namespace.fallback]) {
+      const count = await this.#holdMail(name);
+      if (count === 0) continue;
+      run.warn(
+        `holding ${pluralize(count, 'message')}, which may have been delivered since. Delete ` +
+          'those that were, and run "helios-cli queue release --all"',
+      );
+    }
+    run.warn(
+      'jobs that have finished since the restored point run again, and revoked users, SMTP ' +
+        'logins and DKIM keys are valid again',
+    );
+    await this.#save({ isFinished: true });
+  }
+
+  discardLoadedData(): void {
+    rmSync(this.#staging, { recursive: true, force: true });
+  }
+
+  /** True if the same command has already dealt with this shard. */
+  async #keepsData(shard: DeployedShard, record: RestoreRecord): Promise<boolean> {
+    const { shards, installed, isFinished, startedAt } = record;
+    const isPending = shards.includes(shard.number) && !installed.includes(shard.number);
+    if (isPending || (await shard.isEmpty())) return false;
+    if (!isFinished) return true;
+    const what = `this restore ran at ${startedAt}, and ${shard.name} may have later writes`;
+    if ((await shard.servingMember()) === null) {
+      throw new CliError(
+        `${what}. Deploy without --restore, or choose another --at or --from to restore again`,
+      );
+    }
+    this.#parts.run.warn(`${what}, so it is not restored again`);
+    return true;
+  }
+
+  /** Shards that are not in the inventory any more end with the restore. */
+  #isReplaced(shard: number, restored = this.shards): boolean {
+    return restored.includes(shard) || !this.#parts.shards.some(({ number }) => number === shard);
+  }
+
+  /** An old node that keeps running would accept writes or deliver mail beside the new cluster. */
+  async #refuseUnstoppableNodes(restored: readonly number[]): Promise<void> {
+    const { run, options, leaving, shards } = this.#parts;
+    if (restored.length === 0) return;
+    const unreachable = [...leaving.unreachable].filter(([{ shard }]) =>
+      this.#isReplaced(shard, restored),
+    );
+    await forEachNode(
+      unreachable.map(([folder]) => folder).filter(({ isStore }) => isStore),
+      async (folder) => {
+        if (typeof (await run.cluster.status(folder)) === 'string') return;
+        throw new CliError(
+          `it still runs, but cannot be stopped: ${leaving.unreachable.get(folder)}`,
+        );
+      },
+    );
+    const names = unreachable.map(([{ id, host }]) => `${id} (${host})`);
+    for (const shard of shards.filter(({ number }) => restored.includes(number))) {
+      const known = [...shard.listed, ...shard.leaving].map(memberIdOf);
+      const view = await shard.viewFrom(await shard.servingMember());
+      names.push(...(view?.members ?? []).map(({ id }) => id).filter((id) => !known.includes(id)));
+    }
+    if (names.length === 0 || options.areOldHostsGone) return;
+    throw new CliError(
+      `${names.join(', ')} cannot be stopped from here, and might serve clients beside the ` +
+        'restored cluster. Make sure that they stay down, and add --old-hosts-gone',
+    );
+  }
+
+  /** Mail nodes have the shard 0. */
+  #stop(isWanted: (shard: number) => boolean): Promise<void> {
+    const { run, nodes, leaving, actions } = this.#parts;
+    const hosts = [...nodes, ...leaving.hosts.map(({ folder, link }) => ({ ...folder, link }))];
+    return forEachNode(
+      hosts.filter(({ shard }) => isWanted(shard)),
+      async ({ id, service, link }) => {
+        actions[id] = 'stop';
+        run.say(`${id}: stopping`);
+        await link.call('stopService', service);
+      },
+    );
+  }
+
+  /** Returns the number of messages on hold. An active message can be held when its lease expires. */
+  async #holdMail(namespace: string): Promise<number> {
+    const { run } = this.#parts;
+    let held = 0;
+    const hold = () =>
+      run.cluster.use(null, async (session) => {
+        const queue = new QueueControl(await session.store(), namespace, systemClock);
+        await queue.changeAll('hold', {});
+        const { incoming, active, deferred, hold: count } = await queue.counts();
+        held = count;
+        const left = incoming + active + deferred;
+        return left === 0 ? '' : `${pluralize(left, 'message')} cannot be held yet`;
+      });
+    const obstacle = await waitOut(run, 'cluster', run.options.timeoutMs, () =>
+      hold().catch((error: Error) => error.message),
+    );
+    if (obstacle !== '') throw new CliError(`the restored mail is not on hold: ${obstacle}`);
+    return held;
+  }
+
+  #save(changes: Partial<RestoreRecord>): Promise<void> {
+    const record = { ...this.#record!, ...changes };
+    this.#record = record;
+    // One at a time, because two nodes may share a host.
+    return this.#parts.nodes.reduce(
+      (done, { link }) => done.then(() => link.call('saveRestoreRecord', record)),
+      Promise.resolve(),
+    );
+  }
+
+  #folderOf({ number }: DeployedShard): string {
+    return join(this.#staging, String(number));
+  }
+}
+
+/** The restored node serves no clients until all of its peers have joined. */
+function refuseForeignPeers(shard: DeployedShard): void {
+  const { id, settings } = firstVoterOf(shard);
+  const own = shard.listed.map(memberIdOf);
+  const foreign = settings.value(atlasSettings.raftPeers).find((peer) => !own.includes(peer.id));
+  if (foreign === undefined) return;
+  throw new CliError(
+    `${id} would wait for its peer ${foreign.id}, which is not in this deployment. Run ` +
+      '"helios-cli init update", or remove that peer from the lists',
+  );
+}

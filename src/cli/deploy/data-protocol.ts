@@ -1,0 +1,36 @@
+// The agent's calls for restoring a node's data, and for setting it aside.
+
+/** What each host remembers of the latest restore. */
+export interface RestoreRecord {
+  /** The start of the restore, in ISO 8601. */
+  readonly startedAt: string;
+  /** Its options --at and --from. */
+  readonly request: string;
+  readonly shards: readonly number[];
+  /** The shards whose data is in place. Their nodes may have accepted writes since. */
+  readonly installed: readonly number[];
+  /** The restored mail is on hold, so mail nodes may start. */
+  readonly isFinished: boolean;
+}
+
+export interface DataPaths {
+  readonly data: string;
+  readonly raft: string;
+  /** Empty unless backups go to a directory. */
+  readonly backups: string;
+}
+
+export interface DataCalls {
+  restoreRecord(): RestoreRecord | null;
+  saveRestoreRecord(record: RestoreRecord | null): void;
+  /** Also disables the service, so that a reboot does not start it before the next installation. */
+  stopService(service: string): void;
+  /** Creates the service user's home, as systemd does at the first start. */
+  createHome(): void;
+  /** After becomeServiceUser(). Returns the folder that has the data; empty if there was none. */
+  setDataAside(paths: DataPaths, name: string): string;
+  /** After becomeServiceUser(). `contents` is base64. */
+  appendData(path: string, contents: string): void;
+  /** After becomeServiceUser(). Syncs the new data, and then deletes the marker file. */
+  finishData(paths: DataPaths, marker: string): void;
+}

@@ -1,0 +1,169 @@
+// The steps of a deployment that decide which nodes form the cluster, and with which data.
+
+import { CliError } from '../admin/errors.js';
+import { Deployment } from '../init/deployment.js';
+import type { DeploymentDirectory } from '../init/directory.js';
+import type { DeployBackups } from './backups.js';
+import { ClusterRestore, latestRestore } from './cluster-restore.js';
+import { DeployedShard } from './deployed-shard.js';
+import { hasDataFiles } from './host-data.js';
+import type { LeavingNodes } from './leaving-nodes.js';
+import { ShardMembership } from './membership.js';
+import type { Rollout } from './rollout.js';
+import type { DeployRun, TargetNode } from './run.js';
+import { ShardLinks } from './shard-links.js';
+
+export interface TopologyParts {
+  readonly run: DeployRun;
+  readonly directory: DeploymentDirectory;
+  readonly nodes: readonly TargetNode[];
+  readonly leaving: LeavingNodes;
+  readonly rollout: Rollout;
+}
+
+const EMPTY_ADVICE = 'To restore, add --restore. To start without data, add --allow-empty';
+
+/** A run calls the public methods in their order here. A dry run only calls check(). */
+export class DeployTopology {
+  readonly #parts: TopologyParts;
+  /** The shards of the inventory. */
+  readonly #shards: readonly DeployedShard[];
+  readonly #leavingShards: readonly DeployedShard[];
+  readonly #links: ShardLinks;
+  readonly #restore: ClusterRestore | null;
+  #abandonsRestore = false;
+
+  constructor(parts: TopologyParts) {
+    const { run, directory, nodes, leaving, rollout } = parts;
+    const all = DeployedShard.all(run, nodes, leaving.folders);
+    const { restore: options } = run.options;
+    const { path } = directory;
+    this.#parts = parts;
+    this.#shards = all.filter(({ listed }) => listed.length > 0);
+    this.#leavingShards = all.filter(({ listed }) => listed.length === 0);
+    this.#links = new ShardLinks(run, path, this.#shards);
+    this.#restore =
+      options &&
+      new ClusterRestore({
+        run,
+        options,
+        path,
+        nodes,
+        leaving,
+        shards: this.#shards,
+        holders: [...run.folders, ...leaving.hosts.map(({ folder }) => folder)],
+        records: Deployment.open(directory).records,
+        actions: rollout.actions,
+      });
+  }
+
+  /** Changes nothing on the hosts. `backups` has listed its locations. */
+  async check(backups: DeployBackups): Promise<void> {
+    const { run, leaving } = this.#parts;
+    try {
+      await (this.#restore?.load() ?? this.#refuseUnfinishedRestore());
+      for (const shard of this.#keptShards()) await this.#refuseEmptyStart(shard, backups);
+      if (this.#isWholeRun && !this.#restore?.shards.length) {
+        for (const shard of this.#leavingShards) await this.#links.refuseActive(shard);
+      }
+    } catch (error) {
+      this.#restore?.discardLoadedData();
+      throw error;
+    }
+    if (!run.options.isDryRun) return;
+    this.#restore?.discardLoadedData();
+    await this.#updateMembers();
+    for (const { id } of this.#isWholeRun ? leaving.folders : []) run.say(`${id}: would uninstall`);
+  }
+
+  /** Before the rollout, because a lost member would block the restarts of the others. */
+  async beforeStores(): Promise<void> {
+    if (this.#abandonsRestore) {
+      for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', null);
+    }
+    await this.#restore?.install();
+    await this.#updateMembers();
+  }
+
+  async afterStores(): Promise<void> {
+    if (!this.#isWholeRun) return;
+    await this.#retire(true);
+    const restored = this.#restore?.shards ?? [];
+    if (restored.length > 0) await this.#links.claimSlots(restored);
+    for (const { listed } of await this.#links.addNewShards()) {
+      for (const { id } of listed) this.#parts.rollout.actions[id] ??= 'membership';
+    }
+    await this.#restore?.finish();
+  }
+
+  /** Old mail nodes run until their replacements do. */
+  async afterMail(): Promise<void> {
+    if (this.#isWholeRun) await this.#retire(false);
+  }
+
+  get #isWholeRun(): boolean {
+    return this.#parts.run.options.ids.length === 0;
+  }
+
+  /** The shards that this run deploys with the data that they have. */
+  #keptShards(): DeployedShard[] {
+    const restored = this.#restore?.shards ?? [];
+    return this.#shards.filter(
+      ({ number, targets }) => targets.length > 0 && !restored.includes(number),
+    );
+  }
+
+  async #updateMembers(): Promise<void> {
+    const { run, rollout } = this.#parts;
+    for (const shard of this.#keptShards()) await new ShardMembership(run, rollout, shard).update();
+  }
+
+  async #retire(areStores: boolean): Promise<void> {
+    const { leaving, rollout } = this.#parts;
+    for (const folder of leaving.folders.filter(({ isStore }) => isStore === areStores)) {
+      rollout.actions[folder.id] = 'uninstall';
+      await leaving.retire(folder);
+    }
+  }
+
+  async #refuseUnfinishedRestore(): Promise<void> {
+    const { run, nodes } = this.#parts;
+    const record = await latestRestore(nodes);
+    if (record === null || record.isFinished) return;
+    this.#abandonsRestore = run.options.allowsEmpty;
+    if (this.#abandonsRestore) return;
+    throw new CliError(
+      `the restore that began at ${record.startedAt} is unfinished. Repeat its command, or add ` +
+        '--allow-empty to start with whatever data the hosts have',
+    );
+  }
+
+  /** Empty nodes form a new cluster, which looks healthy and serves none of the earlier data. */
+  async #refuseEmptyStart(shard: DeployedShard, backups: DeployBackups): Promise<void> {
+    const { run, directory, leaving } = this.#parts;
+    if (run.options.allowsEmpty || !(await shard.isEmpty())) return;
+    if ((await shard.servingMember()) !== null) return;
+    for (const old of shard.leaving) {
+      const host = leaving.hosts.find(({ folder }) => folder === old);
+      if (!leaving.unreachable.has(old) && !(host && (await hasDataFiles(old, host.link))))
+        continue;
+      throw new CliError(
+        `the new hosts of ${shard.name} are empty, and ${old.id}, which may have its data, serves ` +
+          `no clients.\nTo copy the data, start the old nodes. ${EMPTY_ADVICE}`,
+      );
+    }
+    const { records } = Deployment.open(directory);
+    // A backup from a node that the directory does not know counts for the first shard.
+    const shardOf = (node?: string): number =>
+      records.find(({ id }) => id === node)?.shard ?? this.#shards[0]!.number;
+    const backup = backups.listed
+      .filter(({ node }) => shardOf(node) === shard.number)
+      .sort((a, b) => a.ends.localeCompare(b.ends))
+      .at(-1);
+    if (backup === undefined) return;
+    throw new CliError(
+      `the hosts of ${shard.name} have no data, but ${backup.backup} has writes up to ` +
+        `${backup.ends}.\n${EMPTY_ADVICE}`,
+    );
+  }
+}

@@ -1,0 +1,99 @@
+// Chooses whose backups to restore, in a location that has those of several clusters.
+
+import { OperationalError } from '../../base/errors.js';
+import { bytesText, pluralize } from '../../base/quantities.js';
+import { isoTime } from '../../platform/iso-time.js';
+import { systemPlatform } from '../../platform/platform.js';
+import {
+  backupsByCluster,
+  bestBackupFor,
+  listBackups,
+  type StoredBackup,
+} from '../../store/backup/catalogue.js';
+import { firstBackupTime, lastBackupTime, shareLineage } from '../../store/backup/lineage.js';
+import type { RestorePoint } from '../../store/backup/moment.js';
+import type { BackupTarget } from '../../store/backup/target.js';
+import { survivingHistory } from '../../store/backup/timelines.js';
+import { withRestoredData } from '../../store/replica/boot/restore.js';
+import { allCommands } from '../../store/server/commands/registry.js';
+import { type Warn, warningLogger } from './messages.js';
+
+/** A larger backup is not loaded just to count its keys. */
+const COUNTED_BYTES_MAX = 16 * 2 ** 20;
+
+interface ClusterChoice {
+  readonly backup: StoredBackup;
+  /** Null if unknown. */
+  readonly keys: number | null;
+}
+
+/**
+ * Returns the cluster's ID, or undefined if no backup `matches`. Skips a cluster that a restore has
+ * replaced, and one without keys. Rejects with E_BACKUP if several clusters remain.
+ */
+export async function chooseCluster(
+  place: BackupTarget,
+  moment: RestorePoint | null,
+  warn: Warn,
+  matches: (backup: StoredBackup) => boolean = () => true,
+): Promise<string | undefined> {
+  const { backups } = await listBackups(place);
+  const all = backupsByCluster(backups).filter((own) => own.some(matches));
+  const backupOf = (own: readonly StoredBackup[]) => bestBackupFor(survivingHistory(own), moment);
+  const covering = all.filter((own) => backupOf(own) !== undefined);
+  const current = covering.filter((own) => !covering.some((other) => succeeds(other, own)));
+  // If all begin too late, the restore reports where the earliest begins.
+  const [earliest] = all.sort((a, b) => firstBackupTime(a) - firstBackupTime(b));
+  if (current.length < 2) return (current[0] ?? earliest)?.[0]?.about.cluster;
+  const choices: ClusterChoice[] = [];
+  for (const backup of current.map((own) => backupOf(own)!))
+    choices.push({ backup, keys: await countKeys(backup, moment) });
+  const filled = choices.filter(({ keys }) => keys !== 0);
+  if (filled.length !== 1) throw ambiguityError(place, filled.length > 0 ? filled : choices);
+  for (const { backup } of choices.filter(({ keys }) => keys === 0))
+    warn(`Skipping ${backup.title}: it belongs to another cluster, and has no keys`);
+  return filled[0]!.backup.about.cluster;
+}
+
+/** A rehearsed restore is no successor, because its source kept running. */
+function succeeds(later: readonly StoredBackup[], earlier: readonly StoredBackup[]): boolean {
+  return (
+    later !== earlier &&
+    shareLineage(later[0]!.about.cluster, earlier[0]!.about.cluster) &&
+    lastBackupTime(earlier) < firstBackupTime(later)
+  );
+}
+
+async function countKeys(
+  backup: StoredBackup,
+  moment: RestorePoint | null,
+): Promise<number | null> {
+  if (backup.bytes > COUNTED_BYTES_MAX) return null;
+  const source = {
+    from: backup.title,
+    place: backup.place,
+    cluster: backup.about.cluster,
+    moment,
+    env: () => undefined,
+    commands: allCommands,
+    platform: systemPlatform,
+    logger: warningLogger(() => {}),
+    skipEntry: [],
+  };
+  try {
+    return await withRestoredData(source, async ({ keyspace }) => keyspace.size);
+  } catch (error) {
+    // A damaged backup remains a choice, whose restore reports the damage.
+    if (error instanceof OperationalError) return null;
+    throw error;
+  }
+}
+
+function ambiguityError(place: BackupTarget, choices: readonly ClusterChoice[]): OperationalError {
+  const lines = choices.map(({ backup: { title, bytes, last }, keys }) => {
+    const size = keys === null ? bytesText(bytes) : pluralize(keys, 'key');
+    return `  ${title}: ${size}, with writes up to ${isoTime(last.time)}`;
+  });
+  const heading = `${place.title} has backups of ${choices.length} clusters. Pass one to --from:`;
+  return new OperationalError('E_BACKUP', [heading, ...lines].join('\n'));
+}
