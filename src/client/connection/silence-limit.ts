@@ -1,6 +1,6 @@
-// How long a store node may be silent before its connection is replaced. A fixed limit would cut off
-// every attempt while the store is slower than that limit, and no call would ever be answered. So
-// the limit follows the slowest recent call, like the retransmission timeout of TCP.
+// How long a store node may be silent before its connection is replaced. A fixed limit would cut
+// off every attempt while the store is slower than that limit, and no call would ever be answered.
+// So the limit follows the slowest recent call, like the retransmission timeout of TCP.
 
 import type { Clock } from '../../platform/clock.js';
 
