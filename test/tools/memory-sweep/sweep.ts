@@ -205,12 +205,15 @@ class ShapeSweep {
   }
 
   async #startNode(): Promise<void> {
-    await this.#node.start();
+    const node = this.#node;
+    // Replaying the calls can take longer than start() waits.
+    node.launch();
     await eventually(
       'the node serves',
-      async () => (await ask(this.#node.port, 'DEL result', WAIT_MS_MAX)) === '0',
+      async () => !node.running || (await ask(node.port, 'DEL result', WAIT_MS_MAX)) === '0',
       WAIT_MS_MAX,
     );
+    if (!node.running) throw new Error(`the node crashed while it started: ${node.output}`);
   }
 
   async #saveDirectory(): Promise<void> {
