@@ -51,8 +51,6 @@ export interface PeerPortParts {
   readonly leaveCluster: (reason: string) => void;
 }
 
-const SMALL_ENTRY_BYTES = 4096;
-
 export class PeerPort implements LinkEvents {
   /** Set while this node waits for an invitation. */
   contact: Contact | null = null;
@@ -83,8 +81,7 @@ export class PeerPort implements LinkEvents {
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;
     if (isForReads || isKeepAlive) replica.flushImmediately();
     else if (message.type === 'appendResponse') replica.afterAcknowledgement();
-    else if (isBulky(message)) replica.schedule();
-    else replica.scheduleEarly();
+    else replica.schedule();
   }
 
   onProposal(from: string, proposal: ForwardedBatch): void {
@@ -284,11 +281,4 @@ export class PeerPort implements LinkEvents {
       awaits: (id) => ownCluster.awaits(id),
     };
   }
-}
-
-/** True for an append that more appends are likely to follow. They should share one disk write. */
-function isBulky(message: PeerMessage): boolean {
-  if (message.type !== 'append') return false;
-  const { entries } = message;
-  return entries.length !== 1 || entries[0]!.size > SMALL_ENTRY_BYTES;
 }

@@ -4,7 +4,6 @@
 // committed entries, flushes replies, and runs pending reads speculatively. A turn never blocks;
 // completed disk or network I/O starts the next turn. Only messages that another member's reads
 // wait for are sent between turns.
-// While requests arrive one at a time, a turn runs right after its input (writes/write-pace.ts).
 
 import { assert } from '../../base/assert.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
@@ -185,22 +184,12 @@ export class Replica {
   /** Schedules a turn for a client's read or write. Call it before queuing the request. */
   scheduleRequest(): void {
     this.#writes.pace.noteRequest(this.#writes.proposals.bytes > 0 || this.#hasReads);
-    // A sole voter may answer without I/O, so early turns could starve the event loop.
-    if (this.#core.membership.voters.length > 1) this.scheduleEarly();
-    else this.schedule();
-  }
-
-  /** Like `schedule`, but does not wait for other sockets' input if none is likely. */
-  scheduleEarly(): void {
-    if (this.#turnScheduled) return;
-    this.#turnScheduled = true;
-    if (this.#writes.pace.isSerial && !this.#inTurn) this.#clock.soon(this.#onTurn);
-    else this.#clock.endOfTurn(this.#onTurn);
+    this.schedule();
   }
 
   /** Call after a follower's acknowledgement. Only the one that completes a quorum needs a turn. */
   afterAcknowledgement(): void {
-    if (this.#needsTurn) this.scheduleEarly();
+    if (this.#needsTurn) this.schedule();
     else this.flushImmediately();
   }
 

@@ -19,7 +19,6 @@ export class WritePace {
   readonly #notices: NoticePace;
   readonly #ownDisk: OwnDiskPace;
   #serialRequests = SERIAL_REQUESTS_MIN;
-  #isGathering = false;
 
   constructor(context: PaceContext) {
     this.#context = context;
@@ -28,7 +27,7 @@ export class WritePace {
     this.#ownDisk = new OwnDiskPace(context.core);
   }
 
-  /** True while requests arrive one at a time. They share nothing, so a turn need not wait. */
+  /** True while requests arrive one at a time. They share nothing, so empty turns are skipped. */
   get isSerial(): boolean {
     return this.#serialRequests >= SERIAL_REQUESTS_MIN;
   }
@@ -62,11 +61,11 @@ export class WritePace {
   /** Call in each turn. True to wait for the next writes of clients that were just answered. */
   gathers(waitingBytes: number, now: number): boolean {
     const { core, schedule } = this.#context;
-    this.#isGathering = core.membership.voters.length > 1 && this.#ownDisk.awaitsApply(now);
-    if (this.#isGathering || core.commitIndex < core.lastIndex) return this.#isGathering;
-    this.#isGathering = this.#entries.awaitsMore(waitingBytes, now);
-    if (this.#isGathering) schedule();
-    return this.#isGathering;
+    if (core.membership.voters.length > 1 && this.#ownDisk.awaitsApply(now)) return true;
+    if (core.commitIndex < core.lastIndex) return false;
+    const awaitsMore = this.#entries.awaitsMore(waitingBytes, now);
+    if (awaitsMore) schedule();
+    return awaitsMore;
   }
 
   /** True if another entry may follow the uncommitted ones. */
@@ -82,8 +81,7 @@ export class WritePace {
     const { role, commitIndex, lastIndex, isAlone } = this.#context.core;
     const isIdleLeader = role === 'leader' && !isAlone && commitIndex >= lastIndex;
     const mayHold = this.isSerial && !hasRemoteSubscribers && this.#entries.areEntriesCheap;
-    if (isIdleLeader && mayHold && this.#notices.holds(now)) return true;
-    return this.#isGathering && this.#entries.commitsMayWait;
+    return isIdleLeader && mayHold && this.#notices.holds(now);
   }
 
   /** True if commit notifications are held between turns. */
