@@ -19,6 +19,14 @@ import type { CachedScript, ScriptRights } from './scripting/shebang.js';
 /** The arguments of a command, as latin1 strings. */
 export type Args = readonly string[];
 
+/** Lets a conditional write run as a read when its condition fails (no-op-writes.ts). */
+export interface WriteCondition {
+  /** If set, only calls with a matching argument from position `from` on are conditional. */
+  readonly option?: { readonly from: number; readonly pattern: RegExp };
+  /** True only if the command would change nothing at any time up to `now`. */
+  fails(args: Args, db: Database, now: number): boolean;
+}
+
 /** Redis' names, in the order in which COMMAND INFO prints them. */
 export const COMMAND_FLAGS = [
   'write',
@@ -115,8 +123,10 @@ interface OptionalMetadata {
   readonly audited: boolean;
   /** A write that may use the stream of a change feed. */
   readonly allowedOnFeed: boolean;
-  /** The write changes nothing if the keys of its first specification are missing (polls.ts). */
+  /** The write changes nothing if the keys of its first specification are missing. */
   readonly pops: boolean;
+  /** Null unless the command is a conditional write. */
+  readonly condition: WriteCondition | null;
   /** The wait condition of a blocking command; otherwise null. */
   readonly waits: KeyWaitFactory | null;
   /** Whether SLOWLOG and MONITOR redact argument `at`. `isSecret` tests a CONFIG parameter. */
@@ -201,6 +211,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   audited: false,
   allowedOnFeed: false,
   pops: false,
+  condition: null,
   waits: null,
   hides: () => false,
   times: null,

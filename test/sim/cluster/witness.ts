@@ -1,7 +1,8 @@
 // Checks the replies that clients received against the committed log. The log is the order of all
 // writes, so the check is exact:
 // - An acknowledged write is in the log once, with the reply of a sequential replay. A refused
-//   write is not in it. A write with an unknown outcome is in it at most once.
+//   write is not in it. A write with an unknown outcome is in it at most once. A SET NX that fails
+//   may bypass the log, and is then checked as a read that finds the key.
 // - An operation that was answered before another one was sent comes before it.
 // - A write that got UNKNOWN comes before every write that was sent a write timeout later.
 // - A read's reply is that of the replay at some point between the operations answered before the
@@ -11,10 +12,11 @@
 import type { LogRecord } from '../../../src/base/log-entry.js';
 import { isDefinite } from '../../harness/definite-errors.js';
 import type { Operation } from './client.js';
-import { MOSTLY_READING } from './operations.js';
+import { read as asRead, MOSTLY_READING } from './operations.js';
 import { Replay, type ReplayedWrite } from './replay.js';
 
 const NULL_ARRAY = '*-1\r\n';
+const NULL_STRING = '$-1\r\n';
 const UNKNOWN = /^-UNKNOWN /;
 
 /** A write's position is its entry's index times this limit, plus its number within the entry. */
@@ -63,7 +65,7 @@ export class Witness {
   /** PUBLISH operations, in log order. */
   readonly published: Operation[] = [];
   readonly #luaBinary: Uint8Array | null;
-  readonly #history: readonly Operation[];
+  #history: readonly Operation[];
   readonly #log: readonly (LogRecord | null)[];
   readonly #committedAt: readonly number[];
   readonly #writes = new Map<string, Operation>();
@@ -98,6 +100,7 @@ export class Witness {
    */
   verify(writeTimeoutMs: number): Verdict {
     this.#placeWrites();
+    this.#history = this.#history.map((operation) => this.#asReadIfUnlogged(operation));
     this.#checkWrites();
     this.#checkLateWrites(writeTimeoutMs);
     this.#checkReads();
@@ -110,6 +113,13 @@ export class Witness {
       this.#position = record.index * WRITES_PER_ENTRY_MAX;
       this.replay.apply(record);
     }
+  }
+
+  #asReadIfUnlogged(operation: Operation): Operation {
+    const [name, key, , option] = operation.plan.commands[0]!;
+    const hasFailed = name === 'SET' && option === 'NX' && operation.reply === NULL_STRING;
+    if (!hasFailed || this.#found.has(operation.identity)) return operation;
+    return { ...operation, plan: asRead(['EXISTS', key!]), reply: ':1\r\n' };
   }
 
   /** The value that a transaction under WATCH finds at its position in the log. */

@@ -17,7 +17,13 @@ import { EMPTY_SCAN, matchesScanPattern, scanOptions, scanWindow } from '../elem
 import { NAN_OR_INFINITY, NOT_FLOAT, OVERFLOW, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
-import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
+import {
+  type Args,
+  type Command,
+  type CommandContext,
+  rowsOf,
+  type WriteCondition,
+} from '../spec.js';
 import { editHash, readHash, readStoredHash } from '../typed-lookup.js';
 import { admitItem, admitLegacyElements } from '../working-memory.js';
 import { asField } from './field-effects.js';
@@ -55,6 +61,14 @@ function hsetnx(context: CommandContext, args: Args): Reply {
   context.db.update(args[1]!, hash, 'hset');
   return 1;
 }
+
+const NEW_FIELD_CONDITION: WriteCondition = {
+  fails(args, db, now) {
+    const hash = db.peek(args[1]!, now);
+    // HSETNX deletes the expired fields of its hash.
+    return hash instanceof HashValue && hash.nextExpiry > now && hash.has(args[2]!);
+  },
+};
 
 function readField(context: CommandContext, args: Args): string | undefined {
   return readStoredHash(context, args[1]!)?.getAt(context.now, args[2]!);
@@ -208,6 +222,7 @@ export const hashCommands: readonly Command[] = [
   }),
   row('hsetnx', 4, ['write', 'denyoom', 'fast'], hsetnx, {
     keys: [key(1, 'RW insert')],
+    condition: NEW_FIELD_CONDITION,
     docs: ['2.0.0', 'O(1)', 'Sets a field if it does not exist.'],
   }),
   row('hget', 3, ['readonly', 'fast'], hget, {

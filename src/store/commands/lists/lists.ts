@@ -14,7 +14,15 @@ import {
 import { copiedRange } from '../element-replies.js';
 import { INDEX_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX, wrongArity } from '../errors.js';
 import { key } from '../key-specifications.js';
-import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import { isMissing } from '../no-op-writes.js';
+import {
+  type Args,
+  type Command,
+  type CommandContext,
+  type Run,
+  rowsOf,
+  type WriteCondition,
+} from '../spec.js';
 import { editList, readList } from '../typed-lookup.js';
 import { admitItem } from '../working-memory.js';
 import { type ListEnd, listMoveCommands, POP_EVENTS, PUSH_EVENTS, popMany } from './moves.js';
@@ -36,6 +44,8 @@ function push(end: ListEnd, onlyExisting: boolean): Run {
     return list.length;
   };
 }
+
+const EXISTING_LIST_CONDITION: WriteCondition = { fails: (args, db) => isMissing(db, args[1]!) };
 
 function pop(end: ListEnd): Run {
   return (context, args) => {
@@ -185,10 +195,12 @@ export const listCommands: readonly Command[] = [
   }),
   row('lpushx', -3, ['write', 'denyoom', 'fast'], push('left', true), {
     keys: [key(1, 'RW insert')],
+    condition: EXISTING_LIST_CONDITION,
     docs: ['2.2.0', 'O(N) for N elements', 'Inserts elements at the head if the list exists.'],
   }),
   row('rpushx', -3, ['write', 'denyoom', 'fast'], push('right', true), {
     keys: [key(1, 'RW insert')],
+    condition: EXISTING_LIST_CONDITION,
     docs: ['2.2.0', 'O(N) for N elements', 'Appends elements at the tail if the list exists.'],
   }),
   row('lpop', -2, ['write', 'fast'], pop('left'), {

@@ -203,7 +203,7 @@ export class ScriptRun implements ScriptCalls {
       // The script has caught the refusal and continues, so stop it in a way that it cannot catch.
       if (trial.needsLog) throw new OutOfFuel();
       trial.needsLog = denial !== null;
-      if (!trial.admits(command, args, context.db)) return READ_ONLY;
+      if (!trial.admits(command, args, context)) return READ_ONLY;
     }
     if (denial !== null) {
       this.onDenied(context.permissions!, command, args, denial);

@@ -2,10 +2,9 @@
 // command that the script calls is a read. The verdict is outside Lua, where `pcall` cannot
 // hide it.
 
-import type { Database } from '../../keyspace/database.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
-import { isEmptyPoll } from '../polls.js';
-import type { Args, Command } from '../spec.js';
+import { isNoOpWrite } from '../no-op-writes.js';
+import type { Args, Command, CommandContext } from '../spec.js';
 
 /** Bounds the memory of `calls`. A script with more calls uses the log. */
 const CALLS_MAX = 10_000;
@@ -22,9 +21,9 @@ export class ScriptTrial {
   readonly calls: TrialCall[] = [];
 
   /** Server commands such as TIME are refused too, because their replies come from the entry. */
-  admits(command: Command, args: Args, db: Database): boolean {
+  admits(command: Command, args: Args, { db, clock }: CommandContext): boolean {
     const reads = command.flags.includes('readonly') || command.group === 'connection';
-    const isHarmless = (reads && !command.logged) || isEmptyPoll(command, args, db);
+    const isHarmless = (reads && !command.logged) || isNoOpWrite(command, args, db, clock);
     this.needsLog ||= !isHarmless || this.calls.length >= CALLS_MAX;
     return !this.needsLog;
   }

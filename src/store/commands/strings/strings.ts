@@ -39,6 +39,13 @@ import {
 import { admitString, rawRangeReply, stringCell, stringReply } from './string-replies.js';
 import { throttleCommand } from './throttle.js';
 import { conditionHolds, isValueCondition, stringDigest } from './value-conditions.js';
+import {
+  DELEX_CONDITION,
+  DELIFEQ_CONDITION,
+  MSETEX_CONDITION,
+  NEW_KEYS_CONDITION,
+  SET_CONDITION,
+} from './write-conditions.js';
 
 const OFFSET_OUT_OF_RANGE = new ErrorReply('ERR offset is out of range');
 const BAD_NUMKEYS = new ErrorReply('ERR invalid numkeys value or out of range');
@@ -342,10 +349,12 @@ const basicStringCommands: readonly Command[] = [
     keys: [key(1, 'RW access update variable_flags', setKeyUse)],
     times: timesInOptions(3),
     effects: setEffects,
+    condition: SET_CONDITION,
     docs: ['1.0.0', 'O(1)', 'Sets a string, optionally with an expiry or a condition.'],
   }),
   row('setnx', 3, ['write', 'denyoom', 'fast'], setnx, {
     keys: [key(1, 'OW insert')],
+    condition: NEW_KEYS_CONDITION,
     docs: ['1.0.0', 'O(1)', 'Sets a string if the key does not exist.'],
   }),
   row('setex', 4, ['write', 'denyoom'], setex, {
@@ -370,11 +379,13 @@ const basicStringCommands: readonly Command[] = [
   row('delifeq', 3, ['write', 'fast'], delifeq, {
     keys: [key(1, 'RM delete')],
     level: IFEQ_LEVEL,
+    condition: DELIFEQ_CONDITION,
     docs: ['9.0.0', 'O(1)', 'Deletes a key if its string is the expected one.'],
   }),
   row('delex', -2, ['write', 'fast'], delex, {
     keys: [key(1, 'RW delete variable_flags', delexKeyUse)],
     level: VALUE_CONDITIONS_LEVEL,
+    condition: DELEX_CONDITION,
     docs: ['8.4.0', 'O(N) for N bytes', 'Deletes a key if its value or digest meets a condition.'],
   }),
   row('digest', 2, ['readonly', 'fast'], digest, {
@@ -400,6 +411,7 @@ const basicStringCommands: readonly Command[] = [
   }),
   row('msetnx', -3, ['write', 'denyoom'], msetnx, {
     keys: [keysFrom(1, 'OW insert', { step: 2 })],
+    condition: NEW_KEYS_CONDITION,
     docs: ['1.0.1', 'O(N) for N keys', 'Sets several strings if none of the keys exists.'],
   }),
   row('msetex', -4, ['write', 'denyoom'], msetex, {
@@ -407,6 +419,7 @@ const basicStringCommands: readonly Command[] = [
     times: timesInMsetex,
     level: MSETEX_LEVEL,
     tips: ['request_policy:multi_shard', 'response_policy:all_succeeded'],
+    condition: MSETEX_CONDITION,
     docs: ['8.4.0', 'O(N) for N keys', 'Sets several strings that expire together.'],
   }),
   row('append', 3, ['write', 'denyoom', 'fast'], append, {

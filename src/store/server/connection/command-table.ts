@@ -41,7 +41,7 @@ export class CommandEntry {
   readonly runsScript: boolean;
   /** True for pops, including blocking ones and XREADGROUP. */
   readonly isPop: boolean;
-  /** True for pops and scripts, which can be served as reads (trial-reads.ts). */
+  /** True for pops, conditional writes and scripts, which can be reads (trial-reads.ts). */
   readonly mayOnlyRead: boolean;
   /** True if the command is audited, or can run other commands that are. */
   readonly mayBeAudited: boolean;
@@ -87,7 +87,7 @@ export class CommandEntry {
     this.skipSlowlog = has('skip_slowlog');
     this.runsScript = has('skip_monitor');
     this.isPop = command.pops || (logged && has('blocking'));
-    this.mayOnlyRead = this.runsScript || command.pops;
+    this.mayOnlyRead = this.runsScript || command.pops || command.condition !== null;
     this.mayBeAudited = command.audited || this.runsScript || this.route === 'exec';
     this.changesFunctions = server === null && command.changesCommon;
     this.isShown = !has('admin');

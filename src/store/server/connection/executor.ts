@@ -87,8 +87,8 @@ export class Executor {
   }
 
   /**
-   * Runs a pop of empty keys, or a script that may write, as a read (trial-reads.ts). Returns
-   * undefined and counts nothing if the script needs the log.
+   * Runs a write that changes nothing, or a script that may write, as a read (trial-reads.ts).
+   * Returns undefined and counts nothing if the script needs the log.
    */
   tryRead(
     client: Client,

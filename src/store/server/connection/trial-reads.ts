@@ -1,8 +1,9 @@
-// Serves writes that change nothing as linearizable reads: pops of empty keys, and scripts that
-// only read. Local state predicts such a command. The node takes a read index, tries the command,
-// and proposes it as usual if the prediction was wrong. Later commands of the connection wait.
+// Serves writes that change nothing as linearizable reads: pops of empty keys, conditional writes
+// whose condition fails, and scripts that only read. Local state predicts such a command. The node
+// takes a read index, tries the command, and proposes it as usual if the prediction was wrong.
+// Later commands of the connection wait.
 
-import { isEmptyPoll } from '../../commands/polls.js';
+import { isNoOpWrite } from '../../commands/no-op-writes.js';
 import type { PendingRead } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
@@ -22,17 +23,17 @@ const POPS_STOPPED = new ErrorReply(
 export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean {
   const { session, entry } = proposal;
   // The only pending reply must be the proposal's own: a pipeline gains more from sharing an entry.
-  if (session.replies.length > 1 || request.buffered > 0 || !mayTry(session, entry)) return false;
+  if (session.replies.length > 1 || request.buffered > 0) return false;
+  if (lacksConditionOption(entry, request) || !mayTry(session, entry)) return false;
   const { group, forecasts } = session.server;
-  const { scripting, keyspace } = group.machine;
+  const { scripting } = group.machine;
   let forecast: ScriptForecast | null = null;
   if (entry.runsScript) {
     forecast = scripting && forecasts.find(scripting, entry.name, request.argument(1));
     if (!forecast?.beginRun(scripting!.cache.turnover)) return false;
   }
   const args = request.arguments();
-  if (forecast === null && !isEmptyPoll(entry.row, args, keyspace.database(session.db)))
-    return false;
+  if (forecast === null && !changesNothing(proposal, args)) return false;
   const trial = new TrialRead(proposal, args, forecast);
   if (group.canReadNow) {
     trial.onReadable();
@@ -43,14 +44,30 @@ export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean 
   return true;
 }
 
+/** Spares a plain SET the decoding of its value. */
+function lacksConditionOption({ row }: CommandEntry, request: RequestDecoder): boolean {
+  const option = row.condition?.option;
+  if (option === undefined) return false;
+  for (let at = option.from; at < request.count; at++) {
+    if (option.pattern.test(request.argument(at))) return false;
+  }
+  return true;
+}
+
+function changesNothing({ session, entry, db }: Proposal, args: readonly string[]): boolean {
+  const { group, executor } = session.server;
+  const { keyspace, time } = group.machine;
+  return isNoOpWrite(entry.row, args, keyspace.database(db), Math.max(time, executor.now));
+}
+
 /** False if a read could give another result than the log, or a discarded run would be noticed. */
-function mayTry({ server, observer, meanMicros }: Session, { runsScript }: CommandEntry): boolean {
+function mayTry({ server, observer, meanMicros }: Session, entry: CommandEntry): boolean {
   if (meanMicros > SLOW_CLIENT_MICROS) return false;
-  if (!runsScript) return true;
+  if (entry.row.pops) return true;
   const { machine, entries } = server.group;
-  if (observer !== null || server.onCommand !== null || machine.keyspace.onMiss !== null)
-    return false;
-  if (entries.outOfMemory || machine.clocksAhead !== 0) return false;
+  if (entries.outOfMemory || machine.keyspace.onMiss !== null) return false;
+  if (!entry.runsScript) return true;
+  if (observer !== null || server.onCommand !== null || machine.clocksAhead !== 0) return false;
   // A read sees an expired key until the next entry advances the time of the log.
   return machine.keyspace.nextDeadline() > server.executor.now;
 }
@@ -58,7 +75,7 @@ function mayTry({ server, observer, meanMicros }: Session, { runsScript }: Comma
 class TrialRead implements PendingRead {
   readonly #proposal: Proposal;
   readonly #args: readonly string[];
-  /** Null for a pop. */
+  /** Null unless the command runs a script. */
   readonly #forecast: ScriptForecast | null;
   readonly #returnsAtArrival: number;
 
@@ -98,10 +115,10 @@ class TrialRead implements PendingRead {
   /** Returns undefined if the command needs the log. */
   #run(): Reply | undefined {
     const { session, entry, db } = this.#proposal;
-    const { executor, group, slices } = session.server;
+    const { executor, slices } = session.server;
     if (this.#forecast === null) {
-      const isEmpty = isEmptyPoll(entry.row, this.#args, group.machine.keyspace.database(db));
-      return isEmpty ? executor.tryRead(session, entry, this.#args, db) : undefined;
+      const isNoOp = changesNothing(this.#proposal, this.#args);
+      return isNoOp ? executor.tryRead(session, entry, this.#args, db) : undefined;
     }
     if (!mayTry(session, entry) || !slices.admits(session, true)) return undefined;
     const reply = executor.tryRead(session, entry, this.#args, db);

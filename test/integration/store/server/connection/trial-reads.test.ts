@@ -1,4 +1,4 @@
-// Pops of empty keys and scripts that only read use a read index instead of the log.
+// Writes that change nothing and scripts that only read use a read index instead of the log.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { readLuaBinary } from '../../../../../src/platform/lua-binary.js';
@@ -59,6 +59,73 @@ test.each([
   await run(...push.split(' '));
   expect((await run(...args)).entries).toBe(1);
   expect((await run('EXISTS', 'k')).reply).toBe(0);
+});
+
+const LOCKED = 'SET k a';
+
+test.each([
+  ['SET k b NX PX 60000', LOCKED, 'DEL k'],
+  ['SET k b GET nx', LOCKED, 'DEL k'],
+  ['SET k b XX', 'DEL k', LOCKED],
+  ['SET k b IFEQ x', LOCKED, 'SET k x'],
+  ['SET k b IFEQ a', 'DEL k', LOCKED],
+  ['SET k b IFNE a', LOCKED, 'DEL k'],
+  ['SETNX k b', LOCKED, 'DEL k'],
+  ['MSETNX other k k b', LOCKED, 'DEL k'],
+  ['MSETEX 2 other k k b NX EX 60', LOCKED, 'DEL k'],
+  ['MSETEX 1 k b XX', 'DEL k', LOCKED],
+  ['DELIFEQ k x', LOCKED, 'SET k x'],
+  ['DELEX k IFNE a', LOCKED, 'SET k x'],
+  ['DELEX k IFEQ a', 'DEL k', LOCKED],
+  ['HSETNX k f b', 'HSET k f a g a', 'HDEL k f'],
+  ['LPUSHX k b', 'DEL k', 'RPUSH k a'],
+  ['RPUSHX k b', 'DEL k', 'RPUSH k a'],
+])('%s after %s is a read, and a write after %s', async (line, forbid, allow) => {
+  const args = line.split(' ');
+  const digest = (): Promise<unknown> => client.call(['DEBUG', 'DIGEST']);
+  await run(...forbid.split(' '));
+  const [logged] = (await client.transaction([args]))!;
+  const before = await digest();
+  expect(await run(...args)).toEqual({ reply: logged, entries: 0 });
+  expect(await digest()).toEqual(before);
+  await run(...allow.split(' '));
+  const allowed = await digest();
+  expect((await run(...args)).entries).toBe(1);
+  expect(await digest()).not.toEqual(allowed);
+});
+
+test('a lock that was released before the read index is taken through the log', async () => {
+  const { group } = node;
+  await run('SET', 'k', 'a');
+  group.automatic = false;
+  group.foreign('DEL', 'k');
+  const taken = client.call(['SET', 'k', 'b', 'NX']);
+  await eventually('a read index is requested', async () => group.reads.length === 1);
+  group.applyNext();
+  group.automatic = true;
+  group.admitReads();
+  expect(await taken).toBe('OK');
+});
+
+test.each([
+  ['SET k a PX 5', 'SET k b NX', 'OK'],
+  ['SET k a PX 5', 'SET k b XX', null],
+  ['SET k a PX 5', 'SET k b IFNE a', 'OK'],
+  ['HSETEX k PX 5 FIELDS 1 f a', 'HSETNX k f b', 1],
+])('after the deadline of %s, %s uses the log', async (setUp, line, reply) => {
+  await run('DEBUG', 'SET-ACTIVE-EXPIRE', '0');
+  await run(...setUp.split(' '));
+  const deadline = node.group.keyspace.nextDeadline();
+  await eventually('the deadline passes', async () => node.group.now() > deadline);
+  expect(await run(...line.split(' '))).toEqual({ reply, entries: 1 });
+});
+
+test('a script that polls a held lock uses no entry', async () => {
+  const poll = ['EVAL', "return redis.call('SET', 'k', 'b', 'NX') and 1 or 0", '0'];
+  await run('SET', 'k', 'a');
+  await warmUp(...poll);
+  await run('DEL', 'k');
+  expect(await run(...poll)).toEqual({ reply: 1, entries: 1 });
 });
 
 test('a pop gets an element that this node had not applied, ahead of later commands', async () => {
