@@ -208,6 +208,8 @@ export const WORKING_MEMORY_LEVEL = 7;
 export const SCRIPT_SUSPENSION_LEVEL = 7;
 /** Members report the keys that their clients read to the leader, for eviction. */
 export const SHARED_READS_LEVEL = 7;
+/** The leader announces synced entries to followers. Older members would close the connection. */
+export const FOLLOWER_COMMIT_LEVEL = 7;
 
 /** Members report their conditions, but only to peers that support this level. */
 export const CONDITIONS_LEVEL = 7;

@@ -18,6 +18,7 @@ const SAMPLE_MUTANTS = [
   'abandoned-write-is-resent',
   'late-proposal-is-accepted',
   'writes-of-ended-connections-stay',
+  'read-shortcut-ignores-announcements',
 ];
 
 function sim(...args: string[]): Promise<{ code: number | null; output: string }> {

@@ -1,6 +1,7 @@
 // Mutants of consensus, storage and exactly-once writes, followed by the lists of the other files.
 
 import { ABANDONED_MUTANTS } from './abandoned-mutants.js';
+import { ANNOUNCEMENT_MUTANTS } from './announcement-mutants.js';
 import { FEATURE_MUTANTS } from './feature-mutants.js';
 import type { Mutant } from './mutant.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
@@ -161,7 +162,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'read-confirmed-by-one-of-five',
     file: 'store/raft/leader-reads.ts',
-    from: 'if (knowsCommits && isMajorityWith(state, from))',
+    from: 'if (knowsCommits && state.isQuorumWith(from))',
     to: 'if (knowsCommits)',
     profile: 'pause',
   },
@@ -537,4 +538,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...RESTART_MUTANTS,
   ...ROLLBACK_MUTANTS,
+  ...ANNOUNCEMENT_MUTANTS,
 ];

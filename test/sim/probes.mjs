@@ -18,6 +18,12 @@ export const PLACES = [
     when: 'ticks > 1',
   },
   {
+    name: 'follower commits an announced entry',
+    file: 'store/raft/announcements.ts',
+    at: 'if (counts) state.commitTo(index);',
+    when: 'counts',
+  },
+  {
     name: 'conflicting tail truncated',
     file: 'store/raft/state.ts',
     at: 'if (first <= this.log.lastIndex) {',

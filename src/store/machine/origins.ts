@@ -12,6 +12,11 @@ export function originName(nodeId: string, uuid: string): string {
   return `${nodeId}.${uuid.slice(0, 8)}`;
 }
 
+/** The node id in an origin's name. */
+export function nodeIdOf(origin: string): string {
+  return origin.slice(0, origin.lastIndexOf('.'));
+}
+
 /** The current incarnation (process start) of one node. */
 export class OriginRow {
   incarnation: number;

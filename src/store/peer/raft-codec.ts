@@ -100,6 +100,13 @@ const LAYOUTS: { readonly [type in WireMessageType]: Layout<MessageOf<LoggedReco
       return { type: 'timeoutNow', from, to, term, lastIndex: r.number(), lastTerm: r.number() };
     },
   },
+  announcement: {
+    code: 12,
+    fields: (m) => [m.index, m.voterUuid],
+    read(r, from, to, term) {
+      return { type: 'announcement', from, to, term, index: r.number(), voterUuid: r.word() };
+    },
+  },
 };
 
 function voteLayout<T extends VoteRequest['type']>(

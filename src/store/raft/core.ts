@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.js';
 import type { Rng } from '../../base/rng.js';
 import type { TermHistory } from '../../base/term-history.js';
+import { commitAnnounced, noteAwaited } from './announcements.js';
 import { compareHistory } from './divergence.js';
 import { campaign, onCandidateDurable, startElection } from './election.js';
 import { accept } from './follower.js';
@@ -117,14 +118,9 @@ export class RaftCore<B> {
     return index <= commitIndex && (known === term || known < 0);
   }
 
-  /**
-   * True if this node is the leader and no membership change can still take effect: the current
-   * membership is committed and not joint, and an entry of this term is committed.
-   */
+  /** True if this node is the leader and no membership change can still take effect. */
   get membershipSettled(): boolean {
-    const { role, memberships, commitIndex, termStart } = this.#state;
-    if (role !== 'leader' || commitIndex < termStart) return false;
-    return memberships.currentIndex <= commitIndex && !isJoint(memberships.current);
+    return this.#state.membershipSettled;
   }
 
   get admission(): Admission {
@@ -154,14 +150,14 @@ export class RaftCore<B> {
   /**
    * Whether a linearizable read may run without a round of heartbeats. The node leads and no other
    * node can, because it is the only voter or has a valid lease; it has committed an entry of its
-   * term; and it has applied everything committed.
+   * term; and it has applied everything committed or announced.
    */
   get canReadNow(): boolean {
     const state = this.#state;
     return (
       state.role === 'leader' &&
       state.commitIndex >= state.termStart &&
-      state.appliedIndex === state.commitIndex &&
+      state.appliedIndex === state.readIndex &&
       (state.soleVoter || leaseMsLeft(state) > 0)
     );
   }
@@ -272,6 +268,17 @@ export class RaftCore<B> {
     return this.#state.fault === '' ? propose(this.#state, kind, size, bodyOf) : null;
   }
 
+  /** Leader: the entry at `index` has writes of `member`, which may then commit it by itself. */
+  noteWritesOf(member: string, index: number): void {
+    noteAwaited(this.#state, member, index);
+  }
+
+  /** Records what a peer reports about its health. An undependable peer gets no announcements. */
+  notePeerHealth(peer: string, isDependable: boolean): void {
+    if (isDependable) this.#state.degradedPeers.delete(peer);
+    else this.#state.degradedPeers.add(peer);
+  }
+
   /**
    * Leader: changes the voters and learners. If more than one voter changes, the core enters and
    * later leaves joint consensus. Returns the first entry of the change, or the reason for refusing
@@ -314,6 +321,7 @@ export class RaftCore<B> {
     if (state.fault !== '') return;
     if (state.role === 'leader') onLeaderDurable(state);
     else if (state.role === 'candidate') onCandidateDurable(state);
+    else commitAnnounced(state);
   }
 
   /** The state machine has applied all entries up to `index`. */

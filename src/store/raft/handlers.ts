@@ -2,6 +2,7 @@
 // No message makes this throw.
 
 import { assert } from '../../base/assert.js';
+import { onAnnouncement } from './announcements.js';
 import {
   onPreVote,
   onPreVoteResponse,
@@ -38,6 +39,7 @@ const FOLLOWER_HANDLERS: Handlers = {
   ...COMMON_HANDLERS,
   append: onAppend,
   heartbeat: onHeartbeat,
+  announcement: onAnnouncement,
   snapshot: onSnapshot,
   timeoutNow: onTimeoutNow,
   readIndex: refuseReadIndex,
@@ -57,6 +59,7 @@ const HANDLERS: { readonly [R in Role]: Handlers } = {
     ...COMMON_HANDLERS,
     append: drop,
     heartbeat: drop,
+    announcement: drop,
     snapshot: drop,
     timeoutNow: drop,
     readIndex: onReadIndex,
@@ -77,7 +80,12 @@ const FROM_MEMBERS_ONLY: ReadonlySet<MessageType> = new Set([
   'readIndex',
 ]);
 
-const LEADER_MESSAGES: ReadonlySet<MessageType> = new Set(['append', 'heartbeat', 'snapshot']);
+const LEADER_MESSAGES: ReadonlySet<MessageType> = new Set([
+  'append',
+  'heartbeat',
+  'announcement',
+  'snapshot',
+]);
 
 /** No real cluster reaches this term. A larger one could overflow the safe integer range. */
 const TERM_MAX = 2 ** 52;

@@ -4,6 +4,7 @@
 // is answered before an entry of the leader's term is committed: until then its commit index may be
 // too low.
 
+import { noteAwaited } from './announcements.js';
 import { isVoter } from './membership.js';
 import type { HeartbeatResponse, ReadIndexRequest } from './messages.js';
 import type { Progress } from './progress.js';
@@ -27,14 +28,12 @@ export function onHeartbeatResponse<B>(state: RaftState<B>, message: HeartbeatRe
 export function onReadIndex<B>(state: RaftState<B>, message: ReadIndexRequest): void {
   const { from, id } = message;
   const knowsCommits = state.commitIndex >= state.termStart;
-  if (knowsCommits && isMajorityWith(state, from)) state.answerRead(from, id, state.commitIndex);
-  else if (!state.leaderReads.add({ from, id })) state.answerRead(from, id, -1);
-}
-
-/** True if this node and `other` form a quorum, so no leader can be elected without one of them. */
-function isMajorityWith<B>(state: RaftState<B>, other: string): boolean {
-  const confirms = ({ id }: Progress): number => (id === state.id || id === other ? 1 : 0);
-  return jointIndex(state.voters.map(confirms), state.outgoing.map(confirms)) === 1;
+  if (knowsCommits && state.isQuorumWith(from)) {
+    state.answerRead(from, id, state.readIndex);
+    noteAwaited(state, from, state.readIndex);
+  } else if (!state.leaderReads.add({ from, id })) {
+    state.answerRead(from, id, -1);
+  }
 }
 
 /** Starts one round for all reads of this turn. */
@@ -42,10 +41,10 @@ export function startReadRound<B>(state: RaftState<B>): void {
   const reads = state.leaderReads;
   if (!reads.collecting || state.commitIndex < state.termStart) return;
   if (leaseMsLeft(state) > 0) {
-    reads.takeCollected((request) => state.answerRead(request.from, request.id, state.commitIndex));
+    reads.takeCollected((request) => state.answerRead(request.from, request.id, state.readIndex));
     return;
   }
-  reads.startRound(state.commitIndex);
+  reads.startRound(state.readIndex);
   state.lease.roundOpened();
   for (const peer of roundTargets(state)) sendHeartbeat(state, peer, reads.round);
   confirmReads(state);

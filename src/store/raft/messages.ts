@@ -74,6 +74,14 @@ export interface HeartbeatResponse extends Envelope {
   readonly admitted: boolean;
 }
 
+/** The leader has synced its log up to `index`. This is not a commit index: see announcements.ts. */
+export interface Announcement extends Envelope {
+  readonly type: 'announcement';
+  readonly index: number;
+  /** UUID of the receiver in the leader's membership. */
+  readonly voterUuid: string;
+}
+
 /** Asks the leader for a read index. `id` is chosen by the sender. */
 export interface ReadIndexRequest extends Envelope {
   readonly type: 'readIndex';
@@ -111,6 +119,7 @@ export type Message<B> =
   | AppendResponse
   | Heartbeat
   | HeartbeatResponse
+  | Announcement
   | ReadIndexRequest
   | ReadIndexResponse
   | SnapshotReceived
@@ -129,6 +138,7 @@ export const MESSAGE_TYPES: readonly MessageType[] = [
   'appendResponse',
   'heartbeat',
   'heartbeatResponse',
+  'announcement',
   'readIndex',
   'readIndexResponse',
   'snapshot',

@@ -28,6 +28,10 @@ export class Progress {
   lossCheckDue = false;
   /** Highest commit index sent to the member. */
   sentCommit = 0;
+  /** Last entry that a client of the member waits for (announcements.ts). */
+  awaitedIndex = 0;
+  /** Highest index announced to the member in the current state. */
+  announcedIndex = 0;
   /** Last read round that the member has answered. */
   confirmedRound = 0;
   /** Last round in which the member promised to support no other candidate (read-lease.ts). */
@@ -115,6 +119,7 @@ export class Progress {
     this.state = state;
     this.paused = false;
     this.snapshotIndex = 0;
+    this.announcedIndex = 0;
     this.inflights.clear();
   }
 }

@@ -67,7 +67,7 @@ export class LeaderReads {
     for (const request of requests) answer(request);
   }
 
-  /** Starts a round for the collected requests, with the current commit index as `index`. */
+  /** Starts a round for the collected requests, with the leader's current read index. */
   startRound(index: number): void {
     this.round++;
     this.#rounds.push({ number: this.round, index, requests: this.#nextBatch });

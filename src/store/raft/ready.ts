@@ -1,6 +1,7 @@
 // Ready describes the driver's work after each turn. Reporter builds it from the changes since the
 // previous Ready.
 
+import { announce } from './announcements.js';
 import { startReadRound } from './leader-reads.js';
 import type { Message } from './messages.js';
 import { Outbox } from './outbox.js';
@@ -85,6 +86,7 @@ export class Reporter<B> {
     if (state.fault !== '') return this.#takeFault();
     if (state.role === 'leader') {
       replicate(state);
+      announce(state);
       startReadRound(state);
     } else if (state.forwardedReads.collecting) {
       forwardReads(state);

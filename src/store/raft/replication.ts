@@ -17,7 +17,7 @@ const NO_ENTRIES: readonly never[] = [];
 
 /**
  * Sends each peer as many entries as its window allows. A peer that gets none is told the new
- * commit index.
+ * commit index, unless an announcement has let it commit that far.
  */
 export function replicate<B>(state: RaftState<B>): void {
   const { peers, log } = state;
@@ -27,7 +27,8 @@ export function replicate<B>(state: RaftState<B>): void {
     while (peer.state === 'replicate' && peer.next <= log.lastIndex && !peer.inflights.full) {
       sendAppend(state, peer);
     }
-    const news = peer.sentCommit < Math.min(state.commitIndex, peer.match);
+    const known = Math.max(peer.sentCommit, peer.announcedIndex);
+    const news = known < Math.min(state.commitIndex, peer.match);
     if (peer.state === 'replicate' && news) {
       sendHeartbeat(state, peer, 0);
     }

@@ -11,10 +11,7 @@ import type { RaftState } from './state.js';
 /** `leader` is empty when unknown. */
 export function becomeFollower<B>(state: RaftState<B>, term: number, leader: string): void {
   assert(term >= state.term, `term ${term} below ${state.term}`);
-  if (term > state.term) {
-    state.term = term;
-    state.vote = '';
-  }
+  if (term > state.term) enterTerm(state, term, '');
   leaveRole(state);
   state.role = 'follower';
   setLeader(state, leader);
@@ -33,8 +30,7 @@ export function becomeCandidate<B>(state: RaftState<B>, transfer: boolean): void
   assert(state.role !== 'leader', 'a leader does not campaign');
   leaveRole(state);
   state.role = 'candidate';
-  state.term++;
-  state.vote = state.id;
+  enterTerm(state, state.term + 1, state.id);
   state.transferCampaign = transfer;
   setLeader(state, '');
   restartElectionTimer(state);
@@ -120,6 +116,14 @@ export function trackMembers<B>(state: RaftState<B>): void {
   if (state.transferee !== '' && !membership.voters.includes(state.transferee)) {
     state.transferee = '';
   }
+}
+
+/** Announcements are valid for one term: the next leader may put other entries at their indexes. */
+function enterTerm<B>(state: RaftState<B>, term: number, vote: string): void {
+  state.term = term;
+  state.vote = vote;
+  state.leaderSyncedIndex = 0;
+  state.highestAnnounced = 0;
 }
 
 function setLeader<B>(state: RaftState<B>, leader: string): void {

@@ -5,10 +5,11 @@ import type { Rng } from '../../base/rng.js';
 import { Durability } from './durability.js';
 import { RaftLog } from './log.js';
 import { LogRuns } from './log-runs.js';
-import { isVoter } from './membership.js';
+import { isJoint, isVoter } from './membership.js';
 import type { Append, Message } from './messages.js';
 import { Outbox } from './outbox.js';
 import type { Progress } from './progress.js';
+import { jointIndex } from './quorum.js';
 import { ForwardedReads, LeaderReads } from './read-index.js';
 import { ReadLease } from './read-lease.js';
 import { uuidOf } from './roster.js';
@@ -77,6 +78,11 @@ export class RaftState<B> {
   recovery: Membership | null = null;
   /** Peers whose connection is closed. */
   readonly linksDown = new Set<string>();
+  /** Peers that report being stalled, lagging or otherwise undependable. Set by the driver. */
+  readonly degradedPeers = new Set<string>();
+
+  /** Follower: the highest index that the leader of this term has announced (announcements.ts). */
+  leaderSyncedIndex = 0;
 
   /** Candidate: the votes received so far. */
   readonly votes = new Map<string, boolean>();
@@ -94,6 +100,8 @@ export class RaftState<B> {
   outgoing: Progress[] = [];
   /** Leader: index of the first entry of its term. */
   termStart = 0;
+  /** Leader: the highest index announced to any follower in this term. */
+  highestAnnounced = 0;
   /** Leader: the target of a leadership transfer, and the tick at which the transfer times out. */
   transferee = '';
   transferDeadline = 0;
@@ -182,6 +190,27 @@ export class RaftState<B> {
   get soleVoter(): boolean {
     const { voters, outgoing } = this.membership;
     return voters.length === 1 && outgoing.length === 0 && voters[0] === this.id;
+  }
+
+  /**
+   * True if this node is the leader and no membership change can still take effect: the current
+   * membership is committed and not joint, and an entry of this term is committed.
+   */
+  get membershipSettled(): boolean {
+    const { role, memberships, commitIndex, termStart } = this;
+    if (role !== 'leader' || commitIndex < termStart) return false;
+    return memberships.currentIndex <= commitIndex && !isJoint(memberships.current);
+  }
+
+  /** Leader: true if this node and `other` form a quorum, so every election needs one of them. */
+  isQuorumWith(other: string): boolean {
+    const confirms = ({ id }: Progress): number => (id === this.id || id === other ? 1 : 0);
+    return jointIndex(this.voters.map(confirms), this.outgoing.map(confirms)) === 1;
+  }
+
+  /** Leader: the last entry that any member may have applied, which a new read must see. */
+  get readIndex(): number {
+    return Math.max(this.commitIndex, this.highestAnnounced);
   }
 
   /**

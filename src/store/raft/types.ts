@@ -159,7 +159,8 @@ export interface BootState<B> {
 
 /**
  * Answer to readIndex(id). The read is linearizable once `index` is applied; -1: refused, ask again
- * with a new id.
+ * with a new id. An index above the commit index may never commit (announcements.ts), so ask again
+ * after a change of leader too.
  */
 export interface ReadState {
   readonly id: number;

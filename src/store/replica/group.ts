@@ -44,6 +44,8 @@ export interface PendingWrite extends WriteBytes {
 }
 
 export interface PendingRead {
+  /** A check of the node itself. It gets its own request, so that no client waits behind it. */
+  readonly isBackground?: true;
   /** Runs the read speculatively while the read index request is in flight. */
   runEarly?(): void;
   /**

@@ -104,6 +104,13 @@ export class LagMonitor {
     this.#checkProgress(now);
   }
 
+  /** Probes again if the read index to be reached is above `index`. */
+  retryAbove(index: number): void {
+    if (this.#targetIndex <= index) return;
+    this.#targetIndex = 0;
+    this.#probeAt = 0;
+  }
+
   /** True if no probe is needed: the member is caught up, and leads or has no new entries. */
   get #canSkipProbe(): boolean {
     const { role, lastIndex } = this.#parts.core;

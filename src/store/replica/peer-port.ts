@@ -1,6 +1,7 @@
 // Handles what arrives over the links to other members. A node listens before it runs a group, so
 // that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
 
+import { standingOf } from '../../base/conditions.js';
 import { ZONES_LEVEL } from '../../base/feature-levels.js';
 import type { TermHistory } from '../../base/term-history.js';
 import type { Logger } from '../../observe/logger.js';
@@ -79,8 +80,9 @@ export class PeerPort implements LinkEvents {
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;
+    const mayCompleteQuorum = message.type === 'appendResponse' || message.type === 'announcement';
     if (isForReads || isKeepAlive) replica.flushImmediately();
-    else if (message.type === 'appendResponse') replica.afterAcknowledgement();
+    else if (mayCompleteQuorum) replica.afterAcknowledgement();
     else replica.schedule();
   }
 
@@ -111,6 +113,7 @@ export class PeerPort implements LinkEvents {
 
   onHealth(from: string, report: HealthReport): void {
     this.running?.health.onReport(from, report);
+    this.running?.core.notePeerHealth(from, standingOf(report.conditions).dependable);
     this.running?.diskMonitor.checkGroupSpace();
   }
 

@@ -19,12 +19,8 @@ interface ReadBatch {
   askedAt: number;
   /** The applied index when the first request was sent; -1 before that, and on a retry. */
   earlyIndex: number;
-}
-
-interface ConfirmedBatch {
-  readonly index: number;
-  readonly arrivedAt: number;
-  readonly reads: readonly PendingRead[];
+  /** The leader's answer; -1 before it. */
+  index: number;
 }
 
 /**
@@ -46,9 +42,11 @@ export class Reads {
   /** True if the last batch's speculative results were valid. If not, speculation is skipped. */
   #wasInTime = false;
   readonly #inFlightById = new Map<number, ReadBatch>();
+  /** The requests in flight that clients wait for. */
+  #clientRequests = 0;
   readonly #batchesToRetry: ReadBatch[] = [];
   /** Answered, and waiting for the machine to reach the index; by ascending index. */
-  readonly #confirmed = new RingBuffer<ConfirmedBatch>();
+  readonly #confirmed = new RingBuffer<ReadBatch>();
 
   /** `ask` starts a ReadIndex request; the answer comes through answered(). */
   constructor(ask: (id: number) => void) {
@@ -56,7 +54,8 @@ export class Reads {
   }
 
   add(read: PendingRead): void {
-    this.#nextBatch.push(read);
+    if (read.isBackground) this.#send(newBatch([read], this.#polledAt), this.#polledAt);
+    else this.#nextBatch.push(read);
   }
 
   get isCurrent(): boolean {
@@ -73,7 +72,7 @@ export class Reads {
   }
 
   get isAsking(): boolean {
-    return this.#inFlightById.size > 0;
+    return this.#clientRequests > 0;
   }
 
   /**
@@ -81,8 +80,8 @@ export class Reads {
    * share the next one.
    */
   dispatch(now: number): void {
-    if (this.#nextBatch.length === 0 || this.#inFlightById.size > 0) return;
-    const batch = { id: 0, reads: this.#nextBatch, arrivedAt: now, askedAt: now, earlyIndex: -1 };
+    if (this.#nextBatch.length === 0 || this.isAsking) return;
+    const batch = newBatch(this.#nextBatch, now);
     this.#nextBatch = [];
     this.#justDispatched = batch;
     this.#send(batch, now);
@@ -101,7 +100,7 @@ export class Reads {
   answered(id: number, index: number, appliedIndex: number): void {
     const batch = this.#inFlightById.get(id);
     if (batch === undefined) return;
-    this.#inFlightById.delete(id);
+    this.#endRequest(batch);
     if (index >= 0) this.#backOffFrom(this.#polledAt - batch.askedAt);
     this.#wasInTime = index >= 0 && index <= batch.earlyIndex;
     if (index < 0) {
@@ -109,7 +108,8 @@ export class Reads {
     } else if (index <= appliedIndex && this.#confirmed.length === 0) {
       this.#runReads(batch.reads, this.#wasInTime);
     } else {
-      this.#confirmed.push({ index, arrivedAt: batch.arrivedAt, reads: batch.reads });
+      batch.index = index;
+      this.#confirmed.push(batch);
     }
   }
 
@@ -122,13 +122,21 @@ export class Reads {
     }
   }
 
+  /** Asks again for the reads that wait for an entry above `index`. */
+  retryAbove(index: number): void {
+    for (let left = this.#confirmed.length; left > 0; left--) {
+      const batch = this.#confirmed.shift()!;
+      (batch.index > index ? this.#batchesToRetry : this.#confirmed).push(batch);
+    }
+  }
+
   /** Called often: repeats requests, and fails reads that arrived before `before`. */
   poll(now: number, before: number): void {
     this.#polledAt = now;
-    for (const [id, batch] of this.#inFlightById) {
+    for (const batch of this.#inFlightById.values()) {
       if (now - batch.askedAt < this.#retryMs && batch.arrivedAt >= before) continue;
       this.#backOffFrom(this.#retryMs);
-      this.#inFlightById.delete(id);
+      this.#endRequest(batch);
       this.#batchesToRetry.push(batch);
     }
     for (const batch of this.#batchesToRetry.splice(0)) {
@@ -145,6 +153,7 @@ export class Reads {
     for (const { reads } of this.#inFlightById.values()) failReads(reads, error);
     for (const { reads } of this.#batchesToRetry.splice(0)) failReads(reads, error);
     this.#inFlightById.clear();
+    this.#clientRequests = 0;
     while (this.#confirmed.length > 0) failReads(this.#confirmed.shift()!.reads, error);
   }
 
@@ -178,8 +187,18 @@ export class Reads {
     batch.askedAt = now;
     batch.earlyIndex = -1;
     this.#inFlightById.set(batch.id, batch);
+    if (!batch.reads[0]!.isBackground) this.#clientRequests++;
     this.#requestReadIndex(batch.id);
   }
+
+  #endRequest(batch: ReadBatch): void {
+    this.#inFlightById.delete(batch.id);
+    if (!batch.reads[0]!.isBackground) this.#clientRequests--;
+  }
+}
+
+function newBatch(reads: PendingRead[], now: number): ReadBatch {
+  return { id: 0, reads, arrivedAt: now, askedAt: now, earlyIndex: -1, index: -1 };
 }
 
 function failReads(reads: readonly PendingRead[], error: ErrorReply): void {

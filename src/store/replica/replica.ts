@@ -187,7 +187,7 @@ export class Replica {
     this.schedule();
   }
 
-  /** Call after a follower's acknowledgement. Only the one that completes a quorum needs a turn. */
+  /** Call after an acknowledgement or announcement. Only one that completes a quorum needs a turn. */
   afterAcknowledgement(): void {
     if (this.#needsTurn) this.schedule();
     else this.flushImmediately();
@@ -287,9 +287,18 @@ export class Replica {
         else if (id >= FIRST_PROBE_ID) this.#parts.staleness.answered(id, index);
         else this.#reads.answered(id, index, this.#machine.appliedIndex);
       }
+      // This follows the answers, because they may still be those of the previous leader.
+      if (ready.change !== null) this.#dropUncommittedReadIndexes();
       for (const peer of ready.sendSnapshotTo) void this.#parts.served.sendTo(peer);
       if (ready.snapshot !== null) this.#transfer.install(ready.snapshot);
     }
+  }
+
+  /** A read index may name an entry that the next leader lacks (raft/announcements.ts). */
+  #dropUncommittedReadIndexes(): void {
+    const { commitIndex } = this.#core;
+    this.#reads.retryAbove(commitIndex);
+    this.#parts.lag.retryAbove(commitIndex);
   }
 
   #onFault(fault: string): void {

@@ -6,9 +6,10 @@
 import type { LoggedRecord, LogRecord } from '../../../src/base/log-entry.js';
 import { keyspaceDigest } from '../../../src/store/commands/digest.js';
 import { decodeRaft } from '../../../src/store/peer/raft-codec.js';
-import { isJoint } from '../../../src/store/raft/membership.js';
+import { isJoint, membershipOf } from '../../../src/store/raft/membership.js';
 import { majority } from '../../../src/store/raft/quorum.js';
 import type { Entry, Membership } from '../../../src/store/raft/types.js';
+import { AnnouncementInvariants } from './announcement-invariants.js';
 import type { SimProcess } from './host.js';
 import { findTtlViolation } from './key-times.js';
 import { type Hosts, MembershipInvariants } from './membership-invariants.js';
@@ -51,6 +52,7 @@ export class Invariants {
   readonly #observedStates = new WeakMap<object, ObservedState>();
   readonly #hosts: Hosts;
   readonly #membershipInvariants: MembershipInvariants;
+  readonly #announcements = new AnnouncementInvariants((what) => this.fail(what));
   readonly #byAddress: ReadonlyMap<string, string>;
   /** Microseconds. */
   now: () => number = () => 0;
@@ -177,7 +179,9 @@ export class Invariants {
       this.fail(`I9 ${id} restarted in term ${core.term} after it answered in term ${promised}`);
     }
     // The log may be a new one, if the old one was set aside.
-    this.#hosts.get(id)!.durable.reread();
+    const { durable } = this.#hosts.get(id)!;
+    durable.reread();
+    this.#announcements.watch(process, durable);
     const observed = new ObservedState(core.commitIndex, machine.appliedIndex);
     this.#compareDigest(process, machine.appliedIndex);
     return observed;
@@ -306,6 +310,10 @@ export class Invariants {
     }
     if (!first) return;
     const term = observed.terms.get(core.commitIndex);
+    if (this.#leaders.get(term ?? counting) !== id) {
+      this.#checkFollowerCommit(process, observed, before);
+      return;
+    }
     if (term !== counting)
       this.fail(`I11 ${id} in term ${counting} counted an entry of term ${term}`);
     // A leader counts with the membership that was in force before this event.
@@ -329,6 +337,23 @@ export class Invariants {
       `I7 ${id} committed ${core.commitIndex} without a durable quorum of ${sets.join(' or ')}; ` +
         `durable: ${durable.join(', ')}`,
     );
+  }
+
+  /** I7, I11 and A2 for a follower that is the first to commit an entry. */
+  #checkFollowerCommit(process: SimProcess, observed: ObservedState, membership: Membership): void {
+    const { core } = process.parts!;
+    const { commitIndex: index, id } = core;
+    // The entry may have left the log already. A newer term may have begun in the same event.
+    const { term } = this.committed[index]!;
+    if (term !== core.term && term !== observed.term) {
+      this.fail(`I11 ${id} in term ${core.term} counted an entry of term ${term}`);
+    }
+    this.#announcements.checkCommit(id, term, index);
+    if (this.membership !== membership) this.fail(`A2 ${id} committed a membership first`);
+    const pair = membershipOf([id, this.#leaders.get(term)!], []);
+    if (!this.#durableOn(membership, index, term) || !this.#durableOn(pair, index, term)) {
+      this.fail(`I7 follower ${id} committed ${index} without a durable quorum`);
+    }
   }
 
   /**

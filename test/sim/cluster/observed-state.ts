@@ -19,7 +19,7 @@ export class ObservedState {
   membership: Membership | null = null;
   committedMembership: Membership | null = null;
   #fresh = true;
-  /** Kept because a leader can commit, apply and discard entries in one event. */
+  /** Kept because a node can commit, apply and discard entries in one event. */
   #uncommitted: readonly Entry<LoggedRecord>[] = [];
 
   constructor(commit: number, applied: number) {
@@ -47,7 +47,10 @@ export class ObservedState {
     this.lastTerm = core.lastTerm;
     this.commit = core.commitIndex;
     this.applied = machine.appliedIndex;
-    this.#uncommitted = core.role === 'leader' ? core.tailFrom(core.commitIndex + 1) : [];
+    const tail = core.tailFrom(core.commitIndex + 1);
+    // A follower's entries of earlier terms may still be replaced.
+    this.#uncommitted =
+      core.role === 'leader' ? tail : tail.filter(({ term }) => term === core.term);
   }
 
   /** The entries after the last commit that was noted. */

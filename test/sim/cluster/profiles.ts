@@ -516,6 +516,20 @@ const PROFILES = {
     faults: ['addPeer', 'addPeer', 'removePeer', 'resetPeer', 'crashAtAdmission'],
     faultEveryMs: options.electionMs,
   }),
+  /** Followers commit before their leader, while chosen messages are lost. */
+  announcements: (options, rng) => ({
+    ...scripted(options, rng),
+    writeTimeoutMs: 10_000,
+    snapshotWrites: 0,
+    net: { ...options.net, delayMin: 200, delayMax: 2000, pieceMax: 0, lateOneIn: 0 },
+    disk: { ...options.disk, syncMax: 3000 },
+    limits: {
+      ...options.limits,
+      appendBytesMax: 2 ** 20,
+      inflightMessagesMax: 16,
+      uncommittedBytesMax: 2 ** 30,
+    },
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -6,6 +6,7 @@ import { AbandonedWritesRun } from './abandoned-writes.js';
 import type { BaseRun } from './base-run.js';
 import { ChangeFeedsRun } from './change-feeds.js';
 import { FaultCoverage } from './fault-coverage.js';
+import { FollowerCommitsRun } from './follower-commits.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
@@ -51,6 +52,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
   if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
   if (profile === 'rollback') return new LostWritesRun(seed, profile, durationMs);
+  if (profile === 'announcements') return new FollowerCommitsRun(seed, profile, durationMs);
   if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
   if (profile === 'feeds') return new ChangeFeedsRun(seed, durationMs);

@@ -30,6 +30,8 @@ export class Checker {
   readonly #leaders = new Map<number, string>();
   readonly #entries = new Map<string, SeenEntry>();
   readonly #votes = new Map<string, string>();
+  /** The highest announced index, by follower and term. */
+  readonly #announced = new Map<string, number>();
   /** committed[i]: the entry at index i; index 0 is a placeholder. */
   readonly committed: (Entry<Body> | null)[] = [null];
   /** The term in which each of them was committed. */
@@ -79,6 +81,12 @@ export class Checker {
       if (hardState.term === message.term && hardState.vote !== message.to) {
         this.fail(`I13 ${node.id} granted ${message.to} without a durable vote`);
       }
+    }
+    if (message.type === 'announcement') {
+      const { to, term, index } = message;
+      if (index > store.lastIndex) this.fail(`A1 ${node.id} announced ${index} before its sync`);
+      const key = `${to}/${term}`;
+      this.#announced.set(key, Math.max(index, this.#announced.get(key) ?? 0));
     }
     // In a later term the entry may have been truncated again, so late acceptances are not checked.
     const current = hardState.term === message.term;
@@ -182,14 +190,15 @@ export class Checker {
 
   /** I6, I7, I11. */
   #checkCommit(node: SimulatedNode, s: RaftStatus, before: RaftStatus | null, from: number): void {
+    const isFollower = s.role !== 'leader' && before?.role !== 'leader';
+    if (isFollower && s.commitIndex > this.commitIndex) this.#checkFollowerCommit(node, s);
     for (let index = Math.max(from + 1, s.firstIndex); index <= s.commitIndex; index++) {
       const entry = node.log.get(index);
       if (entry === undefined) this.fail(`${s.id} committed ${index} and does not have it`);
       const known = this.committed[index];
       if (known === undefined || known === null) {
         if (index !== this.committed.length) this.fail(`${s.id} committed ${index} after a gap`);
-        if (s.role !== 'leader' && before?.role !== 'leader')
-          this.fail(`${s.id} commits ${index} first`);
+        if (isFollower && entry.membership !== null) this.fail(`A2 ${s.id} commits a membership`);
         this.committed.push(entry);
         this.#committedIn.push(s.term);
       } else if (known.term !== entry.term || known.body !== entry.body) {
@@ -202,6 +211,17 @@ export class Checker {
     const inForce = [s.membership, before?.membership ?? s.membership];
     if (!inForce.some((membership) => this.#durableOn(membership, s.commitIndex, s.term))) {
       this.fail(`I7 ${s.id} committed ${s.commitIndex} without a durable quorum`);
+    }
+  }
+
+  /** A2, I7 and I11 for a follower that is the first to commit an entry. */
+  #checkFollowerCommit(node: SimulatedNode, { id, term, commitIndex: index }: RaftStatus): void {
+    if (index > (this.#announced.get(`${id}/${term}`) ?? 0)) {
+      this.fail(`A2 ${id} commits ${index} first, without an announcement`);
+    }
+    if (node.log.get(index)?.term !== term) this.fail(`I11 ${id} counted an entry of another term`);
+    if (!this.#durableOn(this.membership, index, term)) {
+      this.fail(`I7 follower ${id} committed ${index} without a durable quorum`);
     }
   }
 

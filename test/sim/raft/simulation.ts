@@ -2,10 +2,12 @@
 // everything is healed and the group must recover. Everything is drawn from the seed, so two runs
 // of a seed are identical.
 
+import { FOLLOWER_COMMIT_LEVEL } from '../../../src/base/feature-levels.js';
 import { Heap } from '../../../src/base/heap.js';
 import { Rng } from '../../../src/base/rng.js';
 import { membershipOf } from '../../../src/store/raft/membership.js';
 import type { Message } from '../../../src/store/raft/messages.js';
+import { NO_ROSTER } from '../../../src/store/raft/roster.js';
 import type { Membership } from '../../../src/store/raft/types.js';
 import { Checker } from './checker.js';
 import { injectFault } from './faults.js';
@@ -60,7 +62,8 @@ export class Simulation implements World {
     this.#clientRng = new Rng(rng.uint32());
     const ids: string[] = [];
     for (let i = 1; i <= this.options.voters + this.options.spares; i++) ids.push(`n${i}`);
-    this.initial = membershipOf(ids.slice(0, this.options.voters), []);
+    const roster = { ...NO_ROSTER, level: FOLLOWER_COMMIT_LEVEL };
+    this.initial = membershipOf(ids.slice(0, this.options.voters), [], roster);
     this.checker = new Checker(this.nodes, this.initial);
     const none = membershipOf([], []);
     for (const id of ids) {
@@ -193,6 +196,8 @@ export class Simulation implements World {
     node?.act((core) => {
       for (let i = 0; i < count; i++) {
         const entry = core.propose('batch', size, () => this.nextBody());
+        const writer = this.nodes[this.#clientRng.below(this.nodes.length)]!;
+        if (entry !== null) core.noteWritesOf(writer.id, entry.index);
         const limit = Math.max(size, this.options.raft.uncommittedBytesMax);
         if (entry !== null && core.status().uncommittedBytes > limit) {
           this.checker.fail(`R9 ${node.id} took more uncommitted bytes than ${limit}`);

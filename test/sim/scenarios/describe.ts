@@ -59,6 +59,8 @@ const DETAILS: Describe = {
     ` commit=${m.commitIndex}${m.readRound === 0 ? ' notice' : ` round=${m.readRound}`}`,
   heartbeatResponse: (m: { readRound: number; promised: boolean }) =>
     ` round=${m.readRound}${m.promised ? ' promised' : ''}`,
+  announcement: (m: { index: number; voterUuid: string }) =>
+    ` synced=${m.index} for=${m.voterUuid}`,
   readIndex: (m: { id: number }) => ` id=${m.id}`,
   readIndexResponse: (m: { id: number; index: number }) => ` id=${m.id} index=${m.index}`,
   snapshot: (m: { meta: SnapshotMeta }) =>

@@ -75,8 +75,9 @@ export class Invariants {
       const other = this.#leaders.get(term) ?? id;
       require(other === id, `${id} and ${other} both led term ${term}`);
       this.#leaders.set(term, id);
-      if (commitIndex > before) this.#checkQuorum(node, commitIndex, all);
     }
+    const counted = status.role === 'leader' || !this.#committed.has(commitIndex);
+    if (commitIndex > before && counted) this.#checkQuorum(node, commitIndex, all);
     this.#checkCommitted(node);
     this.#commits.set(id, commitIndex);
   }
@@ -91,9 +92,9 @@ export class Invariants {
     }
   }
 
-  /** What a leader counts as committed is durable on a quorum. */
-  #checkQuorum(leader: ScenarioNode, index: number, all: readonly ScenarioNode[]): void {
-    const meta = leader.core.snapshotMeta(index);
+  /** What a leader counts as committed, or a follower commits first, is durable on a quorum. */
+  #checkQuorum(counter: ScenarioNode, index: number, all: readonly ScenarioNode[]): void {
+    const meta = counter.core.snapshotMeta(index);
     const holds = (id: string): boolean => {
       const disk = all.find((node) => node.id === id)?.disk;
       if (disk === undefined) return false;
@@ -104,7 +105,7 @@ export class Invariants {
       const count = half.filter(holds).length;
       const enough = half.length === 0 || count >= majority(half.length);
       const members = allMembers(meta.membership).join(' ');
-      require(enough, `${leader.id} committed ${index}, which is on ${count} disks of ${members}`);
+      require(enough, `${counter.id} committed ${index}, which is on ${count} disks of ${members}`);
     }
   }
 }

@@ -180,6 +180,9 @@ function propose(world: World, { words: [id, ...bodies], options }: Command): vo
     const entry = world.node(id).act((core) => core.propose('batch', size, () => body));
     if (entry === null) world.trace.event(`${id} does not take ${body}`);
     else world.trace.step(`${id} appends ${entryText(entry)}`);
+    const writer = options.get('from');
+    if (entry !== null && writer !== undefined)
+      world.node(id).core.noteWritesOf(writer, entry.index);
   }
 }
 

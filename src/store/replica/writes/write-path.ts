@@ -11,7 +11,7 @@ import {
 } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
-import { originName } from '../../machine/origins.js';
+import { nodeIdOf, originName } from '../../machine/origins.js';
 import { checkPayload } from '../../machine/payload.js';
 import {
   encodeProposalExpired,
@@ -164,6 +164,9 @@ export class WritePath {
       );
       if (entry === null) return;
       this.#sequencer.drop();
+      for (const { node } of content.runs) {
+        if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
+      }
       buffers.holdUntil(entry.body.bytes, entry.index);
       // Frames with forwarded writes have been copied into the entry.
       for (const chunk of content.chunks) buffers.release(chunk);

@@ -177,6 +177,7 @@ export class Topology {
     this.#nextCheckAt = askedAt + periodMs;
     if (askedAt - this.#group.confirmedAt < 1.5 * periodMs) return;
     this.#group.read({
+      isBackground: true,
       onReadable: () => {
         this.#confirmedAt = Math.max(this.#confirmedAt, askedAt);
       },

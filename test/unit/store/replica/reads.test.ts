@@ -37,6 +37,38 @@ describe('linearizable reads', () => {
     expect(log).toEqual(['current: true', 'a', 'b']);
   });
 
+  it('do not wait behind a background check', () => {
+    const requestIds: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void requestIds.push(id));
+    reads.add({ ...read(log, 'check'), isBackground: true });
+    expect([requestIds.length, reads.isAsking]).toEqual([1, false]);
+    reads.add(read(log, 'a'));
+    reads.dispatch(0);
+    expect(requestIds).toHaveLength(2);
+    reads.answered(requestIds[0]!, 5, 5);
+    expect([log, reads.isAsking]).toEqual([['check'], true]);
+    reads.answered(requestIds[1]!, 5, 5);
+    expect([log, reads.isAsking]).toEqual([['check', 'a'], false]);
+  });
+
+  it('ask again for an index that may never commit, and keep a committed one', () => {
+    const requestIds: number[] = [];
+    const log: string[] = [];
+    const reads = new Reads((id) => void requestIds.push(id));
+    for (const index of [6, 9]) {
+      reads.add(read(log, `at ${index}`));
+      reads.dispatch(0);
+      reads.answered(requestIds.at(-1)!, index, 5);
+    }
+    reads.retryAbove(6);
+    reads.poll(50, -1000);
+    expect(requestIds).toHaveLength(3);
+    reads.answered(requestIds[2]!, 7, 5);
+    reads.applied(7);
+    expect(log).toEqual(['at 6', 'at 9']);
+  });
+
   it('do not run on the answer to another request', () => {
     const requestIds: number[] = [];
     const log: string[] = [];
