@@ -59,7 +59,7 @@ const SENDER_TEXT = anyOf(
 );
 const ACCOUNT_TEXT = anyOf(
   /\b(?:daily|hourly|monthly|send|sending|submission|relay|outgoing) ?(?:\w+ ){0,2}(?:quota|limit)/,
-  /\bcredits exceeded\b|\bsending (?:is )?(?:paused|suspended|disabled)|\bnot authorized to perform/,
+  /\bcredits exceeded\b|\bsending (?:is )?(?:paused|suspended|disabled|denied)|\bnot authorized to perform/,
   /\byour account\b|^554 access denied/,
 );
 const RELAY_TEXT =
@@ -69,6 +69,7 @@ const DEAD_MAILBOX_TEXT = anyOf(
   /\b(?:user|recipient|mailbox) ?(?:is )?(?:unknown|not ?found|does not exist|doesn't exist)\b/,
   // Yahoo
   /\bthis mailbox is disabled|\buser doesn't have an? +account|\bdisabled or discontinued/,
+  /\bdd +is no longer valid/,
 );
 const MAILBOX = '(?:user|recipient|mailbox|address|account|local.part)';
 const INVALID_MAILBOX_TEXT = anyOf(
@@ -89,13 +90,16 @@ const DOUBTFUL = anyOf(UNRELATED, /\b(?:spam|reputation|policy|temporar\w+)\b/);
 const PERMANENT_RULES: readonly CauseRule[] = [
   // Too large or malformed. 5.6.7 concerns an address.
   { cause: 'content', status: /^5\.(?:3\.4|2\.3|6\.(?!7$)\d+)$/ },
-  { cause: 'content', text: /message size|size limit|too (?:big|large)/ },
+  { cause: 'content', text: /message size|size limit|too (?:big|large)|message is too long/ },
   { cause: 'other', stage: 'none' },
   // SPF and reverse DNS (RFC 7372), and Microsoft's codes for banned addresses.
-  { cause: 'client address', status: /^5\.7\.(?:23|25|511|60[6-9]|6[1-4]\d|708)$/ },
+  { cause: 'client address', status: /^5\.7\.(?:2[35]|50[6-8]|51[013]|60[6-9]|6[1-4]\d|708)$/ },
   { cause: 'client address', status: /^5\.7\.2[67]$/, text: /\bspf\b.*\bip\b/ },
-  { cause: 'sender', status: /^5\.(?:1\.[78]|7\.(?:26|27|60|509|515)|2\.25[12])$/ },
-  { cause: 'account', status: /^5\.(?:1\.90|4\.5|7\.(?:23[23]|50[1-3]|705|750))$/ },
+  { cause: 'sender', status: /^5\.(?:1\.[78]|7\.(?:9|2[467]|30|60|509|515)|2\.25[12])$/ },
+  { cause: 'sender', text: /\breputation of the sending domain/ },
+  // Microsoft 365: the recipient accepts only certain senders.
+  { cause: 'mailbox', status: /^5\.7\.(?:1[23]|124|13[3-6])$/, text: /\bsender (?:was )?not\b/ },
+  { cause: 'account', status: /^5\.(?:1\.90|4\.5|7\.(?:23[23]|50[1-3]|7[0-4]\d|750))$/ },
   { cause: 'relay access', status: /^5\.7\.(?:8|57|64|139)$/ },
   { cause: 'relay access', code: 530 },
   { cause: 'client address', text: CLIENT_TEXT, unless: /\bsender address\b/ },
@@ -109,15 +113,19 @@ const PERMANENT_RULES: readonly CauseRule[] = [
   { cause: 'sender', text: SENDER_TEXT },
   { cause: 'account', text: ACCOUNT_TEXT },
   { cause: 'sender', stage: 'mail' },
-  { cause: 'mailbox', status: /^5\.2\.2$/ },
+  { cause: 'mailbox', status: /^5\.2\.(?:2|12[12])$/ },
   { cause: 'dead mailbox', status: /^5\.1\.1$/, unless: DOUBTFUL },
   { cause: 'dead mailbox', text: DEAD_MAILBOX_TEXT, unless: DOUBTFUL },
   // Gmail, Outlook.com and Microsoft 365, in this order.
   { cause: 'dead mailbox', status: /^5\.2\.1$/, text: /disabled|inactive/, unless: DOUBTFUL },
   { cause: 'dead mailbox', status: /^5\.5\.0$/, text: /mailbox unavailable/, unless: DOUBTFUL },
-  { cause: 'dead mailbox', status: /^5\.4\.1$/, text: /recipient address rejected: access denied/ },
+  {
+    cause: 'dead mailbox',
+    status: /^5\.(?:4\.1|7\.504)$/,
+    text: /recipient address rejected: access denied/,
+  },
   // Unknown mailbox or domain, bad syntax, moved, null MX, disabled (RFC 3463, RFC 7505).
-  { cause: 'invalid mailbox', status: /^5\.(?:1\.(?:[1236]|10)|2\.1)$/, unless: UNRELATED },
+  { cause: 'invalid mailbox', status: /^5\.(?:1\.(?:[1236]|10)|2\.1|7\.505)$/, unless: UNRELATED },
   { cause: 'invalid mailbox', text: INVALID_MAILBOX_TEXT, unless: UNRELATED },
   { cause: 'mailbox', status: /^5\.(?:1\.\d+|2\.1)$/ },
   { cause: 'client address', text: /\bb(?:lock|lack) ?list/, stage: 'rcpt' },
@@ -128,11 +136,13 @@ const PERMANENT_RULES: readonly CauseRule[] = [
 ];
 
 const TEMPORARY_RULES: readonly CauseRule[] = [
+  // Google's SMTP relay reports this limit with the code of a busy mailbox.
+  { cause: 'rate', text: /\brelay limit exceeded/ },
   // A busy mailbox and greylisting say nothing about the load on the destination.
   { cause: 'mailbox', status: /^4\.[12]\./ },
   { cause: 'other', text: /gr[ae]y.?list/ },
   { cause: 'rate', code: 421 },
-  { cause: 'rate', status: /^4\.(?:3\.2|4\.5|7\.28)$/ },
+  { cause: 'rate', status: /^4\.(?:3\.2|4\.5|7\.(?:28|[56]\d\d|8[5-9]\d))$/ },
   {
     cause: 'rate',
     text: /\brate.?limit|throttl|slow down|server busy|too (?:many|much) (?:con|mail|messages|sessions)/,

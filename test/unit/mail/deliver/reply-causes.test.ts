@@ -35,7 +35,24 @@ it.each([
   ],
   ['rate', 'message', '421 4.7.28 Mail has been temporarily rate limited'],
   ['mailbox', 'rcpt', '450 4.2.1 The user is receiving too much mail'],
+  ['sender', 'message', '550 5.7.30 Blocked because DKIM does not pass'],
+  ['sender', 'message', '550 5.7.24 The SPF record has suspicious entries'],
+  ['sender', 'message', '550 5.7.1 Likely spam due to the low reputation of the sending domain'],
+  ['account', 'rcpt', '550 5.7.0 Mail Sending denied'],
+  ['rate', 'rcpt', '450 4.2.1 Peak SMTP relay limit exceeded for customer'],
   // Outlook.com and Microsoft 365
+  ['dead mailbox', 'rcpt', '550 5.7.504 [a@a.test]: Recipient address rejected: Access denied'],
+  ['invalid mailbox', 'rcpt', '550 5.7.505 Access denied, banned recipient'],
+  ['mailbox', 'rcpt', '550 5.7.133 Sender not authenticated for group'],
+  ['mailbox', 'rcpt', '550 5.2.122 Per hour message receive limit exceeded'],
+  ['client address', 'rcpt', '550 5.7.507 Access denied, rejected by recipient'],
+  [
+    'client address',
+    'rcpt',
+    '550 5.7.508 Access denied, [2001:db8::1] has exceeded permitted limits',
+  ],
+  ['account', 'rcpt', '550 5.7.700 Access denied, tenant has exceeded threshold'],
+  ['rate', 'rcpt', '451 4.7.850 Access denied, please try again later'],
   [
     'dead mailbox',
     'rcpt',
@@ -75,7 +92,11 @@ it.each([
   ['dead mailbox', 'message', "554 delivery error: dd This user doesn't have a yahoo.com account"],
   ['client address', 'mail', '553 5.7.1 [BL21] Connections will not be accepted from 192.0.2.1'],
   ['rate', 'mail', '421 4.7.0 [TSS04] Messages from 192.0.2.1 temporarily deferred'],
+  ['dead mailbox', 'message', '554 delivery error: dd a@a.test is no longer valid.'],
+  ['sender', 'message', '554 5.7.9 Message not accepted for policy reasons.'],
+  ['client address', 'mail', '553 5.7.2 [TSS09] All messages from 192.0.2.1 will be deferred'],
   // Amazon SES
+  ['content', 'mail', '552 Message is too long.'],
   [
     'account',
     'message',
