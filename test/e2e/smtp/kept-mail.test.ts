@@ -61,14 +61,20 @@ const untilUnreported = (count: number) =>
     async () => (await service().queue.kept.status()).unreported === count,
   );
 
-function untilDrained(): Promise<unknown> {
+async function untilDrained(): Promise<void> {
   const waiting = "return redis.call('hlen', KEYS[1]) - redis.call('zcard', KEYS[2])";
   const keys = ['state', 'dead'].map((name) => `helios:mail:{q}:${name}`);
-  return eventually(
+  await eventually(
     'no mail waits',
     async () => (await service().store.command('eval', waiting, 2, ...keys)) === 0,
     60_000,
   );
+  // A delivery updates the kept copy after it has recorded the outcome of a bounce.
+  for (const { metrics } of rig.nodes) {
+    await eventually('no delivery runs', async () =>
+      /^deliveries_active\S* 0$/m.test(await metrics.registry.metrics()),
+    );
+  }
 }
 
 it.each([100, 200_000])(
