@@ -41,6 +41,7 @@ export async function mailServiceFindings(
   connect: () => Promise<JobStore>,
   { leader, at }: StoreView,
   namespace: string,
+  db = 0,
 ): Promise<Finding[]> {
   // Without a leader, the mail keys cannot be read.
   if (leader === '') return [];
@@ -49,7 +50,7 @@ export async function mailServiceFindings(
     return [
       ...(await mailFindings(store, namespace)),
       ...pauseFindings(await restrictedDestinations(store, namespace), at),
-      ...(await listFindings(store, namespace)),
+      ...(await listFindings(store, namespace, db)),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
       ...(await mailConfigFindings(store, namespace)),

@@ -1,37 +1,47 @@
-// `doctor` checks for mail nodes that do not follow the shared logins, domains and suppressions.
+// `doctor` checks of the shared logins, domains and suppressions: lost lists, and mail nodes that
+// do not follow them.
 
 import { isWrongTypeError } from '../base/error-replies.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
+import { describeLoss, FLUSH_ADVICE, FlushMarkers } from '../mail/lists/flush-markers.js';
 import { checksSuppressions, listFactsOf, secretIdsOf } from '../mail/lists/followers.js';
 import { listKeys } from '../mail/lists/list-keys.js';
 import type { Finding } from './findings.js';
 
 const NAMES_SHOWN = 5;
 
-export async function listFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+export async function listFindings(
+  store: JobStore,
+  namespace: string,
+  db: number,
+): Promise<Finding[]> {
   const nodes = (await lookAtCluster(store, namespace)).nodes.filter(({ isRunning }) => isRunning);
-  if (nodes.length === 0) return [];
   const keys = listKeys(namespace);
   const findings: Finding[] = [];
-  const sizeOf = async (command: string, key: string): Promise<number> => {
+  const unlessOverwritten = async <T>(key: string, read: Promise<T>): Promise<T | null> => {
     try {
-      return Number(await store.command(command, key));
+      return await read;
     } catch (error) {
       if (!isWrongTypeError(error)) throw error;
       const what = `the key ${key} was overwritten with another type`;
       findings.push({ level: 'warning', member: '', what, advice: 'Restore or delete it.' });
-      return 0;
+      return null;
     }
   };
-  const [logins, domains, suppressions, bounces, lost] = await Promise.all([
+  const sizeOf = async (command: string, key: string): Promise<number> =>
+    Number(await unlessOverwritten(key, store.command(command, key)));
+  const [logins, domains, suppressions, bounces, lost, flushed] = await Promise.all([
     sizeOf('hlen', keys.login),
     sizeOf('hlen', keys.domain),
     sizeOf('zcard', keys.suppressions),
     sizeOf('zcard', keys.expiries),
     sizeOf('scard', keys.lost),
+    unlessOverwritten(keys.states, new FlushMarkers(store, namespace, db).lostLists()),
   ]);
+  for (const list of flushed ?? [])
+    findings.push({ level: 'problem', member: '', what: describeLoss(list), advice: FLUSH_ADVICE });
   // A node that still has its copies reports the loss itself.
   if (lost > 0 && !nodes.some((node) => listFactsOf(node)?.vanished)) {
     findings.push(await lostRecords(store, keys.lost, lost));
@@ -59,7 +69,7 @@ async function lostRecords(store: JobStore, key: string, count: number): Promise
     level: 'problem',
     member: '',
     what: `the store has lost mail records of which no node has a copy: ${names.join(', ')}${more}`,
-    advice: 'Run helios-cli restore --match with a backup, or add or remove each of them.',
+    advice: `${FLUSH_ADVICE} You can also add or remove each of them.`,
   };
 }
 

@@ -25,7 +25,9 @@ export async function allFindings(
 ): Promise<Finding[]> {
   return diagnose(view, {
     mail:
-      namespace === null ? [] : await mailServiceFindings(() => session.store(), view, namespace),
+      namespace === null
+        ? []
+        : await mailServiceFindings(() => session.store(), view, namespace, session.db),
     slots: namespace === null ? [] : await checkSlots(session),
     shardStatus: await shardSyncFindings(session, view),
   });

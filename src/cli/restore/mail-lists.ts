@@ -5,6 +5,7 @@ import { pluralize } from '../../base/quantities.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { escapeControls } from '../../base/visible-text.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { FlushMarkers, type MarkedList } from '../../mail/lists/flush-markers.js';
 import { type ListKeys, listKeys } from '../../mail/lists/list-keys.js';
 import { recoverFromNodes } from '../../mail/lists/recovery.js';
 import {
@@ -53,9 +54,23 @@ export class MailListRestore {
     const { sealed, suppressions } = this.#keys;
     if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
       return null;
-    if (matched.includes(sealed)) await this.#mergeRecords();
-    if (matched.includes(suppressions)) await this.#mergeSuppressions();
+    if (matched.includes(sealed)) {
+      await this.#mergeRecords();
+      await this.#noteRestored('records');
+    }
+    if (matched.includes(suppressions)) {
+      await this.#mergeSuppressions();
+      await this.#noteRestored('suppressions');
+    }
     return this.#result;
+  }
+
+  async #noteRestored(list: MarkedList): Promise<void> {
+    if (this.#isDryRun) return;
+    const markers = new FlushMarkers(this.#store, this.#namespace, this.#backup.index);
+    // A backup from after the flush lacks the erased entries too.
+    if (this.#hashInBackup(this.#keys.states).get(list) !== 'lost') await markers.clear(list);
+    await markers.mark(list);
   }
 
   async #mergeRecords(): Promise<void> {

@@ -9,6 +9,8 @@ export interface ListKeys {
   readonly domain: string;
   /** Set: `<kind>:<name>` of the records that vanished without being removed. */
   readonly lost: string;
+  /** Hash: list -> `intact` or `lost` (flush-markers.ts). */
+  readonly states: string;
   /** Hash: domain -> result of its last DNS check. */
   readonly dnsChecks: string;
   /** Sorted set in lexical order (suppression-store.ts). */
@@ -26,6 +28,7 @@ export function listKeys(namespace: string): ListKeys {
     login: `${prefix}logins`,
     domain: `${prefix}domains`,
     lost: `${prefix}lost`,
+    states: `${prefix}states`,
     dnsChecks: `${prefix}dns-checks`,
     suppressions: `${prefix}suppressions`,
     expiries: `${prefix}expiries`,

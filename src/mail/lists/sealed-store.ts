@@ -1,6 +1,7 @@
 // Reads and changes the sealed logins and domains in the store. lua/put-record.lua has the layout.
 
 import { randomBytes } from 'node:crypto';
+import { isWrongTypeError } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { countText } from '../../base/quantities.js';
 import { script } from '../../client/jobs/lua.js';
@@ -172,10 +173,15 @@ export class SealedStore {
     }
   }
 
-  /** Whether a node has reported this record as lost. Returns false on a store error. */
+  /** Whether a node has reported this record as lost. */
   async isLost(kind: ListKind, name: string): Promise<boolean> {
-    const reply = this.#store.command('sismember', this.#keys.lost, `${kind}:${name}`);
-    return (await reply.catch(() => 0)) === 1;
+    try {
+      return (await this.#store.command('sismember', this.#keys.lost, `${kind}:${name}`)) === 1;
+    } catch (error) {
+      // Other users can overwrite this key, which must not prevent a revocation.
+      if (isWrongTypeError(error)) return false;
+      throw error;
+    }
   }
 
   /** With an empty `expected`, only writes the tombstone of a record that does not exist. */

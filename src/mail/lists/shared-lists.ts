@@ -8,6 +8,8 @@ import type { Clock } from '../../platform/clock.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { createResolver } from './dns-records.js';
+import { FlushMarkers, MARKED_LISTS } from './flush-markers.js';
+import { FlushWatch } from './flush-watch.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from './followers.js';
 import { KeyActivation } from './key-activation.js';
 import { ListCache } from './list-cache.js';
@@ -23,6 +25,7 @@ import { SuppressionStore } from './suppression-store.js';
 interface ListSettings extends FileLogins, ProfileSettings, RelaySettings {
   readonly nodeId: string;
   readonly namespace: string;
+  readonly storeUrl: { readonly db: number };
   readonly nextHopDns: readonly string[];
   readonly authInsecure: boolean;
   readonly listSecrets: readonly string[];
@@ -62,6 +65,7 @@ export class SharedLists {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #activation: KeyActivation;
+  readonly #flushWatch: FlushWatch;
   /** Null without lists.secret. */
   #cache: ListCache | null = null;
   #resolver: Resolver | null = null;
@@ -83,6 +87,8 @@ export class SharedLists {
     this.#clock = clock;
     this.#log = log;
     this.#activation = new KeyActivation(store, clock, log);
+    const { namespace, storeUrl } = files.config;
+    this.#flushWatch = new FlushWatch(new FlushMarkers(store, namespace, storeUrl.db), clock, log);
     this.use(files);
   }
 
@@ -125,6 +131,17 @@ export class SharedLists {
       void this.monitor?.poll({ cache: this.#cache, namespace, resolver, isCancelled });
     }
     await Promise.all([this.#cache?.refresh(), this.#profile.poll(this.#store, namespace)]);
+    await this.#watchForFlush();
+  }
+
+  #watchForFlush(): Promise<void> {
+    const cache = this.#cache;
+    const isUsed = { records: cache?.isLoaded, suppressions: this.suppressions !== null };
+    const reportsRecords = cache !== null && cache.error === '' && cache.vanishedNames.length > 0;
+    return this.#flushWatch.poll(
+      MARKED_LISTS.filter((list) => isUsed[list]),
+      reportsRecords,
+    );
   }
 
   /** Lets the first client after a reload or an outage through without waiting for a poll. */

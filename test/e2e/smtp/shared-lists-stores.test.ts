@@ -2,6 +2,8 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { FlushMarkers } from '../../../src/mail/lists/flush-markers.js';
+import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import { Cluster } from '../../harness/cluster.js';
 import { startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
@@ -66,6 +68,26 @@ it.skipIf(!HAS_REDIS)(
   },
 );
 
+it.skipIf(!HAS_REDIS)('notices a flush of the reference server', { timeout: 60_000 }, async () => {
+  const store = await startRedis();
+  onTestFinished(() => removeStore(store));
+  const rig = await ListsRig.open(urlOf(store));
+  const { service } = await rig.node();
+  const markers = new FlushMarkers(service.store, 'helios:mail:', 0);
+  const list = new SuppressionStore(service.store, 'helios:mail:', Date.now);
+  await list.add([
+    { address: 'a@b.test', source: 'bounce', addedAt: 0, expiresAt: null, reason: '' },
+  ]);
+  const untilState = (state: string) =>
+    eventually(state, async () => (await markers.state('suppressions')) === state, 30_000);
+  await untilState('intact');
+  await ask(store.port, 'FLUSHALL');
+  expect(await markers.lostLists()).toEqual(['suppressions']);
+  // The running node remembers the list even without the marker.
+  await ask(store.port, 'SCRIPT FLUSH');
+  await untilState('lost');
+});
+
 it('migrates to another shard', async () => {
   const start = () => startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
   const [first, second] = await Promise.all([start(), start()]);
@@ -78,4 +100,13 @@ it('migrates to another shard', async () => {
     expect((await http(first, 'GET', `/v1/mail/${list}`)).body).toMatchObject({ items: [{}] });
   }
   await verify();
+  await ask(second.port, 'FLUSHALL');
+  await eventually(
+    'doctor reports the flush',
+    async () => (await at(first, 'doctor')).out.includes('erased the suppression list'),
+    30_000,
+  );
+  expect(JSON.stringify((await http(first, 'GET', '/v1/diagnosis')).body)).toContain(
+    'erased the sup',
+  );
 }, 120_000);

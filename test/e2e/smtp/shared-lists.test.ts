@@ -30,6 +30,7 @@ import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { cli } from '../../integration/cli/run-cli.js';
 import { sendOne } from './client.js';
 import { ListsRig, SEALED_KEY, SECRET } from './lists-rig.js';
 import { refuse } from './next-hop.js';
@@ -48,6 +49,7 @@ beforeAll(async () => {
 });
 beforeEach(async () => {
   await redis.flushall();
+  await redis.script('FLUSH');
 });
 afterAll(async () => {
   redis.disconnect();
@@ -289,6 +291,9 @@ describe('sealing', () => {
 });
 
 describe('after FLUSHALL', () => {
+  const RECORDS_ERASED = 'a flush of the store has erased the mail logins and DKIM keys';
+  const SUPPRESSIONS_ERASED = 'a flush of the store has erased the suppression list';
+
   async function fillLists(...names: string[]) {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node();
@@ -360,6 +365,62 @@ describe('after FLUSHALL', () => {
     expect(await doctor()).not.toContain('login unused');
     await rig.cli(restore);
     expect(await doctor()).not.toContain('has lost');
+  });
+
+  it('doctor reports erased suppressions until they are restored', async () => {
+    const { rig, restore } = await fillLists('kept');
+    await redis.flushall();
+    await rig.settle();
+    expect((await rig.cli('smtp recover')).out).toContain(`Not recovered: ${SUPPRESSIONS_ERASED}`);
+    await rig.smtp('suppressions add later@b.test');
+    expect((await rig.doctor()).match(/PROBLEM [^.]*?(?= Run)/g)).toEqual([
+      `PROBLEM ${SUPPRESSIONS_ERASED}`,
+    ]);
+    const tooLate = join(dirname(store.dataDir), 'backup-too-late');
+    await rig.cli(`backup --to ${tooLate}`);
+    for (const line of [`${restore} --dry-run`, `restore --from ${tooLate} --match *`]) {
+      expect(await rig.cli(line)).toMatchObject({ code: 0 });
+      expect(await rig.doctor()).toContain(SUPPRESSIONS_ERASED);
+    }
+    await rig.cli(restore);
+    expect(await rig.cli('doctor')).toMatchObject({ code: 0 });
+  });
+
+  it('doctor reports a flush that no node has seen, until the loss is accepted', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await redis.flushall();
+    expect(await rig.cli('doctor')).toMatchObject({ code: 0 });
+    await rig.smtp('logins add shop');
+    await rig.smtp('suppressions add gone@b.test');
+    await redis.flushall();
+    const both = new RegExp(`PROBLEM ${RECORDS_ERASED}.*PROBLEM ${SUPPRESSIONS_ERASED}`);
+    expect(await rig.doctor()).toMatch(both);
+    expect(JSON.stringify((await http(store, 'GET', '/v1/diagnosis')).body)).toContain(
+      RECORDS_ERASED,
+    );
+    expect(await cli(['--url', `${urlOf(store)}/1`, 'doctor'])).toMatchObject({ code: 0 });
+
+    // This node has no copy of the first login, even after it has kept the second one.
+    await rig.node();
+    await rig.smtp('logins add later');
+    await redis.flushall();
+    await rig.settle();
+    expect((await rig.cli('smtp recover')).out).toContain(`Not recovered: ${RECORDS_ERASED}`);
+    expect(await rig.doctor()).toMatch(both);
+    expect(await rig.smtp('recover --accept-loss')).toEqual({ lost: ['records', 'suppressions'] });
+    expect(await rig.cli('doctor')).toMatchObject({ code: 0 });
+    await redis.flushall();
+    expect(await rig.doctor()).toContain(SUPPRESSIONS_ERASED);
+  });
+
+  it('tells a store error from a record that is not lost', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await redis.call('ACL', 'SETUSER', 'nosets', 'on', '>pw', '~*', '+@all', '-sismember');
+    const refused = await rig.cli('--user nosets -a pw smtp logins remove shop');
+    expect(refused.error).toContain('NOPERM');
+    await rig.smtp('logins add shop');
+    await redis.set(listKeys('helios:mail:').lost, 'overwritten');
+    await rig.smtp('logins remove shop');
   });
 
   it('an administrator restores the lists from a backup alone, without the secret', async () => {

@@ -1,12 +1,14 @@
 // Opens the shared mail lists for a subcommand: the store, the secret, and the nodes that follow.
 
 import { readFileSync } from 'node:fs';
+import { isErrorReply } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import type { Store } from '../../../client/connection/store.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../../client/coordination/view.js';
 import { InvalidValue } from '../../../config/problem.js';
+import { FlushMarkers, type MarkedList } from '../../../mail/lists/flush-markers.js';
 import { listFactsOf, secretIdsOf } from '../../../mail/lists/followers.js';
 import { LIST_KINDS, type ListKind, SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
@@ -36,6 +38,24 @@ export async function openLists(session: CliSession, given: ListFlags): Promise<
   return { store, namespace, nodes, sealed: sealer && new SealedStore(store, namespace, sealer) };
 }
 
+export async function openMarkers(session: CliSession, given: ListFlags): Promise<FlushMarkers> {
+  return new FlushMarkers(await session.store(), mailKeyPrefix(given), session.db);
+}
+
+/** Call before adding to a list, so that `doctor` notices a flush even if no node is running. */
+export async function markList(
+  session: CliSession,
+  given: ListFlags,
+  list: MarkedList,
+): Promise<void> {
+  try {
+    await (await openMarkers(session, given)).mark(list);
+  } catch (error) {
+    // A refusal must not prevent a revocation. The nodes mark the list too.
+    if (!isErrorReply(error)) throw error;
+  }
+}
+
 /**
  * Picks the first secret that most nodes have, so that a change during a rotation locks nobody out.
  * Warns of the nodes that will not follow the change.
@@ -54,6 +74,7 @@ export async function openForChange(session: CliSession, given: ListFlags) {
   if (isUnknown && !(await decryptsAnyRecord(sealed)))
     throw new CliError('no running mail node has this lists.secret; nothing was changed');
   warnOfNodes(session, 'have an older version or lack this lists.secret', others);
+  await markList(session, given, 'records');
   return { ...access, sealed, secretId };
 }
 

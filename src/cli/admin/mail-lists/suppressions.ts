@@ -23,7 +23,7 @@ import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import { wholeNumber } from '../values.js';
-import { type ListFlags, timeText, warnOfNodes } from './list-access.js';
+import { type ListFlags, markList, timeText, warnOfNodes } from './list-access.js';
 import {
   CSV_HEADER,
   csvLine,
@@ -175,6 +175,7 @@ async function addEntries(
   const { nodes } = await lookAtCluster(await session.store(), mailKeyPrefix(given));
   const ignoring = nodes.filter((node) => node.isRunning && !checksSuppressions(node));
   warnOfNodes(session, 'lack suppressions.enabled', ignoring);
+  await markList(session, given, 'suppressions');
   const addedAt = Date.now();
   const { added: changed, isFull } = await list.add(
     entries.map((entry) => ({
