@@ -282,7 +282,7 @@ export class Delivery {
         server: '',
       });
       if (results.length === 0) {
-        const result = await this.#sendTo(job, head, content, { ...request, job });
+        const result = await this.#sendTo(job, content, { ...request, job });
         if (result !== null && 'is' in result && result.pauseMs > 0) {
           // A paused destination must not hold up the other recipients.
           pauses.push(result);
@@ -294,7 +294,7 @@ export class Delivery {
         continue;
       }
       // Earlier transactions may have delivered the message, so the attempt has to be recorded.
-      const result = await this.#sendTo(job, head, content, { ...request, job: null }).catch(
+      const result = await this.#sendTo(job, content, { ...request, job: null }).catch(
         (error: unknown) => asStoreFault(deferred(reasonOf(error))),
       );
       if (result === null) results.push(deferred(STOPPING_REASON));
@@ -319,7 +319,6 @@ export class Delivery {
 
   async #sendTo(
     job: Job,
-    head: HeadReader,
     content: Omit<OutgoingMessage, 'to' | 'body' | 'onEnd'>,
     request: DeliveryRequest,
   ): Promise<SentTo | Deferral | null> {
@@ -327,8 +326,7 @@ export class Delivery {
     let storeError: unknown = null;
     async function* body(): AsyncGenerator<Buffer> {
       try {
-        const first = await head();
-        yield* queue.body(job, first.length > 0 ? first : undefined);
+        yield* queue.body(job);
       } catch (error) {
         storeError = error;
         throw error;

@@ -23,10 +23,10 @@ export class PartMissingError extends Error {}
 const ORPHAN_CHECK_MS = 3_600_000;
 const ORPHAN_CHECKS_MAX = 1_000;
 const CHECK_BATCH_SIZE = 100;
-/** Parts of one message in flight at once. All must arrive within a command timeout. */
-const WINDOW_PARTS = 4;
+/** Parts of one message in flight at once. Each further window costs a round trip. */
+const WINDOW_PARTS = 16;
 /** Parts in flight across all messages, per direction. Each message may always have one. */
-const SHARED_PARTS = 16;
+const SHARED_PARTS = 32;
 
 /** The id of a message's job with the 0-based index `at`. */
 export function jobIdOf(message: string, at: number): string {
@@ -98,12 +98,13 @@ export class BodyStore {
   }
 
   /** Yields the parts from `first` on. Rejects with PartMissingError if a part does not exist. */
-  async *read({ id, parts }: LargeBody, first = 0): AsyncGenerator<Buffer> {
+  async *read({ id, parts }: Pick<LargeBody, 'id' | 'parts'>, first = 0): AsyncGenerator<Buffer> {
     const ahead: Promise<Buffer>[] = [];
     let next = first;
     // Parts that are requested together share one linearizable read.
     const readAhead = (): void => {
       const window = Math.min(Math.ceil(SHARED_PARTS / this.#activeReaders), WINDOW_PARTS);
+      if (ahead.length > window / 2) return;
       for (; next < parts && ahead.length < window; next += 1) {
         const reading = this.part(id, next);
         // Avoid an unhandled rejection if the reader stops before this part.
@@ -116,7 +117,7 @@ export class BodyStore {
       readAhead();
       while (ahead.length > 0) {
         const bytes = await ahead.shift()!;
-        if (ahead.length === 0) readAhead();
+        readAhead();
         yield bytes;
       }
     } finally {

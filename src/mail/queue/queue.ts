@@ -210,6 +210,11 @@ export class MailQueue {
     return this.#bodies.part(id, part);
   }
 
+  /** Reads the first `parts` parts of a message. */
+  parts(id: string, parts: number): AsyncGenerator<Buffer> {
+    return this.#bodies.read({ id, parts });
+  }
+
   /**
    * Makes the message visible. `body` is the whole message, or the number of parts already stored.
    * Resolves with its id, or with that of the message that came before with the same `once`.
@@ -321,17 +326,23 @@ export class MailQueue {
   /** The signature and the first part of the body. Rejects with PartMissingError. */
   async head(job: Job): Promise<Buffer> {
     const { facts, body = '', large } = job.payload as MailPayload;
-    const { signature } = facts;
     const first =
       large === undefined ? Buffer.from(body, 'base64') : await this.#bodies.part(large.id, 0);
-    return signature === undefined ? first : Buffer.concat([Buffer.from(signature), first]);
+    return withSignature(facts, first);
   }
 
-  /** Reads the whole message, reusing `head` if it is given. Rejects with PartMissingError. */
-  async *body(job: Job, head?: Buffer): AsyncGenerator<Buffer> {
-    const { large } = job.payload as MailPayload;
-    yield head ?? (await this.head(job));
-    if (large !== undefined) yield* this.#bodies.read(large, 1);
+  /** Reads the whole message, starting with its head(). Rejects with PartMissingError. */
+  async *body(job: Job): AsyncGenerator<Buffer> {
+    const { facts, large } = job.payload as MailPayload;
+    if (large === undefined) {
+      yield await this.head(job);
+      return;
+    }
+    let isFirst = true;
+    for await (const part of this.#bodies.read(large)) {
+      yield isFirst ? withSignature(facts, part) : part;
+      isFirst = false;
+    }
   }
 
   /** True if the body consists of a single part. */
@@ -479,6 +490,10 @@ export class MailQueue {
     const group = this.#settings.destinationOf(facts.envelope.to[0] ?? '', facts.envelope.from);
     return buildJob(id, group, this.#markRecorded(facts), { body: body.toString('base64') });
   }
+}
+
+function withSignature({ signature }: MessageFacts, first: Buffer): Buffer {
+  return signature === undefined ? first : Buffer.concat([Buffer.from(signature), first]);
 }
 
 function noticeEvents(notice: NewMessage | null): MailEventData[] {

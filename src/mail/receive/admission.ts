@@ -20,11 +20,21 @@ import type { SuppressionGuard } from '../lists/suppression-guard.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { ClientNames } from './client-names.js';
+import { EarlyCheck } from './early-checks.js';
 
 export interface ClientIdentity {
   readonly client: string;
   /** Empty without login. */
   readonly user: string;
+}
+
+export interface GivenRecipient {
+  /** The address as the client gave it. */
+  readonly given: string;
+  /** The address to check: with the default domain, except for this node's postmaster. */
+  readonly to: string;
+  /** The mailboxes of an alias; null for any other address. */
+  readonly targets: readonly string[] | null;
 }
 
 export interface AdmissionOptions {
@@ -177,28 +187,41 @@ export class ClientAdmission {
     return this.#applyReceipt(receipt);
   }
 
+  /**
+   * Starts the checks of several recipients at once. Their charges reach the store in order, after
+   * every other check has finished, so a refused recipient or sender never uses quota.
+   */
+  checkEarly(
+    visitor: ClientIdentity,
+    from: string,
+    recipients: readonly GivenRecipient[],
+    senderRefusal: Promise<SmtpReply | null>,
+  ): EarlyCheck[] {
+    // Greylisting records each attempt, so it has to wait for the verdict on the sender.
+    const mayScreen = this.isOwn(visitor) ? Promise.resolve(null) : senderRefusal;
+    const screenings = recipients.map(
+      async (recipient) => (await mayScreen) ?? this.#screen(visitor, from, recipient),
+    );
+    const verdicts = Promise.all([senderRefusal, Promise.all(screenings)]);
+    return recipients.map(({ given, to }, at) => {
+      const charge = verdicts.then(([refusal, refusals]) =>
+        (refusal ?? refusals[at]) === null ? this.#chargeRecipient(visitor, from, to) : null,
+      );
+      return new EarlyCheck(given, screenings[at]!, charge);
+    });
+  }
+
   async recipient(
     visitor: ClientIdentity,
     from: string,
-    to: string,
+    recipient: GivenRecipient,
     session: object,
     refuseIfFull: () => Promise<SmtpReply | null>,
-    aliasTargets: readonly string[] | null = null,
+    early?: EarlyCheck,
   ): Promise<SmtpReply | null> {
-    const { relay, recipients, dnsLists } = this.#options;
-    const { client, user } = visitor;
-    const denied = relay.refusal(client, user, to);
-    if (denied !== null) return denied;
-    const unlisted = aliasTargets === null ? recipients.unlisted(to) : null;
-    if (unlisted !== null) return unlisted;
-    const suppressed = relay.isOwn(client, user) && (await this.#suppression(aliasTargets ?? [to]));
-    if (suppressed) return suppressed;
-    const senderDomain = domainOf(from);
-    const isKnown = relay.isOwn(client, user) || this.#isAllowed(client, senderDomain);
-    const early = isKnown
-      ? null
-      : ((await dnsLists.refusal(client)) ?? (await this.#checkGreylist(client, from, to)));
-    if (early !== null) return early;
+    const { to } = recipient;
+    const screened = await (early?.screening ?? this.#screen(visitor, from, recipient));
+    if (screened !== null) return screened;
     const full = await refuseIfFull();
     if (full !== null) {
       await this.#refundMessage(session);
@@ -207,14 +230,35 @@ export class ClientAdmission {
     if (this.#messages.get(session) === 'refunded') {
       const overLimit = await this.#chargeTransaction(session, 'messages', {
         ...visitor,
-        senderDomain,
+        senderDomain: domainOf(from),
       });
       if (overLimit !== null) return overLimit;
     }
     this.#messages.delete(session);
-    const caller = { ...visitor, senderDomain, recipientDomain: domainOf(to) };
-    const refusal = await this.#chargeTransaction(session, 'recipients', caller);
-    return refusal ?? (relay.isOwn(client, user) ? null : recipients.unverified(to));
+    const receipt = (await early?.takeCharge()) ?? (await this.#chargeRecipient(visitor, from, to));
+    const refusal = await this.#addToTransaction(session, receipt);
+    return refusal ?? (this.isOwn(visitor) ? null : this.#options.recipients.unverified(to));
+  }
+
+  /** The checks of a recipient that do not depend on the other recipients. */
+  async #screen(
+    visitor: ClientIdentity,
+    from: string,
+    { to, targets }: GivenRecipient,
+  ): Promise<SmtpReply | null> {
+    const { relay, recipients, dnsLists } = this.#options;
+    const { client, user } = visitor;
+    const denied =
+      relay.refusal(client, user, to) ?? (targets === null ? recipients.unlisted(to) : null);
+    if (denied !== null) return denied;
+    if (this.isOwn(visitor)) return this.#suppression(targets ?? [to]);
+    if (this.#isAllowed(client, domainOf(from))) return null;
+    return (await dnsLists.refusal(client)) ?? this.#checkGreylist(client, from, to);
+  }
+
+  #chargeRecipient(visitor: ClientIdentity, from: string, to: string): Promise<Receipt> {
+    const caller = { ...visitor, senderDomain: domainOf(from), recipientDomain: domainOf(to) };
+    return this.#charge(['recipients'], caller);
   }
 
   /** An alias is refused only if all its targets are suppressed. None is dropped silently. */
@@ -251,7 +295,10 @@ export class ClientAdmission {
     caller: Caller,
     amount = 1,
   ): Promise<SmtpReply | null> {
-    const receipt = await this.#charge([of], caller, amount);
+    return this.#addToTransaction(session, await this.#charge([of], caller, amount));
+  }
+
+  #addToTransaction(session: object, receipt: Receipt): Promise<SmtpReply | null> {
     const receipts = this.#transactions.get(session) ?? [];
     if (receipt.refusal === null && receipts.length < RECEIPTS_MAX) receipts.push(receipt);
     return this.#applyReceipt(receipt);

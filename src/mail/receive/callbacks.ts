@@ -38,12 +38,14 @@ import {
   tlsDetailsOf,
 } from '../telemetry/mail-log.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
-import type { ClientAdmission, ClientIdentity } from './admission.js';
+import type { ClientAdmission, ClientIdentity, GivenRecipient } from './admission.js';
 import { AliasedEnvelopes } from './aliased-envelope.js';
 import { isBalancerSession } from './balanced-sockets.js';
 import type { ClientNames } from './client-names.js';
+import { type EarlyCheck, EarlyChecks } from './early-checks.js';
 import type { HiddenProxies } from './hidden-proxies.js';
 import { type IntakeOptions, QUEUE_UNAVAILABLE, receiveMessage } from './intake.js';
+import { pipelinedRecipients } from './pipelined-recipients.js';
 import { hideUnusableAuth, isText, protocolOptions } from './protocol.js';
 import { ProxiedSessions } from './proxied-sessions.js';
 import type { SessionRegistry } from './sessions.js';
@@ -87,6 +89,8 @@ interface SmtpCommand {
 }
 
 const AUTH_FAILURES_MAX = 3;
+/** Pipelined recipients of one session whose checks run at once. */
+const EARLY_CHECKS_MAX = 100;
 const TOO_MANY_LOGINS = new SmtpReply(421, '4.7.0 Too many failed logins');
 const STOPPING_REPLY = new SmtpReply(421, '4.3.2 This server is stopping');
 
@@ -99,6 +103,7 @@ export class SmtpCallbacks {
   /** Each session's sender before it was qualified, because rewrite rules tell the two apart. */
   readonly #givenSenders = new WeakMap<SMTPServerSession, string>();
   readonly #aliased = new AliasedEnvelopes();
+  readonly #earlyChecks = new EarlyChecks();
   readonly #loginProofs = new WeakMap<SMTPServerSession, LoginProof>();
   /** True in a program with its own server, which may also have its own logins. */
   hasCustomServer = false;
@@ -138,6 +143,7 @@ export class SmtpCallbacks {
       onData: (stream, session, done) => void this.#onData(stream, session, done),
       onClose: (session) => {
         this.#closedSessions.add(session);
+        this.#earlyChecks.release(session);
         this.#authFailures.delete(session.id);
         this.proxied.delete(session.id);
         this.#options.admission.disconnect(session.id);
@@ -247,6 +253,7 @@ export class SmtpCallbacks {
     done: Done,
   ): Promise<void> {
     const { sessions, admission, hiddenProxies } = this.#options;
+    this.#earlyChecks.release(session);
     const token = probeTokenIn(address.address);
     if (token !== null) {
       const reply = await this.#options.testProbe.answer(token, session);
@@ -292,12 +299,53 @@ export class SmtpCallbacks {
     if (address.address !== '') address.address = this.#qualifyAddress(address.address);
     if (isRepeated) return null;
     if (admission.isOwn(identityOf(session))) await this.#options.lists.ensureLoaded();
-    return (
+    const refusal =
       this.#refuseRevoked(session) ??
       this.#options.lists.logins.refuseSender(userOf(session), address.address) ??
-      this.#options.capacity.refuse(address.address) ??
-      admission.sender(identityOf(session), address.address, session)
-    );
+      this.#options.capacity.refuse(address.address);
+    if (refusal !== null) return refusal;
+    const verdict = admission.sender(identityOf(session), address.address, session);
+    this.#checkPipelined(session, address.address, [], verdict);
+    return verdict;
+  }
+
+  /** Starts the store calls for `current` and for the RCPT commands that directly follow. */
+  #checkPipelined(
+    session: SMTPServerSession,
+    from: string,
+    current: readonly string[],
+    senderRefusal: Promise<SmtpReply | null>,
+  ): void {
+    const { config, admission, capacity } = this.#options;
+    if (!gainsFromEarlyChecks(config) || this.#closedSessions.has(session)) return;
+    // In a full queue, each refusal changes what the next recipient is charged.
+    if (capacity.use.refusal !== '' || this.proxied.has(session.id)) return;
+    const room = Math.min(EARLY_CHECKS_MAX, config.maxRecipients - session.envelope.rcptTo.length);
+    const recipients: GivenRecipient[] = [];
+    let targetCount = 0;
+    const add = (given: string): boolean => {
+      if (recipients.length >= room || !isText({ address: given })) return false;
+      const recipient = this.#resolveRecipient(given, session);
+      if (recipient instanceof InvalidValue) return false;
+      targetCount += recipient.targets?.length ?? 1;
+      if (this.#aliased.refusal(session.envelope, targetCount) !== null) return false;
+      recipients.push(recipient);
+      return true;
+    };
+    if (!current.every(add)) return;
+    for (const given of pipelinedRecipients(session)) if (!add(given)) break;
+    if (recipients.length === current.length) return;
+    const checks = admission.checkEarly(identityOf(session), from, recipients, senderRefusal);
+    this.#earlyChecks.set(session, checks);
+  }
+
+  #resolveRecipient(given: string, session: SMTPServerSession): GivenRecipient | InvalidValue {
+    const { admission, aliases } = this.#options;
+    const targets = admission.isOwn(identityOf(session)) ? aliases.targetsOf(given) : null;
+    if (targets instanceof InvalidValue) return targets;
+    // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
+    const to = given.toLowerCase() === 'postmaster' ? given : this.#qualifyAddress(given);
+    return { given, to, targets };
   }
 
   #refuseRevoked(session: SMTPServerSession): SmtpReply | null {
@@ -310,7 +358,11 @@ export class SmtpCallbacks {
   async #onRcpt(address: SMTPServerAddress, session: SMTPServerSession, done: Done): Promise<void> {
     const { sessions } = this.#options;
     const count = session.envelope.rcptTo.length;
-    const refusal = await this.#checkRecipient(address, session, count);
+    if (!this.#earlyChecks.has(session))
+      this.#checkPipelined(session, senderOf(session), [address.address], Promise.resolve(null));
+    const early = this.#earlyChecks.take(session, address.address);
+    const refusal = await this.#checkRecipient(address, session, count, early);
+    early?.release();
     if (refusal !== null) {
       this.#refuse(done, { session, verb: 'RCPT', address: address.address }, refusal);
       return;
@@ -324,23 +376,21 @@ export class SmtpCallbacks {
     address: SMTPServerAddress,
     session: SMTPServerSession,
     count: number,
+    early: EarlyCheck | undefined,
   ): Promise<SmtpReply | null> {
-    const { config, calls, admission, aliases, capacity, log } = this.#options;
+    const { config, calls, admission, capacity, log } = this.#options;
     if (count >= config.maxRecipients) {
       const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
       return new SmtpReply(452, text);
     }
     if (!isText(address)) return new SmtpReply(501, '5.1.3 The address is not UTF-8');
-    // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
-    const isPostmaster = address.address.toLowerCase() === 'postmaster';
     const full = this.#qualifyAddress(address.address);
-    const targets = admission.isOwn(identityOf(session))
-      ? aliases.targetsOf(address.address)
-      : null;
-    if (targets instanceof InvalidValue) {
-      log.error('Alias expansion failed', { to: full, reason: targets.what });
+    const recipient = this.#resolveRecipient(address.address, session);
+    if (recipient instanceof InvalidValue) {
+      log.error('Alias expansion failed', { to: full, reason: recipient.what });
       return new SmtpReply(451, '4.3.5 The alias cannot be expanded');
     }
+    const { targets } = recipient;
     const tooMany = this.#aliased.refusal(session.envelope, targets?.length ?? 1);
     if (tooMany !== null) return tooMany;
     const isRepeated = this.proxied.isRepeated(session.id);
@@ -349,10 +399,10 @@ export class SmtpCallbacks {
       : await admission.recipient(
           identityOf(session),
           senderOf(session),
-          isPostmaster ? address.address : full,
+          recipient,
           session,
           () => capacity.refuseRecipient(senderOf(session), targets?.[0] ?? full),
-          targets,
+          early,
         );
     if (refusal !== null) return refusal;
     // The store went down after MAIL. Once a recipient is accepted, the client sends its data.
@@ -376,6 +426,7 @@ export class SmtpCallbacks {
     done: (error?: Error | null, message?: string) => void,
   ): Promise<void> {
     const { metrics, sessions, intake, log, admission, history } = this.#options;
+    this.#earlyChecks.release(session);
     metrics.received.inc();
     sessions.update(session.id, { state: 'data' });
     const state = sessions.get(session.id);
@@ -492,6 +543,13 @@ export class SmtpCallbacks {
     }));
     history.append(events);
   }
+}
+
+/** A leaky bucket would refuse simultaneous charges that it only delays when they take turns. */
+function gainsFromEarlyChecks({ limits, suppressionsEnabled, greylistMs }: MailConfig): boolean {
+  const counting = limits.filter(({ of }) => of === 'recipients');
+  if (counting.some(({ algorithm }) => algorithm === 'leaky-bucket')) return false;
+  return counting.length > 0 || suppressionsEnabled || greylistMs > 0;
 }
 
 function clientOf({ remoteAddress, clientHostname }: SMTPServerSession): LoggedClient {

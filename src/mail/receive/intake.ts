@@ -1,7 +1,7 @@
-// Reads a message from the SMTP connection and stores it in the queue. Only a few parts and the
-// socket's buffer are in memory: the next part arrives while earlier parts are being stored. The
-// message is accepted only after the store has acknowledged it. After an error the rest of the data
-// is read and dropped, since the reply must follow the data.
+// Reads a message from the SMTP connection and stores it in the queue. Only a window of parts and
+// the socket's buffer are in memory: the next part arrives while earlier parts are being stored.
+// The message is accepted only after the store has acknowledged it. After an error the rest of the
+// data is read and dropped, since the reply must follow the data.
 //
 // A client that gets 451 should send the message again. If the enqueue's outcome stayed unknown
 // for longer than the call policy pursues it, the message may then be in the queue twice.
@@ -100,6 +100,9 @@ class MessageWriter {
   #isAscii = true;
   #isHeld = false;
   #partCount = 0;
+  /** The message is these parts followed by `#rest`. Both are set at the end of the data. */
+  #fullPartCount = 0;
+  #rest = Buffer.alloc(0);
   readonly #pendingWrites: Promise<void>[] = [];
   readonly #lineEnds: LineEndNormalizer;
   readonly #editor: HeaderEditor;
@@ -163,19 +166,26 @@ class MessageWriter {
     return this.#sizeBytes;
   }
 
-  async finish(): Promise<AcceptedMessage> {
+  /** Call after the last chunk. Starts to store the rest of a message that has several parts. */
+  async endData(): Promise<void> {
     await this.#foldAndBuffer(this.#editor.add(this.#lineEnds.end()));
     await this.#foldAndBuffer(this.#editor.end());
+    this.#fullPartCount = this.#partCount;
+    this.#rest = Buffer.concat(this.#bufferedChunks);
+    this.#bufferedChunks = [];
+    if (this.#partCount > 0) await this.#storeParts(this.#rest);
+  }
+
+  /** Call after endData(). */
+  async finish(): Promise<AcceptedMessage> {
     await Promise.all(this.#pendingWrites);
-    const rest = await this.#runFilter(Buffer.concat(this.#bufferedChunks));
+    const rest = await this.#runFilter(this.#rest);
     const received = { ...this.#metadata(), ...this.#identifyingFields() };
     if (rest === null) return { id: this.id, facts: received, isDropped: true, isHeld: false };
     const signature = await this.#signature?.end();
     const facts = { ...received, ...(signature === undefined ? {} : { signature }) };
     const isSmall = this.#partCount === 0 && rest.length <= PART_BYTES;
-    for (let from = 0; !isSmall && from < rest.length; from += PART_BYTES) {
-      await this.#storePart(rest.subarray(from, from + PART_BYTES));
-    }
+    if (!isSmall && this.#partCount === 0) await this.#storeParts(rest);
     await Promise.all(this.#pendingWrites);
     const body = isSmall ? rest : this.#partCount;
     const isHeld = this.#isHeld;
@@ -187,7 +197,7 @@ class MessageWriter {
   /** Rejects with the refusal of the filter. Null if the message is to be dropped. */
   async #runFilter(rest: Buffer): Promise<Buffer | null> {
     const { filter, queue } = this.#options;
-    const parts = this.#partCount;
+    const parts = this.#fullPartCount;
     const { id } = this;
     const { clientName } = this.#origin;
     const verdict = await filter.check({
@@ -196,7 +206,7 @@ class MessageWriter {
       facts: this.#metadata(),
       bytes: parts * PART_BYTES + rest.length,
       async *body() {
-        for (let part = 0; part < parts; part += 1) yield await queue.part(id, part);
+        yield* queue.parts(id, parts);
         yield rest;
       },
     });
@@ -264,8 +274,12 @@ class MessageWriter {
     const full = Buffer.concat(this.#bufferedChunks, this.#bufferedBytes - restBytes);
     this.#bufferedChunks = tailOf(this.#bufferedChunks, restBytes);
     this.#bufferedBytes = restBytes;
-    for (let from = 0; from < full.length; from += PART_BYTES) {
-      await this.#storePart(full.subarray(from, from + PART_BYTES));
+    await this.#storeParts(full);
+  }
+
+  async #storeParts(bytes: Buffer): Promise<void> {
+    for (let from = 0; from < bytes.length; from += PART_BYTES) {
+      await this.#storePart(bytes.subarray(from, from + PART_BYTES));
     }
   }
 
@@ -358,11 +372,14 @@ export async function receiveMessage(
   }
   try {
     if (failure !== null) throw failure;
-    const refusal = await admit(writer.sizeBytes);
+    // The limit is checked while the last part is stored.
+    const ending = writer.endData();
+    const [refusal] = await Promise.all([admit(writer.sizeBytes), Promise.allSettled([ending])]);
     if (refusal !== null) {
       await writer.abandon();
       throw refusal;
     }
+    await ending;
     return await writer.finish();
   } catch (error) {
     if (error instanceof SmtpReply) throw error;

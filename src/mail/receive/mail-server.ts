@@ -7,6 +7,7 @@ import { SMTPConnection, type SMTPConnectionOptions } from 'smtp-server/lib/smtp
 import { readPath } from '../address/path.js';
 import { bypassPlainData } from './data-bypass.js';
 import { CLOSED_IN_HANDSHAKE, isTlsError } from './handshake-log.js';
+import { exposePipeline, trackCommands } from './pipelined-recipients.js';
 import { probeTokenIn } from './test-probe.js';
 
 /** A refused command, or CONNECT. */
@@ -79,6 +80,13 @@ class MailConnection extends SMTPConnection {
   constructor(server: MailServer, socket: Socket, options?: SMTPConnectionOptions) {
     super(server, socket, options);
     this.#onRefused = server.onRefused;
+    exposePipeline(this.session, {
+      parser: () => this._parser,
+      addressOf: (command) => {
+        const parsed = this._parseAddressCommand('rcpt to', command);
+        return parsed === false || parsed.duplicate ? '' : parsed.address;
+      },
+    });
   }
 
   /** smtp-server's timer calls this even if the delay was skipped. */
@@ -100,7 +108,7 @@ class MailConnection extends SMTPConnection {
   }
 
   override _createParser() {
-    return bypassPlainData(super._createParser());
+    return trackCommands(bypassPlainData(super._createParser()));
   }
 
   override _onError(error: Error): void {

@@ -58,6 +58,6 @@ export function hideUnusableAuth(
 }
 
 /** False if the address was invalid UTF-8, which smtp-server has decoded lossily. */
-export function isText({ address }: SMTPServerAddress): boolean {
+export function isText({ address }: Pick<SMTPServerAddress, 'address'>): boolean {
   return !address.includes('\ufffd');
 }

@@ -47,6 +47,14 @@ export class SmtpClient {
     return this.reply();
   }
 
+  /** Sends the commands in one write, and returns their replies. */
+  async pipeline(commands: readonly string[]): Promise<string[]> {
+    this.write(commands.map((command) => `${command}\r\n`).join(''));
+    const replies: string[] = [];
+    while (replies.length < commands.length) replies.push(await this.reply());
+    return replies;
+  }
+
   write(text: string): void {
     this.#socket.write(text, 'latin1');
   }

@@ -100,8 +100,10 @@ async function submit({ to, bytes, hasLogin }: Scenario, port: number): Promise<
     expect(await client.say(`AUTH PLAIN ${btoa('\0ann\0wrong')}`)).toMatch(/^535 /);
     expect(await client.say(`AUTH PLAIN ${btoa('\0ann\0secret')}`)).toMatch(/^235 /);
   }
-  const message = { to: to.map((name) => `${name}@example.net`), body: largeMessage(bytes) };
-  expect(await client.message(message)).toMatch(/^250 /);
+  const recipients = to.map((name) => `RCPT TO:<${name}@example.net>`);
+  const replies = await client.pipeline(['MAIL FROM:<sender@example.org>', ...recipients, 'DATA']);
+  expect(replies.filter((reply) => !/^(?:250|354) /.test(reply))).toEqual([]);
+  expect(await client.say(`${largeMessage(bytes)}.`)).toMatch(/^250 /);
   await client.say('QUIT');
   client.end();
 }

@@ -25,7 +25,9 @@ async function send(_job: Job, _request: unknown, { body }: OutgoingMessage) {
 async function lastAttemptWith(readError: Error) {
   const queue = {
     message: () => ({ id: '1', facts: { envelope, receivedAt: 0 }, failures: [], attempt: 1 }),
-    head: () => Promise.reject(readError),
+    async *body() {
+      yield await Promise.reject(readError);
+    },
     fail: () => Promise.reject(new Error('the message has failed permanently')),
     retry: vi.fn(async () => true),
     leases: { confirm: async () => {} },
