@@ -26,6 +26,8 @@ export interface HistorySettings {
 
 export interface RecorderOptions {
   readonly store: HistoryCommands;
+  /** For the calls that belong to a delivery's outcome, and outlast an outage. Default: `store` */
+  readonly owed?: HistoryCommands;
   readonly namespace: string;
   readonly settings: () => HistorySettings;
   readonly clock: Clock;
@@ -103,13 +105,15 @@ export class HistoryRecorder {
    * the attempt. After any other loss, the next attempt records the result. Never rejects.
    */
   async correctDeleted(deliveries: readonly MailEventData[]): Promise<void> {
-    const { store, namespace } = this.#options;
+    const { store, owed = store, namespace } = this.#options;
     if (!this.isEnabled || deliveries.length === 0) return;
     try {
-      const view = await HistoryView.open(store, historyKeys(namespace));
+      const keys = historyKeys(namespace);
+      const view = await HistoryView.open(owed, keys);
       const events = await view.eventsOf(deliveries[0]!.queueId);
       const deleted = new Set(events.filter(({ type }) => type === 'deleted').map(({ to }) => to));
-      await this.write(deliveries.filter(({ to }) => deleted.has(safeText(to))));
+      const corrections = deliveries.filter(({ to }) => deleted.has(safeText(to)));
+      await this.#appendTo(keys.events, 0, this.encode(corrections), owed);
     } catch {
       this.#lostEvents += deliveries.length;
     }
@@ -126,11 +130,15 @@ export class HistoryRecorder {
     ]);
   }
 
-  async #appendTo(key: string, lengthMax: number, entries: readonly string[]): Promise<void> {
+  async #appendTo(
+    key: string,
+    lengthMax: number,
+    entries: readonly string[],
+    store = this.#options.store,
+  ): Promise<void> {
     if (entries.length === 0) return;
     try {
-      const { store, namespace } = this.#options;
-      const marker = new QueueKeys(namespace, 'q').step(systemEntropy.uuid());
+      const marker = new QueueKeys(this.#options.namespace, 'q').step(systemEntropy.uuid());
       await store.command('eval', append.lua, 2, key, marker, lengthMax, ...entries);
     } catch {
       this.#lostEvents += entries.length;

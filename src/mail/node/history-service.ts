@@ -1,12 +1,14 @@
 // Runs a node's history recorder and webhook senders.
 
 import { HistoryRecorder } from '../history/recorder.js';
+import type { HistoryCommands } from '../history/streams.js';
 import { type WebhookOptions, WebhookSender } from '../history/webhook-sender.js';
 import type { MailConfig } from '../settings/settings.js';
 import { addHistoryMetrics } from '../telemetry/history-metrics.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 
 interface HistoryServiceParts extends Pick<WebhookOptions, 'store' | 'clock' | 'log' | 'random'> {
+  readonly owed: HistoryCommands;
   readonly config: () => MailConfig;
   readonly metrics: SmtpMetrics;
 }
@@ -18,10 +20,10 @@ export class HistoryService {
   #isRunning = false;
 
   constructor(parts: HistoryServiceParts) {
-    const { store, clock, log, config, metrics } = parts;
+    const { store, owed, clock, log, config, metrics } = parts;
     const { namespace } = config();
     this.#parts = parts;
-    this.recorder = new HistoryRecorder({ store, namespace, settings: config, clock, log });
+    this.recorder = new HistoryRecorder({ store, owed, namespace, settings: config, clock, log });
     addHistoryMetrics(metrics.registry, this.recorder, () => this.#senders);
   }
 

@@ -155,6 +155,7 @@ export class MailService {
     this.relay = new RelayPolicy(config);
     this.history = new HistoryService({
       store: waiting,
+      owed: this.calls.owed,
       config: () => this.#deps.config,
       metrics: this.metrics,
       clock,

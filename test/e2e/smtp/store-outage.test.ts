@@ -7,6 +7,8 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vit
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
+import { QueueControl } from '../../../src/mail/queue/queue-control.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { eventually, until } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
@@ -227,6 +229,31 @@ it('does not send the final dot of a message that was held while the node was fr
     return (await httpJson(ports.http_port, '/queue')).delivering_here === 0;
   });
   expect(hop.received).toEqual([]);
+});
+
+it.each([
+  ['reads the history', /^xrange.*history/],
+  ['appends the event', /^eval.*MARKER_TTL.*"delivered"/s],
+])('records the delivery of a deleted message if the store fails as it %s', async (_, call) => {
+  const scan = gate();
+  const hop = await startHop({ data: scan.pass });
+  const { node, link } = await startLinked({ queue: QUICK_DEADLINE }, hop.port);
+  const id = queueIdOf(await sendOne(node.smtpPort));
+  await until(() => scan.state.arrivals === 1);
+  const control = new QueueControl(new RedisJobStore(redis), 'helios:mail:', systemClock);
+  expect(await control.change('delete', [id])).toEqual([true]);
+  link.cutsAtFault = true;
+  link.arm(call, 'lost request');
+  scan.state.isOpen = true;
+  await until(() => link.hit !== null);
+  await untilReady(node, false);
+  link.heal();
+  await eventually('the attempt is over', async () => {
+    return (await httpJson(node.httpPort, '/queue')).delivering_here === 0;
+  });
+  const events = await redis.xrange('helios:mail:{q}:history', '-', '+');
+  const types = events.map(([, [, event]]) => JSON.parse(event!).type);
+  expect(types).toEqual(['accepted', 'deleted', 'delivered']);
 });
 
 it('records a partial delivery without storing its body first', async () => {
