@@ -7,7 +7,7 @@ import { STATUS, type Subcommand } from './subcommand.js';
 import { parseDurationMs } from './values.js';
 
 const DEFAULT_TIMEOUT_MS = 600_000;
-const GOALS = ['finalize', 'rollback', 'uninstall'] as const;
+const GOALS = ['finalize', 'rollback', 'uninstall', 'adopt'] as const;
 
 export const DEPLOY_SUBCOMMAND: Subcommand = {
   name: 'deploy',
@@ -24,6 +24,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
     { flags: '--delete-data', help: 'with --uninstall: also delete the data' },
     { flags: '--delete-backups', help: 'with --uninstall: also delete the backup directories' },
     { flags: '--overwrite-newer', help: 'deploy although the hosts have a newer revision' },
+    { flags: '--adopt', help: "copy the running hosts' files into a new directory from init" },
     {
       flags: '--timeout <time>',
       help: 'how long a node may load or catch up (default: 10m)',
@@ -34,7 +35,7 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   ],
   isOffline: true,
   async run(session, nodes, given) {
-    const problem = conflictIn(given) || restoreConflictIn(given, nodes);
+    const problem = conflictIn(nodes, given) || restoreConflictIn(given, nodes);
     if (problem !== '') {
       session.terminal.error(`helios-cli: ${problem}`);
       return { lines: [], data: { problem }, status: STATUS.usage };
@@ -58,9 +59,11 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
   },
 };
 
-function conflictIn(given: Readonly<Record<string, unknown>>): string {
-  const chosen = [...GOALS, ...(given.uninstall ? ['restart'] : [])].filter((name) => given[name]);
+function conflictIn(nodes: readonly string[], given: Readonly<Record<string, unknown>>): string {
+  const rollouts = given.uninstall || given.adopt ? ['restart', 'restore'] : [];
+  const chosen = [...GOALS, ...rollouts].filter((name) => given[name]);
   if (chosen.length > 1) return `--${chosen[0]} cannot be combined with --${chosen[1]}`;
+  if (given.adopt && nodes.length > 0) return '--adopt takes no nodes, because it needs all hosts';
   if ((given.deleteData || given.deleteBackups) && !given.uninstall)
     return '--delete-data and --delete-backups need --uninstall';
   return '';

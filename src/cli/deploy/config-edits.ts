@@ -8,9 +8,11 @@ import { MAIL } from '../../mail/settings/settings.js';
 import { ATLASD, atlasSettings } from '../../store/settings/atlas-settings.js';
 import type { NodeFolder } from './node-folder.js';
 import { NodeSettings } from './node-settings.js';
-import { configFileOf } from './protocol.js';
+import { configFileOf, textIn } from './protocol.js';
 
 type ConfiguredNode = Pick<NodeFolder, 'service' | 'isStore' | 'files' | 'settings'>;
+
+const CAP_COMMENT = ' Set by helios-cli deploy until the upgrade is final.';
 
 /** A lower cap in the operator's file takes precedence. */
 export function withLevelCap<Node extends ConfiguredNode>(node: Node, level: number | null): Node {
@@ -21,10 +23,16 @@ export function withLevelCap<Node extends ConfiguredNode>(node: Node, level: num
   return edited(node, (document) => {
     removeKeys(document.contents, '', [path]);
     const value = document.createNode(String(level));
-    value.comment = ' Set by helios-cli deploy until the upgrade is final.';
+    value.comment = CAP_COMMENT;
     // At the end, so that errors name the same lines as in the operator's file.
     document.set(path, value);
   });
+}
+
+/** Undoes withLevelCap(). */
+export function withoutLevelCap<Node extends ConfiguredNode>(node: Node): Node {
+  const isCapped = textIn(node.files, configFileOf(node.service)).includes(CAP_COMMENT);
+  return isCapped ? withoutKeys(node, [atlasSettings.maxFeatureLevel.path]) : node;
 }
 
 export function withoutKeys<Node extends ConfiguredNode>(

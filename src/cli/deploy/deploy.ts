@@ -11,6 +11,7 @@ import type { CliSession } from '../admin/session.js';
 import { type Answer, STATUS } from '../admin/subcommand.js';
 import { Deployment, PROFILE_FILE } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
+import { Adoption } from './adoption.js';
 import { DeployBackups } from './backups.js';
 import { ClusterProbe, type LiveNode } from './cluster-probe.js';
 import {
@@ -101,8 +102,11 @@ export async function deploy(
   try {
     await locks.lockAll();
     await leaving.lock(locks);
-    revisions.compareWith([...locks.hosts, ...leaving.hosts]);
-    if (options.goal === 'uninstall') operation = new Uninstallation(context, locks);
+    if (options.goal !== 'adopt') revisions.compareWith([...locks.hosts, ...leaving.hosts]);
+    if (options.goal === 'adopt')
+      operation = new Adoption(context, { terminal, directory, locks, revisions });
+    else if (options.goal === 'uninstall')
+      operation = new Uninstallation(context, locks, leaving.hosts);
     else {
       const run = { ...context, ...chooseReleases(context, locks.hosts, own, revisions.fallback) };
       operation = new DeploySteps(run, { directory, deployment, leaving }, locks, revisions);

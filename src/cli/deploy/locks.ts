@@ -21,6 +21,8 @@ export class HostLocks {
   readonly hosts: LockedHost[] = [];
   readonly #context: DeployContext;
   readonly #links: HostLink[] = [];
+  /** Includes the hosts that lock() has added. */
+  readonly #locked = new Map<string, LockedHost>();
   readonly #failures = new Map<string, CliError>();
 
   constructor(context: DeployContext) {
@@ -44,7 +46,7 @@ export class HostLocks {
 
   /** Throws the reason if the host is unreachable. */
   hostOf({ id }: NodeFolder): LockedHost {
-    const host = this.hosts.find(({ folder }) => folder.id === id);
+    const host = this.#locked.get(id);
     if (host === undefined) throw this.#failures.get(id);
     return host;
   }
@@ -64,7 +66,9 @@ export class HostLocks {
     });
     if (obstacle !== '')
       throw new HostBusyError(`${id}: ${obstacle}. Try again when it has finished`);
-    return { folder, link, state: await link.call('hostState', service) };
+    const host = { folder, link, state: await link.call('hostState', service) };
+    this.#locked.set(id, host);
+    return host;
   }
 
   close(): void {

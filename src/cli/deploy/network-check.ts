@@ -143,7 +143,7 @@ const clientAddressOf: AddressReader = (host, settings) => {
 };
 
 /** True for two members of one shard. */
-function arePeers(a: NodeFolder, b: NodeFolder): boolean {
+export function arePeers(a: NodeFolder, b: NodeFolder): boolean {
   const lists = (one: NodeFolder, other: NodeFolder): boolean =>
     (one.settings.given(atlasSettings.raftPeers) ?? []).some(
       ({ id }) => id === other.settings.value(atlasSettings.raftNodeId),

@@ -172,6 +172,8 @@ export interface HostCalls {
   /** Locks the service until the agent exits. Returns null, or the holder if it is locked. */
   lock(service: ServiceName, holder: string): string | null;
   hostState(service: ServiceName): HostState;
+  /** The files that a deployment has installed, as they are now. Null if there are none. */
+  installedNode(service: ServiceName): Pick<DesiredNode, 'identity' | 'files'> | null;
   saveRevision(service: ServiceName, deployed: DeployedRevision): void;
   /** Says what the locked service should run. A later call replaces an earlier one. */
   claim(node: DesiredNode): void;

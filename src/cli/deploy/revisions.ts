@@ -66,7 +66,13 @@ export class Revisions {
       }
       warn(`overwriting ${what}`);
     }
-    this.#history.push(...new Map(unknown.map((revision) => [revision.id, revision])).values());
+    this.#append(unknown);
+  }
+
+  /** Makes a new directory the successor of the hosts' revisions. */
+  adopt(hosts: readonly LockedHost[]): void {
+    this.#append(hosts.flatMap(({ state }) => state.deployed?.revision ?? []));
+    this.#save();
   }
 
   /** Call before the first change. The directory comes first, so a run can always be repeated. */
@@ -84,14 +90,23 @@ export class Revisions {
       });
     }
     const revision = this.#history.at(-1)!;
-    if (readHistory(this.#directory).at(-1)?.id !== revision.id) {
-      this.#directory.stage(REVISIONS_FILE, `${JSON.stringify(this.#history, null, 2)}\n`);
-      this.#directory.commit();
-    }
+    this.#save();
     for (const host of hosts.filter((each) => revisionOf(each)?.id !== revision.id)) {
       const { service, identity } = host.folder;
       await host.link.call('saveRevision', service, { identity, revision });
     }
+  }
+
+  #append(revisions: readonly Revision[]): void {
+    for (const revision of revisions.toSorted((a, b) => a.number - b.number)) {
+      if (!this.#history.some(({ id }) => id === revision.id)) this.#history.push(revision);
+    }
+  }
+
+  #save(): void {
+    if (readHistory(this.#directory).at(-1)?.id === this.#history.at(-1)?.id) return;
+    this.#directory.stage(REVISIONS_FILE, `${JSON.stringify(this.#history, null, 2)}\n`);
+    this.#directory.commit();
   }
 }
 

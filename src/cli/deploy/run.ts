@@ -16,7 +16,7 @@ const POLL_MS = 250;
 const PROGRESS_MS = 10_000;
 
 export interface DeployOptions {
-  readonly goal: 'deploy' | 'finalize' | 'rollback' | 'uninstall';
+  readonly goal: 'deploy' | 'finalize' | 'rollback' | 'uninstall' | 'adopt';
   /** Empty for all nodes. */
   readonly ids: readonly string[];
   readonly isDryRun: boolean;

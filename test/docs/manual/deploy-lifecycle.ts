@@ -3,6 +3,7 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { hasRelease } from '../../harness/releases.js';
+import { testHostChanges } from './host-changes.js';
 import {
   CAN_RUN_SITE,
   DEPLOY_PAGE,
@@ -55,6 +56,7 @@ export function testLifecycle(): void {
     });
     afterAll(() => site.close());
     testUpgrades();
+    testHostChanges(() => site);
   });
 }
 

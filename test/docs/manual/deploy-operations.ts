@@ -2,7 +2,13 @@
 // rolling restarts and uninstalling.
 
 import { expect, it } from 'vitest';
-import { DEPLOY_PAGE, MAIL_HOST, type ProductionSite, STORE_HOSTS } from './production-site.js';
+import {
+  DEPLOY_PAGE,
+  MAIL_HOST,
+  NO_FAILURES,
+  type ProductionSite,
+  STORE_HOSTS,
+} from './production-site.js';
 
 const HOSTS = [...STORE_HOSTS, MAIL_HOST];
 
@@ -77,6 +83,30 @@ export function testDeployOperations(siteOf: () => ProductionSite): void {
       await site.on('10.0.0.2', 'rm /usr/local/bin/node');
       expect(await site.deploy(0)).toContain('node-2: restarting (Node has changed)');
     });
+  });
+
+  it('operation: recovers a lost directory without failing a request', async () => {
+    const site = siteOf();
+    const failures = await site.underLoad(async () => {
+      await site.run('mv helios-deploy lost');
+      await site.run(`helios-cli init ${STORE_HOSTS.toReversed()} --dir reversed`);
+      expect(await site.deploy(1, '--dir reversed --adopt')).toContain('with node-3=10.0.0.3');
+      await site.runSection(DEPLOY_PAGE, 'Recover a lost directory');
+    });
+    expect(failures).toEqual(NO_FAILURES);
+    for (const name of [
+      'node-2/etc/atlasd.yaml',
+      'node-2/etc/cluster.secret',
+      'admin/lists.secret',
+    ])
+      await site.run(`cmp lost/${name} helios-deploy/${name}`);
+    await site.run('helios-cli --profile lost/admin/profile.yaml set adopted yes');
+    expect(await site.deploy(1, '--dir lost')).toContain('out of date');
+    await site.run('helios-cli init add --client shop');
+    await site.run('rm helios-deploy/*/etc/{atlasd,smtp}.pem && helios-cli init renew');
+    await site.runSection(DEPLOY_PAGE, 'Rotate the passwords');
+    expect(await site.run('helios-cli get adopted')).toBe('yes\n');
+    await site.healthy();
   });
 
   it('operation: uninstalls, and a new installation finds the data', async () => {

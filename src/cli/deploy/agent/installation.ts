@@ -29,6 +29,7 @@ import { unitText } from './systemd.js';
 
 export const RECORDS = '/var/lib/helios-deploy';
 export const ROOT_ONLY: FileAccess = { mode: 0o600, group: 0 };
+const HISTORY_PREFIX = '.installed-';
 
 type Checksums = Readonly<Record<string, string>>;
 
@@ -61,6 +62,22 @@ export function hasUnfinishedService(): boolean {
   return SERVICES.some((service) => recordOf(service)?.undo);
 }
 
+export function installedNode(
+  service: ServiceName,
+): Pick<DesiredNode, 'identity' | 'files'> | null {
+  const checksums = recordOf(service)?.checksums ?? {};
+  const config = checksums[configFileOf(service)];
+  const history = listDirectory(CONFIG_DIRECTORY)
+    .filter((name) => name.startsWith(HISTORY_PREFIX))
+    .find((name) => config && readText(`${CONFIG_DIRECTORY}/${name}`).includes(config));
+  if (history === undefined) return null;
+  const files = Object.keys(checksums).map((path) => [path, readBase64(path)]);
+  return {
+    identity: history.slice(HISTORY_PREFIX.length),
+    files: Object.fromEntries(files.filter(([, contents]) => contents !== null)),
+  };
+}
+
 export function isConfigFile(path: string): boolean {
   return path.startsWith(`${CONFIG_DIRECTORY}/`);
 }
@@ -77,7 +94,7 @@ export class Installation {
 
   constructor(node: DesiredNode) {
     this.#node = node;
-    this.#historyFile = `${CONFIG_DIRECTORY}/.installed-${node.identity}`;
+    this.#historyFile = `${CONFIG_DIRECTORY}/${HISTORY_PREFIX}${node.identity}`;
     this.#record = recordOf(node.service) ?? {
       checksums: {},
       baseline: this.#readBaseline(),
