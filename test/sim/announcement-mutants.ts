@@ -150,4 +150,11 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
     to: '',
     profile: 'announcements',
   },
+  {
+    name: 'read-waits-behind-the-leadership-check',
+    file: 'store/server/instruments/topology.ts',
+    from: 'isBackground: true,',
+    to: '',
+    profile: 'announcements',
+  },
 ];

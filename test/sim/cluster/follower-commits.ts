@@ -18,6 +18,7 @@ import {
 } from './episode.js';
 import type { SimHost } from './host.js';
 import { configOf, nodeAddresses } from './node-config.js';
+import { checkRoundTrips } from './round-trips.js';
 
 type Roles = Readonly<Record<'leader' | 'follower' | 'third', SimHost>>;
 type MessageFilter = (message: PeerMessage) => boolean;
@@ -49,6 +50,8 @@ export class FollowerCommitsRun extends BaseRun {
   protected async play(): Promise<void> {
     const failure = await failureOf(async () => {
       this.#newCluster(3);
+      const { leader, follower } = await this.#settle();
+      for (const host of [leader, follower]) await checkRoundTrips(this.#context, host);
       await this.#readsSeeTheReply(await this.#settle());
       await this.#askingVoterCommits(await this.#settle());
       await this.#followerMustSync(await this.#settle());
