@@ -6,6 +6,7 @@ import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { IS_VALKEY, REDIS_VERSION } from '../../harness/redis-server.js';
 import { REPOSITORY } from '../../harness/repository.js';
+import { APPLICATIONS } from './app-rows.js';
 import type { Figure } from './figure.js';
 
 interface Panel {
@@ -21,7 +22,16 @@ interface ChartData {
   readonly figures: Record<string, readonly Figure[]>;
 }
 
+const CHARTED_APPLICATIONS = ['bullmq-backlog', 'bullmq-one-job', 'web-requests'];
+
 const PANELS: Readonly<Record<string, Panel>> = {
+  apps: {
+    title: 'Applications, against asynchronous replicas',
+    select: (figures) =>
+      CHARTED_APPLICATIONS.flatMap((name) =>
+        figures.filter(({ what }) => what === APPLICATIONS[name]!.what),
+      ),
+  },
   pipelined: {
     title: '50 pipelining clients, three nodes',
     select: (figures) => withSuffix(figures, ', pipeline 16'),

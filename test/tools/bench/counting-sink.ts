@@ -1,21 +1,29 @@
 // An SMTP server without extensions that counts messages and discards them. It needs little CPU
 // time, so it does not limit a benchmark.
 
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 
 const DATA_END = '\r\n.\r\n';
+const WAIT_MS_MAX = 60_000;
 
 export class CountingSink {
   messages = 0;
   /** When the latest message arrived, by performance.now(). */
   latestAt = 0;
+  readonly #arrivals = new EventEmitter();
   readonly #server = createServer((socket) => this.#serve(socket));
 
   /** Resolves with the port. */
   async listen(): Promise<number> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Resolves as soon as `count` messages have arrived in total. */
+  async received(count: number): Promise<void> {
+    const signal = AbortSignal.timeout(WAIT_MS_MAX);
+    while (this.messages < count) await once(this.#arrivals, 'message', { signal });
   }
 
   close(): void {
@@ -35,6 +43,7 @@ export class CountingSink {
       if (isInData) {
         this.messages += 1;
         this.latestAt = performance.now();
+        this.#arrivals.emit('message');
       }
       received = '';
       isInData = command === 'DATA';

@@ -11,6 +11,7 @@ import { BINARY, HAS_REDIS } from '../../harness/redis-server.js';
 import { builtRelease, RELEASES } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { compareBuilds, type Measurement, measureBuild } from './against.js';
+import { apps } from './apps.js';
 import { bullmq } from './bullmq.js';
 import { CHART_BENCHMARKS, updateChart } from './chart.js';
 import { commands } from './commands.js';
@@ -31,6 +32,7 @@ import { memory } from './memory.js';
 import { oneClient } from './one-client.js';
 import { publish } from './publish.js';
 import { relay } from './relay.js';
+import { roundTrips } from './round-trips.js';
 import { shapes } from './shapes.js';
 import { streams } from './streams.js';
 import { tail } from './tail.js';
@@ -65,6 +67,8 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'fresh-writes': { about: 'SET in the first 5 s after a start', run: freshWrites },
   pipelined: { about: 'three nodes, 50 connections', run: pipelined },
   'one-client': { about: 'three nodes, one request at a time', run: oneClient },
+  apps: { about: 'client libraries at a follower of three', run: apps },
+  'round-trips': { about: 'waits between three members', run: roundTrips, baseline: 'target' },
   commands: { about: 'CPU time per command on one node', run: commands },
   workloads: { about: 'scripts and large values on three servers', run: workloads },
   'token-expiry': { about: 'a script that scans 1,000 keys', run: tokenExpiry },

@@ -137,6 +137,6 @@ async function submit(port: number, data: string, count: number, login?: string)
   }
 }
 
-function requireSuccess(reply: string): void {
+export function requireSuccess(reply: string): void {
   if (!/^[23]/.test(reply)) throw new Error(`the SMTP node replied: ${reply || 'nothing'}`);
 }

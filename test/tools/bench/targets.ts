@@ -138,9 +138,13 @@ export function heliosForGrowth(): Promise<Target> {
 
 export async function startHeliosCluster(fsync: Fsync, options?: DaemonOptions): Promise<Target> {
   const cluster = await Cluster.start(3, [`-aof-fsync=${fsync}`], options);
+  return clusterTarget(`helios, three, aof_fsync ${fsync}`, cluster);
+}
+
+export async function clusterTarget(name: string, cluster: Cluster): Promise<Target> {
   const { port } = await cluster.leader();
   return add({
-    name: `helios, three, aof_fsync ${fsync}`,
+    name,
     port,
     ports: cluster.ports,
     daemons: cluster.daemons,

@@ -7,7 +7,7 @@ export class DelayProxy {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #sockets = new Set<Socket>();
   readonly #targetPort: number;
-  readonly #delayMs: number;
+  #delayMs: number;
   #isCut = false;
 
   /** `delayMs` applies to each direction. */
@@ -20,6 +20,11 @@ export class DelayProxy {
   async listen(): Promise<number> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** A shorter delay is ignored, because new bytes would overtake those in flight. */
+  slowDownTo(delayMs: number): void {
+    this.#delayMs = Math.max(this.#delayMs, delayMs);
   }
 
   /** Silently drops all traffic, including what is in flight. */
@@ -46,7 +51,10 @@ export class DelayProxy {
 
   #forward(from: Socket, to: Socket): void {
     const later = (deliver: () => void): void => {
-      setTimeout(() => this.#isCut || deliver(), this.#delayMs);
+      const deliverUnlessCut = (): unknown => this.#isCut || deliver();
+      // A timer would take at least 1 ms.
+      if (this.#delayMs === 0) deliverUnlessCut();
+      else setTimeout(deliverUnlessCut, this.#delayMs);
     };
     this.#sockets.add(from);
     from.on('data', (chunk) => later(() => to.write(chunk)));
