@@ -151,7 +151,7 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
       await site.healthy();
       await site.interruptDeploy('restarting', 'node-2');
     });
-    expect(await site.deploy(0, 'node-2 --timeout 15s')).toMatch(/restarting .*ECONNREFUSED/);
+    expect(await site.deploy(0, 'node-2')).toMatch(/restarting .*ECONNREFUSED/);
     await site.healthy();
   });
 
