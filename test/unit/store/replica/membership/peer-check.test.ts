@@ -189,7 +189,7 @@ describe('a member of a cluster', () => {
   });
 
   it('accepts a vouched key before it has seen the first commit', () => {
-    const check = peerCheckFor(MEMBERS, '', membershipOf(['a', 'b', 'c']));
+    const check = peerCheckFor(MEMBERS, '', membershipOf(['a', 'b', 'c'], []));
     expect(check.checkHello(hello('b', 'b-1', { key: 'z' }))?.cause).toBe('key');
     expect(check.checkHello(hello('b', 'b-1', { key: 'z', vouchedBy: ['a-key'] }))).toBeNull();
   });
