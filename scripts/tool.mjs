@@ -43,11 +43,16 @@ const SECTIONS = {
       tests('HELIOS_TEST_DASHBOARD=all', 'dashboard-faults --reporter=verbose'),
     ],
     [
+      'fuzz-disk',
+      'opens damaged data directories for four minutes',
+      tests('HELIOS_TEST_SCALE=120', '--testTimeout=600000 fuzz/fuzz-disk'),
+    ],
+    [
       'long',
       'runs the randomized tests for much longer',
       tests(
         'HELIOS_TEST_SCALE=20',
-        '--testTimeout=3600000 fuzz damage compat/ connection/order sim/raft subscribers smtp/proxy-kill smtp/maintenance mail/proxy manual/upgrade',
+        '--testTimeout=3600000 fuzz damage compat/ connection/order sim/raft subscribers smtp/proxy-kill smtp/maintenance mail/proxy manual/upgrade upgrade/behavior',
       ),
     ],
   ],
@@ -99,7 +104,7 @@ const SECTIONS = {
     ['bench-dashboard', 'time until a new leader shows', program('tools/bench/dashboard-leader')],
   ],
   'Releases and documentation': [
-    ['release-check', 'runs every check that a release needs', program('tools/release-check/main')],
+    ['release-check', 'runs the checks that a release needs', program('tools/release-check/main')],
     ['releases', 'builds the released versions', program('releases/upgrade/build-releases')],
     ['upgrade', 'upgrades a cluster of each release', program('releases/upgrade/main')],
     ['interfaces', 'lists the public interfaces of a build', program('releases/interfaces/main')],
@@ -108,6 +113,11 @@ const SECTIONS = {
       'package',
       'packs and installs Helios as the manual says',
       tests('HELIOS_TEST_MANUAL=all', 'test/docs/manual/installation'),
+    ],
+    [
+      'performance-page',
+      "measures and rewrites the manual's figures",
+      program('tools/performance-page/main'),
     ],
     ['picture', "takes the manual's dashboard screenshot", program('tools/picture/main')],
     ['compile', 'compiles these tools into dist/programs', COMPILE],

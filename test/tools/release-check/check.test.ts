@@ -7,7 +7,8 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { HAS_PROC } from '../../harness/system-features.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { type CheckOptions, ReleaseCheck, selectSteps } from './check.js';
+import { type CheckOptions, ReleaseCheck } from './check.js';
+import { chooseSteps, type ReleasePlan, type SelectionFlags } from './selection.js';
 import type { Step } from './step.js';
 
 const COMMIT =
@@ -45,6 +46,17 @@ async function run(steps: readonly Step[], options: Partial<CheckOptions> = {}) 
   return { exitCode, text: lines.join('\n') };
 }
 
+/** Commits a change to the file, and returns the name of the commit. */
+function change(file: string): string {
+  const script = `mkdir -p $(dirname ${file}) && echo >> ${file} && git add -A && ${COMMIT}`;
+  execSync(script, { cwd: checkout });
+  return execSync('git rev-parse HEAD', { cwd: checkout, encoding: 'utf8' }).slice(0, 12);
+}
+
+function chosenNames(plan: ReleasePlan, flags: SelectionFlags): string[] {
+  return chooseSteps(new ReleaseCheck(checkout, home), plan, flags).map(({ name }) => name);
+}
+
 function isRunning(pid: string): boolean {
   try {
     return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
@@ -53,15 +65,73 @@ function isRunning(pid: string): boolean {
   }
 }
 
-it('runs each step once per commit', async () => {
+it('runs each step once', async () => {
   const steps = [step('a'), step('b')];
   await run(steps.slice(1));
   expect(new ReleaseCheck(checkout, home).summarize(steps).exitCode).toBe(3);
   expect((await run(steps)).exitCode).toBe(0);
   expect(read('ran')).toBe('ba');
-  execSync(COMMIT, { cwd: checkout });
+});
+
+it('after a fix, repeats the failed step and those that cover the changed files', async () => {
+  const steps = [
+    step('c', 'true', { repeatAfter: ['.'] }),
+    step('u', 'true', { repeatAfter: ['src/store'] }),
+    step('f', 'cat src/mail/fix'),
+    step('p'),
+  ];
+  const first = change('README');
+  expect((await run(steps)).exitCode).toBe(1);
+  const second = change('src/mail/fix');
+  const { exitCode, lines } = new ReleaseCheck(checkout, home).summarize(steps);
+  expect(exitCode).toBe(3);
+  expect(lines).toContain(`    failed on ${first}, but only a pass carries over`);
+  const afterMailFix = await run(steps);
+  expect(afterMailFix.exitCode).toBe(0);
+  expect(afterMailFix.text).toContain(`failed attempt: ${join(home, first, 'f.1.log')}`);
+  expect(read('ran')).toBe('cufp' + 'cf');
+  // The store's change is not in the last commit.
+  change('src/store/fix');
+  const last = change('README');
+  const { text } = await run(steps);
+  expect(read('ran')).toBe('cufp' + 'cf' + 'cu');
+  const commits = text.match(/(?<=^passed +\w +)\w+/gm);
+  expect(commits).toEqual([last, last, second, first]);
+});
+
+it('counts no pass from another branch, or of another command', async () => {
+  change('README');
+  await run([step('a')]);
+  execSync('git checkout -q HEAD~', { cwd: checkout });
+  change('other');
+  await run([step('a')]);
+  change('other');
+  await run([step('a', 'true --more')]);
+  expect(read('ran')).toBe('aaa');
+});
+
+it('does not let an older pass hide a later failure', async () => {
+  const steps = [step('a', '[ ! -e bug ]')];
   await run(steps);
-  expect(read('ran')).toBe('baab');
+  change('bug');
+  await run(steps, { again: true });
+  change('README');
+  expect((await run(steps)).exitCode).toBe(1);
+});
+
+it('runs a drill when its area has changed, and requires it once it has failed', async () => {
+  const mail = { ...step('mail', 'false'), repeatAfter: ['src/mail'] };
+  const store = { ...step('store'), repeatAfter: ['src/store'] };
+  const plan = { required: [step('ci')], drills: [mail, store] };
+  const base = change('src/store/file');
+  change('src/mail/file');
+  expect(chosenNames(plan, {})).toEqual(['ci']);
+  expect(chosenNames(plan, { changed: base })).toEqual(['mail']);
+  await run(plan.drills);
+  change('src/mail/file');
+  expect(chosenNames(plan, {})).toEqual(['ci', 'mail']);
+  const { lines } = new ReleaseCheck(checkout, home).summarize([], [store]);
+  expect(lines.slice(1, 3)).toEqual(['Not required:', expect.stringMatching(/^passed +store/)]);
 });
 
 it('continues after a failure, repeats it only on request, and keeps its log', async () => {
@@ -135,7 +205,8 @@ it('turns off retries, and ignores a request to test another build', async () =>
 });
 
 it('selects steps by name or by group', () => {
-  const steps = ['sim-1', 'sim-2', 'simple'].map((name) => step(name));
-  expect(selectSteps(steps, ['sim-2', 'sim'])).toEqual([steps[1], steps[0]]);
-  expect(() => selectSteps(steps, ['si'])).toThrow('there is no step "si"');
+  const plan = { required: ['sim-1', 'sim-2', 'simple'].map((name) => step(name)), drills: [] };
+  expect(chosenNames(plan, { only: 'sim-2,sim' })).toEqual(['sim-2', 'sim-1']);
+  expect(chosenNames(plan, { skip: 'sim' })).toEqual(['simple']);
+  expect(() => chosenNames(plan, { only: 'si' })).toThrow('there is no step "si"');
 });

@@ -21,6 +21,8 @@ export interface Step {
   readonly needs?: readonly Requirement[];
   /** Matches the output lines in which the command reports what it skipped. */
   readonly skips?: RegExp;
+  /** A change to these files or folders voids an earlier pass. Other commits inherit it. */
+  readonly repeatAfter?: readonly string[];
 }
 
 export interface StepOutcome {

@@ -1,14 +1,16 @@
 // The steps of the release check agree with the tools that they call.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants.js';
 import { verdictOf } from '../ci/verdict.js';
-import { releaseSteps } from './steps.js';
+import { drills } from './drills.js';
+import { requiredSteps, seedOf } from './steps.js';
 
 const TOOL_NAME = /(?<=tool -- )[\w-]+/g;
-const steps = releaseSteps('1.0.0');
+const required = requiredSteps(1);
+const steps = [...required, ...drills(1)];
 const script = steps
   .flatMap(({ command, needs = [] }) => [command, ...needs.map((need) => need.command)])
   .join('\n');
@@ -42,7 +44,23 @@ it('every mutant is in exactly one step', () => {
   expect(hunted.sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
 });
 
+it('the required steps are estimated at two hours or less', () => {
+  expect(required.reduce((sum, { minutes }) => sum + minutes, 0)).toBeLessThanOrEqual(120);
+});
+
+it('the oldest Node that is tested is the oldest that the package supports', () => {
+  const { engines } = JSON.parse(readFileSync('package.json', 'utf8'));
+  const { command } = required.find(({ name }) => name === 'oldest-node')!;
+  expect(command).toContain(`/node${/\d+/.exec(engines.node)![0]}/`);
+});
+
+it('the paths that steps cover exist', () => {
+  const paths = new Set(steps.flatMap(({ repeatAfter = [] }) => repeatAfter));
+  expect([...paths].filter((path) => !existsSync(path))).toEqual([]);
+});
+
 it('another version gets other seeds', () => {
-  const sweepOf = (version: string) => releaseSteps(version).find(({ name }) => name === 'sim-1');
+  const sweepOf = (version: string) =>
+    requiredSteps(seedOf(version)).find(({ name }) => name === 'sim-1');
   expect(sweepOf('1.0.1')).not.toEqual(sweepOf('1.0.0'));
 });
