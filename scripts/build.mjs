@@ -2,6 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { writeNotices } from './notices.mjs';
 
 function run(program, ...args) {
   const { status, error } = spawnSync(program, args, { stdio: 'inherit' });
@@ -34,7 +35,7 @@ function dashboard() {
   run(process.execPath, 'scripts/bundle-dashboard.mjs');
 }
 
-const STEPS = { compile, bundle, libraries, dashboard };
+const STEPS = { compile, bundle, libraries, dashboard, notices: writeNotices };
 const selected = process.argv.slice(2);
 
 if (selected.length > 0) {

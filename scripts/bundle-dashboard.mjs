@@ -1,23 +1,30 @@
 // Bundles the dashboard into one script and one style sheet. `npm run check` checks its types.
 
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { build } from 'rolldown';
+import { buildBundles } from './bundler.mjs';
+import { noticeOf, packagesOf } from './notices.mjs';
 
 const SOURCE = 'src/dashboard';
 const TARGET = 'dist/dashboard';
 
 const read = (path) => readFileSync(path, 'utf8');
-const licenses = ['preact', 'uplot'].map(
-  (name) => `/*! ${name}\n${read(`node_modules/${name}/LICENSE`)}*/`,
-);
+
+/** Browsers get this script without the rest of the package, so it has its own notices. */
+function notices({ moduleIds }) {
+  return packagesOf(moduleIds)
+    .map((folder) => `/*! ${noticeOf(folder)}\n*/`)
+    .join('\n');
+}
 
 rmSync(TARGET, { recursive: true, force: true });
-await build({
-  input: `${SOURCE}/main.tsx`,
-  platform: 'browser',
-  tsconfig: `${SOURCE}/tsconfig.json`,
-  output: { file: `${TARGET}/main.js`, minify: true, postFooter: licenses.join('\n') },
-});
+await buildBundles('dashboard', [
+  {
+    input: `${SOURCE}/main.tsx`,
+    platform: 'browser',
+    tsconfig: `${SOURCE}/tsconfig.json`,
+    output: { file: `${TARGET}/main.js`, minify: true, postFooter: notices },
+  },
+]);
 
 // Later sheets take precedence, so those of the views come last.
 const sheets = new Set([

@@ -4,7 +4,7 @@
 
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { build } from 'rolldown';
+import { buildBundles } from './bundler.mjs';
 
 /** Modules locate the package two levels above themselves. */
 const DIRECTORY = 'dist/library';
@@ -25,21 +25,25 @@ function copyDeclarations(module) {
 }
 
 rmSync(DIRECTORY, { recursive: true, force: true });
-await build({
-  input: Object.fromEntries(libraries.map((each) => [basename(each.default, '.cjs'), each.module])),
-  platform: 'node',
-  external: Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`)),
-  output: {
-    dir: DIRECTORY,
-    format: 'cjs',
-    entryFileNames: '[name].cjs',
-    chunkFileNames: 'chunk-[name].cjs',
-    strict: true,
-    keepNames: true,
-    // Jest's default loader has no import().
-    dynamicImportInCjs: false,
+await buildBundles('libraries', [
+  {
+    input: Object.fromEntries(
+      libraries.map((each) => [basename(each.default, '.cjs'), each.module]),
+    ),
+    platform: 'node',
+    external: Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`)),
+    output: {
+      dir: DIRECTORY,
+      format: 'cjs',
+      entryFileNames: '[name].cjs',
+      chunkFileNames: 'chunk-[name].cjs',
+      strict: true,
+      keepNames: true,
+      // Jest's default loader has no import().
+      dynamicImportInCjs: false,
+    },
   },
-});
+]);
 for (const { module } of libraries) copyDeclarations(module);
 // TypeScript takes the format of a declaration file from the nearest package.json.
 writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }\n');

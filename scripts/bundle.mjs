@@ -2,7 +2,7 @@
 // of a start to a third. They go to dist/platform/, because modules locate the package from there.
 
 import { existsSync, readFileSync } from 'node:fs';
-import { build } from 'rolldown';
+import { buildBundles } from './bundler.mjs';
 
 const output = {
   dir: 'dist/platform',
@@ -29,7 +29,7 @@ const nativeModule = {
       : null,
 };
 
-await build([
+await buildBundles('programs', [
   {
     input: {
       atlasd: 'dist/atlasd/program.js',

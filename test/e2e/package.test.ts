@@ -2,7 +2,7 @@
 // strict mode, and runs each documented equivalent of a Zetian.Clustering feature.
 
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
-import { cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { runInNewContext } from 'node:vm';
@@ -68,6 +68,11 @@ async function stopExample({ child }: RunningExample): Promise<void> {
   await endProcess(child, 'SIGTERM');
   expect(child.exitCode).toBe(0);
 }
+
+it('contains the license notices of the bundled packages', () => {
+  const notices = join(directory, 'node_modules/helios-atlas/dist/THIRD-PARTY-NOTICES.txt');
+  expect(readFileSync(notices, 'utf8')).toMatch(/^mailauth \d/m);
+});
 
 it('supports an SMTP server with rate limits, relay rules, sessions and a queue', async () => {
   const server = startExample('smtp-server', '0', String(sink.port));
