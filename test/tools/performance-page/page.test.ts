@@ -1,0 +1,58 @@
+// Writes tables into a copy of the performance page, from made-up measurements.
+
+import { expect, it } from 'vitest';
+import { readPage } from '../../harness/manual.js';
+import type { Figure } from '../bench/figure.js';
+import { formatNumber, tableNames, withTable } from './page.js';
+import { type Measurements, TABLES } from './tables.js';
+
+const PAGE = readPage('docs/reference/performance.md');
+
+function reporting(figures: Figure[], output = ''): Measurements {
+  return { benchmark: async () => figures, program: async () => output, mailPackages: () => '' };
+}
+
+it('the page has no table that the tool does not measure, and each names its version', () => {
+  expect(tableNames(PAGE)).toEqual(Object.keys(TABLES));
+  const stamped = /^<!-- table: \S+ -->\n(?:\|.*\n)+\n\*Helios \d.*\*\n<!-- end -->$/gm;
+  expect(PAGE.match(stamped)).toHaveLength(Object.keys(TABLES).length);
+  expect(PAGE.replace(stamped, '')).not.toMatch(/^\|/m);
+});
+
+it('replaces one table with its stamp, and nothing else', async () => {
+  const output = [
+    'SIGKILL         20 times    81 ms   300 ms   417 ms  errors 0  goal p99 <= 1000 ms: met',
+    'SIGTERM         10 times    20 ms    40 ms    42 ms  errors 0  goal p99 <= 50 ms: met',
+    'cut off         10 times   752 ms  1500 ms  1730 ms  errors 0  ',
+  ].join('\n');
+  const table = await TABLES.failover!(reporting([], output));
+  const page = withTable(PAGE, 'failover', table, '*Helios 9.9.9.*');
+  const block = /(?<=<!-- table: failover -->\n).*?(?=<!-- end -->)/s;
+  expect(block.exec(page)![0]).toBe(`\
+| event | trials | median | maximum |
+|---|---|---|---|
+| the leader's process is killed | 20 | 81 ms | 420 ms |
+| the leader's machine is lost | 10 | 750 ms | 1,700 ms |
+| the leader shuts down | 10 | 20 ms | 42 ms |
+
+*Helios 9.9.9.*
+`);
+  expect(page.replace(block, '')).toBe(PAGE.replace(block, ''));
+});
+
+it('takes an indented figure from below its own row', async () => {
+  const figures = ['sessions', 'jobs', 'counters', 'sorted-sets'].flatMap((shape, at) => [
+    { what: `${shape}: after a restart`, unit: 'MB', ours: 10 + at, base: 20 + at },
+    { what: '  peak', unit: 'MB', ours: 30 + at, base: 40 + at },
+  ]);
+  const table = await TABLES.memory!(reporting(figures));
+  expect(table[2]).toEqual(['400,000 job hashes', '11 MB (21 MB)', '31 MB (41 MB)']);
+});
+
+it.each(Object.keys(TABLES))('writes no table "%s" without its figures', async (name) => {
+  await expect(TABLES[name]!(reporting([]))).rejects.toThrow(/did not report|has no line/);
+});
+
+it('refuses a measurement that is not a number', () => {
+  expect(() => formatNumber(Number.NaN)).toThrow('a measurement is NaN');
+});

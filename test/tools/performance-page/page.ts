@@ -1,0 +1,28 @@
+// Formats a measured table, and puts it between its markers in the performance page.
+
+/** The first row is the header. */
+export type Table = readonly (readonly string[])[];
+
+const END_MARKER = '<!-- end -->';
+
+export function formatNumber(value: number): string {
+  if (!Number.isFinite(value)) throw new Error(`a measurement is ${value}`);
+  return value.toLocaleString('en', { maximumSignificantDigits: 2 });
+}
+
+/** The names of the page's measured tables, in their order. */
+export function tableNames(page: string): string[] {
+  return page.match(/(?<=^<!-- table: )\S+(?= -->$)/gm) ?? [];
+}
+
+/** `stamp` says what was measured, and where. It stays with the table, so tables may differ in age. */
+export function withTable(page: string, name: string, table: Table, stamp: string): string {
+  const marker = `<!-- table: ${name} -->\n`;
+  const start = page.indexOf(marker);
+  const end = page.indexOf(END_MARKER, start);
+  if (start < 0 || end < 0) throw new Error(`the page has no markers for the table "${name}"`);
+  const [header, ...rows] = table.map((cells) => `| ${cells.join(' | ')} |`);
+  const rule = `|${'---|'.repeat(table[0]!.length)}`;
+  const lines = [header, rule, ...rows, '', stamp, ''];
+  return page.slice(0, start + marker.length) + lines.join('\n') + page.slice(end);
+}

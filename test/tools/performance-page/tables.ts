@@ -1,0 +1,206 @@
+// The tables of the performance page: what each one measures, and which figures it keeps.
+
+import { bullmq } from '../bench/bullmq.js';
+import type { Bench, Figure } from '../bench/figure.js';
+import { httpJobs } from '../bench/http-jobs.js';
+import { relay } from '../bench/relay.js';
+import { shapes } from '../bench/shapes.js';
+import { tail } from '../bench/tail.js';
+import { reads, writes } from '../bench/throughput.js';
+import { workloads } from '../bench/workloads.js';
+import { formatNumber, type Table } from './page.js';
+
+export interface Measurements {
+  /** Runs a benchmark of `npm run bench`. */
+  benchmark(run: (bench: Bench) => AsyncGenerator<Figure>, rounds: number): Promise<Figure[]>;
+  /** Runs a program below test/tools/, and resolves with its output. */
+  program(path: string, ...args: string[]): Promise<string>;
+  /** Downloads Debian's mail servers, and returns the directory of the packages. */
+  mailPackages(): string;
+}
+
+/** With `offset`, one of the indented figures that follow the named one. */
+function figureOf(figures: readonly Figure[], what: string, offset = 0): Figure {
+  const at = figures.findIndex((figure) => figure.what === what);
+  const figure = at < 0 ? undefined : figures[at + offset];
+  if (figure === undefined) throw new Error(`the benchmark did not report "${what}"`);
+  return figure;
+}
+
+/** The groups of the first match. */
+function capture(output: string, pattern: string): number[] {
+  const match = new RegExp(pattern, 'm').exec(output);
+  if (match === null) throw new Error(`the output has no line like /${pattern}/`);
+  return match.slice(1).map(Number);
+}
+
+function quantity(value: number, unit: string): string {
+  return unit === '/s' ? formatNumber(value) : `${formatNumber(value)} ${unit.replace('us', 'µs')}`;
+}
+
+/** Our value, with the baseline's in parentheses. */
+function pair({ ours, base, unit }: Figure): string {
+  return `${quantity(ours, unit)} (${quantity(base, unit)})`;
+}
+
+async function throughput(measure: Measurements): Promise<Table> {
+  const figures = [...(await measure.benchmark(writes, 5)), ...(await measure.benchmark(reads, 3))];
+  const row = (label: string, what = label) => [
+    label,
+    ...[1, 16].map((depth) => pair(figureOf(figures, `${what}, pipeline ${depth}`))),
+  ];
+  return [
+    ['per second (Valkey)', 'no pipelining', 'depth 16'],
+    row('SET, three nodes', 'SET, three nodes (redis: with WAIT 1)'),
+    row('SET, one node, fsync every second', 'SET, one node, synced each second'),
+    row('GET, one node'),
+    row('linearizable GET, leader of three'),
+    row('linearizable GET, follower of three'),
+  ];
+}
+
+async function scripts(measure: Measurements): Promise<Table> {
+  const figures = [
+    ...(await measure.benchmark(workloads, 3)),
+    ...(await measure.benchmark(relay, 3)),
+  ];
+  const row = (label: string, what: string) => [
+    label,
+    ...[0, 1].map((offset) => pair(figureOf(figures, what, offset))),
+  ];
+  return [
+    ['Helios (Valkey)', 'per second', 'CPU time'],
+    row('SET, no pipelining', 'SET, pipeline 1'),
+    row('counter script', 'counter script, pipeline 16'),
+    row('script with cjson', 'script with cjson, pipeline 16'),
+    row('SET of 100 KB', 'SET of 100 KB, pipeline 1'),
+    row('relayed message of 10 KB', 'relayed messages of 10 KB'),
+  ];
+}
+
+async function latency(measure: Measurements): Promise<Table> {
+  const figures = await measure.benchmark(tail, 5);
+  return [
+    ['p99 SET latency on three nodes', 'Helios (Valkey)'],
+    ['each system at half of its maximum throughput', pair(figureOf(figures, 'p99 at half load'))],
+    [
+      'both systems at the same request rate',
+      pair(figureOf(figures, 'p99, both at the half load of the slower server')),
+    ],
+  ];
+}
+
+async function failover(measure: Measurements): Promise<Table> {
+  const output = await measure.program('chaos/failover/main', '--kills=20', '--others=10');
+  const row = (label: string, event: string) => {
+    const [trials, ...times] = capture(
+      output,
+      `^${event} +(\\d+) times +(\\d+) ms +\\d+ ms +(\\d+) ms`,
+    );
+    return [label, String(trials), ...times.map((ms) => quantity(ms, 'ms'))];
+  };
+  return [
+    ['event', 'trials', 'median', 'maximum'],
+    row("the leader's process is killed", 'SIGKILL'),
+    row("the leader's machine is lost", 'cut off'),
+    row('the leader shuts down', 'SIGTERM'),
+  ];
+}
+
+async function memory(measure: Measurements): Promise<Table> {
+  const figures = await measure.benchmark(shapes, 1);
+  const row = (label: string, shape: string) => [
+    label,
+    ...[0, 1].map((offset) => pair(figureOf(figures, `${shape}: after a restart`, offset))),
+  ];
+  return [
+    ['Helios (Valkey)', 'after the restart', 'peak'],
+    row('200,000 sessions of 1.5 KB', 'sessions'),
+    row('400,000 job hashes', 'jobs'),
+    row('2 million expiring counters', 'counters'),
+    row('2,000 sorted sets of 1,000', 'sorted-sets'),
+  ];
+}
+
+async function sharding(measure: Measurements): Promise<Table> {
+  const output = await measure.program('bench/groups', '--keys=200000');
+  const row = (shards: number) => [
+    String(shards),
+    ...['each in turn', 'all at once']
+      .flatMap((how) => capture(output, `^${shards} groups, ${how}: the busiest needs ([\\d.]+),`))
+      .map(formatNumber),
+  ];
+  return [['shards', 'nodes loaded one at a time', 'all nodes loaded at once'], row(2), row(4)];
+}
+
+async function library(measure: Measurements): Promise<Table> {
+  const figures = await measure.benchmark(bullmq, 3);
+  const row = (label: string, concurrency: number) => {
+    const { ours, base } = figureOf(figures, `jobs at concurrency ${concurrency}, three nodes`);
+    return [label, formatNumber(ours / base)];
+  };
+  return [
+    ['jobs library on three nodes', 'throughput relative to BullMQ'],
+    row('one job at a time', 1),
+    row('ten jobs at a time', 10),
+  ];
+}
+
+async function http(measure: Measurements): Promise<Table> {
+  const figures = await measure.benchmark(httpJobs, 3);
+  const steps = ['enqueue', 'lease', 'ack'];
+  const row = (label: string, what: string) => [
+    label,
+    ...steps
+      .map((step) => figureOf(figures, `${step}, ${what}`))
+      .map(({ ours, unit }) => quantity(ours, unit)),
+  ];
+  return [
+    ['HTTP API on three nodes', ...steps],
+    row('jobs per second, one per request', 'one per request'),
+    row('jobs per second, in batches of 1,000', 'in batches of 1,000'),
+    row('mean latency, one request at a time', 'mean latency'),
+  ];
+}
+
+async function mail(measure: Measurements): Promise<Table> {
+  const packages = `--packages=${measure.mailPackages()}`;
+  const output = await measure.program('mail-programs/main', packages, '--speed');
+  const row = (size: string) => [
+    size,
+    ...capture(output, `^${size}: Helios ([\\d.]+)/s, Postfix ([\\d.]+)/s`).map(formatNumber),
+  ];
+  return [['messages per second through one node', 'Helios', 'Postfix'], row('1 KB'), row('10 MB')];
+}
+
+async function backlog(measure: Measurements): Promise<Table> {
+  // The whole backlog comes first in the output. The second argument skips the idle period.
+  const output = await measure.program('disk-backlog/main', '60000', '0');
+  const row = (label: string, step = label) => {
+    const [seconds, megabytes] = capture(
+      output,
+      `^${step}: (\\d+) s\\n  peak resident memory, MB: ([\\d.]+)`,
+    );
+    return [label, quantity(seconds!, 's'), quantity(megabytes!, 'MB')];
+  };
+  return [
+    ['step', 'duration', 'peak resident memory'],
+    row('accept the mail and defer each message once', 'fill'),
+    row('kill and restart all members'),
+    row('add a member'),
+    row('deliver the mail from a cold page cache', 'deliver'),
+  ];
+}
+
+export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<Table>>> = {
+  throughput,
+  scripts,
+  latency,
+  failover,
+  memory,
+  sharding,
+  library,
+  http,
+  mail,
+  backlog,
+};
