@@ -112,8 +112,11 @@ export function redisTable({ redisRows }: Program<Rows>): string {
   );
 }
 
+/** A reason may begin with the error text of Redis, which clients of CONFIG SET expect. */
+const REDIS_ERROR = /^[A-Z][^:]*: /;
+
 function describeEffect({ fixed, noEffect, help }: Setting): string {
-  if (fixed !== undefined) return `fixed: ${fixed}`;
+  if (fixed !== undefined) return `fixed: ${fixed.replace(REDIS_ERROR, '')}`;
   return noEffect === undefined ? help : `no effect: ${noEffect}`;
 }
 
