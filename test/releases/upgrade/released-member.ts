@@ -15,7 +15,7 @@ const STORE_FOLDERS = {
 } as const;
 const load = createRequire(import.meta.url);
 
-type ScriptingRelease = keyof typeof STORE_FOLDERS;
+export type ScriptingRelease = keyof typeof STORE_FOLDERS;
 
 /** `path` is relative to the store's source folder. */
 export function releasedModule(release: ScriptingRelease, path: string) {
