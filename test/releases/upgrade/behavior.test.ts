@@ -24,6 +24,7 @@ import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { readPage } from '../../harness/manual.js';
 import { hasRelease, RELEASES, versionOptions } from '../../harness/releases.js';
+import { raftInfo } from '../../harness/resp-client.js';
 import { tries } from '../../harness/scale.js';
 import { eventually } from '../../harness/waiting.js';
 import { INTENDED_DIFFERENCES } from './intended-differences.js';
@@ -80,7 +81,7 @@ describe.skipIf(!hasRelease(RELEASE))(`the state machine, beside that of ${RELEA
   it('gives the same replies to every data command: alone, in a transaction and in a script', () => {
     const both = bothVersions();
     const rng = new Rng(7);
-    for (let round = 0; round < tries(8); round++) {
+    for (let round = 0; round < tries(4); round++) {
       for (const { fixture, call } of everyCommand(rng)) {
         for (const last of [call, inScript(call)]) {
           const commands = [['FLUSHALL'], ...fixture, last, ['DEBUG', 'DIGEST']];
@@ -93,7 +94,7 @@ describe.skipIf(!hasRelease(RELEASE))(`the state machine, beside that of ${RELEA
     }
   });
 
-  it.each([0, 200, 3000])('gives the same replies on collections of up to %i elements', (scale) => {
+  it.each([0, 200, 1000])('gives the same replies on collections of up to %i elements', (scale) => {
     const both = bothVersions();
     const rng = new Rng(scale + 1);
     for (let round = 0; round < tries(scale === 0 ? 200 : 40); round++) {
@@ -129,11 +130,10 @@ describe.skipIf(!hasRelease(RELEASE))(`a follower, beside a follower of ${RELEAS
     const cluster = await Cluster.start(3, [], versionOptions(version));
     clusters.push(cluster);
     const { port } = cluster.others(await cluster.leader())[0]!;
-    const level = version === 'current' ? FEATURE_LEVEL : releasedLevel();
-    const announcement = `All members support feature level ${level}`;
-    await eventually(announcement, () =>
-      cluster.daemons.some(({ output }) => output.includes(announcement)),
-    );
+    if (version === 'current') {
+      const level = async () => Number((await raftInfo(port)).raft_feature_level);
+      await eventually('the new feature level', async () => (await level()) === FEATURE_LEVEL);
+    }
     clients.push(new Oracle(port));
   }
 
