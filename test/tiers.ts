@@ -19,7 +19,7 @@ const COMPONENTS = ['cli', 'client', 'gateway', 'mail', 'platform', 'store'].map
   (folder) => `integration/${folder}/`,
 );
 
-/** `npm test`: about five minutes on two cores. */
+/** `npm test`. harness/scale.ts cuts their costly tables down to a sample. */
 const STANDARD = [
   ...QUICK,
   'unit/',

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EVENTS } from '../../src/store/keyspace/events.js';
 import { dumpValue } from '../../src/store/storage/rdb/dump.js';
 import { IS_REDIS_7 } from '../harness/redis-server.js';
+import { sampled } from '../harness/scale.js';
 import { type Command, Comparison } from './comparison.js';
 import { command, key, someOf, writesOfEveryType } from './generators.js';
 
@@ -218,7 +219,7 @@ describe.skipIf(!IS_REDIS_7)('keyspace events', () => {
       const own = heliosEvents(sample).filter(([, event]) => !NOT_SENT.includes(event));
       expect(own).toEqual(expected);
     });
-    await fc.assert(property, { numRuns: 300, seed: 41 });
+    await fc.assert(property, { numRuns: sampled(300), seed: 41 });
   });
 
   it.each(['g', '$', 'l', 's', 'h', 'z', 't', 'n'] as const)(

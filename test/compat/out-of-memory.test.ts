@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { type Command, type Reply, RespClient } from '../harness/resp-client.js';
+import { sampleOf } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { recordComparedCommands } from './compared.js';
 
@@ -85,7 +86,7 @@ describe.skipIf(!IS_REDIS_7)('above maxmemory', () => {
     return all;
   }
 
-  it.each(CASES.map((commands) => [commands]))(
+  it.each(sampleOf(CASES.map((commands) => [commands])))(
     'replies to %j as redis-server does',
     async (commands) => {
       expect(await replies(helios, commands)).toEqual(await replies(redis, commands));

@@ -21,6 +21,7 @@ import { atlasd, findStackTrace, hasPrograms, run } from '../harness/programs.js
 import { checkerOf, HAS_FIELD_TIMES, IS_VALKEY, RedisServer } from '../harness/redis-server.js';
 import { REPOSITORY } from '../harness/repository.js';
 import { ask } from '../harness/resp-client.js';
+import { sampleOf } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 
 const CAN_RUN = hasPrograms('redis-server', 'redis-check-aof');
@@ -261,17 +262,20 @@ describe.skipIf(!CAN_RUN)('a directory of redis-server', () => {
     ],
     ['damage', '*2\r\n$4\r\nINCR\r\n$1\r\naXX*1\r\n', /E_AOF: .*offset/],
   ];
-  it.each(UNUSABLE)('with %s is refused and not changed', async (_, commands, expectedError) => {
-    const text = `*3\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$1\r\nx\r\n${commands}`;
-    writeFileSync(join(dataDir, 'appendonly.aof'), text, 'latin1');
-    const before = readdirSync(dataDir);
-    const args = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
-    const { code, stderr } = await atlasd([...args, `-raft-data-dir=${directory}/raft`]);
-    expect(stderr).toMatch(expectedError);
-    expect(code).toBe(1);
-    expect(findStackTrace(stderr)).toBeNull();
-    expect(readdirSync(dataDir)).toEqual(before);
-  });
+  it.each(sampleOf(UNUSABLE))(
+    'with %s is refused and not changed',
+    async (_, commands, expectedError) => {
+      const text = `*3\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$1\r\nx\r\n${commands}`;
+      writeFileSync(join(dataDir, 'appendonly.aof'), text, 'latin1');
+      const before = readdirSync(dataDir);
+      const args = [`-data-dir=${dataDir}`, `-listen=127.0.0.1:${await freePort()}`];
+      const { code, stderr } = await atlasd([...args, `-raft-data-dir=${directory}/raft`]);
+      expect(stderr).toMatch(expectedError);
+      expect(code).toBe(1);
+      expect(findStackTrace(stderr)).toBeNull();
+      expect(readdirSync(dataDir)).toEqual(before);
+    },
+  );
 
   it('is refused by a cluster member, with an error that suggests -raft=false', async () => {
     await createRedisDirectory('--appendonly', 'yes');

@@ -17,6 +17,7 @@ import { loadRdb } from '../../src/store/storage/rdb/reader.js';
 import { SnapshotWriter } from '../../src/store/storage/rdb/snapshot-writer.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
+import { sampled } from '../harness/scale.js';
 import { dumpKeyspace } from '../unit/store/storage/rdb/contents.js';
 import {
   append,
@@ -232,7 +233,7 @@ describe('files of Redis', () => {
           }
         },
       ),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     );
   });
 });

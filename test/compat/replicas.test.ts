@@ -9,6 +9,7 @@ import { type Daemon, startAlone } from '../harness/daemon.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { HAS_FIELD_TIMES, HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { fieldsOf } from '../harness/resp-client.js';
+import { sampled } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
 import type { Command } from './comparison.js';
@@ -134,7 +135,7 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
   }
 
   it('has the same data after any commands', async () => {
-    const commands = fc.sample(fc.oneof(...generators), { numRuns: 1500, seed: 7 });
+    const commands = fc.sample(fc.oneof(...generators), { numRuns: sampled(1500), seed: 7 });
     for (let at = 0; at < commands.length; at += 20) {
       const some = commands.slice(at, at + 20) as Command[];
       const batch = at % 3 === 0 ? client.multi() : client.pipeline();

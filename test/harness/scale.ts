@@ -1,4 +1,4 @@
-// Scales the number of iterations in randomized tests.
+// Scales the number of iterations in randomized tests, and the rows of exhaustive tables.
 
 /** Enables individual slow tests. Set by `.ci/run`; test/tiers.ts selects whole files. */
 export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
@@ -6,7 +6,20 @@ export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 /** 1 in `npm test`, more in `npm run tool -- long`. */
 export const SCALE = Number(process.env.HELIOS_TEST_SCALE ?? 1);
 
-/** Number of iterations: a quarter of `count` normally, `count` times SCALE in a long run. */
+/** `npm test` and `test:quick` run one case in this many. CI and direct calls of Vitest run all. */
+const SAMPLING_STEP = process.env.HELIOS_TEST_TIER === undefined || WITH_SLOW ? 1 : 5;
+
+/** The number of iterations to run out of `count`. */
+export function sampled(count: number): number {
+  return Math.ceil(count / SAMPLING_STEP);
+}
+
+/** The rows of a costly table to run. The last row, usually the newest, is always among them. */
+export function sampleOf<T>(rows: readonly T[]): T[] {
+  return rows.filter((_, at) => (rows.length - 1 - at) % SAMPLING_STEP === 0);
+}
+
+/** Number of iterations: a quarter of `count` in CI, and `count` times SCALE in a long run. */
 export function tries(count: number): number {
-  return SCALE === 1 ? Math.ceil(count / 4) : count * SCALE;
+  return SCALE === 1 ? sampled(Math.ceil(count / 4)) : count * SCALE;
 }

@@ -14,13 +14,14 @@ import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { RELEASES, supportsShards } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
+import { sampleOf } from '../../harness/scale.js';
 import { valuesAt } from '../../harness/shards.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { at, cli } from '../../integration/cli/run-cli.js';
 import { EXPIRES_AT, LARGE_MESSAGE_BYTES, SHARDED_KEYS } from './stored-work.js';
 
 const directory = temporaryDirectory();
-const releases = RELEASES.filter(supportsShards);
+const releases = sampleOf(RELEASES.filter(supportsShards));
 const pathOf = (release: string, name: string): string => join(directory, release, 'more', name);
 
 beforeAll(async () => {

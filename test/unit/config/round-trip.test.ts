@@ -16,7 +16,7 @@ import {
   atlasSettings,
 } from '../../../src/store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../../../src/store/settings/load.js';
-import { tries } from '../../harness/scale.js';
+import { sampleOf, tries } from '../../harness/scale.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'helios-round-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -96,7 +96,7 @@ const TESTED_SEPARATELY: readonly Key[] = [
 ];
 
 describe('round trip', () => {
-  it.each(keys.filter((key) => !TESTED_SEPARATELY.includes(key)))(
+  it.each(sampleOf(keys.filter((key) => !TESTED_SEPARATELY.includes(key))))(
     'preserves %s across all configuration sources',
     (key) => {
       const row: Setting = atlasSettings[key];

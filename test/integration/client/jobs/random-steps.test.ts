@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../../../src/base/rng.js';
 import type { Lease } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
-import { SCALE } from '../../../harness/scale.js';
+import { SCALE, sampleOf } from '../../../harness/scale.js';
 import { Model } from './model.js';
 import { SERVERS, type TestServer } from './test-store.js';
 
@@ -211,7 +211,7 @@ function payloadOf(id: string): string {
   return id.endsWith('7') ? id.repeat(1_000) : id;
 }
 
-describe.each(SERVERS)('random queue operations on %s', (_, start) => {
+describe.each(sampleOf(SERVERS))('random queue operations on %s', (_, start) => {
   let server: TestServer;
   beforeAll(async () => {
     server = await start();

@@ -8,7 +8,7 @@ import { Rng } from '../../../../src/base/rng.js';
 import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { randomCollectionCommand } from '../../../harness/collection-commands.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
-import { tries } from '../../../harness/scale.js';
+import { sampled, tries } from '../../../harness/scale.js';
 import { dumpExactly, writeRdb } from '../storage/rdb/contents.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../storage/store-fixture.js';
 
@@ -60,7 +60,7 @@ describe('a member that is repeatedly reloaded from a snapshot', () => {
     const path = `${temporaryDirectory()}/dump.rdb`;
     for (let seed = 1; seed <= tries(3); seed++) {
       const pair = new MemberPair(seed);
-      for (let i = 1; i <= 3000; i++) {
+      for (let i = 1; i <= sampled(3000); i++) {
         pair.write();
         if (i % 100 > 0) continue;
         pair.compare();

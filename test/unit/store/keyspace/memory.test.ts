@@ -7,6 +7,7 @@ import { COMPACT_SIZES_LEVEL } from '../../../../src/base/feature-levels.js';
 import { ErrorReply } from '../../../../src/store/resp/reply.js';
 import { liveMemory } from '../../../harness/live-memory.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
+import { sampleOf } from '../../../harness/scale.js';
 
 const MB = 2 ** 20;
 const DATA_BYTES = 3 * MB;
@@ -178,7 +179,7 @@ function fill(member: LoneMachine, shape: Shape, bytes: number): void {
 
 describe('real memory stays close to the estimate', () => {
   const shapes = Object.entries({ ...SHAPES, ...GROUP_SHAPES });
-  it.for(shapes)('for %s', { timeout: 120_000 }, ([name, shape]) => {
+  it.for(sampleOf(shapes))('for %s', { timeout: 120_000 }, ([name, shape]) => {
     const member = new LoneMachine();
     member.raise(COMPACT_SIZES_LEVEL);
     const { keyspace } = member.machine;

@@ -8,6 +8,7 @@ import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import { RandomSequence } from '../../../../src/store/lua/math-random.js';
 import { formatGeneral } from '../../../../src/store/lua/number-format.js';
 import { ScriptEngine } from '../../../../src/store/lua/script-engine.js';
+import { sampled } from '../../../harness/scale.js';
 import { interpreter } from './interpreter.js';
 
 const engine = new ScriptEngine(interpreter, [], FEATURE_LEVEL);
@@ -68,7 +69,7 @@ describe('cjson', () => {
         const text = run('return cjson.encode(cjson.decode(ARGV[1]))', JSON.stringify(original));
         expect(JSON.parse(text)).toEqual(original);
       }),
-      { numRuns: 300, seed: 11 },
+      { numRuns: sampled(300), seed: 11 },
     );
   });
 
@@ -77,7 +78,7 @@ describe('cjson', () => {
       fc.property(bytes, (text) => {
         expect(run('return cjson.decode(cjson.encode({ARGV[1]}))[1]', text)).toBe(text);
       }),
-      { numRuns: 300, seed: 12 },
+      { numRuns: sampled(300), seed: 12 },
     );
   });
 
@@ -93,7 +94,7 @@ describe('cjson', () => {
         );
         expect(answer).toMatch(/^(ok|.*(Expected|character|UTF-16).*)$/s);
       }),
-      { numRuns: 500, seed: 13 },
+      { numRuns: sampled(500), seed: 13 },
     );
   });
 
@@ -127,7 +128,7 @@ describe('cmsgpack', () => {
         const script = 'local ok, e = pcall(cmsgpack.unpack, ARGV[1]) return ok and "ok" or e';
         expect(run(script, text)).toMatch(/ok|Bad data|Missing bytes|index is|too many/);
       }),
-      { numRuns: 500, seed: 15 },
+      { numRuns: sampled(500), seed: 15 },
     );
   });
 });
@@ -162,7 +163,7 @@ describe('number handling', () => {
       fc.property(anyNumber, (value) => {
         expect(formatGeneral(value, 14)).toBe(run(`return tostring(${luaLiteral(value)})`));
       }),
-      { numRuns: 500, seed: 17 },
+      { numRuns: sampled(500), seed: 17 },
     );
     expect(formatGeneral(100000000000.125, 14)).toBe('100000000000.12');
     expect(formatGeneral(100000000000.375, 14)).toBe('100000000000.38');

@@ -8,6 +8,7 @@ import { FEATURE_LEVEL } from '../../../../src/store/commands/spec.js';
 import type { RunHandlers } from '../../../../src/store/lua/lua-engine.js';
 import { DATA_START } from '../../../../src/store/lua/lua-vm.js';
 import { ScriptEngine } from '../../../../src/store/lua/script-engine.js';
+import { sampleOf } from '../../../harness/scale.js';
 import { interpreter } from './interpreter.js';
 
 interface Outcome {
@@ -148,7 +149,7 @@ describe('hostile scripts', () => {
     'while true do struct.pack("c" .. 2 ^ 30, "x") end',
     'return string.rep("x", 1e9)',
   ];
-  it.each(endlessScripts)('are stopped: %s', (script) => {
+  it.each(sampleOf(endlessScripts))('are stopped: %s', (script) => {
     const outcome = new ScriptRunner().run(script, [], [], FUEL / 10);
     expect(outcome).toEqual({ kind: 'fuel', text: '', fuel: 0 });
   });

@@ -16,7 +16,7 @@ import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { migrationParts } from '../../../../src/store/storage/rdb/migrated-value.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
-import { SCALE } from '../../../harness/scale.js';
+import { SCALE, sampleOf } from '../../../harness/scale.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { corruptArguments, damagedText, KEYS, pick, plausibleCall } from './malformed-arguments.js';
 
@@ -130,10 +130,10 @@ function shardLifecycle({ machine, time }: FuzzedMachine, rng: Rng): readonly Ca
   }).map((step) => [SLOTS_COMMAND, ...step]);
 }
 
-describe.each([3, FEATURE_LEVEL])(
+describe.each(sampleOf([3, FEATURE_LEVEL]))(
   'at feature level %i, apply survives malformed arguments',
   (level) => {
-    it.each(['unsharded', 'sharded with ACL rules'])(
+    it.each(sampleOf(['unsharded', 'sharded with ACL rules']))(
       'to every command in the table, %s',
       async (mode) => {
         const rng = new Rng(SEED * 100 + level * 10 + mode.length);

@@ -9,6 +9,7 @@ import { openLogStore, type RecoveredLog } from '../../../../src/store/storage/l
 import { decodeRecord } from '../../../../src/store/storage/record.js';
 import { LogAssembler, segmentHeader } from '../../../../src/store/storage/segment.js';
 import { LogCorruptError } from '../../../../src/store/storage/storage-errors.js';
+import { sampled } from '../../../harness/scale.js';
 import {
   append,
   item,
@@ -136,7 +137,7 @@ describe('corruption', () => {
           expect(error).toHaveProperty('code');
         }
       }),
-      { numRuns: 500 },
+      { numRuns: sampled(500) },
     );
   });
 

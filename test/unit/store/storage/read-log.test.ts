@@ -7,6 +7,7 @@ import { systemDisk } from '../../../../src/platform/disk.js';
 import { incrName } from '../../../../src/store/storage/manifest.js';
 import { allRecords, type RecordBatches, readLog } from '../../../../src/store/storage/read-log.js';
 import { segmentHeader } from '../../../../src/store/storage/segment.js';
+import { sampled } from '../../../harness/scale.js';
 import {
   type Item,
   item,
@@ -45,7 +46,7 @@ async function collect(batches: RecordBatches): Promise<string[]> {
 
 describe('a long log', () => {
   it('streams only committed records, and never truncated ones', async () => {
-    for (let seed = 1; seed <= 30; seed++) {
+    for (let seed = 1; seed <= sampled(30); seed++) {
       const rng = new Rng(seed);
       const segments: Item[][] = [[]];
       const expected: Item[] = [];

@@ -6,7 +6,7 @@ import { Subject } from '../../../../compat/subject.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { RespClient } from '../../../../harness/resp-client.js';
-import { SCALE } from '../../../../harness/scale.js';
+import { SCALE, sampled } from '../../../../harness/scale.js';
 import { startServer } from '../../server/test-server.js';
 
 function setUp() {
@@ -98,7 +98,7 @@ describe('CL.THROTTLE', () => {
     const rng = new Rng(1);
     const { one: store, run, throttle } = setUp();
     let compared = 0;
-    for (let limits = 0; limits < 1000 * SCALE; limits++) {
+    for (let limits = 0; limits < sampled(1000) * SCALE; limits++) {
       run('del', 'k');
       const burst = anyNumber(rng);
       const count = anyNumber(rng) + 1n;
@@ -115,7 +115,7 @@ describe('CL.THROTTLE', () => {
       expect(ours, `${burst} ${count} ${period}`).toEqual(exact);
       compared++;
     }
-    expect(compared).toBeGreaterThan(500);
+    expect(compared).toBeGreaterThan(sampled(500));
   });
 });
 

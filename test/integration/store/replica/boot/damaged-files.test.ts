@@ -23,7 +23,7 @@ import { dataCommands } from '../../../../../src/store/commands/registry.js';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { openMember } from '../../../../../src/store/replica/boot/open-member.js';
 import { openStableStore, setStableAside } from '../../../../../src/store/storage/stable-store.js';
-import { SCALE } from '../../../../harness/scale.js';
+import { SCALE, sampleOf } from '../../../../harness/scale.js';
 import { memberConfig } from '../../../../harness/settings.js';
 import {
   type Damage,
@@ -194,7 +194,7 @@ it('a standalone node keeps its data, even if restarted with peers', async () =>
   expect(readdirSync(log)).toEqual(files);
 });
 
-describe.each(['member', 'alone'] as const)('the files of a node (%s)', (kind) => {
+describe.each(sampleOf(['member', 'alone'] as const))('the files of a node (%s)', (kind) => {
   it('include a manifest, a snapshot, log segments, stable.seal and the disk reserve', () => {
     const kinds = ['.manifest', '.base.rdb', '.incr.aof', 'stable.seal', 'helios.reserve'];
     for (const suffix of kinds) {

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { liveMemory } from '../../../../harness/live-memory.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { sampleOf } from '../../../../harness/scale.js';
 
 /** Large enough for the index to be split into several parts. */
 const SIZE = 17_000;
@@ -47,7 +48,7 @@ function sumOverLoop(member: LoneMachine, key: string, numbers: string, step: st
   return member.write('eval', script, '1', key);
 }
 
-describe.each(Object.entries(TYPES))('copies of a large %s', (_, [add, change]) => {
+describe.each(sampleOf(Object.entries(TYPES)))('copies of a large %s', (_, [add, change]) => {
   it('can be modified independently', () => {
     const copying = filledMember(add, 'a');
     const separate = filledMember(add, 'a', 'b', 'c');

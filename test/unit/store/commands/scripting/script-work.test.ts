@@ -7,6 +7,7 @@ import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { WORK_PER_MS } from '../../../../../src/store/keyspace/work.js';
 import type { ErrorReply, Reply } from '../../../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { sampleOf } from '../../../../harness/scale.js';
 
 const SIZE = 50_000;
 /** The default script budget. */
@@ -87,7 +88,7 @@ describe('a command in a script', () => {
     expect(after[1]).toBeGreaterThan(3 * before[1]!);
   });
 
-  it.each(TRAVERSING_COMMANDS)('is charged for each element: %s', (words) => {
+  it.each(sampleOf(TRAVERSING_COMMANDS))('is charged for each element: %s', (words) => {
     expect(run(`redis.call(${words})`).work).toBeGreaterThanOrEqual(SIZE);
   });
 
@@ -122,7 +123,7 @@ describe('a command in a script', () => {
 });
 
 describe('a script', () => {
-  it.each(TRAVERSING_COMMANDS)('is aborted when its budget runs out: %s', (words) => {
+  it.each(sampleOf(TRAVERSING_COMMANDS))('is aborted when its budget runs out: %s', (words) => {
     member.write('config', 'set', 'busy-reply-threshold', '20');
     const one = run(`redis.call(${words})`).work;
     const { reply, work } = run(`while true do redis.call(${words}) end`);

@@ -6,6 +6,7 @@ import { keysOf } from '../../../../../src/store/commands/key-specifications.js'
 import { eventsOfClasses } from '../../../../../src/store/keyspace/events.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/every-write.js';
 import { entryFields, FeedReader, watchedKeys } from '../../../../harness/feed-reader.js';
+import { sampleOf } from '../../../../harness/scale.js';
 import { entriesOf, eventsOf, machineWith, run } from './feed-machine.js';
 
 const CREATE = 'FEED CREATE events PREFIX { VALUES 16kb';
@@ -13,7 +14,7 @@ const NOTIFIED = eventsOfClasses('A');
 const KEYED = WRITE_COMMANDS.filter(({ keys }) => keys.length > 0);
 const KEYLESS = WRITE_COMMANDS.filter(({ keys }) => keys.length === 0);
 
-it.each(KEYED)('a reader rebuilds the keys after $name', (command) => {
+it.each(sampleOf(KEYED))('a reader rebuilds the keys after $name', (command) => {
   const lone = machineWith(CREATE);
   const { keyspace } = lone.machine;
   const notifications: string[] = [];
@@ -52,7 +53,7 @@ it.each(KEYLESS)('$name tells readers to reload', (command) => {
   expect(eventsOf(lone).at(-1)).toMatch(/^\d+ (?:flushdb|swapdb)$/);
 });
 
-it.each(KEYED.filter(({ name }) => name !== 'xtrim'))(
+it.each(sampleOf(KEYED.filter(({ name }) => name !== 'xtrim')))(
   '$name leaves the stream intact',
   (command) => {
     const lone = machineWith();

@@ -8,6 +8,7 @@ import { type Command, FEATURE_LEVEL } from '../../../../../src/store/commands/s
 import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
 import { fixtureFor, randomCall, WRITE_COMMANDS } from '../../../../harness/every-write.js';
 import { LoneMachine } from '../../../../harness/lone-machine.js';
+import { sampleOf } from '../../../../harness/scale.js';
 import { dumpExactly } from '../../storage/rdb/contents.js';
 import { hostOf, twoShards } from './two-shards.js';
 
@@ -48,4 +49,4 @@ async function migrateDuring(command: Command): Promise<void> {
   expect(contentsOf(target)).toEqual(expected);
 }
 
-it.each(WRITE_COMMANDS)('$name during a migration reaches the target', migrateDuring);
+it.each(sampleOf(WRITE_COMMANDS))('$name during a migration reaches the target', migrateDuring);
