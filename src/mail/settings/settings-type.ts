@@ -122,7 +122,7 @@ export interface SharedMailSettings {
       readonly key?: string | undefined;
     };
     readonly auth?: {
-      /** Users for SMTP AUTH; empty: AUTH is not offered. */
+      /** Users for SMTP AUTH, in addition to the shared logins. */
       readonly users?: Items<'name' | 'hash'> | undefined;
       /**
        * Sender addresses allowed per user, as ann:ann@example.org, ann:@example.org or app:*;

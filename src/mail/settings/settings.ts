@@ -292,7 +292,7 @@ export const mailSettings = {
     'smtp.auth.users',
     userList,
     '',
-    'users for SMTP AUTH; empty: AUTH is not offered',
+    'users for SMTP AUTH, in addition to the shared logins',
     { secret: true, fileBytesMax: 64 * 1024 * 1024 },
   ),
   authSenders: setting(
