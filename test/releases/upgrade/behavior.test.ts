@@ -181,8 +181,11 @@ describe.skipIf(!hasRelease(RELEASE))(`a follower, beside a follower of ${RELEAS
         const reset = [['FLUSHALL'], ...fixture];
         const watch = ['WATCH', ...fixture.map((args) => args.find((word) => word[0] === '{')!)];
         const transaction = [['MULTI'], call, ['EXEC']];
-        // The second transaction aborts exactly if the call before it has changed a key.
-        await compare([...reset, watch, ...transaction, ...reset, watch, call, ...transaction]);
+        // EXEC aborts if the call before it has changed a key. The call is awaited, because
+        // otherwise the outcome can depend on whether it is applied before EXEC arrives.
+        await compare([...reset, ...transaction, ...reset]);
+        await compare([watch, call]);
+        await compare(transaction);
       }
     }
   });
