@@ -709,8 +709,9 @@ function checkLevelCap({ members }: StoreView): Finding[] {
       member: '',
       what: `the upgrade is not final: max_feature_level on ${ids(holding)} holds the feature level at ${level} of ${supported}`,
       advice:
-        'New features stay off until you finalize the upgrade: remove atlas.max_feature_level ' +
-        'from all members, and reload them. After that, you cannot roll back.',
+        'New features stay off until you finalize it, which rules out a rollback. Run ' +
+        '"helios-cli deploy --finalize", set maxFeatureLevel=0 in Helm, or remove ' +
+        'atlas.max_feature_level and reload all members.',
     });
   }
   const below = capped.filter((member) => offeredBy(member) < level);
