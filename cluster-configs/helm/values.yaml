@@ -1,4 +1,4 @@
-# docs/deploy/kubernetes.md explains installation, scaling and credentials.
+# docs/deploy/kubernetes.md explains installation, upgrades, scaling and credentials.
 
 image:
   # Required: the image that you built from the Dockerfile.
@@ -10,6 +10,13 @@ imagePullSecrets: []
 
 # Members of the store, from 3 to 9. Change it with helm upgrade, not with kubectl scale.
 replicaCount: 3
+
+# Holds the feature level, so that an upgrade can be rolled back: 6 keeps 0.6.0 possible. Set it in
+# the same upgrade as the new image. 0 lifts the cap, which finalizes the upgrade.
+maxFeatureLevel: 0
+
+# OnDelete restarts no store pod, so that you can replace a broken pod before the healthy ones.
+updateStrategy: RollingUpdate
 
 # The name of the StatefulSet, and the prefix of all other names. It cannot change later.
 fullnameOverride: ""
@@ -24,8 +31,9 @@ auth:
   existingSecret: ""
 
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Port 6379 and the
-  # dashboard then require TLS. The certificate needs the names that your clients use, and:
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Renewed certificates load
+  # without a restart. Port 6379 and the dashboard then require TLS.
+  # The certificate needs the names that your clients use, and:
   #   *.NAME-members.NAMESPACE.svc.cluster.local
   #   *.NAME.NAMESPACE.svc.cluster.local
   existingSecret: ""
@@ -97,8 +105,8 @@ config:
     report_primary: true
 
 # Before an upgrade, Jobs check config and mail.config. They mount the pods' Secrets and extra
-# volumes. Skip the check if the same upgrade or sync creates one of these, or if only the pods
-# can mount it.
+# volumes. Skip the check if the same helm upgrade creates one of these, or if only the pods can
+# mount it. Under Argo CD, a missing Secret or ConfigMap skips the check automatically.
 skipConfigCheck: false
 
 # The Jobs that change the membership.
@@ -107,6 +115,8 @@ membership:
   timeout: 4m
   # For all Jobs. For example, to keep a service mesh from injecting a sidecar that never exits.
   podAnnotations: {}
+  # For all Jobs. If empty, they request 50m of CPU and 128Mi, with limits of 500m and 256Mi.
+  resources: {}
 
 # The service account of the store's pods.
 serviceAccount:
@@ -115,6 +125,7 @@ serviceAccount:
   annotations: {}
 
 # For all pods. The defaults satisfy the restricted Pod Security Standard.
+# OpenShift assigns the IDs itself: set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -151,6 +162,7 @@ mail:
   replicaCount: 2
   # Any setting, as in a mail node's YAML file: see docs/reference/mail-configuration.md.
   # smtp.mynetworks is empty here, because a service mesh makes every client look local.
+  # Nobody may relay until you set logins or smtp.mynetworks.
   config: {}
   # relay is port 25. submission (587) and submissions (465) need logins and TLS.
   ports: [relay]

@@ -43,6 +43,9 @@ spec:
   replicas: 3
   # Pods start in parallel, because readiness needs a quorum. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
   selector:
     matchLabels: {app: helios}
   template:

@@ -2,12 +2,16 @@
 // `npm run tool -- kubernetes` runs the chart. With -u, this file updates the generated files.
 
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
 import { loadMailConfig } from '../../src/mail/settings/config.js';
+import { FEATURE_LEVEL } from '../../src/store/commands/spec.js';
 import { loadConfig } from '../../src/store/settings/load.js';
 import { certificate } from '../harness/certificates.js';
 import { hasPrograms, run } from '../harness/programs.js';
@@ -23,6 +27,7 @@ import {
 import { PodSandbox } from '../tools/kubernetes/sandbox.js';
 
 const CHART = 'cluster-configs/helm';
+const MANUAL = 'docs/deploy/kubernetes.md';
 const UPDATE = 'npx vitest run test/e2e/helm-chart -u';
 const PASSWORD = 'a/b@c%d';
 
@@ -52,6 +57,7 @@ const EXAMPLE = {
 
 const EVERYTHING = {
   replicaCount: 5,
+  maxFeatureLevel: 6,
   commonLabels: { team: 'mail' },
   auth: { existingSecret: 'helios' },
   tls: { existingSecret: 'tls', authClients: true },
@@ -94,11 +100,11 @@ function render(values: object): Manifest[] {
 }
 
 /** The command line of the first pod of each workload of this kind. */
-function processesOf(manifests: readonly Manifest[], kind: string) {
+function processesOf(manifests: readonly Manifest[], kind: string, secrets = SECRETS) {
   return ofKind<WorkloadSpec>(manifests, kind).map(({ metadata, spec: { template } }) => {
     const { spec } = template;
     const pod = { kind: 'Pod', metadata: { name: `${metadata.name}-0`, namespace: 'shop' }, spec };
-    const sandbox = new PodSandbox(pod, directory, () => [...manifests, ...SECRETS]);
+    const sandbox = new PodSandbox(pod, directory, () => [...manifests, ...secrets]);
     const { argv, env } = sandbox.processOf(spec.containers[0]);
     return { program: argv[0]!, argv: argv.slice(1), env };
   });
@@ -110,10 +116,36 @@ function storeConfigOf(manifests: readonly Manifest[]) {
   return loaded.config;
 }
 
+function named(manifests: readonly Manifest[], name: string): Manifest[] {
+  return manifests.filter(({ metadata }) => metadata.name === name);
+}
+
 function examplesOf(checkout: string): Manifest[] {
   return ['store', 'mail'].flatMap((name) =>
     parseManifests(read(join(checkout, `examples/kubernetes/${name}.yaml`))),
   );
+}
+
+/** Runs the rollout check against stand-ins for the pods. Returns its exit code and output. */
+async function checkRollout(members: string, values: object, level = FEATURE_LEVEL) {
+  const server = createServer((request, response) => {
+    const [, ordinal, path] = request.url!.split('/');
+    const state = members[Number(ordinal)] ?? 'd';
+    if (state === 'd') response.destroy();
+    else if (path === 'readyz') response.writeHead(state === 'r' ? 200 : 503).end();
+    else response.end(`helios_raft_voters ${members.length}\nhelios_raft_feature_level ${level}\n`);
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const [check] = processesOf(named(render(values), 'helios-rollout-check'), 'Job', []);
+  const args = check!.argv.map((word) =>
+    word
+      .replace(/^--wait=.*/, '--wait=0')
+      .replace(/^http:\/\/helios-(\d)\.helios-members\.shop\..*/, `http://127.0.0.1:${port}/$1`),
+  );
+  const { code, output } = await run(check!.program, args);
+  return `${code} ${output}`;
 }
 
 describe('the files of the chart', () => {
@@ -163,12 +195,107 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
       Number(metadata.annotations!['helm.sh/hook-weight']);
     const scaleDown = hooks.find(({ metadata }) => metadata.name === 'helios-scale-down')!;
     const earlier = hooks.filter((hook) => weightOf(hook) < weightOf(scaleDown));
+    const [rolloutCheck] = named(earlier, 'helios-rollout-check');
+    expect(rolloutCheck).toBeDefined();
+    const configChecks = earlier.filter((hook) => hook !== rolloutCheck);
     const results: string[] = [];
-    for (const { program, argv, env } of processesOf(earlier, 'Job')) {
+    for (const { program, argv, env } of processesOf(configChecks, 'Job')) {
       const { code, output } = await run(program, argv, { env });
       results.push(`${code} ${output}`);
     }
     expect(results).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
+  });
+
+  it('has no PreSync Job that waits for a Secret of the same sync', async () => {
+    const extraEnv = [
+      { name: 'TOKEN', valueFrom: { secretKeyRef: { name: 'own', key: 'token' } } },
+    ];
+    const hooks = render({ ...EVERYTHING, extraEnv }).filter(
+      ({ metadata: { name, annotations } }) =>
+        annotations?.['argocd.argoproj.io/hook'] === 'PreSync' && name !== 'helios-rollout-check',
+    );
+    const results: string[] = [];
+    for (const { program, argv, env } of processesOf(hooks, 'Job', [])) {
+      // No surplus pod exists, and a test must not ask the DNS.
+      const args = argv.map((word) => word.replace(/^(--if-resolves=).*/, '$1'));
+      const { code, output } = await run(program, args, { env });
+      results.push(`${code} ${output.trim()}`);
+    }
+    expect(results).toEqual([
+      '0 Skipping the check: helios does not exist yet',
+      '0 Skipping the check: helios does not exist yet',
+      '0 Nothing to do: none of the hosts exists',
+    ]);
+  });
+
+  it('fails a helm upgrade early if a Secret is misspelt', () => {
+    const values = { auth: { existingSecret: 'helois' } };
+    const manifests = parseManifests(helm(['template', 'helios', '--is-upgrade'], values));
+    expect(() => processesOf(named(manifests, 'helios-check'), 'Job')).toThrow(
+      'Secret helois does not exist',
+    );
+  });
+
+  it('gives every Job the requests and limits that a quota needs, or those of the values', () => {
+    const resourcesOf = (values: object) =>
+      ofKind<WorkloadSpec>(render({ ...EVERYTHING, ...values }), 'Job').map(
+        ({ spec }) => spec.template.spec.containers[0].resources,
+      );
+    const both = { cpu: expect.any(String), memory: expect.any(String) };
+    expect(resourcesOf({})).toEqual(Array(6).fill({ requests: both, limits: both }));
+    const resources = { limits: { cpu: '2' } };
+    expect(resourcesOf({ membership: { resources } })).toEqual(Array(6).fill(resources));
+  });
+
+  it('puts every object into the namespace of the release', () => {
+    const namespaces = [...render(EVERYTHING), ...render({})].map(
+      (each) => each.metadata.namespace,
+    );
+    expect(new Set(namespaces)).toEqual(new Set(['shop']));
+  });
+
+  it('leaves the user and group to OpenShift with the overrides in the manual', () => {
+    const [option] = /--set-json '(podSecurityContext=.*?)'/.exec(read(MANUAL))!.slice(1);
+    const text = helm(['template', 'helios', `--set-json=${option}`], EVERYTHING);
+    expect(text).toContain('runAsNonRoot: true');
+    expect(text).not.toMatch(/runAsUser|runAsGroup|fsGroup:/);
+  });
+
+  it('renders with the values of a release that lacks the newer keys', () => {
+    const missing = {
+      maxFeatureLevel: null,
+      updateStrategy: null,
+      membership: { resources: null },
+    };
+    expect(ofKind(render(missing), 'StatefulSet')).toEqual(ofKind(render({}), 'StatefulSet'));
+  });
+
+  it('keeps the level cap out of the ConfigMap, which older pods read too', () => {
+    expect(ofKind(render({ maxFeatureLevel: 6 }), 'ConfigMap')).toEqual(
+      ofKind(render({}), 'ConfigMap'),
+    );
+  });
+
+  // One letter per member: r is ready, u is running but unready, and d is down.
+  it.each([
+    ['all pods are ready', 'rrr', {}, /^0 The cluster can spare/],
+    ['the first pod is down', 'drr', {}, /^1 Restarting another pod would lose the quorum/],
+    ['a pod is unready', 'rur', {}, /^1 .*updateStrategy=OnDelete/s],
+    ['the broken pod is replaced first', 'rrd', {}, /^0 The cluster can spare/],
+    ['it restarts no pod', 'drr', { updateStrategy: 'OnDelete' }, /^0 This release restarts no/],
+    ['one of five is down', 'drrrr', { replicaCount: 5 }, /^0 The cluster can spare/],
+    ['two of five are down', 'drdrr', { replicaCount: 5 }, /^1 Restarting/],
+    ['one of four is down', 'drrr', { replicaCount: 4 }, /^1 Restarting/],
+    ['it adds pods', 'rrr', { replicaCount: 5 }, /^0 The cluster can spare/],
+    ['there is no quorum', 'udd', {}, /^0 No pod reports that it is ready/],
+  ])('checks a rollout when %s', async (_name, members, values, expected) => {
+    expect(await checkRollout(members, values)).toMatch(expected);
+  });
+
+  it('refuses an image below the feature level of the cluster', async () => {
+    expect(await checkRollout('rrr', { updateStrategy: 'OnDelete' }, FEATURE_LEVEL + 1)).toContain(
+      `1 The cluster uses feature level ${FEATURE_LEVEL + 1}, and this image supports ${FEATURE_LEVEL}.`,
+    );
   });
 
   it('passes values on to the store', () => {
@@ -182,6 +309,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
       maxmemory: 1_000_000_000,
       reportPrimary: false,
       logLevel: 'warn',
+      maxFeatureLevel: 6,
     });
   });
 
@@ -242,7 +370,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
   it('opens no port to everyone when the lists of the network policy are empty', () => {
     const manifests = render({ networkPolicy: { enabled: true, clients: [], monitoring: [] } });
     const [policy] = ofKind<{ ingress: { from?: object[] }[] }>(manifests, 'NetworkPolicy');
-    expect(policy!.spec.ingress.map(({ from }) => from?.length)).toEqual([1, 1]);
+    expect(policy!.spec.ingress.map(({ from }) => from?.length)).toEqual([1, 1, 1]);
   });
 
   it.skipIf(!hasPrograms('promtool'))(
@@ -286,8 +414,9 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     ['mail', ['mail'], 'Mail nodes. Set your domains and your mailbox server in the ConfigMap.'],
   ])('generates examples/kubernetes/%s.yaml', async (name, templates, summary) => {
     const only = templates.map((template) => `--show-only=templates/${template}.yaml`);
+    // The examples apply to any namespace.
     const body = helm(['template', 'helios', ...only], EXAMPLE).replace(
-      /^(?:# Source: .*)?\n/gm,
+      /^(?:# Source: .*| {2}namespace: .*| {4}helios\/pod-checksum: .*)?\n/gm,
       '',
     );
     const header = `# ${summary} See docs/deploy/kubernetes.md.\n# Generated from ${CHART}: ${UPDATE}\n`;
@@ -298,6 +427,10 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
 });
 
 describe('examples/kubernetes', () => {
+  it('names no namespace', () => {
+    expect(examplesOf('.').filter(({ metadata }) => 'namespace' in metadata)).toEqual([]);
+  });
+
   it('advertises names that resolve in every namespace', () => {
     const { advertiseAddr, raftMembers } = storeConfigOf(examplesOf('.'));
     expect(advertiseAddr.host).toBe('helios-0.helios-members.shop.svc.cluster.local');

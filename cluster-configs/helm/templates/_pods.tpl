@@ -26,6 +26,45 @@ terminationMessagePolicy: FallbackToLogsOnError
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {{- end }}
 
+{{/* Takes the root and the values of the workload on whose nodes the Job runs. */}}
+{{- define "helios.jobPod" -}}
+{{ include "helios.pod" . }}
+{{- with ((index . 1).affinity).nodeAffinity }}
+affinity:
+  nodeAffinity: {{- toYaml . | nindent 4 }}
+{{- end }}
+restartPolicy: Never
+{{- end }}
+
+{{/* A ResourceQuota rejects pods that lack any of the requests and limits that it counts. */}}
+{{- define "helios.jobContainer" -}}
+{{ include "helios.container" . }}
+resources:
+  {{- with .Values.membership.resources }}
+  {{- toYaml . | nindent 2 }}
+  {{- else }}
+  requests: {cpu: 50m, memory: 128Mi}
+  limits: {cpu: 500m, memory: 256Mi}
+  {{- end }}
+{{- end }}
+
+{{/*
+Takes the root, and the volumes or variables of a Job that runs before a release. Argo CD runs such
+Jobs on the first sync too, and a pod would wait forever for a Secret or ConfigMap that the same
+sync creates. Only helm upgrade keeps requiring them, so that a misspelt name fails early.
+*/}}
+{{- define "helios.optionalSources" -}}
+{{- $items := deepCopy (index . 1) -}}
+{{- if not (index . 0).Release.IsUpgrade -}}
+{{- range $items -}}
+{{- with .secret | default .configMap | default (.valueFrom).secretKeyRef | default (.valueFrom).configMapKeyRef -}}
+{{- $_ := set . "optional" true -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $items -}}
+{{- end }}
+
 {{- define "helios.namespaceVariable" -}}
 - name: NAMESPACE
   valueFrom:

@@ -1,7 +1,8 @@
 {{- /*
 Runs -check-config before an upgrade changes anything. All pods of a workload share one ConfigMap,
 so an invalid one would crash every pod that restarts. Each Job takes its image, arguments,
-variables and volumes from the workload, and reads a copy of the new ConfigMap.
+variables and volumes from the workload, and reads a copy of the new ConfigMap. It skips the check
+while one of its other sources is missing; see helios.optionalSources.
 */ -}}
 
 {{- /* Takes the weight. The generated Secret comes before the Jobs, and the scale-down after them. */ -}}
@@ -24,11 +25,14 @@ argocd.argoproj.io/sync-wave: {{ quote . }}
 {{- $labels := include "helios.labels" (list $ $name) }}
 {{- $pod := ($objects.StatefulSet | default $objects.Deployment).spec.template.spec }}
 {{- $container := first $pod.containers }}
+{{- $volumes := list }}
+{{- range $pod.volumes }}{{ if ne .name "config" }}{{ $volumes = append $volumes . }}{{ end }}{{ end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations: {{- include "helios.checkHook" -1 | nindent 4 }}
 data: {{- toYaml $objects.ConfigMap.data | nindent 2 }}
@@ -37,6 +41,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations:
     {{- include "helios.checkHook" 0 | nindent 4 }}
@@ -51,19 +56,37 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      {{- include "helios.pod" (list $ (eq $file "mail" | ternary $.Values.mail $.Values)) | nindent 6 }}
-      {{- with ($pod.affinity).nodeAffinity }}
-      affinity:
-        nodeAffinity: {{- toYaml . | nindent 10 }}
-      {{- end }}
-      restartPolicy: Never
+      {{- include "helios.jobPod" (list $ (eq $file "mail" | ternary $.Values.mail $.Values)) | nindent 6 }}
       containers:
-        - {{- pick $container "name" "command" "env" "volumeMounts" | toYaml | nindent 10 }}
-          {{- include "helios.container" $ | nindent 10 }}
+        - name: {{ $container.name }}
+          {{- include "helios.jobContainer" $ | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- if not $.Release.IsUpgrade }}
+              skip() { echo "Skipping the check: $1 does not exist yet"; exit; }
+              {{- range $volume := $volumes }}
+              {{- $source := .secret | default .configMap }}
+              {{- range $container.volumeMounts }}
+              {{- if and $source (not $source.optional) (eq .name $volume.name) }}
+              ls {{ squote .mountPath }} | grep -q . || skip {{ $source.secretName | default $source.name | squote }}
+              {{- end }}
+              {{- end }}
+              {{- end }}
+              {{- range $variable := $container.env }}
+              {{- with (.valueFrom).secretKeyRef | default (.valueFrom).configMapKeyRef }}
+              {{- if not .optional }}
+              printenv {{ squote $variable.name }} > /dev/null || skip {{ squote .name }}
+              {{- end }}
+              {{- end }}
+              {{- end }}
+              {{- end }}
+              exec "$0" "$@"
+            - {{ $container.command | default (list "bin/helios-atlasd") | first }}
           args: {{- append $container.args "-check-config" | toYaml | nindent 12 }}
-          resources:
-            requests: {cpu: 50m, memory: 128Mi}
-            limits: {memory: 256Mi}
+          env: {{- include "helios.optionalSources" (list $ $container.env) | nindent 12 }}
+          volumeMounts: {{- toYaml $container.volumeMounts | nindent 12 }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
@@ -71,7 +94,5 @@ spec:
         - name: data
           emptyDir: {}
         {{- end }}
-        {{- range $pod.volumes }}
-        {{- if ne .name "config" }}{{ toYaml (list .) | nindent 8 }}{{ end }}
-        {{- end }}
+        {{- include "helios.optionalSources" (list $ $volumes) | nindent 8 }}
 {{- end }}

@@ -7,6 +7,7 @@ cannot tell a restart from a scale-down.
 {{- define "helios.membershipJob" -}}
 {{- $root := index . 0 -}}
 {{- $options := rest . -}}
+{{- $isPreHook := has "--no-add" $options -}}
 {{- with $root -}}
 # setpeers retries by itself.
 backoffLimit: 0
@@ -17,18 +18,29 @@ template:
     annotations: {{- toYaml . | nindent 6 }}
     {{- end }}
   spec:
-    {{- include "helios.pod" (list . .Values) | nindent 4 }}
-    {{- with (.Values.affinity).nodeAffinity }}
-    affinity:
-      nodeAffinity: {{- toYaml . | nindent 8 }}
-    {{- end }}
-    restartPolicy: Never
+    {{- include "helios.jobPod" (list . .Values) | nindent 4 }}
     # As process 1, helios-cli ignores SIGTERM, and a deleted Job must not go on.
     terminationGracePeriodSeconds: 1
     containers:
       - name: setpeers
-        {{- include "helios.container" . | nindent 8 }}
+        {{- include "helios.jobContainer" . | nindent 8 }}
+        {{- if $isPreHook }}
+        # Drops missing credentials. The Job then succeeds only if it has no member to remove.
+        command:
+          - sh
+          - -c
+          - |
+            [ -e "$HELIOS_PASSWORD_FILE" ] || unset HELIOS_PASSWORD_FILE
+            for word; do
+              shift
+              case $word in --cacert=* | --cert=* | --key=*) [ -e "${word#*=}" ] || continue ;; esac
+              set -- "$@" "$word"
+            done
+            exec "$0" "$@"
+          - bin/helios-cli
+        {{- else }}
         command: [bin/helios-cli]
+        {{- end }}
         args:
           - --host={{ include "helios.hosts" (list . 0 .Values.replicaCount) }}
           {{- if .Values.tls.existingSecret }}
@@ -45,11 +57,10 @@ template:
         env:
           {{- include "helios.namespaceVariable" . | nindent 10 }}
           - {name: HELIOS_PASSWORD_FILE, value: /etc/helios/password}
-        resources:
-          requests: {cpu: 50m, memory: 128Mi}
-          limits: {memory: 256Mi}
         volumeMounts: {{- include "helios.credentialMounts" . | nindent 10 }}
-    volumes: {{- include "helios.clientVolumes" . | nindent 6 }}
+    {{- $volumes := include "helios.clientVolumes" . }}
+    {{- if $isPreHook }}{{ $volumes = include "helios.optionalSources" (list . (fromYamlArray $volumes)) }}{{ end }}
+    volumes: {{- $volumes | nindent 6 }}
 {{- end }}
 {{- end -}}
 
@@ -64,6 +75,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-scale-down
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
@@ -85,6 +97,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-scale-up-{{ print .Release.Revision $spec | sha256sum | trunc 8 }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations:
     argocd.argoproj.io/hook: Sync
@@ -98,6 +111,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-membership
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback

@@ -4,6 +4,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "helios.labels" (list . $name) | nindent 4 }}
 spec:
   podSelector:
@@ -27,17 +28,19 @@ spec:
             matchExpressions:
               - {key: app, operator: In, values: [{{ $name }}, {{ $name }}-smtp, {{ $name }}-membership]}
         {{- with .Values.networkPolicy.clients }}{{ toYaml . | nindent 8 }}{{ end }}
-    {{- with .Values.networkPolicy.monitoring }}
     - ports:
         - port: 9090
-      from: {{- toYaml . | nindent 8 }}
-    {{- end }}
+      from:
+        - podSelector:
+            matchLabels: {app: {{ $name }}-rollout-check}
+        {{- with .Values.networkPolicy.monitoring }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- if .Values.mail.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}-smtp
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "helios.labels" (list . (print $name "-smtp")) | nindent 4 }}
 spec:
   podSelector:

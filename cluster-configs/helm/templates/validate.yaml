@@ -18,7 +18,7 @@
 
 {{- /* These settings would be ignored, or would break the probes, Services and Jobs. */ -}}
 {{- $reserved := dict
-  "config.atlas" "data_dir listen advertise_addr requirepass requirepass_file cluster_secret cluster_secret_file tls_port tls_auth_clients"
+  "config.atlas" "data_dir listen advertise_addr requirepass requirepass_file cluster_secret cluster_secret_file tls_port tls_auth_clients max_feature_level"
   "config.atlas.raft" "enabled node_id bind_addr advertise_addr data_dir peers bootstrap seed_nodes"
   "config.gateway" "listen"
   "config.observability" "metrics_enabled metrics_port"

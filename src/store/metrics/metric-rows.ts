@@ -321,6 +321,11 @@ const MEMBERSHIP_METRICS: readonly MetricRow[] = [
   gauge('helios_raft_learners', 'Members that do not vote', ({ server }) => {
     return server.group.membership().members.filter(({ role }) => role === 'learner').length;
   }),
+  gauge(
+    'helios_raft_feature_level',
+    'Feature level of this shard',
+    ({ server }) => server.group.membership().featureLevel?.cluster ?? server.group.machine.level,
+  ),
   gauge('helios_raft_change_pending', '1: a membership change is in progress', ({ server }) =>
     server.group.membership().pending === 'none' ? 0 : 1,
   ),

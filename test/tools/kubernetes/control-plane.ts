@@ -19,7 +19,7 @@ const SERVER = 'https://127.0.0.1:6443';
 const ETCD = 'http://127.0.0.1:2379';
 /** There is no Node, so the controllers that would delete its pods stay off. */
 const CONTROLLERS =
-  'statefulset,deployment,replicaset,job,disruption,garbagecollector,serviceaccount,pvc-protection';
+  'statefulset,deployment,replicaset,job,disruption,garbagecollector,serviceaccount,pvc-protection,resourcequota';
 const COMMAND_MS_MAX = 360_000;
 
 export class ControlPlane {

@@ -15,6 +15,9 @@ import { PodSandbox } from './sandbox.js';
 /** This process's address on the pod network. */
 export const BRIDGE_ADDRESS = '10.77.0.254';
 
+/** A pod that tolerates this taint can always be scheduled. */
+export const TOLERATED_TAINT = 'spare-node';
+
 const POLL_MS = 500;
 /** Pods come first, so that the objects that they refer to are at least as new. */
 const RESOURCES = {
@@ -28,7 +31,7 @@ const RESOURCES = {
 export class Emulator {
   /** Every pod that has been started, by UID. */
   readonly pods = new Map<string, Pod>();
-  /** Pods with these names stay pending. */
+  /** Pods with these names stay pending, unless they tolerate TOLERATED_TAINT. */
   readonly unschedulable = new Set<string>();
   readonly #api: ControlPlane;
   readonly #environment: RunEnvironment;
@@ -107,11 +110,16 @@ export class Emulator {
       pod.plan.sandbox.updateVolumes();
     } else if (manifest.spec.nodeName !== undefined) {
       this.pods.set(uid, await this.#startPod(manifest));
-    } else if (!this.unschedulable.has(name)) {
+    } else if (this.#isSchedulable(manifest)) {
       // Only a pod that is bound to a node is deleted gracefully.
       const binding = { metadata: { name, uid }, target: { name: 'emulated' } };
       await this.#api.call('POST', `${path}/binding`, binding);
     }
+  }
+
+  #isSchedulable({ metadata, spec }: Manifest<PodSpec>): boolean {
+    const isTolerant = spec.tolerations?.some(({ key }) => key === TOLERATED_TAINT) ?? false;
+    return isTolerant || !this.unschedulable.has(metadata.name);
   }
 
   async #reportStatus(pod: Pod, path: string): Promise<void> {

@@ -13,9 +13,12 @@ import { BRIDGE_ADDRESS, Emulator } from './emulator.js';
 import { examplesDrill, templateDrill } from './manifests-drill.js';
 import { scalingDrill } from './scaling-drill.js';
 import { Site } from './site.js';
+import { PREVIOUS_RELEASE, repairDrill, upgradeDrill } from './upgrade-drill.js';
 
 const DRILLS = new Map([
   ['scaling', scalingDrill],
+  ['upgrade', upgradeDrill],
+  ['repair', repairDrill],
   ['credentials', credentialsDrill],
   ['examples', examplesDrill],
   ['template', templateDrill],
@@ -62,6 +65,7 @@ await runIsolated<Options>({
   parse,
   prepare({ drills }) {
     if (drills.includes('examples')) builtRelease('0.5.0');
+    if (drills.includes('upgrade') || drills.includes('repair')) builtRelease(PREVIOUS_RELEASE);
   },
   argumentsOf: (_options, args) => args,
   title: () => 'Kubernetes: a real control plane, with pods as processes',

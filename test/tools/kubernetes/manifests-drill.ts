@@ -8,16 +8,16 @@ import { releaseDirectory } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { BRIDGE_ADDRESS } from './emulator.js';
 import { Load, MAIL_VALUES } from './load.js';
-import { ofKind, parseManifests } from './manifests.js';
-import { RELEASED_IMAGE } from './sandbox.js';
-import type { Site } from './site.js';
+import { type Manifest, ofKind, parseManifests, secretManifest } from './manifests.js';
+import { releasedImage } from './sandbox.js';
+import { type Site, slowly } from './site.js';
 
 const LOGIN = { username: '', password: 'password-of-the-drill', tls: null };
 const SECRET = { password: LOGIN.password, 'cluster-secret': 'a secret of this run' };
 
 export async function examplesDrill(site: Site, sink: Sink): Promise<void> {
   await site.writeSecret('helios', SECRET);
-  await applyExamples(site, releaseDirectory('0.5.0'), RELEASED_IMAGE);
+  await applyExamples(site, releaseDirectory('0.5.0'), releasedImage('0.5.0'));
   const load = new Load(site, sink, LOGIN);
   assert.match(await relayFromLoopback(site), /250/);
   await load.check('the manifests and programs of 0.5.0');
@@ -68,10 +68,11 @@ async function relayFromLoopback(site: Site): Promise<string> {
 }
 
 export async function templateDrill(site: Site, sink: Sink): Promise<void> {
-  await site.writeSecret('own', SECRET);
+  await site.kubectl('create quota cpu --hard=requests.cpu=8,limits.cpu=16');
+  await slowly('the quota applies', () => site.kubectl('get quota cpu -o jsonpath={.status.used}'));
   await sync(site, 5);
   const load = new Load(site, sink, LOGIN);
-  await load.check('helm template, synced in phases: 5 members');
+  await load.check('helm template, synced in phases with its Secret, under a CPU quota: 5 members');
   await sync(site, 3);
   await load.check('a sync to 3 members');
   await load.finish();
@@ -80,8 +81,13 @@ export async function templateDrill(site: Site, sink: Sink): Promise<void> {
 
 /** Applies the rendered chart in the order of Argo CD, which runs every hook on every sync. */
 async function sync(site: Site, replicaCount: number): Promise<void> {
-  const values = { replicaCount, mail: MAIL_VALUES, auth: { existingSecret: 'own' } };
-  const manifests = parseManifests(await site.helm('template', values));
+  const resources = { limits: { cpu: 1 } };
+  const mail = { ...MAIL_VALUES, resources };
+  const values = { replicaCount, resources, mail, auth: { existingSecret: 'own' } };
+  const manifests: Manifest[] = [
+    secretManifest('own', SECRET),
+    ...parseManifests(await site.helm('template', values)),
+  ];
   await site.kubectl('delete jobs --all');
   for (const phase of ['PreSync', 'Sync', 'PostSync']) {
     const items = manifests.filter(

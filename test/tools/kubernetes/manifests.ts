@@ -31,7 +31,11 @@ export interface Variable {
   readonly value?: string;
   readonly valueFrom?: {
     readonly fieldRef?: { readonly fieldPath: string };
-    readonly secretKeyRef?: { readonly name: string; readonly key: string };
+    readonly secretKeyRef?: {
+      readonly name: string;
+      readonly key: string;
+      readonly optional?: boolean;
+    };
   };
 }
 
@@ -43,7 +47,8 @@ export interface Container {
   readonly env: readonly Variable[];
   readonly envFrom?: readonly { readonly secretRef: { readonly name: string } }[];
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
-  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+  readonly resources: { readonly requests: Strings; readonly limits: Strings };
+  readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
   readonly livenessProbe?: Probe;
   readonly readinessProbe?: Probe;
   readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: string[] } } };
@@ -54,6 +59,7 @@ export interface Volume {
   readonly configMap?: { readonly name: string };
   readonly secret?: {
     readonly secretName: string;
+    readonly optional?: boolean;
     readonly items?: readonly { readonly key: string; readonly path: string }[];
   };
   readonly persistentVolumeClaim?: { readonly claimName: string };
@@ -66,7 +72,8 @@ export interface PodSpec {
   readonly terminationGracePeriodSeconds: number;
   readonly initContainers?: readonly Container[];
   readonly containers: readonly [Container];
-  readonly volumes: readonly Volume[];
+  readonly tolerations?: readonly { readonly key?: string }[];
+  readonly volumes?: readonly Volume[];
 }
 
 export interface WorkloadSpec {

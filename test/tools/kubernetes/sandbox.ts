@@ -10,12 +10,14 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { releaseDirectory } from '../../harness/releases.js';
+import { RELEASES, type Release, releaseDirectory } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import type { Container, Manifest, PodSpec, Strings, Variable, Volume } from './manifests.js';
 
-/** This image runs the released build. Every other image runs this checkout. */
-export const RELEASED_IMAGE = 'helios:0.5.0';
+/** This image runs a released build. Every other image runs this checkout. */
+export function releasedImage(release: Release): string {
+  return `released:${release}`;
+}
 
 /** These variables take precedence over configuration files. */
 const IMAGE_VARIABLES = /^ENV (.*)$/m
@@ -43,10 +45,10 @@ export class PodSandbox {
     this.#pod = pod;
     this.#objects = objects;
     this.#directory = mkdtempSync(join(parent, `${pod.metadata.name}-`));
-    for (const { name } of pod.spec.containers[0].volumeMounts) {
+    for (const { name } of pod.spec.containers[0].volumeMounts ?? []) {
       this.#volumes.set(name, join(this.#directory, name));
     }
-    for (const { name, persistentVolumeClaim: claim } of pod.spec.volumes) {
+    for (const { name, persistentVolumeClaim: claim } of pod.spec.volumes ?? []) {
       if (claim === undefined) continue;
       const { uid } = this.#find('PersistentVolumeClaim', claim.claimName).metadata;
       const path = join(parent, `${claim.claimName}-${uid}`);
@@ -58,7 +60,7 @@ export class PodSandbox {
 
   /** Like the kubelet, replaces changed files by swapping a symbolic link, without a signal. */
   updateVolumes(): void {
-    for (const volume of this.#pod.spec.volumes) {
+    for (const volume of this.#pod.spec.volumes ?? []) {
       const files = this.#filesOf(volume);
       if (files === null || JSON.stringify(files) === this.#contents.get(volume.name)) continue;
       this.#contents.set(volume.name, JSON.stringify(files));
@@ -76,9 +78,12 @@ export class PodSandbox {
       this.#toHostPaths(text).replace(/\$\((\w+)\)/g, (all, name: string) => env[name] ?? all);
     for (const { secretRef } of envFrom) Object.assign(env, this.#secret(secretRef.name));
     for (const { name, value = '', valueFrom } of container.env) {
+      const reference = valueFrom?.secretKeyRef;
+      if (reference?.optional && !this.#exists('Secret', reference.name)) continue;
       env[name] = valueFrom === undefined ? expand(value) : this.#resolve(valueFrom);
     }
-    const cwd = image === RELEASED_IMAGE ? releaseDirectory('0.5.0') : REPOSITORY;
+    const release = RELEASES.find((each) => releasedImage(each) === image);
+    const cwd = release === undefined ? REPOSITORY : releaseDirectory(release);
     return { argv: [...command, ...args].map(expand), env, cwd };
   }
 
@@ -94,6 +99,7 @@ export class PodSandbox {
       return Object.entries(data).map(([name, text]) => [name, this.#toHostPaths(text)]);
     }
     if (secret === undefined) return null;
+    if (secret.optional && !this.#exists('Secret', secret.secretName)) return [];
     const files = this.#secret(secret.secretName);
     return secret.items?.map(({ key, path }) => [path, files[key]!]) ?? Object.entries(files);
   }
@@ -103,6 +109,10 @@ export class PodSandbox {
     return Object.fromEntries(Object.entries(data).map(([key, text]) => [key, atob(text)]));
   }
 
+  #exists(kind: string, name: string): boolean {
+    return this.#objects().some((each) => each.kind === kind && each.metadata.name === name);
+  }
+
   #find(kind: string, name: string): Manifest {
     const found = this.#objects().find((each) => each.kind === kind && each.metadata.name === name);
     if (found === undefined) throw new Error(`${kind} ${name} does not exist`);
@@ -110,7 +120,8 @@ export class PodSandbox {
   }
 
   #toHostPaths(text: string): string {
-    const mounts = this.#pod.spec.containers[0].volumeMounts;
+    const mounts = this.#pod.spec.containers[0].volumeMounts ?? [];
+    if (mounts.length === 0) return text;
     const paths = new Map(
       mounts.map(({ name, mountPath }) => [mountPath, this.#volumes.get(name)]),
     );

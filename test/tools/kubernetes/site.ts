@@ -11,7 +11,7 @@ import type { Pod } from './pod.js';
 
 export const CHART = join(REPOSITORY, 'cluster-configs/helm');
 
-const WAIT_MS_MAX = 120_000;
+const WAIT_MS_MAX = 300_000;
 
 /** Like eventually(), for checks that start a program. */
 export function slowly(what: string, check: () => Promise<unknown>): Promise<unknown> {
@@ -45,9 +45,9 @@ export class Site {
   }
 
   /** Runs a command on the release "helios". With values, it also passes the chart. */
-  helm(command: string, values?: object): Promise<string> {
-    const chart = values === undefined ? [] : [CHART, '--values=-'];
-    const args = ['-n', this.namespace, ...command.split(' '), 'helios', ...chart];
+  helm(command: string, values?: object, chart = CHART): Promise<string> {
+    const source = values === undefined ? [] : [chart, '--values=-'];
+    const args = ['-n', this.namespace, ...command.split(' '), 'helios', ...source];
     return this.api.run(
       'helm',
       args,

@@ -1,0 +1,94 @@
+// Refuses a release whose rollout would lose the quorum, or whose image cannot read the data.
+//
+// The chart passes this file to `node --eval` in the release's image, which may be an older version
+// without such a check. It reads the metrics port, which needs no Secret and never uses TLS.
+//
+// The arguments are the URLs of the pods that the release keeps, by ordinal.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+
+const REQUEST_TIMEOUT_MS = 5000;
+const RETRY_MS = 1000;
+
+const { values: options, positionals: urls } = parseArgs({
+  allowPositionals: true,
+  options: {
+    // How long an unready pod may take to recover, in seconds.
+    wait: { type: 'string' },
+    'update-strategy': { type: 'string' },
+  },
+});
+
+async function inspectPod(url) {
+  const name = new URL(url).hostname.split('.')[0];
+  const get = (path) => fetch(url + path, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  try {
+    const isReady = (await get('/readyz')).ok;
+    return { name, exists: true, isReady, metrics: await (await get('/metrics')).text() };
+  } catch (error) {
+    return { name, exists: error.cause?.code !== 'ENOTFOUND', isReady: false, metrics: '' };
+  }
+}
+
+/** 0 if the pod does not report the metric. */
+function gauge({ metrics }, name) {
+  return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(metrics)?.[1] ?? 0);
+}
+
+function levelRefusal(pods, supported) {
+  const level = Math.max(...pods.map((pod) => gauge(pod, 'helios_raft_feature_level')));
+  if (level <= supported) return null;
+  return (
+    `The cluster uses feature level ${level}, and this image supports ${supported}. ` +
+    'The upgrade is final, so only a backup leads back to this version.'
+  );
+}
+
+/**
+ * Kubernetes replaces the pods from the highest ordinal down. It waits for each replacement, but
+ * ignores the state of the lower ordinals.
+ */
+function quorumRefusal(pods) {
+  const ready = pods.find(({ isReady }) => isReady);
+  const voters = gauge(ready, 'helios_raft_voters');
+  const members = voters + gauge(ready, 'helios_raft_learners');
+  const lower = pods.slice(0, Math.min(members, pods.length - 1));
+  const down = lower.filter(({ isReady }) => !isReady).map(({ name }) => name);
+  const quorum = Math.floor(voters / 2) + 1;
+  if (down.length === 0 || voters - down.length - 1 >= quorum) return null;
+  return [
+    `Restarting another pod would lose the quorum. Not ready: ${down.join(', ')}.`,
+    'If this release is meant to repair that, replace the broken pods first:',
+    '  1. Upgrade with updateStrategy=OnDelete, which restarts no pod.',
+    '     From the 0.6.0 chart, Helm 4 also needs --server-side=false.',
+    `  2. kubectl delete pod ${down.join(' ')}`,
+    '  3. Once all pods are ready, upgrade with updateStrategy=RollingUpdate.',
+  ].join('\n');
+}
+
+async function check() {
+  const { FEATURE_LEVEL } = await import(pathToFileURL('dist/store/commands/spec.js').href);
+  const deadline = performance.now() + Number(options.wait) * 1000;
+  for (;;) {
+    const pods = await Promise.all(urls.map(inspectPod));
+    if (!pods.some(({ exists }) => exists)) return [0, 'No pod is running.'];
+    const tooOld = levelRefusal(pods, FEATURE_LEVEL);
+    if (tooOld !== null) return [1, tooOld];
+    if (options['update-strategy'] === 'OnDelete') return [0, 'This release restarts no pod.'];
+    const isLate = performance.now() >= deadline;
+    if (pods.some(({ isReady }) => isReady)) {
+      const refusal = quorumRefusal(pods);
+      if (refusal === null) return [0, 'The cluster can spare one pod at a time.'];
+      if (isLate) return [1, refusal];
+    } else if (isLate) {
+      return [0, 'No pod reports that it is ready, so there is no quorum to protect.'];
+    }
+    await sleep(RETRY_MS);
+  }
+}
+
+const [exitCode, message] = await check();
+console.log(message);
+process.exitCode = exitCode;
