@@ -350,9 +350,10 @@ export class NodeLifecycle {
     await Promise.all(all.map((listener) => listener.close()));
   }
 
-  /** This node is the only member of its cluster. */
-  get isAlone(): boolean {
-    return this.#sharedSettings?.isAlone ?? false;
+  /** The members of this node's cluster. Empty while the node is starting. */
+  get memberIds(): readonly string[] {
+    if (this.#sharedSettings === null) return [];
+    return this.#server?.group.membership().members.map(({ id }) => id) ?? [];
   }
 
   /** Throws a ConfigError, without changing anything, if a value is invalid. */

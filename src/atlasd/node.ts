@@ -93,7 +93,7 @@ export class Node {
   }
 
   #prepareReload(): PreparedReload<ReloadReport> {
-    const reload = reloadConfig(this.#options.config, this.#lifecycle.isAlone);
+    const reload = reloadConfig(this.#options.config, this.#lifecycle.memberIds);
     const needsRestart = reload.kept
       .filter(({ needs }) => needs === NEEDS_RESTART)
       .map(({ setting }) => setting);

@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { isoTime } from '../../platform/iso-time.js';
 import { hasBackups, olderBackupError, type StoredBackup } from '../../store/backup/catalogue.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
@@ -46,11 +47,13 @@ export class BackupLoader {
     this.#parts = parts;
   }
 
-  /** Identifies the restore, so that a repeat of the command is recognized. */
+  /** The options that identify the restore, so that a repeat of the command is recognized. */
   get request(): string {
     const { moment, sources } = this.#parts.options;
     const places = sources.map((source) => (isBucket(source) ? source : resolve(source)));
-    return JSON.stringify({ moment, places });
+    const at =
+      moment === null ? [] : ['--at', 'time' in moment ? isoTime(moment.time) : moment.index];
+    return ['--restore', ...at, ...(places.length > 0 ? ['--from', ...places] : [])].join(' ');
   }
 
   /**
@@ -69,7 +72,7 @@ export class BackupLoader {
         return false;
       if (this.#sharesSource() && cluster === undefined)
         throw new CliError(`${from} has no backup of ${shard.name}`);
-      run.say(`cluster: loading the backup of ${shard.name}`);
+      run.say(`cluster: loading a backup for ${firstVoterOf(shard).id}`);
       const request = {
         from,
         place,

@@ -39,6 +39,13 @@ export async function latestRestore(nodes: readonly TargetNode[]): Promise<Resto
   return sorted.at(-1) ?? null;
 }
 
+export function unfinishedRestoreError({ startedAt, request }: RestoreRecord): CliError {
+  return new CliError(
+    `the restore that began at ${startedAt} is unfinished. Continue it with ${request}, or give ` +
+      'it up with --allow-empty, which starts with whatever data the hosts have',
+  );
+}
+
 export class ClusterRestore {
   readonly #parts: ClusterRestoreParts;
   readonly #loader: BackupLoader;
@@ -76,6 +83,8 @@ export class ClusterRestore {
       const running = (await shard.servingMember())?.info.get('raft_cluster_id');
       if (await this.#loader.load(shard, this.#folderOf(shard), running))
         restored.push(shard.number);
+      else if (latest?.isFinished === false && latest.shards.includes(shard.number))
+        throw unfinishedRestoreError(latest);
       else run.warn(`${shard.name} is not restored, because it runs and has later writes`);
     }
     if (restored.length + installed.length === 0) return;
@@ -223,14 +232,10 @@ export class ClusterRestore {
     return held;
   }
 
-  #save(changes: Partial<RestoreRecord>): Promise<void> {
-    const record = { ...this.#record!, ...changes };
-    this.#record = record;
+  async #save(changes: Partial<RestoreRecord>): Promise<void> {
+    this.#record = { ...this.#record!, ...changes };
     // One at a time, because two nodes may share a host.
-    return this.#parts.nodes.reduce(
-      (done, { link }) => done.then(() => link.call('saveRestoreRecord', record)),
-      Promise.resolve(),
-    );
+    for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', this.#record);
   }
 
   #folderOf({ number }: DeployedShard): string {

@@ -4,7 +4,7 @@
 export interface RestoreRecord {
   /** The start of the restore, in ISO 8601. */
   readonly startedAt: string;
-  /** Its options --at and --from. */
+  /** The options that select its data, such as `--restore --at 7`. */
   readonly request: string;
   readonly shards: readonly number[];
   /** The shards whose data is in place. Their nodes may have accepted writes since. */

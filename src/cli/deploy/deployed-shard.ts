@@ -88,7 +88,10 @@ export class DeployedShard {
       const target = this.targets.find(({ id }) => id === folder.id);
       if (target !== undefined && !(await hasDataFiles(target, target.link))) return true;
       const status = await this.#context.cluster.status(folder);
-      return typeof status !== 'string' && status.info.get('raft_cluster_id') === '';
+      if (typeof status === 'string' || status.info.get('loading') === '1') return false;
+      return (
+        status.info.get('raft_cluster_id') === '' && status.info.get('raft_standing') === 'new'
+      );
     });
     return (await Promise.all(answers)).every(Boolean);
   }

@@ -1,5 +1,7 @@
 // The nodes that have left the inventory, and may still be installed on their hosts.
 
+import { forgetNode } from '../../client/coordination/cluster.js';
+import { mailSettings } from '../../mail/settings/settings.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { CliError } from '../admin/errors.js';
 import { Deployment } from '../init/deployment.js';
@@ -8,7 +10,7 @@ import { replaceData } from './host-data.js';
 import { HostBusyError, type HostLocks, type LockedHost } from './locks.js';
 import { type NodeFolder, readLeavingFolders } from './node-folder.js';
 import { CONFIG_DIRECTORY } from './protocol.js';
-import type { DeployContext } from './run.js';
+import { type DeployContext, settleMsOf, waitOut } from './run.js';
 import { uninstallNode } from './uninstall.js';
 
 export class LeavingNodes {
@@ -56,8 +58,23 @@ export class LeavingNodes {
     } else if (this.unreachable.has(folder)) {
       context.warn(`${id} is unreachable. If ${host} returns, disable ${service} there`);
     }
+    if (!isStore) await this.#forgetMailNode(folder);
     const directory = new DeploymentDirectory(this.#path);
     Deployment.open(directory).noteRetired(id);
     directory.commit();
+  }
+
+  /** The store would report a mail node that has crashed as failed, permanently. */
+  async #forgetMailNode({ id, service, settings }: NodeFolder): Promise<void> {
+    const context = this.#context;
+    const name = settings.given(mailSettings.nodeId) ?? id;
+    const namespace = settings.value(mailSettings.namespace);
+    const obstacle = await waitOut(context, id, settleMsOf(context), async () => {
+      const outcome = await context.cluster.use(null, async (session) =>
+        forgetNode(await session.store(), namespace, name),
+      );
+      return outcome === 'removed' || outcome === 'unknown' ? '' : 'it is still running';
+    });
+    if (obstacle !== '') throw new CliError(`${id}: ${obstacle}. Stop ${service} on its host`);
   }
 }

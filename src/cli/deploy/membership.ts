@@ -50,23 +50,25 @@ export class ShardMembership {
     for (const node of shard.targets) await this.#applyRole(node, view);
   }
 
-  /** Null if the members need no change, or if the nodes are about to form a new cluster. */
+  /** Null if there is no leader, and the rollout can safely start the nodes without one. */
   async #findLeader(): Promise<StoreView | null> {
     const run = this.#run;
     const shard = this.#shard;
     const view = await shard.viewFrom(await shard.servingMember());
     if (view !== null || run.options.isDryRun) return view;
     const mustRemove = shard.leaving.length > 0 && run.options.ids.length === 0;
+    // Empty nodes would form a second cluster.
+    const needsLeader = mustRemove || (await shard.isEmpty());
     const established: TargetNode[] = [];
     for (const node of shard.targets) {
       if (await hasDataFiles(node, node.link)) established.push(node);
     }
     const mayAdd = established.length > 0 && established.length < shard.targets.length;
-    if ((!mustRemove && !mayAdd) || (await shard.isEmpty())) return null;
+    if (!needsLeader && !mayAdd) return null;
     for (const node of established) await this.#rollout.start(node);
     const later = await shard.viewFrom(await shard.awaitServingMember(settleMsOf(run)));
-    // Members that have lost their disks rejoin by themselves, and a new cluster waits for all.
-    if (later !== null || !mustRemove) return later;
+    // Members that have lost their disks rejoin by themselves.
+    if (later !== null || !needsLeader) return later;
     throw new CliError(
       `${shard.name} has no quorum, so its members cannot change. Start the old nodes, or see ` +
         'docs/operate/disaster-recovery.md',
@@ -98,7 +100,9 @@ export class ShardMembership {
   async #change(view: StoreView, goal: MembershipGoal): Promise<StoreView> {
     const run = this.#run;
     const shard = this.#shard;
-    const hosts = view.members.flatMap(({ info, address }) => (info ? [addressOf(address)] : []));
+    const hosts = view.members
+      .filter(({ info, isConnected, address }) => address !== '' && (isConnected || info !== null))
+      .map(({ address }) => addressOf(address));
     await run.cluster.use(null, (session) =>
       new MembershipChange(session.at(hosts), goal).run(run.options.timeoutMs),
     );

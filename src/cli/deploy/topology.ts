@@ -1,10 +1,11 @@
 // The steps of a deployment that decide which nodes form the cluster, and with which data.
 
+import { keysIn } from '../../diagnostics/cluster-view.js';
 import { CliError } from '../admin/errors.js';
 import { Deployment } from '../init/deployment.js';
 import type { DeploymentDirectory } from '../init/directory.js';
 import type { DeployBackups } from './backups.js';
-import { ClusterRestore, latestRestore } from './cluster-restore.js';
+import { ClusterRestore, latestRestore, unfinishedRestoreError } from './cluster-restore.js';
 import { DeployedShard } from './deployed-shard.js';
 import { hasDataFiles } from './host-data.js';
 import type { LeavingNodes } from './leaving-nodes.js';
@@ -31,6 +32,8 @@ export class DeployTopology {
   readonly #leavingShards: readonly DeployedShard[];
   readonly #links: ShardLinks;
   readonly #restore: ClusterRestore | null;
+  /** The shards whose nodes may form a new, empty cluster. */
+  readonly #newShards = new Set<DeployedShard>();
   #abandonsRestore = false;
 
   constructor(parts: TopologyParts) {
@@ -62,7 +65,7 @@ export class DeployTopology {
     const { run, leaving } = this.#parts;
     try {
       await (this.#restore?.load() ?? this.#refuseUnfinishedRestore());
-      for (const shard of this.#keptShards()) await this.#refuseEmptyStart(shard, backups);
+      for (const shard of this.#keptShards()) await this.#checkEmptyStart(shard, backups);
       if (this.#isWholeRun && !this.#restore?.shards.length) {
         for (const shard of this.#leavingShards) await this.#links.refuseActive(shard);
       }
@@ -115,7 +118,8 @@ export class DeployTopology {
 
   async #updateMembers(): Promise<void> {
     const { run, rollout } = this.#parts;
-    for (const shard of this.#keptShards()) await new ShardMembership(run, rollout, shard).update();
+    for (const shard of this.#keptShards().filter((each) => !this.#newShards.has(each)))
+      await new ShardMembership(run, rollout, shard).update();
   }
 
   async #retire(areStores: boolean): Promise<void> {
@@ -130,28 +134,52 @@ export class DeployTopology {
     const { run, nodes } = this.#parts;
     const record = await latestRestore(nodes);
     if (record === null || record.isFinished) return;
-    this.#abandonsRestore = run.options.allowsEmpty;
-    if (this.#abandonsRestore) return;
-    throw new CliError(
-      `the restore that began at ${record.startedAt} is unfinished. Repeat its command, or add ` +
-        '--allow-empty to start with whatever data the hosts have',
-    );
+    if (!run.options.allowsEmpty) throw unfinishedRestoreError(record);
+    this.#abandonsRestore = true;
   }
 
   /** Empty nodes form a new cluster, which looks healthy and serves none of the earlier data. */
-  async #refuseEmptyStart(shard: DeployedShard, backups: DeployBackups): Promise<void> {
-    const { run, directory, leaving } = this.#parts;
-    if (run.options.allowsEmpty || !(await shard.isEmpty())) return;
+  async #checkEmptyStart(shard: DeployedShard, backups: DeployBackups): Promise<void> {
+    const { allowsEmpty } = this.#parts.run.options;
+    if (!(await shard.isEmpty())) {
+      if (!allowsEmpty && (await this.#hasFormedOwnCluster(shard)))
+        await this.#refuseOldData(shard);
+      return;
+    }
     if ((await shard.servingMember()) !== null) return;
+    if (!allowsEmpty) {
+      await this.#refuseOldData(shard);
+      this.#refuseBackups(shard, backups);
+    }
+    this.#newShards.add(shard);
+  }
+
+  /** An interrupted run may have started the only new node, and the old one has failed since. */
+  async #hasFormedOwnCluster(shard: DeployedShard): Promise<boolean> {
+    if (shard.listed.length > 1 || shard.leaving.length === 0) return false;
+    const { cluster } = this.#parts.run;
+    const [own, ...old] = await Promise.all(
+      [...shard.listed, ...shard.leaving].map((folder) => cluster.status(folder)),
+    );
+    const isEmpty = typeof own === 'object' && keysIn(own.info) === 0;
+    return isEmpty && old.every((status) => typeof status === 'string');
+  }
+
+  async #refuseOldData(shard: DeployedShard): Promise<void> {
+    const { leaving } = this.#parts;
     for (const old of shard.leaving) {
       const host = leaving.hosts.find(({ folder }) => folder === old);
-      if (!leaving.unreachable.has(old) && !(host && (await hasDataFiles(old, host.link))))
-        continue;
+      const mayHaveData = host ? await hasDataFiles(old, host.link) : leaving.unreachable.has(old);
+      if (!mayHaveData) continue;
       throw new CliError(
         `the new hosts of ${shard.name} are empty, and ${old.id}, which may have its data, serves ` +
           `no clients.\nTo copy the data, start the old nodes. ${EMPTY_ADVICE}`,
       );
     }
+  }
+
+  #refuseBackups(shard: DeployedShard, backups: DeployBackups): void {
+    const { directory } = this.#parts;
     const { records } = Deployment.open(directory);
     // A backup from a node that the directory does not know counts for the first shard.
     const shardOf = (node?: string): number =>

@@ -34,9 +34,11 @@ export interface ReloadReport {
   readonly kept: readonly SkippedSetting[];
 }
 
-/** Throws ConfigError with all problems. `isAlone`: this node is the only member of its cluster. */
-export function reloadConfig(before: Config, isAlone: boolean): Reload {
-  const after = before.readAgain();
+/** Throws ConfigError with all problems. `members`: the IDs of the cluster's current members. */
+export function reloadConfig(running: Config, members: readonly string[]): Reload {
+  const after = running.readAgain();
+  const before = withCurrentPeers(running, after, members);
+  const isAlone = members.length === 1;
   const changed: Setting[] = [];
   const written: Setting[] = [];
   const kept: SkippedSetting[] = [];
@@ -67,6 +69,17 @@ export function reloadConfig(before: Config, isAlone: boolean): Reload {
     written,
     kept,
   };
+}
+
+/** Adopts a peer list that has followed a membership change, since a restart would do nothing. */
+function withCurrentPeers(running: Config, after: Config, members: readonly string[]): Config {
+  const { raftPeers, raftMembers } = after;
+  const listed = raftMembers.map(({ id }) => id);
+  const isCurrent = listed.length > 0 && isDeepStrictEqual(listed.sort(), members.toSorted());
+  const hasMoved = raftPeers.some(({ id, address }) =>
+    running.raftPeers.some((old) => old.id === id && !isDeepStrictEqual(old.address, address)),
+  );
+  return isCurrent && !hasMoved ? { ...running, raftPeers, raftMembers } : running;
 }
 
 /** Returns the command that changes a cluster setting, since one member's file cannot. */

@@ -68,7 +68,7 @@ export function testHostChanges(siteOf: () => ProductionSite): void {
     await site.underLoad(async () => {
       await site.powerOff('10.0.0.2');
       await runDocumented(site, 'helios-cli init replace 10.0.0.2=10.0.0.5');
-      await killDeployAt(site, ['node-4: starting', 'node-2: leaving', 'restarting']);
+      await killDeployAt(site, ['node-4: starting', 'node-2: leaving', 'reloading']);
       await site.deploy(0);
     });
     expect(await membersOf(site)).toEqual(['node-1', 'node-3', 'node-4']);
@@ -80,6 +80,7 @@ export function testHostChanges(siteOf: () => ProductionSite): void {
   it('grows to five without losing a write or a message', { timeout: TIMEOUT_MS }, async () => {
     const site = siteOf();
     await bootStoreHosts(site, '10.0.0.6', '10.0.0.7');
+    const pid = await site.pid('10.0.0.1');
     await site.underLoad(async () => {
       await runDocumented(site, 'helios-cli init add 10.0.0.6 10.0.0.7');
       await killDeployAt(site, ['Added node-5', 'mail-1: re']);
@@ -87,11 +88,13 @@ export function testHostChanges(siteOf: () => ProductionSite): void {
     });
     expect(await membersOf(site)).toHaveLength(5);
     expect(await site.run('helios-cli status')).toContain('5 of 5');
+    expect(await site.pid('10.0.0.1')).toBe(pid);
   });
 
   it('loses all hosts, and restores on new ones', { timeout: TIMEOUT_MS }, async () => {
     const site = siteOf();
-    const lost = ['10.0.0.1', '10.0.0.3', '10.0.0.5', '10.0.0.6', '10.0.0.7', MAIL_HOST];
+    const stores = (await site.run('grep ^node- helios-deploy/hosts.yaml')).match(/10[\d.]+/g)!;
+    const lost = [...stores, MAIL_HOST];
     const moved = (host: string): string => host.replace(/\d$/, '1$&');
     const loadKeys = `helios-cli call EVAL "return #redis.call('KEYS', 'load:*')" 0`;
     const keys = await site.run(loadKeys);
@@ -110,7 +113,7 @@ export function testHostChanges(siteOf: () => ProductionSite): void {
     const log = await site.run('helios-cli log serial --from file-server');
     const [, lastArchived] = /serial (\d+)\n$/.exec(log)!;
 
-    await bootStoreHosts(site, ...lost.slice(0, -1).map(moved));
+    await bootStoreHosts(site, ...stores.map(moved));
     site.mailHost = moved(MAIL_HOST);
     await site.bootHosts(site.mailHost);
     await site.run(`helios-cli init replace ${lost.map((host) => `${host}=${moved(host)}`)}`);
@@ -124,7 +127,7 @@ export function testHostChanges(siteOf: () => ProductionSite): void {
     expect(await site.deploy(0, restore)).toContain('holding 1 message');
     expect(await site.deploy(0, restore)).toContain('not restored again');
 
-    expect(await membersOf(site)).toHaveLength(5);
+    expect(await membersOf(site)).toHaveLength(stores.length);
     expect(await site.run('helios-cli get serial')).toBe(`${lastArchived}\n`);
     expect(await site.run('helios-cli get written-after-the-restore')).toBe('kept\n');
     expect(await site.run(loadKeys)).toBe(keys);
