@@ -58,7 +58,11 @@ const [writes, messages] = await Promise.all([
   ),
 ]);
 
-const stored = await retry(() => store.command('EXISTS', ...writes.acknowledged));
+// One key per command, because the cluster may be sharded.
+const found = await retry(() =>
+  Promise.all(writes.acknowledged.map((id) => store.command('EXISTS', id))),
+);
+const stored = found.filter((count) => count === 1).length;
 await retry(() => {
   const mailbox = readdirSync('mailbox').map((name) => readFileSync(`mailbox/${name}`, 'utf8'));
   const missing = messages.acknowledged.filter(
