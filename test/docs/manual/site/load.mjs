@@ -62,7 +62,7 @@ const [writes, messages] = await Promise.all([
 const found = await retry(() =>
   Promise.all(writes.acknowledged.map((id) => store.command('EXISTS', id))),
 );
-const stored = found.filter((count) => count === 1).length;
+const stored = found.filter((count) => Number(count) === 1).length;
 await retry(() => {
   const mailbox = readdirSync('mailbox').map((name) => readFileSync(`mailbox/${name}`, 'utf8'));
   const missing = messages.acknowledged.filter(
