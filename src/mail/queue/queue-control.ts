@@ -1,12 +1,14 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request. Messages that are still in the 0.1.0 queue are included.
 
+import { classifyReply } from '../../base/error-replies.js';
+import { OperationalError } from '../../base/errors.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
-import { isTemporary, type JobStore } from '../../client/jobs/store.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
@@ -234,7 +236,8 @@ export class QueueControl {
     try {
       return await this.#readPayloads(ids.map((id) => ({ id })));
     } catch (error) {
-      if (isTemporary(error)) throw error;
+      // The store is unavailable or slow, which says nothing about the message.
+      if (error instanceof OperationalError || classifyReply(error) !== 'permanent') throw error;
       if (ids.length === 1) return [null];
       return (await Promise.all(ids.map((id) => this.#readablePayloads([id])))).flat();
     }
