@@ -51,7 +51,7 @@ export class MailListRestore {
 
   /** Merges the lists whose keys have matched. Null if the user may not read the reserved key. */
   async run(matched: readonly string[]): Promise<MergedLists | null> {
-    const { sealed, suppressions } = this.#keys;
+    const { sealed, suppressions, states } = this.#keys;
     if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
       return null;
     if (matched.includes(sealed)) {
@@ -61,6 +61,14 @@ export class MailListRestore {
     if (matched.includes(suppressions)) {
       await this.#mergeSuppressions();
       await this.#noteRestored('suppressions');
+    }
+    // A list that was empty has no key in the backup, and nothing of it is lost.
+    for (const [list, key] of [
+      ['records', sealed],
+      ['suppressions', suppressions],
+    ] as const) {
+      const wasInUse = matched.includes(states) && this.#hashInBackup(states).has(list);
+      if (wasInUse && this.#valueInBackup(key) === undefined) await this.#noteRestored(list);
     }
     return this.#result;
   }

@@ -188,8 +188,8 @@ class KeyRestore {
     const protectedKeys = new ProtectedKeys(table, null);
     const selected: string[] = [];
     const lists: string[] = [];
-    const { sealed, login, domain, suppressions, expiries } = listKeys(namespace);
-    const listNames = new Set([sealed, login, domain, suppressions, expiries]);
+    const { sealed, login, domain, suppressions, expiries, states } = listKeys(namespace);
+    const listNames = new Set([sealed, login, domain, suppressions, expiries, states]);
     for (const key of database.unorderedKeys(machine.time)) {
       if (!(pattern === '*' || globMatches(pattern, key)) || !slots.has(keySlot(key))) continue;
       const name = Buffer.from(key, 'latin1').toString();

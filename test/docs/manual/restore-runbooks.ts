@@ -76,6 +76,7 @@ export function testRestoreRunbooks(
     const id = await withStuckMessage(site, () => loseKey(site, flush));
     await site.run(`! grep -r ${id} mailbox`);
     expect(await site.runSection(PAGE, 'Restore keys')).toContain('Restored 1 key');
+    await site.run(`helios-cli restore --from helios-deploy --at "$AT" --match '*:lists:*'`);
     const [copy, ...blocks] = blocksOf(PAGE).filter(
       ({ section }) => section === 'Recover flushed mail',
     );

@@ -413,6 +413,18 @@ describe('after FLUSHALL', () => {
     expect(await rig.doctor()).toContain(SUPPRESSIONS_ERASED);
   });
 
+  it('a restore ends the report of a list that was empty when it was flushed', async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    await rig.smtp('suppressions add gone@b.test');
+    await rig.smtp('suppressions remove --all');
+    const backup = join(dirname(store.dataDir), 'backup-of-an-empty-list');
+    expect(await rig.cli(`backup --to ${backup}`)).toMatchObject({ code: 0 });
+    await redis.flushall();
+    expect(await rig.doctor()).toContain(SUPPRESSIONS_ERASED);
+    await rig.cli(`restore --from ${backup} --match *:lists:*`);
+    expect(await rig.cli('doctor')).toMatchObject({ code: 0 });
+  });
+
   it('tells a store error from a record that is not lost', async () => {
     const rig = await ListsRig.open(urlOf(store));
     await redis.call('ACL', 'SETUSER', 'nosets', 'on', '>pw', '~*', '+@all', '-sismember');
