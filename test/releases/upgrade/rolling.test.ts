@@ -1,20 +1,20 @@
-// Runs the sharded scenario of `npm run tool -- upgrade`.
+// Runs the sharded scenario of `npm run tool -- upgrade` for the latest release. That tool, which
+// the release check requires, runs it for the earlier ones too.
 
 import { expect, it } from 'vitest';
 import { runCompiled } from '../../harness/programs.js';
-import { hasRelease, RELEASES, supportsShards } from '../../harness/releases.js';
+import { hasRelease, RELEASES } from '../../harness/releases.js';
 
 const RUN_MS_MAX = 600_000;
+const LATEST = RELEASES.at(-1)!;
 
-for (const release of RELEASES.filter(supportsShards)) {
-  it.skipIf(!hasRelease(release))(
-    `a rolling upgrade from ${release} with two shards, mail and jobs loses nothing`,
-    { timeout: RUN_MS_MAX + 10_000 },
-    async () => {
-      const args = ['--from', release, '--only-shards'];
-      const { code, output } = await runCompiled('releases/upgrade/main', args, RUN_MS_MAX);
-      expect(code, output).toBe(0);
-      expect(output).toContain('nothing lost');
-    },
-  );
-}
+it.skipIf(!hasRelease(LATEST))(
+  `a rolling upgrade from ${LATEST} with two shards, mail and jobs loses nothing`,
+  { timeout: RUN_MS_MAX + 10_000 },
+  async () => {
+    const args = ['--from', LATEST, '--only-shards'];
+    const { code, output } = await runCompiled('releases/upgrade/main', args, RUN_MS_MAX);
+    expect(code, output).toBe(0);
+    expect(output).toContain('nothing lost');
+  },
+);
