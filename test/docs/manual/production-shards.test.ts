@@ -25,8 +25,10 @@ async function archiveValues(value: string): Promise<void> {
   for (const key of KEYS) await archive(site, key, value);
 }
 
-if (IS_DRILL) {
-  describe.skipIf(!CAN_RUN_SITE)('a cluster of one host', { timeout: TIMEOUT_MS }, () => {
+describe.skipIf(!IS_DRILL || !CAN_RUN_SITE)(
+  'a cluster of one host',
+  { timeout: TIMEOUT_MS },
+  () => {
     beforeAll(async () => {
       site = new ProductionSite();
       await site.boot();
@@ -96,5 +98,5 @@ if (IS_DRILL) {
       await expectValues('third');
       await site.healthy();
     });
-  });
-}
+  },
+);
