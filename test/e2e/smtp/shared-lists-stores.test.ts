@@ -2,7 +2,9 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { script } from '../../../src/client/jobs/lua.js';
 import { FlushMarkers } from '../../../src/mail/lists/flush-markers.js';
+import { listKeys } from '../../../src/mail/lists/list-keys.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import { Cluster } from '../../harness/cluster.js';
 import { startAlone } from '../../harness/daemon.js';
@@ -92,7 +94,7 @@ it('migrates to another shard', async () => {
   const start = () => startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
   const [first, second] = await Promise.all([start(), start()]);
   onTestFinished(async () => void (await Promise.all([first, second].map(removeStore))));
-  const { verify } = await setUp(urlOf(first));
+  const { node, verify } = await setUp(urlOf(first));
   expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
   expect((await at(first, 'groups', 'even')).code).toBe(0);
   expect(await ask(second.port, `EXISTS ${SEALED_KEY}`)).toBe('1');
@@ -100,6 +102,19 @@ it('migrates to another shard', async () => {
     expect((await http(first, 'GET', `/v1/mail/${list}`)).body).toMatchObject({ items: [{}] });
   }
   await verify();
+  await new SuppressionStore(node.service.store, 'helios:mail:', Date.now).add([
+    { address: 'a@b.test', source: 'bounce', addedAt: 0, expiresAt: null, reason: '' },
+  ]);
+  // The script cache does not migrate, so the node has to mark the list on its new shard.
+  const place = JSON.stringify([0, listKeys('helios:mail:').states]);
+  const { sha } = script(
+    'lists_marker',
+    `-- ${place}\nreturn redis.call('HGET', KEYS[1], 'suppressions')`,
+  );
+  await eventually(
+    'the new shard has the marker',
+    async () => (await ask(second.port, `SCRIPT EXISTS ${sha}`)) === '1',
+  );
   await ask(second.port, 'FLUSHALL');
   await eventually(
     'doctor reports the flush',
