@@ -16,8 +16,11 @@ import {
   rangesFor,
 } from './geohash.js';
 
-/** The heap that a GeoMatch takes, besides the characters of its member. */
-const MATCH_BYTES = 240;
+/**
+ * The memory of a GeoMatch, besides the characters of its member. Half of it is the heap's overhead
+ * for so many small objects.
+ */
+const MATCH_BYTES = 480;
 /** A search with COUNT drops the matches that are too far away each time it has this many more. */
 const UNPRUNED_MATCHES_MAX = 16_384;
 
