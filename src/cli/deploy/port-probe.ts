@@ -32,9 +32,9 @@ export function probePort({ host, port }: Endpoint, greeting: string): Promise<s
       socket.destroy();
       resolve(problem);
     };
-    const stranger = 'another program or host answers there';
+    const wrongServer = 'another program or host answers there';
     const timer = setTimeout(
-      () => finish(socket.connecting ? 'timed out' : stranger),
+      () => finish(socket.connecting ? 'timed out' : wrongServer),
       PROBE_TIMEOUT_MS,
     );
     let received = '';
@@ -44,9 +44,9 @@ export function probePort({ host, port }: Endpoint, greeting: string): Promise<s
     });
     socket.on('data', (chunk) => {
       received += chunk;
-      if (!greeting.startsWith(received)) finish(stranger);
+      if (!greeting.startsWith(received)) finish(wrongServer);
     });
-    socket.on('end', () => finish(received === greeting ? '' : stranger));
+    socket.on('end', () => finish(received === greeting ? '' : wrongServer));
   });
 }
 
