@@ -205,6 +205,11 @@ const CONVERSATIONS: Readonly<Record<string, Conversation>> = {
     [2, 'incr a\r\n'],
     ...fromOneClient('multi', 'set a 9', 'exec', 'get a', 'multi', 'set a 9', 'exec'),
   ],
+  'watch and consumer groups': [
+    ...fromOneClient('watch s', 'xgroup create s g 0 mkstream', 'multi', 'get a', 'exec'),
+    ...fromOneClient('watch s', 'xreadgroup group g c streams s >', 'xgroup setid s g 0'),
+    ...fromOneClient('xsetid s 5-5', 'xgroup destroy s g', 'multi', 'set a 1', 'exec'),
+  ],
   'watch touched while queueing': [
     ...fromOneClient('watch a', 'multi', 'set a 9'),
     [2, 'set a 1\r\n'],

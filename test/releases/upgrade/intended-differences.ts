@@ -15,6 +15,12 @@ export interface IntendedDifference {
   readonly current: RegExp;
 }
 
+/** These could abort a watched transaction. test/compat/connections.test.ts has the new replies. */
+export const NO_LONGER_ABORT = {
+  commands: ['XGROUP', 'XSETID', 'XREADGROUP', 'XCLAIM', 'XAUTOCLAIM'],
+  note: '`WATCH` ignores `XSETID` and changes to consumer groups',
+};
+
 const MB = 2 ** 20;
 
 function limitMemory(member: LoneMachine, megabytes: number): void {

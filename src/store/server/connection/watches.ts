@@ -2,7 +2,7 @@
 // log. The state machine checks for later changes (OriginRun.watchIndex). A watch lasts until the
 // reply to EXEC, or until DISCARD, UNWATCH, RESET or disconnect.
 
-import type { KeyspaceListener } from '../../keyspace/events.js';
+import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Machine } from '../../machine/machine.js';
 
@@ -75,7 +75,8 @@ export class WatchTable implements KeyspaceListener {
     if (this.#watchedKeyCount === 0) this.#keyspace.removeListener(this);
   }
 
-  keyChanged(db: number, key: string): void {
+  keyChanged(db: number, key: string, event: EventName): void {
+    if (isStreamUpkeep(event)) return;
     for (const watch of watchesOf(this.#byKey[db]!.get(key))) {
       const reclaimed = watch.dead.delete(key) && !this.#keyspace.database(db).has(key, 0);
       if (!reclaimed) watch.dirty = true;
@@ -110,6 +111,11 @@ export class WatchTable implements KeyspaceListener {
   #expiryCutoff(now: number): number {
     return Math.max(this.#machine.time, now);
   }
+}
+
+/** Neither Redis nor `apply` counts these as changes. A stream that they create also emits `new`. */
+function isStreamUpkeep(event: EventName): boolean {
+  return event === 'xsetid' || event.startsWith('xgroup-');
 }
 
 const NO_WATCHES: readonly Watch[] = [];
