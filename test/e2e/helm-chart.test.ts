@@ -3,7 +3,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -86,8 +86,8 @@ const EVERYTHING = {
 };
 
 /** Throws with Helm's message if it fails. */
-function helm(args: readonly string[], values: object): string {
-  return execFileSync('helm', [...args, CHART, '--namespace=shop', '--values=-'], {
+function helm(args: readonly string[], values: object, chart = CHART): string {
+  return execFileSync('helm', [...args, chart, '--namespace=shop', '--values=-'], {
     input: JSON.stringify({ image: { repository: 'helios' }, ...values }),
     env: { ...process.env, KUBECONFIG: join(directory, 'no-cluster') },
     encoding: 'utf8',
@@ -288,8 +288,24 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     ['one of four is down', 'drrr', { replicaCount: 4 }, /^1 Restarting/],
     ['it adds pods', 'rrr', { replicaCount: 5 }, /^0 The cluster can spare/],
     ['there is no quorum', 'udd', {}, /^0 No pod reports that it is ready/],
+    ['no pod answers', 'ddd', {}, /^1 No pod answers.*updateStrategy=OnDelete/s],
+    ['it repairs pods that are all down', 'ddd', { updateStrategy: 'OnDelete' }, /^0 This release/],
   ])('checks a rollout when %s', async (_name, members, values, expected) => {
     expect(await checkRollout(members, values)).toMatch(expected);
+  });
+
+  it.each([
+    [3, 'pre-rollback'],
+    [2, 'pre-upgrade,pre-rollback'],
+  ])('behind the NetworkPolicy of 0.6.0, with %i ready pods, checks at %s', (ready, hooks) => {
+    const chart = join(directory, `chart-${ready}`);
+    const template = join(chart, 'templates/rollout-check.yaml');
+    const live = `dict "spec" (dict "replicas" 3) "status" (dict "readyReplicas" ${ready})`;
+    cpSync(CHART, chart, { recursive: true });
+    writeFileSync(template, read(template).replace(/:= lookup .*/, `:= ${live} -}}`));
+    const text = helm(['template', 'helios'], { networkPolicy: { enabled: true } }, chart);
+    const [check] = named(parseManifests(text), 'helios-rollout-check');
+    expect(check!.metadata.annotations!['helm.sh/hook']).toBe(hooks);
   });
 
   it('refuses an image below the feature level of the cluster', async () => {

@@ -61,9 +61,23 @@ function quorumRefusal(pods) {
   return [
     `Restarting another pod would lose the quorum. Not ready: ${down.join(', ')}.`,
     'If this release is meant to repair that, replace the broken pods first:',
+    repairSteps(`kubectl delete pod ${down.join(' ')}`),
+  ].join('\n');
+}
+
+function silenceRefusal() {
+  return [
+    'No pod answers on its metrics port, so a restart might lose the quorum.',
+    "Let this Job reach that port. If the chart's own NetworkPolicy blocks it, or all pods are down:",
+    repairSteps('Delete the pods that are not ready.'),
+  ].join('\n');
+}
+
+function repairSteps(deletion) {
+  return [
     '  1. Upgrade with updateStrategy=OnDelete, which restarts no pod.',
     '     From the 0.6.0 chart, Helm 4 also needs --server-side=false.',
-    `  2. kubectl delete pod ${down.join(' ')}`,
+    `  2. ${deletion}`,
     '  3. Once all pods are ready, upgrade with updateStrategy=RollingUpdate.',
   ].join('\n');
 }
@@ -83,6 +97,7 @@ async function check() {
       if (refusal === null) return [0, 'The cluster can spare one pod at a time.'];
       if (isLate) return [1, refusal];
     } else if (isLate) {
+      if (pods.every(({ metrics }) => metrics === '')) return [1, silenceRefusal()];
       return [0, 'No pod reports that it is ready, so there is no quorum to protect.'];
     }
     await sleep(RETRY_MS);
