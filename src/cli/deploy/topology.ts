@@ -150,6 +150,7 @@ export class DeployTopology {
     if (!allowsEmpty) {
       await this.#refuseOldData(shard);
       this.#refuseBackups(shard, backups);
+      this.#checkUnseenBackups(shard);
     }
     this.#newShards.add(shard);
   }
@@ -176,6 +177,16 @@ export class DeployTopology {
           `no clients.\nTo copy the data, start the old nodes. ${EMPTY_ADVICE}`,
       );
     }
+  }
+
+  /** New hosts often cannot read the old backups yet, which is a reason to add --skip-backup. */
+  #checkUnseenBackups(shard: DeployedShard): void {
+    const { run, directory } = this.#parts;
+    if (!Deployment.open(directory).servedShards.includes(shard.number)) return;
+    const loss = `${shard.name} has served clients before, but its hosts have no data`;
+    if (run.options.skipsBackups && shard.listed.some(({ backupTo }) => backupTo !== ''))
+      throw new CliError(`${loss}, and --skip-backup hides its backups.\n${EMPTY_ADVICE}`);
+    run.warn(`${loss} and no backup. If there is one elsewhere, deploy with --restore --from`);
   }
 
   #refuseBackups(shard: DeployedShard, backups: DeployBackups): void {

@@ -42,6 +42,7 @@ export type NodeLogin = InventoryNode;
 
 /** Lists the nodes that have received the new passwords of a rotation. */
 const ROTATION_FILE = 'private/rotation-deployed';
+const SERVED_FILE = 'private/served-shards';
 
 const passwordsSchema = z.object({ default: z.string().min(1), smtp: z.string().min(1) });
 const stateSchema = z.object({
@@ -154,8 +155,18 @@ export class Deployment {
     this.#directory.stage('deploy.sh', deployScript(packagePath('bin/helios-cli')));
   }
 
+  /** The shards that have served clients after a deployment from this directory. */
+  get servedShards(): number[] {
+    const text = this.#directory.has(SERVED_FILE) ? this.#directory.read(SERVED_FILE) : '';
+    return (text.match(/\d+/g) ?? []).map(Number);
+  }
+
   /** Records that these nodes run the files that they had when the directory was opened. */
   noteDeployed(ids: readonly string[]): void {
+    const shards = this.records.filter(({ id }) => ids.includes(id)).map(({ shard }) => shard);
+    const served = new Set([...this.servedShards, ...shards.filter((shard) => shard > 0)]);
+    if (served.size > this.servedShards.length)
+      this.#directory.stage(SERVED_FILE, `${[...served].join('\n')}\n`);
     const { nextPasswords: next } = this.#state;
     if (next === null) return;
     const rotated = new Set([...this.#rotatedNodes(next), ...ids]);

@@ -84,6 +84,7 @@ describe.skipIf(!IS_DRILL || !CAN_RUN_SITE)(
       await archiveValues('second');
       await bootStoreHosts(site, '10.0.0.8');
       expect(await site.deploy(1)).toContain('the hosts of shard 2 have no data');
+      expect(await site.deploy(1, '--skip-backup')).toContain('--skip-backup hides its backups');
       expect(await site.deploy(0, '--restore')).toContain('shard 1 is not restored');
       await expectValues('second');
       await site.healthy();
