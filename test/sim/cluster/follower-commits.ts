@@ -118,13 +118,21 @@ export class FollowerCommitsRun extends BaseRun {
     await this.#expectNoAnnouncement(roles, 'to a lagging follower', loses);
   }
 
-  async #stalledFollowerGetsNone(roles: Roles): Promise<void> {
-    const { leader, follower } = roles;
+  async #stalledFollowerGetsNone({ leader, follower }: Roles): Promise<void> {
     this.#stall(follower, 3 * this.options.electionMs);
     this.#expectAcknowledged(await this.#write(leader));
     const isReported = (): boolean => !partsOf(leader).health.standingOf(follower.id).acknowledges;
     await until(this.#context, 'a stalled disk is not reported', isReported);
-    await this.#expectNoAnnouncement(roles, 'to a stalled follower');
+    // The follower may refuse clients by now, so this entry stands in for one that it forwarded.
+    this.#lose(ACKNOWLEDGEMENTS);
+    const { core, writes } = partsOf(leader);
+    const { lastIndex } = core;
+    writes.proposeEmpty('tick');
+    expect(core.lastIndex > lastIndex, 'no entry was appended for a stalled follower');
+    core.noteWritesOf(follower.id, core.lastIndex);
+    await this.runFor(WAIT_MS, () => false);
+    const isTold = this.#sent.some(({ type, to }) => type === 'announcement' && to === follower.id);
+    expect(!isTold, 'the leader announced an entry to a stalled follower');
   }
 
   /** The leader announces entries that nobody receives, and crashes. */
