@@ -210,6 +210,8 @@ export const SCRIPT_SUSPENSION_LEVEL = 7;
 export const SHARED_READS_LEVEL = 7;
 /** The leader announces synced entries to followers. Older members would close the connection. */
 export const FOLLOWER_COMMIT_LEVEL = 7;
+/** The script cache keeps the markers of the mail lists, and slot migrations carry them. */
+export const MARKER_SCRIPTS_LEVEL = 7;
 
 /** Members report their conditions, but only to peers that support this level. */
 export const CONDITIONS_LEVEL = 7;

@@ -5,6 +5,7 @@
 // Function libraries would survive too, but the mail nodes' store user may not load them.
 
 import { hasErrorCode, isUnknownCommand } from '../../base/error-replies.js';
+import { markerScript } from '../../base/marker-scripts.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { type Script, script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -73,7 +74,7 @@ export class FlushMarkers {
     const { states } = this.#keys;
     const state = found === null || wasMarked ? 'lost' : 'intact';
     await writeEvenIfFull(this.#store, 'hsetnx', states, list, state);
-    // EVAL reaches the shard of the key. SCRIPT LOAD protects the marker from eviction.
+    // EVAL reaches the shard of the key. On Valkey, SCRIPT LOAD protects the marker from eviction.
     const marker = this.#marker(list);
     const recorded = await this.#store.script(marker, [states], [], TIMEOUT_MS);
     await this.#store.command('script', 'load', marker.lua);
@@ -106,10 +107,8 @@ export class FlushMarkers {
     }
   }
 
-  /** Never change this text: its hash identifies the markers that released versions have left. */
   #marker(list: MarkedList): Script {
-    const place = JSON.stringify([this.#db, this.#keys.states]);
-    return script('lists_marker', `-- ${place}\nreturn redis.call('HGET', KEYS[1], '${list}')`);
+    return script('lists_marker', markerScript(this.#db, this.#keys.states, list));
   }
 }
 

@@ -2,12 +2,10 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { script } from '../../../src/client/jobs/lua.js';
 import { FlushMarkers } from '../../../src/mail/lists/flush-markers.js';
-import { listKeys } from '../../../src/mail/lists/list-keys.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import { Cluster } from '../../harness/cluster.js';
-import { startAlone } from '../../harness/daemon.js';
+import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
 import { ask } from '../../harness/resp-client.js';
@@ -90,38 +88,48 @@ it.skipIf(!HAS_REDIS)('notices a flush of the reference server', { timeout: 60_0
   await untilState('lost');
 });
 
-it('migrates to another shard', async () => {
+async function startTwoStores() {
   const start = () => startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
-  const [first, second] = await Promise.all([start(), start()]);
-  onTestFinished(async () => void (await Promise.all([first, second].map(removeStore))));
-  const { node, verify } = await setUp(urlOf(first));
+  const stores = await Promise.all([start(), start()]);
+  onTestFinished(async () => void (await Promise.all(stores.map(removeStore))));
+  return stores;
+}
+
+async function migrateLists(first: Daemon, second: Daemon) {
   expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
   expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect(await ask(first.port, `EXISTS ${SEALED_KEY}`)).toContain('MOVED');
+}
+
+it('migrates to another shard', async () => {
+  const [first, second] = await startTwoStores();
+  const { verify } = await setUp(urlOf(first));
+  await migrateLists(first, second);
   expect(await ask(second.port, `EXISTS ${SEALED_KEY}`)).toBe('1');
   for (const list of ['logins', 'domains', 'suppressions']) {
     expect((await http(first, 'GET', `/v1/mail/${list}`)).body).toMatchObject({ items: [{}] });
   }
   await verify();
-  await new SuppressionStore(node.service.store, 'helios:mail:', Date.now).add([
-    { address: 'a@b.test', source: 'bounce', addedAt: 0, expiresAt: null, reason: '' },
-  ]);
-  // The script cache does not migrate, so the node has to mark the list on its new shard.
-  const place = JSON.stringify([0, listKeys('helios:mail:').states]);
-  const { sha } = script(
-    'lists_marker',
-    `-- ${place}\nreturn redis.call('HGET', KEYS[1], 'suppressions')`,
-  );
-  await eventually(
-    'the new shard has the marker',
-    async () => (await ask(second.port, `SCRIPT EXISTS ${sha}`)) === '1',
-  );
-  await ask(second.port, 'FLUSHALL');
-  await eventually(
-    'doctor reports the flush',
-    async () => (await at(first, 'doctor')).out.includes('erased the suppression list'),
-    30_000,
-  );
-  expect(JSON.stringify((await http(first, 'GET', '/v1/diagnosis')).body)).toContain(
-    'erased the sup',
-  );
 }, 120_000);
+
+it.each(['before', 'after'])(
+  'doctor reports a flush %s a migration that no mail node has seen',
+  async (when) => {
+    const [first, second] = await startTwoStores();
+    const rig = await ListsRig.open(urlOf(first));
+    await rig.smtp('logins add shop');
+    await rig.smtp('suppressions add gone@b.test');
+    if (when === 'before') await ask(first.port, 'FLUSHALL');
+    await migrateLists(first, second);
+    if (when === 'after') {
+      expect((await at(first, 'doctor')).out).not.toContain('erased');
+      await ask(second.port, 'FLUSHALL');
+    }
+    await ask(second.port, 'SCRIPT FLUSH');
+    const { code, out } = await at(first, 'doctor');
+    expect(out).toMatch(/erased the mail logins.*erased the suppression list/s);
+    expect(code).toBe(1);
+    const { body } = await http(first, 'GET', '/v1/diagnosis');
+    expect(JSON.stringify(body)).toContain('erased the suppression list');
+  },
+);

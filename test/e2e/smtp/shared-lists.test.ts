@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { ROLE_ACL_RULES } from '../../../src/gateway/access/roles.js';
 import { DnsMonitor } from '../../../src/mail/lists/dns-monitor.js';
 import { createResolver } from '../../../src/mail/lists/dns-records.js';
@@ -42,18 +42,16 @@ const OTHER_SECRET = SECRET.replace('first', 'other');
 let store: Daemon;
 let redis: Redis;
 
-beforeAll(async () => {
+// A store remembers a flush of the lists, so each test needs its own.
+beforeEach(async () => {
   store = await startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
   redis = new Redis(store.port, '127.0.0.1');
   await redis.call('ACL', 'SETUSER', 'app', 'on', '>pw', ...ROLE_ACL_RULES.user);
-});
-beforeEach(async () => {
-  await redis.flushall();
-  await redis.script('FLUSH');
-});
-afterAll(async () => {
-  redis.disconnect();
-  await removeStore(store);
+  // This runs after the test's own callbacks have stopped the mail nodes.
+  onTestFinished(async () => {
+    redis.disconnect();
+    await removeStore(store);
+  });
 });
 
 function writeFile(name: string, contents: string | Buffer): string {
@@ -393,6 +391,7 @@ describe('after FLUSHALL', () => {
     await rig.smtp('logins add shop');
     await rig.smtp('suppressions add gone@b.test');
     await redis.flushall();
+    await redis.script('FLUSH');
     const both = new RegExp(`PROBLEM ${RECORDS_ERASED}.*PROBLEM ${SUPPRESSIONS_ERASED}`);
     expect(await rig.doctor()).toMatch(both);
     expect(JSON.stringify((await http(store, 'GET', '/v1/diagnosis')).body)).toContain(

@@ -1,6 +1,10 @@
 // Compiles and runs scripts, and owns the script cache and the function libraries.
 
-import { BASE_LEVEL, BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
+import {
+  BASE_LEVEL,
+  BOUNDED_STATE_LEVEL,
+  MARKER_SCRIPTS_LEVEL,
+} from '../../../base/feature-levels.js';
 import { isNeverSuspended } from '../../../base/queue-rules.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
@@ -57,6 +61,7 @@ export class Scripting implements ScriptHost {
     if (level !== this.#featureLevel) this.#engine = null;
     this.#featureLevel = level;
     this.cache.isBounded = level >= BOUNDED_STATE_LEVEL;
+    this.cache.keepsMarkers = level >= MARKER_SCRIPTS_LEVEL;
     this.functions.level = level;
   }
 
@@ -83,7 +88,7 @@ export class Scripting implements ScriptHost {
   }
 
   flush(): void {
-    this.cache.clear();
+    this.cache.flush();
     this.#engine?.forgetImages();
   }
 
@@ -92,7 +97,7 @@ export class Scripting implements ScriptHost {
   }
 
   load(bodies: readonly string[]): void {
-    this.flush();
+    this.#engine?.forgetImages();
     this.cache.load(bodies);
     // Start the engine now, while no client is waiting.
     if (bodies.length > 0) this.#ensureEngine();

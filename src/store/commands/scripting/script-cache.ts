@@ -3,6 +3,7 @@
 
 import { assert } from '../../../base/assert.js';
 import { BOUNDED_STATE_LEVEL } from '../../../base/feature-levels.js';
+import { keyOfMarker, MARKERS_MAX } from '../../../base/marker-scripts.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { type CachedScript, parseHeader } from './shebang.js';
@@ -44,6 +45,8 @@ class ScriptGroup {
 export class ScriptCache {
   /** False below BOUNDED_STATE_LEVEL. */
   isBounded = false;
+  /** False below MARKER_SCRIPTS_LEVEL. */
+  keepsMarkers = false;
   /** Evictions by this process, for INFO. */
   evictions = 0;
   /** Grows by at least 1 from a script's last use to its eviction. Local to this process. */
@@ -124,14 +127,25 @@ export class ScriptCache {
   /** SCRIPT LOAD: caches the script until the next flush. Throws if there is no room. */
   pin(script: CachedScript): void {
     if (this.has(script.sha) && !this.#evictable.scripts.has(script)) return;
-    const { size, bytes } = this.#pinnedScripts;
-    const fits = size < LOADED_MAX && bytes + script.body.length <= LOADED_MB_MAX * 2 ** 20;
-    if (this.isBounded && !fits) throw CACHE_FULL;
+    if (this.isBounded && !this.#canPin(script)) throw CACHE_FULL;
     this.#evictable.delete(script);
     this.#add(script, this.isBounded ? this.#pinnedScripts : this.#legacyScripts);
   }
 
-  clear(): void {
+  /** The markers of the mail lists (base/marker-scripts.ts), in the order of `dump`. */
+  markers(): CachedScript[] {
+    const found = this.#scripts().filter(({ body }) => keyOfMarker(body) !== null);
+    return found.slice(0, MARKERS_MAX);
+  }
+
+  /** SCRIPT FLUSH. */
+  flush(): void {
+    const kept = this.keepsMarkers ? this.markers() : [];
+    this.#clear();
+    for (const marker of kept) this.#add(marker, this.#pinnedScripts);
+  }
+
+  #clear(): void {
     this.#bySha.clear();
     this.#byBody.clear();
     this.#legacyScripts = new ScriptGroup();
@@ -142,17 +156,27 @@ export class ScriptCache {
 
   /** The bodies of all scripts, group by group. */
   dump(): readonly string[] {
-    const groups = [this.#legacyScripts, this.#pinnedScripts, this.#evictable];
-    return groups.flatMap(({ scripts }) => Array.from(scripts, ({ body }) => body));
+    return this.#scripts().map(({ body }) => body);
   }
 
-  /** Fills an empty cache. Load `groupSizes` next. */
+  /** Replaces all scripts. Load `groupSizes` next. */
   load(bodies: readonly string[]): void {
+    this.#clear();
     for (const body of bodies) {
       const header = parseHeader(body);
       assert(typeof header !== 'string', 'a cached script has a valid header');
       this.#add({ sha: sha1Hex(body), body, header }, this.#legacyScripts);
     }
+  }
+
+  #scripts(): CachedScript[] {
+    const groups = [this.#legacyScripts, this.#pinnedScripts, this.#evictable];
+    return groups.flatMap(({ scripts }) => [...scripts]);
+  }
+
+  #canPin({ body }: CachedScript): boolean {
+    const { size, bytes } = this.#pinnedScripts;
+    return size < LOADED_MAX && bytes + body.length <= LOADED_MB_MAX * 2 ** 20;
   }
 
   #add(script: CachedScript, group: ScriptGroup): void {
@@ -168,6 +192,10 @@ export class ScriptCache {
       const fits = group.size <= EVICTABLE_MAX && group.bytes <= EVICTABLE_BYTES_MAX;
       if (fits || group.size === 1) return;
       group.delete(oldest);
+      if (this.keepsMarkers && keyOfMarker(oldest.body) !== null && this.#canPin(oldest)) {
+        this.#pinnedScripts.add(oldest);
+        continue;
+      }
       this.#bySha.delete(oldest.sha);
       this.#byBody.delete(oldest.body);
       this.evictions++;

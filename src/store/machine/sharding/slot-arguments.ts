@@ -3,6 +3,7 @@
 // applies at all feature levels: it accepts everything that a released node generates.
 
 import { parseSlots, SLOTS } from '../../../base/key-slot.js';
+import { keyOfMarker } from '../../../base/marker-scripts.js';
 import { isCount } from '../../../base/numbers.js';
 import {
   definitionProblem,
@@ -118,6 +119,7 @@ const ARGUMENT_CHECKS = {
   told: startsWith(isNumeral),
   begin: startsWith(isNumeral, isName, isSlotList),
   feeds: startsWith(isNumeral, isName, jsonOf(listOf(isFeed))),
+  marker: startsWith(isNumeral, isName, (body) => keyOfMarker(body) !== null),
   piece: isPiece,
   complete: isPieceHead,
   take: startsWith(isNumeral, isName, isNumeral, isSlotList),

@@ -11,6 +11,7 @@
 
 import {
   FEEDS_LEVEL,
+  MARKER_SCRIPTS_LEVEL,
   SHARD_CONDITION_LEVEL,
   SHARD_HEALTH_LEVEL,
   SHARD_RECOVERY_LEVEL,
@@ -66,6 +67,7 @@ const NOT_SHARDED = refusal('there is only one group');
 /** Changes that do not affect slot ownership, so listeners are not notified. */
 const SILENT_CHANGES: ReadonlySet<string> = new Set([
   'piece',
+  'marker',
   'delete',
   'adopt',
   'common',
@@ -80,6 +82,7 @@ const MIN_LEVELS: Readonly<Partial<Record<SlotChange, number>>> = {
   rejoin: SHARD_RECOVERY_LEVEL,
   condition: SHARD_CONDITION_LEVEL,
   feeds: FEEDS_LEVEL,
+  marker: MARKER_SCRIPTS_LEVEL,
 };
 
 type ChangeHandler = (args: readonly string[], context: CommandContext) => Reply;
@@ -124,6 +127,11 @@ export class Slots extends SlotState {
     },
     feeds: ([number, shard, definitions]) =>
       this.feeds.receive(Number(number), shard!, JSON.parse(definitions!) as FeedDefinition[]),
+    // A marker has no effect on a shard that does not own its key, so a late one is harmless.
+    marker: ([, , body], { scripting }) => {
+      scripting?.cache.use(scripting.prepare(body!));
+      return OK;
+    },
     piece: ([number, shard, next, ...keys]) => {
       return storePiece(this, Number(number), shard!, Number(next), keys);
     },

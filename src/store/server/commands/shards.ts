@@ -474,6 +474,7 @@ async function migrationOutcome(shards: Shards, [number]: Args): Promise<Reply> 
 const REMOTE_CHANGES: ReadonlySet<string> = new Set([
   'begin',
   'feeds',
+  'marker',
   'complete',
   'take',
   'drop',

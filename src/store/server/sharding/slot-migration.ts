@@ -5,9 +5,10 @@
 
 import { assert } from '../../../base/assert.js';
 import { type ErrorCode, hasErrorCode } from '../../../base/error-replies.js';
-import { FEEDS_LEVEL } from '../../../base/feature-levels.js';
+import { FEEDS_LEVEL, MARKER_SCRIPTS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
+import { keyOfMarker } from '../../../base/marker-scripts.js';
 import { pause, within } from '../../../platform/deadline.js';
 import type { FeedDefinition } from '../../commands/feeds/definition.js';
 import { DataSize } from '../../keyspace/data-size.js';
@@ -76,6 +77,9 @@ export class SlotMigration {
   readonly #failed: FailedAttempts;
   /** The target's read replicas that were unreachable or behind in its last gossip. */
   #laggingReplicas: readonly string[] = [];
+  /** The target's feature level in its last gossip. */
+  #targetLevel = 0;
+  readonly #sentMarkers = new Set<string>();
 
   constructor(host: ShardsHost) {
     assert(host.slots.leaving !== null, 'a migration runs only after the log has recorded it');
@@ -202,6 +206,7 @@ export class SlotMigration {
       before = this.#changed.size;
       await this.#sendChanged();
     }
+    await this.#sendMarkers();
     await this.#compareClocks();
     if (!(await this.#checkReplicas())) return;
     // A slow target gets more time with each failed handover.
@@ -209,6 +214,7 @@ export class SlotMigration {
     await host.write('freeze', number);
     // Keys can still expire or be evicted during the freeze.
     while (this.#changed.size > 0) await this.#sendChanged();
+    await this.#sendMarkers();
     if (this.#slots.has(COMMON_SLOT)) await this.#sendSharedState();
     assert(this.#piece.length === 0, 'every key is sent before the copy is declared complete');
     await this.#tell('complete', String(this.#next));
@@ -225,9 +231,8 @@ export class SlotMigration {
 
   /** Resolves with false if the migration was cancelled because the target cannot take the feeds. */
   async #sendFeeds(feeds: readonly FeedDefinition[]): Promise<boolean> {
-    const { place } = await this.#retry(() => this.#host.exchangeGossip(this.#target));
     try {
-      if ((place.level ?? 0) < FEEDS_LEVEL) throw new RefusedError('ERR upgrade it first');
+      if (this.#targetLevel < FEEDS_LEVEL) throw new RefusedError('ERR upgrade it first');
       await this.#tell('feeds', JSON.stringify(feeds));
       return true;
     } catch (error) {
@@ -239,6 +244,16 @@ export class SlotMigration {
       await this.#cancel(problem);
       await this.#discardAtTarget();
       return false;
+    }
+  }
+
+  /** Sends the new markers of the mail lists in these slots. Other scripts do not migrate. */
+  async #sendMarkers(): Promise<void> {
+    if (this.#targetLevel < MARKER_SCRIPTS_LEVEL) return;
+    for (const { body } of this.#host.server.group.machine.scripting?.cache.markers() ?? []) {
+      if (this.#sentMarkers.has(body) || !this.#slots.has(keySlot(keyOfMarker(body)!))) continue;
+      await this.#tell('marker', body);
+      this.#sentMarkers.add(body);
     }
   }
 
@@ -290,8 +305,13 @@ export class SlotMigration {
     const { group } = this.#host.server;
     const sample = async (): Promise<ClockSample> => {
       const sentAt = group.now();
-      const { now: remote, laggingReplicas = [] } = await this.#host.exchangeGossip(this.#target);
+      const {
+        now: remote,
+        place,
+        laggingReplicas = [],
+      } = await this.#host.exchangeGossip(this.#target);
       this.#laggingReplicas = laggingReplicas;
+      this.#targetLevel = place.level ?? 0;
       return { sentAt, receivedAt: group.now(), remote };
     };
     return this.#offset.measure(() => this.#retry(sample));

@@ -3,6 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { MARKERS_MAX, markerScript } from '../../../../src/base/marker-scripts.js';
 import { sha1Hex } from '../../../../src/base/sha1.js';
 import { Digest } from '../../../../src/store/keyspace/digest.js';
 import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
@@ -74,6 +75,41 @@ describe('the script cache', () => {
     expect(member.write('eval', script(7), '0')).toBe(7);
     member.write('script', 'flush');
     expect(load(7)).toBe(sha(7));
+  });
+});
+
+describe('the marker of a mail list', () => {
+  const marker = (namespace = '') =>
+    markerScript(0, `${namespace}{cluster}:lists:states`, 'records');
+  const isCached = ({ machine }: LoneMachine) => machine.scripting!.cache.has(sha1Hex(marker()));
+
+  it.each([6, 7])(
+    'outlasts eviction and SCRIPT FLUSH only from level 7: level %i',
+    async (level) => {
+      const member = memberAt(level);
+      member.write('eval', marker(), '1', 'k');
+      for (const number of [1, 2, 3, 4]) member.write('eval', script(number), '0');
+      expect(isCached(member)).toBe(level === 7);
+      member.write('eval', marker(), '1', 'k');
+      member.write('script', 'flush');
+      await member.reload(SNAPSHOT);
+      expect(isCached(member)).toBe(level === 7);
+      expect(cachedScripts(member, 4)).toEqual([]);
+    },
+  );
+
+  it('does not outlast a snapshot that lacks it', () => {
+    const member = memberAt(7);
+    member.write('script', 'load', marker());
+    member.machine.scripting!.load([]);
+    expect(isCached(member)).toBe(false);
+  });
+
+  it('cannot keep the cache full', () => {
+    const member = memberAt(7);
+    for (let i = 0; i <= MARKERS_MAX; i++) member.write('script', 'load', marker(`${i}:`));
+    member.write('script', 'flush');
+    expect(member.machine.scripting!.cache.size).toBe(MARKERS_MAX);
   });
 });
 

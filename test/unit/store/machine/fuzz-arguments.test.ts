@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { keySlot } from '../../../../src/base/key-slot.js';
+import { markerScript } from '../../../../src/base/marker-scripts.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { EVICT } from '../../../../src/store/commands/eviction.js';
 import { FEED_DEFAULTS } from '../../../../src/store/commands/feeds/definition.js';
@@ -113,7 +114,7 @@ function shardLifecycle({ machine, time }: FuzzedMachine, rng: Rng): readonly Ca
     common same-functions 4 DIGEST; common users 5 d 0 9 [; secret recipient n HEX
     secret add 1 HEX HEX x; secret retire-founding; secret retire-before HEX; secret recipient n
     begin 1 B 7; drop 1 B; begin 2 B 8; abandon 2 B; begin 3 B SLOT; feeds 3 B FEEDS
-    piece 3 B 0 0 k 0 VALUE
+    piece 3 B 0 0 k 0 VALUE; marker 3 B MARKER
     complete 3 B 1; take 3 B 2 SLOT; move B SLOT; cancel 1; move B SLOT; renew 2; freeze 3; give 3
     told 3; delete 0 k; deleted SLOT 3,3; learn [[1,2,"B",50]]; claim A 99 9; publish c m`;
   return parseCalls(steps, {
@@ -124,6 +125,7 @@ function shardLifecycle({ machine, time }: FuzzedMachine, rng: Rng): readonly Ca
     LENGTH: String(common.dump().length),
     DIGEST: common.functionsDigest,
     POLICY: JSON.stringify({ ...machine.slots.rebalance.policy, version: 9 }),
+    MARKER: markerScript(0, '{cluster}:lists:states', 'records'),
     HEX: 'a'.repeat(64),
     SLOT: String(keySlot('k')),
     VALUE: [...migrationParts(value, 0)].join(''),
