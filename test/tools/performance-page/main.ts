@@ -88,7 +88,8 @@ async function main(): Promise<void> {
   const directory = temporaryDirectory();
   try {
     const measurements = measurementsIn(directory);
-    for (const name of names) {
+    // The chart comes first, or it would take the load of an earlier part for a busy machine.
+    for (const name of PARTS.filter((part) => names.includes(part))) {
       console.log(`measuring ${name}`);
       // The other parts still run, and this one keeps its earlier figures.
       await measurePart(name, measurements).catch((error) => reportFailure(error, `${name}: `));

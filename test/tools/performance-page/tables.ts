@@ -173,25 +173,6 @@ async function mail(measure: Measurements): Promise<Table> {
   return [['messages per second through one node', 'Helios', 'Postfix'], row('1 KB'), row('10 MB')];
 }
 
-async function backlog(measure: Measurements): Promise<Table> {
-  // The whole backlog comes first in the output. The second argument skips the idle period.
-  const output = await measure.program('disk-backlog/main', '60000', '0');
-  const row = (label: string, step = label) => {
-    const [seconds, megabytes] = capture(
-      output,
-      `^${step}: (\\d+) s\\n  peak resident memory, MB: ([\\d.]+)`,
-    );
-    return [label, quantity(seconds!, 's'), quantity(megabytes!, 'MB')];
-  };
-  return [
-    ['step', 'duration', 'peak resident memory'],
-    row('accept the mail and defer each message once', 'fill'),
-    row('kill and restart all members'),
-    row('add a member'),
-    row('deliver the mail from a cold page cache', 'deliver'),
-  ];
-}
-
 export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<Table>>> = {
   throughput,
   scripts,
@@ -202,5 +183,4 @@ export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<
   library,
   http,
   mail,
-  backlog,
 };
