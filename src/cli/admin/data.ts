@@ -22,12 +22,13 @@ export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
     'print the time to live of a key; -1: unlimited, -2: no such key',
     (args) => ['TTL', ...args],
   ),
-  keySubcommand(
-    'call',
-    '<command...>',
-    'send any command; put -- first if an argument starts with a dash',
-    (args) => args,
-  ),
+  {
+    name: 'call',
+    args: '<command...>',
+    help: 'send any command; put -- first if an argument starts with a dash',
+    // It shows the named node's own reply, even a redirect.
+    run: async (session, words) => formatReply(await session.ask(words)),
+  },
 ];
 
 function keySubcommand(
@@ -40,7 +41,8 @@ function keySubcommand(
     name,
     args,
     help,
-    run: async (session, given) => formatReply(await session.ask(words(given))),
+    run: async (session, given) =>
+      formatReply(await session.atKeyOwner((shard) => shard.ask(words(given)))),
   };
 }
 
@@ -49,7 +51,7 @@ async function printValue(
   session: CliSession,
   [key = '']: readonly string[],
 ): Promise<Answer | undefined> {
-  const value = await session.askBytes(['GET', key]);
+  const value = await session.atKeyOwner((shard) => shard.askBytes(['GET', key]));
   if (value === null || session.isJson)
     return formatReply(value === null ? null : value.toString());
   session.terminal.write(value);

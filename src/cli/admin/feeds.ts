@@ -1,6 +1,5 @@
 // Subcommands that create, list and delete change feeds.
 
-import { reasonOf } from '../../base/errors.js';
 import { bytesText, countText } from '../../base/quantities.js';
 import { CliError } from './errors.js';
 import type { CommandWords } from './node-client.js';
@@ -92,20 +91,12 @@ async function deleteFeed(
 }
 
 /** Sends a command to the shard that owns its key. */
-async function askOwner(session: CliSession, { db }: Flags, words: CommandWords): Promise<unknown> {
-  const askAt = async (shard: CliSession): Promise<unknown> => {
+function askOwner(session: CliSession, { db }: Flags, words: CommandWords): Promise<unknown> {
+  return session.atKeyOwner(async (shard) => {
     if (db === undefined) return shard.ask(words);
     // A failover to another node would lose the selected database.
     const client = await shard.connected();
     await client.ask(['SELECT', String(db)]);
     return client.ask(words);
-  };
-  try {
-    return await askAt(session);
-  } catch (error) {
-    const [, host, port] = /^MOVED \d+ (.+):(\d+)$/.exec(reasonOf(error)) ?? [];
-    if (host === undefined) throw error;
-    const owner = session.at([{ host, port: Number(port) }]);
-    return askAt(owner).finally(() => owner.close());
-  }
+  });
 }

@@ -76,6 +76,18 @@ export class CliSession {
     return new CliSession(this.terminal, this.isJson, address, this.certificates);
   }
 
+  /** Runs `action` again at another shard if that shard owns its key. */
+  async atKeyOwner<Reply>(action: (shard: CliSession) => Promise<Reply>): Promise<Reply> {
+    try {
+      return await action(this);
+    } catch (error) {
+      const [, host, port] = /^MOVED \d+ (.+):(\d+)$/.exec(reasonOf(error)) ?? [];
+      if (host === undefined) throw error;
+      const owner = this.at([{ host, port: Number(port) }]);
+      return action(owner).finally(() => owner.close());
+    }
+  }
+
   readonly variable = (name: string): string | undefined => this.terminal.env[name];
 
   /** Sends a command to the first reachable node. Fails over once if that node is not ready. */

@@ -150,6 +150,17 @@ it('backup and feeds fail if they cannot list the shards', async () => {
   }
 });
 
+it('helios-cli reads and writes a key at the shard that owns it', async () => {
+  const shards = await twoShards();
+  const direct: string[] = [];
+  for (const node of shards) {
+    expect((await at(node, 'set', 'a', `${node.port}`)).code).toBe(0);
+    expect((await at(node, 'get', 'a')).out.trim()).toBe(`${node.port}`);
+    direct.push(await ask(node.port, 'GET a'));
+  }
+  expect(direct.join()).toContain('MOVED');
+});
+
 it('the old secret works until every shard has confirmed the new one', async () => {
   const [[first, second], third] = await Promise.all([twoShards(), nodes.start('c')]);
   await addShard(first, third);
