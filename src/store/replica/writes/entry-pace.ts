@@ -30,6 +30,14 @@ export class EntryPace {
     this.#cheapStreak = 0;
   }
 
+  /**
+   * True if the commit index may be piggybacked on the next entry. This saves a message per
+   * follower, and lets followers apply entries while they sync the next.
+   */
+  get commitsMayWait(): boolean {
+    return this.areEntriesCheap && this.#writesPerEntry >= BATCHING_THRESHOLD;
+  }
+
   /** True if the latest entries have only cheap writes from the leader's clients. */
   get areEntriesCheap(): boolean {
     return this.#cheapStreak > IN_FLIGHT_MAX + 1;

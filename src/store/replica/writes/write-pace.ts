@@ -19,6 +19,7 @@ export class WritePace {
   readonly #notices: NoticePace;
   readonly #ownDisk: OwnDiskPace;
   #serialRequests = SERIAL_REQUESTS_MIN;
+  #isGathering = false;
 
   constructor(context: PaceContext) {
     this.#context = context;
@@ -61,11 +62,11 @@ export class WritePace {
   /** Call in each turn. True to wait for the next writes of clients that were just answered. */
   gathers(waitingBytes: number, now: number): boolean {
     const { core, schedule } = this.#context;
-    if (core.membership.voters.length > 1 && this.#ownDisk.awaitsApply(now)) return true;
-    if (core.commitIndex < core.lastIndex) return false;
-    const awaitsMore = this.#entries.awaitsMore(waitingBytes, now);
-    if (awaitsMore) schedule();
-    return awaitsMore;
+    this.#isGathering = core.membership.voters.length > 1 && this.#ownDisk.awaitsApply(now);
+    if (this.#isGathering || core.commitIndex < core.lastIndex) return this.#isGathering;
+    this.#isGathering = this.#entries.awaitsMore(waitingBytes, now);
+    if (this.#isGathering) schedule();
+    return this.#isGathering;
   }
 
   /** True if another entry may follow the uncommitted ones. */
@@ -81,7 +82,8 @@ export class WritePace {
     const { role, commitIndex, lastIndex, isAlone } = this.#context.core;
     const isIdleLeader = role === 'leader' && !isAlone && commitIndex >= lastIndex;
     const mayHold = this.isSerial && !hasRemoteSubscribers && this.#entries.areEntriesCheap;
-    return isIdleLeader && mayHold && this.#notices.holds(now);
+    if (isIdleLeader && mayHold && this.#notices.holds(now)) return true;
+    return this.#isGathering && this.#entries.commitsMayWait;
   }
 
   /** True if commit notifications are held between turns. */

@@ -40,8 +40,12 @@ test('pipelines up to four entries for large writes', () => {
   expect([1, 3, 4].map((inFlight) => pace.allows(inFlight, MEGABYTE))).toEqual([true, true, false]);
 });
 
-test('counts only small entries as cheap', () => {
-  expect([50, 5000].map((writes) => paceAfter(writes).areEntriesCheap)).toEqual([true, false]);
+test('piggybacks commit notices on the next entry only during many fast writes', () => {
+  expect([1, 50, 5000].map((writes) => paceAfter(writes).commitsMayWait)).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });
 
 test('announces the commit of an urgent write immediately, however many entries are in flight', () => {
@@ -49,7 +53,7 @@ test('announces the commit of an urgent write immediately, however many entries 
   pace.expediteCommits();
   const waits = Array.from({ length: 6 }, () => {
     pace.made(50, 2000);
-    return pace.areEntriesCheap;
+    return pace.commitsMayWait;
   });
   expect(waits).toEqual([false, false, false, false, false, true]);
 });
