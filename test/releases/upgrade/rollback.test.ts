@@ -171,7 +171,7 @@ describe.skipIf(!hasRelease(PREVIOUS))(
       const backedUp = await readSampleData(redis);
       // Two members go back with a snapshot of this version, and the third only with its log.
       for (const each of shard.ports.slice(0, 2)) expect(await ask(each, 'SAVE')).toBe('OK');
-      await redis.sort('list:large', 'ALPHA', 'LIMIT', 0, 5, 'STORE', 'list:sorted');
+      await redis.call('SORT', 'list:large', 'ALPHA', 'LIMIT', 0, 5, 'STORE', 'list:sorted');
       await redis.zunionstore('zset:union', 2, 'zset:small', 'zset:large');
       const expected = await readSampleData(redis);
 
