@@ -55,7 +55,9 @@ function violationOf(
   if (core.membership !== core.committedMembership || isJoint(core.membership)) {
     return 'during a membership change';
   }
-  const isQuorum = voters.length <= 3 && voters.includes(core.id) && voters.includes(message.to);
+  // A leader that has just removed itself has no vote, but a sole voter needs none.
+  const votes = voters.includes(core.id) ? 2 : 1;
+  const isQuorum = voters.includes(message.to) && votes > voters.length / 2;
   if (!isQuorum) return 'although the two are not a quorum';
   if (message.voterUuid !== uuidOf(roster, message.to)) return 'with the wrong UUID';
   if (roster.level < FOLLOWER_COMMIT_LEVEL) return `at feature level ${roster.level}`;
