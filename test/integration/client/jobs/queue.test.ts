@@ -492,7 +492,8 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
   });
 
   it('rejects invalid arguments', async () => {
-    const deep: unknown = JSON.parse(`${'['.repeat(100_000)}${']'.repeat(100_000)}`);
+    // Node 26 serializes plain data of any depth, so this payload has no end.
+    const deep = { toJSON: (): unknown => [deep] };
     const wrong: Partial<NewJob>[] = [
       { payload: undefined },
       { priority: 10 },
