@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { blocksOf } from '../../harness/manual.js';
 import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
@@ -42,6 +42,8 @@ export const CAN_RUN_SITE =
   hasPrograms('openssl', 'redis-cli', 'setpriv', 'nsenter', 'curl') &&
   sandboxUnavailableReason() === null;
 export const IS_DRILL = process.env.HELIOS_TEST_DEPLOY === 'all';
+/** For a runbook that takes too long for CI. Its title must start with `runbook:`. */
+export const inDrill = it.runIf(IS_DRILL);
 /** Passes all checks, but the service user may not listen there, so the node fails to start. */
 export const PRIVILEGED_PORT = '127.0.0.1:23';
 export const NO_FAILURES = { failedWrites: 0, failedMessages: 0 };

@@ -23,7 +23,7 @@ async function failUpgrades(site: ProductionSite): Promise<void> {
   expect(await versionAfterFailure()).not.toContain('helios_version:0.5.0');
 }
 
-it.skipIf(!CAN_RUN_SITE || !hasRelease('0.5.0'))(
+it.skipIf(!IS_DRILL || !CAN_RUN_SITE || !hasRelease('0.5.0'))(
   'upgrades a deployment of 0.5.0',
   { timeout: 600_000 },
   async () => {
@@ -39,7 +39,7 @@ it.skipIf(!CAN_RUN_SITE || !hasRelease('0.5.0'))(
       `cp ${site.directory}/old/examples/systemd/helios-proxy.service ${UNITS}`,
     );
     await site.underLoad(async () => {
-      if (IS_DRILL) await failUpgrades(site);
+      await failUpgrades(site);
       expect(await site.deploy(0)).toMatch(/node-2: kept .* as root: helios-proxy.*on 4 nodes/s);
     });
     await site.healthy();

@@ -9,6 +9,7 @@ import {
   CAN_RUN_SITE,
   DEPLOY_PAGE,
   IS_DRILL,
+  inDrill,
   MAIL_HOST,
   NO_FAILURES,
   ProductionSite,
@@ -105,7 +106,7 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
 
   testDeployChanges(() => site);
 
-  it('rotates the passwords without failing a request', async () => {
+  inDrill('runbook: rotates the passwords without failing a request', async () => {
     const urls = await site.run(`cat ${ADMIN}/profile.yaml helios-deploy/mail-1/etc/store.url`);
     const failures = await site.underLoad(async () => {
       await site.runSection(DEPLOY_PAGE, 'Rotate the passwords');
@@ -118,7 +119,7 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
     await site.healthy();
   });
 
-  it('renews the certificates without failing a request', async () => {
+  inDrill('runbook: renews the certificates without failing a request', async () => {
     const serial = 'openssl x509 -noout -serial';
     const issued = (at: number): Promise<string> =>
       site.run(`${serial} -in helios-deploy/node-${at + 1}/etc/atlasd.pem`);
@@ -137,7 +138,7 @@ describe.skipIf(!CAN_RUN_SITE)('a cluster from helios-cli init', { timeout: TIME
     await site.healthy();
   });
 
-  it('replaces a lost disk without losing a write or a message', async () => {
+  inDrill('runbook: replaces a lost disk without losing a write or a message', async () => {
     await site.run('helios-cli set before-the-loss kept');
     await site.underLoad(async () => {
       await site.run('boot-host 10.0.0.1');

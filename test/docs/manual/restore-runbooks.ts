@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { blocksOf } from '../../harness/manual.js';
-import { MAIL_HOST, type ProductionSite } from './production-site.js';
+import { inDrill, MAIL_HOST, type ProductionSite } from './production-site.js';
 
 const PAGE = 'docs/operate/backup.md';
 const BACKUPS = 'hosts/*/var/backups/helios';
@@ -70,7 +70,7 @@ export function testRestoreRunbooks(
     });
   });
 
-  it('undoes a FLUSHALL from the workstation, and recovers the mail', async () => {
+  inDrill('runbook: undoes a FLUSHALL from the workstation, and recovers the mail', async () => {
     const site = siteOf();
     const flush = `${await redisCli('10.0.0.1')} FLUSHALL`;
     const id = await withStuckMessage(site, () => loseKey(site, flush));

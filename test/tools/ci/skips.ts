@@ -6,7 +6,10 @@ const NO_ADDRESS = 'needs a network interface other than loopback';
 
 const ALLOWED: readonly (readonly [test: RegExp, reason: string])[] = [
   [/^e2e\/dashboard-faults\./, 'a long run: npm run tool -- dashboard'],
-  [/^docs\/manual\/production-shards\./, 'a long run: npm run tool -- deploy'],
+  [
+    /^docs\/manual\/production(?:-shards\.|-upgrade\.|\..* runbook: )/,
+    'a long run: npm run tool -- deploy',
+  ],
   [/^e2e\/smtp\/proxy-kill\./, 'a long run: npm run tool -- long'],
   [
     /^docs\/manual\/installation\./,

@@ -80,8 +80,14 @@ function faultDrills(seed: number): Drill[] {
     ...inArea(['src/mail/queue', 'src/store/storage'], tool('disk-backlog', 40)),
     ...inArea([...MAIL_QUEUE, ...SMTP], tool('soak', 11, { needs: [programs('smtp-source')] })),
     ...inArea(
-      ['src/cli/deploy', 'src/cli/init'],
-      tool('deploy', 15, { needs: [ROOT, OLD_BUILDS] }),
+      [
+        'src/cli/deploy',
+        'src/cli/init',
+        'src/cli/restore',
+        'docs/deploy',
+        'docs/operate/backup.md',
+      ],
+      tool('deploy', 45, { needs: [ROOT, OLD_BUILDS] }),
     ),
     ...inArea(
       ['src/dashboard', 'src/gateway'],
