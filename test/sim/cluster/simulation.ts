@@ -215,7 +215,7 @@ export class Simulation {
   wipeSoon(host: SimHost): void {
     this.events.schedule(1, this.events.world, () => {
       host.wipe();
-      // An empty node that lists only itself starts a new cluster, so the operator clears that list.
+      // An empty node that lists only itself starts a new cluster, so its list is cleared.
       if (this.options.nodes === 1) host.reconfigure(configOf(host, [], this.options));
       this.#invariants.wiped(host.id);
       this.#durable.get(host.id)!.durable.reread();
