@@ -240,10 +240,18 @@ export class PeerLinks {
     return (this.#dialers.get(nodeId)?.pendingBytes ?? 0) > 0;
   }
 
+  /**
+   * True while a write is in progress on any connection. Node completes even a short TLS write only
+   * at the end of the event-loop iteration, and holds back later writes until then.
+   */
+  get isWriting(): boolean {
+    for (const dialer of this.#dialers.values()) if (dialer.pendingBytes > 0) return true;
+    return false;
+  }
+
   /** No entry is queued or being sent on any connection. */
   get isDrained(): boolean {
-    for (const dialer of this.#dialers.values()) if (dialer.pendingBytes > 0) return false;
-    return !this.#hasUrgentFrames;
+    return !this.isWriting && !this.#hasUrgentFrames;
   }
 
   get buffers(): EntryBuffers {

@@ -350,6 +350,12 @@ export class Replica {
   }
 
   #afterDiskWrite(): void {
+    // A turn's messages must leave before it applies entries. If they waited behind a long command,
+    // the other members would run that command afterwards instead of in parallel.
+    if (this.#core.commitIndex > this.#machine.appliedIndex && this.#links.isWriting) {
+      this.schedule();
+      return;
+    }
     const isIdle = this.#parts.durable.oldest === null && !this.#turnScheduled;
     if (!isIdle || this.#needsTurn) {
       this.#runTurn();
