@@ -11,6 +11,8 @@ const CHECK_INTERVAL_BYTES = 8 * 1024 * 1024;
 /** Caps on queued input: in general, and for an unauthenticated client. */
 const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
 const UNAUTHENTICATED_BYTES_MAX = 1024 * 1024;
+/** Queued input leaves this share of its limit free, for replies and for uncollected buffers. */
+const RESERVED_SHARE = 1 / 4;
 
 export class ClientMemory {
   readonly #server: SessionServer;
@@ -57,11 +59,12 @@ export class ClientMemory {
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
     if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return false;
     const limit = Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
+    const neededBytes = Math.max(inputBytes, RESERVED_SHARE * limit);
     // At worst, all traffic since the last count is still buffered.
     const since = Math.abs(this.#trafficBytes - this.#trafficAtSum);
-    if (inputBytes + this.#usedBytes + since < limit) return true;
+    if (neededBytes + this.#usedBytes + since < limit) return true;
     if (since > limit / 32) this.#sumBuffers();
-    return inputBytes + this.#usedBytes < limit;
+    return neededBytes + this.#usedBytes < limit;
   }
 
   #sumBuffers(): void {

@@ -162,6 +162,18 @@ describe('buffered input is bounded', () => {
     for (const client of clients) expect(sessionOf(client).inputBytes).toBeGreaterThan(MIB / 2);
   });
 
+  test('many flooding clients leave room for the replies to others', async () => {
+    setConfig(node.settings, ['maxmemory-clients', '120mb']);
+    const reader = connect();
+    await reader.send(resp('SET', 'large', 'v'.repeat(20 * MIB))).expect('+OK\r\n');
+    const clients = Array.from({ length: 16 }, connect);
+    for (const client of clients) await client.send('PING\r\n').expect('+PONG\r\n');
+    for (const client of clients) client.send(resp('BLPOP', 'none', '0'), ECHOES);
+    await until(() => clients.every((client) => !sessionOf(client).hasRoom));
+    await reader.send(resp('GET', 'large')).expect(bulk(20 * MIB));
+    expect(node.server.stats.clientsEvicted).toBe(0);
+  });
+
   test('CLIENT LIST and INFO report the buffered bytes', async () => {
     const client = connect();
     await client.send(resp('SET', 'k', 'v'.repeat(4 * MIB))).expect('+OK\r\n');
