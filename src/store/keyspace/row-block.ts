@@ -207,29 +207,47 @@ export class RowBlock {
 
   /** The first row with this name from `from` up or down to `end`, which is excluded; or -1. */
   find(name: RowCell, from = 0, end = this.rows): number {
-    const bytes = this.#bytes;
     const length = cellLength(name);
+    const step = from < end ? 1 : -1;
+    const text = this.#outside === null && length > 0 ? null : cellText(name);
+    // Names often share a prefix or a suffix, so first test the byte that differed last time.
+    let probe = length - 1;
+    let probeByte = length === 0 ? 0 : cellByte(name, probe);
+    for (let row = from; ; row += step) {
+      row = this.#nextCandidate(row, end, length, probe, probeByte);
+      if (row === end) return -1;
+      const start = this.#rowStart(row);
+      const stored = this.#cellEnd(row, NAME) - start;
+      if (stored === 0) {
+        if (this.#outsideCell(row, NAME) === text) return row;
+      } else if (stored === length && this.#bytes[this.#start + start + probe] === probeByte) {
+        probe = commonPrefix(this.#bytes, this.#start + start, name, length);
+        if (probe === length) return row;
+        probeByte = cellByte(name, probe);
+      }
+    }
+  }
+
+  /**
+   * Skips rows whose name cannot have this length and this byte at `probe`. Returns the next row to
+   * compare, or `end`. The loop makes no calls, which lets V8 move its checks of the buffer out.
+   */
+  #nextCandidate(from: number, end: number, length: number, probe: number, byte: number): number {
+    const bytes = this.#bytes;
     const step = from < end ? 1 : -1;
     const entryStep = step * this.#entrySize;
     const toNameEnd = (this.width - 1) * OFFSET_BYTES - this.#entrySize;
-    const text = this.#outside === null && length > 0 ? null : cellText(name);
-    // Names often share a prefix or a suffix, so first test the byte that differed last time.
-    let probe = this.#start + length - 1;
-    let probeByte = length === 0 ? 0 : cellByte(name, length - 1);
+    const probeAt = this.#start + probe;
     let at = this.#top - from * this.#entrySize;
-    for (let row = from; row !== end; row += step, at -= entryStep) {
-      const start = uint16At(bytes, at);
-      const stored = uint16At(bytes, at + toNameEnd) - start;
-      if (stored === 0) {
-        if (this.#outsideCell(row, NAME) === text) return row;
-      } else if (stored === length && bytes[start + probe] === probeByte) {
-        const same = commonPrefix(bytes, this.#start + start, name, length);
-        if (same === length) return row;
-        probe = this.#start + same;
-        probeByte = cellByte(name, same);
-      }
+    for (let row = from; row !== end; row = (row + step) | 0, at = (at - entryStep) | 0) {
+      // The low bytes of the offsets are enough to rule out most lengths.
+      const startLow = bytes[at]!;
+      const storedLow = (bytes[(at + toNameEnd) | 0]! - startLow) & 255;
+      if (storedLow === 0) return row;
+      if (storedLow !== (length & 255)) continue;
+      if (bytes[probeAt + (startLow | (bytes[at + 1]! << 8))] === byte) return row;
     }
-    return -1;
+    return end;
   }
 
   /** Makes room for `count` more rows with numbers, whose cells have this total length. */
