@@ -185,7 +185,10 @@ export class Dialer {
     });
     this.#connection = connection;
     const limit = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => {
-      if (!this.#isUp) connection.destroy();
+      if (this.#isUp) return;
+      // The timeout has already spaced the attempts. A backoff would only delay a member's return.
+      this.#retryMs = RETRY_MS_MIN;
+      connection.destroy();
     });
     connection.onData(
       (chunk) => {
