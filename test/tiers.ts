@@ -31,7 +31,6 @@ const STANDARD = [
   'compat/',
   'docs/guides/changes.',
   'e2e/smtp/policy.',
-  'e2e/smtp/routes.',
   'harness/',
   'docs/manual/command-reference.',
   'docs/manual/contents.',
@@ -48,6 +47,39 @@ const STANDARD = [
   'releases/upgrade/data.',
 ];
 
+/** The most expensive files of those folders, which both tiers leave to CI. */
+const COSTLY = [
+  // These fill a limit, or need a long run to reach every state.
+  'integration/store/replica/boot/long-log.',
+  'integration/store/server/connection/intake.',
+  'integration/store/server/connection/limits.',
+  'integration/store/server/connection/time-slices.',
+  'integration/store/server/upgrade-limits.',
+  'unit/client/jobs/random-flows.',
+  'unit/store/commands/scripting/script-work.',
+  'unit/store/keyspace/snapshot-view.',
+  'unit/store/machine/bounded-state.',
+  'unit/store/machine/compact-sizes.',
+  'unit/store/machine/stream-batches.',
+  // These start servers or programs for each of many cases.
+  'compat/migration.',
+  'compat/rdb.',
+  'compat/redis-directory.',
+  'integration/cli/admin/init.',
+  'integration/cli/doctor-partitions.',
+  'integration/cli/restore-keys.',
+  'integration/mail/deliver/dns/published-tls.',
+  'integration/mail/history/history.',
+  'integration/mail/history/webhook-pacing.',
+  'integration/store/backup/scheduled-backups.',
+  'integration/store/replica/membership/recover.',
+  'integration/store/replica/membership/second-cluster.',
+  'integration/store/replica/snapshots/history-catch-up.',
+  'integration/store/replica/wrong-clocks.',
+  'releases/interfaces/programs.',
+  'releases/interfaces/types.',
+];
+
 /** These tests do not depend on the timing of another process, so they are never retried. */
 const IN_PROCESS = ['unit/', ...COMPONENTS, 'sim/', 'tools/chaos/check/', 'tools/ci/', 'harness/'];
 
@@ -58,6 +90,7 @@ function isBelow(file: string, prefixes: readonly string[]): boolean {
 /** Without a tier every file is selected. */
 export function isInTier(file: string, tier: string | undefined): boolean {
   if (tier === undefined) return true;
+  if (isBelow(file, COSTLY)) return false;
   if (tier === 'quick') return isBelow(file, QUICK);
   if (tier === 'standard') return isBelow(file, STANDARD);
   throw new Error(`HELIOS_TEST_TIER is "${tier}"; expected quick or standard`);

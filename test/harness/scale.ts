@@ -6,8 +6,9 @@ export const WITH_SLOW = process.env.HELIOS_TEST_SLOW === 'yes';
 /** 1 in `npm test`, more in `npm run tool -- long`. */
 export const SCALE = Number(process.env.HELIOS_TEST_SCALE ?? 1);
 
-/** `npm test` and `test:quick` run one case in this many. CI and direct calls of Vitest run all. */
-const SAMPLING_STEP = process.env.HELIOS_TEST_TIER === undefined || WITH_SLOW ? 1 : 5;
+/** `npm test` and `test:quick` run a sample of costly cases. CI and direct Vitest calls run all. */
+export const IS_SAMPLING = process.env.HELIOS_TEST_TIER !== undefined && !WITH_SLOW;
+const SAMPLING_STEP = IS_SAMPLING ? 5 : 1;
 
 /** The number of iterations to run out of `count`. */
 export function sampled(count: number): number {

@@ -5,6 +5,7 @@ import { afterEach, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
+import { IS_SAMPLING } from '../../harness/scale.js';
 import { eventually } from '../../harness/waiting.js';
 import { Load, verifyWrites } from './load.js';
 
@@ -33,7 +34,7 @@ it('the leader can be killed or stopped again and again while clients write', as
   for (const port of cluster.ports) expect(await verifyWrites(port, tally)).toEqual(NO_ANOMALIES);
 });
 
-it('all nodes can be killed at once, with and without a snapshot', async () => {
+it.skipIf(IS_SAMPLING)('all nodes can be killed at once, with and without a snapshot', async () => {
   cluster = await Cluster.start(3, ['-aof-fsync=every', '-snapshot-min-interval=0s']);
   for (const snapshot of [false, true]) {
     // Each round starts empty, since data of an earlier one could hide a loss.
@@ -60,35 +61,38 @@ it('all nodes can be killed at once, with and without a snapshot', async () => {
   }
 });
 
-it('a returning member catches up by snapshot, or from the log if the gap is small', async () => {
-  cluster = await Cluster.start(3, [
-    '-snapshot-interval-cmds=200',
-    '-snapshot-min-interval=0s',
-    '-log-history-size=0',
-    '-raft-snapshot-threshold=20',
-  ]);
-  const leader = await cluster.leader();
-  const [late] = cluster.others(leader) as [Daemon];
-  await ask(leader.port, 'SET kept x PX 3600000');
-  await late.kill();
-  const from = Number((await raftInfo(leader.port)).raft_applied_index);
-  const load = new Load([leader.port], 4);
-  await eventually('the leader has dropped entries that the member needs', async () => {
-    const { raft_first_log_index } = await raftInfo(leader.port);
-    // Entries leave the disk later than they leave memory.
-    const snapshots = leader.output.split('Snapshot written').length - 1;
-    return Number(raft_first_log_index) > from + 50 && snapshots >= 4;
-  });
-  await late.start();
-  await eventually('a snapshot is installed', () => late.output.includes('Snapshot installed'));
-  await load.stop();
-  expect(new Set(await cluster.digests()).size).toBe(1);
-  const expiry = await ask(leader.port, 'PEXPIRETIME kept');
-  expect(await ask(late.port, 'PEXPIRETIME kept')).toBe(expiry);
+it.skipIf(IS_SAMPLING)(
+  'a returning member catches up by snapshot, or from the log if the gap is small',
+  async () => {
+    cluster = await Cluster.start(3, [
+      '-snapshot-interval-cmds=200',
+      '-snapshot-min-interval=0s',
+      '-log-history-size=0',
+      '-raft-snapshot-threshold=20',
+    ]);
+    const leader = await cluster.leader();
+    const [late] = cluster.others(leader) as [Daemon];
+    await ask(leader.port, 'SET kept x PX 3600000');
+    await late.kill();
+    const from = Number((await raftInfo(leader.port)).raft_applied_index);
+    const load = new Load([leader.port], 4);
+    await eventually('the leader has dropped entries that the member needs', async () => {
+      const { raft_first_log_index } = await raftInfo(leader.port);
+      // Entries leave the disk later than they leave memory.
+      const snapshots = leader.output.split('Snapshot written').length - 1;
+      return Number(raft_first_log_index) > from + 50 && snapshots >= 4;
+    });
+    await late.start();
+    await eventually('a snapshot is installed', () => late.output.includes('Snapshot installed'));
+    await load.stop();
+    expect(new Set(await cluster.digests()).size).toBe(1);
+    const expiry = await ask(leader.port, 'PEXPIRETIME kept');
+    expect(await ask(late.port, 'PEXPIRETIME kept')).toBe(expiry);
 
-  await late.end('SIGTERM');
-  await ask(leader.port, 'SET one more');
-  await late.start();
-  expect(await ask(late.port, 'GET one')).toBe('more');
-  expect(late.output).not.toMatch(/Snapshot installed/);
-});
+    await late.end('SIGTERM');
+    await ask(leader.port, 'SET one more');
+    await late.start();
+    expect(await ask(late.port, 'GET one')).toBe('more');
+    expect(late.output).not.toMatch(/Snapshot installed/);
+  },
+);

@@ -12,6 +12,7 @@ import type { Reply } from '../../../../src/store/resp/reply.js';
 import { overloadsOlderMembers } from '../../../../src/store/server/connection/heap-forecast.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { plain } from '../../../harness/plain-reply.js';
+import { IS_SAMPLING } from '../../../harness/scale.js';
 import { uncoveredCommands } from '../../../tools/memory-sweep/calls.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../storage/store-fixture.js';
 
@@ -55,21 +56,25 @@ test('replies add up over a transaction, and a pop that does not fit removes not
   expect(member.transaction(commands)).toMatchObject([{ count: 20 }, REFUSED, 20]);
 });
 
-test('a union of packed sets counts its result, and is not proposed to older members', () => {
-  const member = smallMember();
-  const keys = range(4000);
-  for (const key of keys) member.write('SADD', key, ...longTexts(100, 64, 100 * Number(key)));
-  const db = member.machine.keyspace.database(0);
-  for (const [count, reply] of [
-    [10, 1000],
-    [4000, REFUSED],
-  ] as const) {
-    const args = ['ZUNIONSTORE', 'all', String(count), ...keys.slice(0, count)];
-    expect([member.write(...args)]).toMatchObject([reply]);
-    expect(overloadsOlderMembers(dataCommands.find(args)!, args, db, MB)).toBe(reply === REFUSED);
-  }
-  expect(member.read('ZCARD', 'all')).toBe(1000);
-}, 60_000);
+test.skipIf(IS_SAMPLING)(
+  'a union of packed sets counts its result, and is not proposed to older members',
+  () => {
+    const member = smallMember();
+    const keys = range(4000);
+    for (const key of keys) member.write('SADD', key, ...longTexts(100, 64, 100 * Number(key)));
+    const db = member.machine.keyspace.database(0);
+    for (const [count, reply] of [
+      [10, 1000],
+      [4000, REFUSED],
+    ] as const) {
+      const args = ['ZUNIONSTORE', 'all', String(count), ...keys.slice(0, count)];
+      expect([member.write(...args)]).toMatchObject([reply]);
+      expect(overloadsOlderMembers(dataCommands.find(args)!, args, db, MB)).toBe(reply === REFUSED);
+    }
+    expect(member.read('ZCARD', 'all')).toBe(1000);
+  },
+  60_000,
+);
 
 test('a union keeps combining scores after it has left the heap', () => {
   const member = smallMember();

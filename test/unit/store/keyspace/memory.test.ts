@@ -7,7 +7,7 @@ import { COMPACT_SIZES_LEVEL } from '../../../../src/base/feature-levels.js';
 import { ErrorReply } from '../../../../src/store/resp/reply.js';
 import { liveMemory } from '../../../harness/live-memory.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
-import { sampleOf } from '../../../harness/scale.js';
+import { IS_SAMPLING } from '../../../harness/scale.js';
 
 const MB = 2 ** 20;
 const DATA_BYTES = 3 * MB;
@@ -170,6 +170,9 @@ const GROUP_SHAPES: Readonly<Record<string, Shape>> = {
   ),
 };
 
+/** Shapes with few elements, which fill quickly. */
+const SAMPLE = ['hashes of 1 KB values', 'streams of 2 KB entries'];
+
 function fill(member: LoneMachine, shape: Shape, bytes: number): void {
   for (let i = 0; member.machine.keyspace.bytes < bytes; i++) {
     const error = member.pipeline(shape(`key:${i}`)).find((reply) => reply instanceof ErrorReply);
@@ -178,8 +181,10 @@ function fill(member: LoneMachine, shape: Shape, bytes: number): void {
 }
 
 describe('real memory stays close to the estimate', () => {
-  const shapes = Object.entries({ ...SHAPES, ...GROUP_SHAPES });
-  it.for(sampleOf(shapes))('for %s', { timeout: 120_000 }, ([name, shape]) => {
+  const shapes = Object.entries({ ...SHAPES, ...GROUP_SHAPES }).filter(
+    ([name]) => !IS_SAMPLING || SAMPLE.includes(name),
+  );
+  it.for(shapes)('for %s', { timeout: 120_000 }, ([name, shape]) => {
     const member = new LoneMachine();
     member.raise(COMPACT_SIZES_LEVEL);
     const { keyspace } = member.machine;

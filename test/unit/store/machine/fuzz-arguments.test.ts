@@ -17,7 +17,7 @@ import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
 import { migrationParts } from '../../../../src/store/storage/rdb/migrated-value.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
-import { SCALE, sampleOf } from '../../../harness/scale.js';
+import { IS_SAMPLING, SCALE, sampleOf } from '../../../harness/scale.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { corruptArguments, damagedText, KEYS, pick, plausibleCall } from './malformed-arguments.js';
 
@@ -200,30 +200,33 @@ describe.each(sampleOf([3, FEATURE_LEVEL]))(
       await subject.expectUnharmed();
     });
 
-    it('to each step of the internal SLOTS command, in the state that expects the step', async () => {
-      const rng = new Rng(SEED * 100 + level);
-      const subject = new FuzzedMachine(level);
-      const steps = shardLifecycle(subject, rng);
-      expect(new Set(steps.map(([, change]) => change))).toEqual(new Set(SLOT_CHANGES));
-      subject.write('flushall');
-      for (const step of steps) {
-        const { machine } = subject;
-        const slots = machine.slots.dump();
-        const common = machine.slots.common.dump();
-        const rebalance = machine.slots.rebalance.dump();
-        const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
-        for (let round = 0; round < rounds * SCALE; round++) {
-          subject.attempt(step[1]!, corruptArguments(rng, step, round === 0 ? 1 : 2));
-          subject.attempt('a later write', ['set', 'k', 'v', 'xx']);
-          machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
-          machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);
-          machine.slots.load(slots);
-          machine.slots.rebalance.load(rebalance);
+    it.skipIf(IS_SAMPLING)(
+      'to each step of the internal SLOTS command, in the state that expects the step',
+      async () => {
+        const rng = new Rng(SEED * 100 + level);
+        const subject = new FuzzedMachine(level);
+        const steps = shardLifecycle(subject, rng);
+        expect(new Set(steps.map(([, change]) => change))).toEqual(new Set(SLOT_CHANGES));
+        subject.write('flushall');
+        for (const step of steps) {
+          const { machine } = subject;
+          const slots = machine.slots.dump();
+          const common = machine.slots.common.dump();
+          const rebalance = machine.slots.rebalance.dump();
+          const rounds = step.some((arg) => arg.length > 64) ? 100 : 15;
+          for (let round = 0; round < rounds * SCALE; round++) {
+            subject.attempt(step[1]!, corruptArguments(rng, step, round === 0 ? 1 : 2));
+            subject.attempt('a later write', ['set', 'k', 'v', 'xx']);
+            machine.loadState(JSON.parse(JSON.stringify(machine.dumpState())));
+            machine.slots.common.adopt(Number.POSITIVE_INFINITY, common);
+            machine.slots.load(slots);
+            machine.slots.rebalance.load(rebalance);
+          }
+          const reply = subject.attempt(step[1]!, step);
+          if (level === FEATURE_LEVEL) expect(reply, step.join(' ')).not.toBeInstanceOf(ErrorReply);
         }
-        const reply = subject.attempt(step[1]!, step);
-        if (level === FEATURE_LEVEL) expect(reply, step.join(' ')).not.toBeInstanceOf(ErrorReply);
-      }
-      await subject.expectUnharmed();
-    });
+        await subject.expectUnharmed();
+      },
+    );
   },
 );

@@ -7,6 +7,7 @@ import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { DEFERRED, NO_REPLY, type ServerCommand } from '../../../../../src/store/server/command.js';
 import { serverRows } from '../../../../../src/store/server/commands/registry.js';
 import { plain } from '../../../../harness/plain-reply.js';
+import { sampled } from '../../../../harness/scale.js';
 import { FakeServer } from '../fake-server.js';
 
 const WORDS = [
@@ -69,7 +70,7 @@ describe('with random arguments', () => {
             expect(result.text).toMatch(/^[A-Z]+ /);
           }
         }),
-        { numRuns: 30 },
+        { numRuns: sampled(30) },
       );
     },
   );

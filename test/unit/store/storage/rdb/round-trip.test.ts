@@ -23,7 +23,7 @@ import {
   migrationParts,
 } from '../../../../../src/store/storage/rdb/migrated-value.js';
 import { loadRdb, verifyRdb } from '../../../../../src/store/storage/rdb/reader.js';
-import { tries } from '../../../../harness/scale.js';
+import { IS_SAMPLING, tries } from '../../../../harness/scale.js';
 import { removeTemporaryDirectories, temporaryDirectory } from '../store-fixture.js';
 import { AUX, dumpExactly, fillKeyspace, randomValue, writeRdb } from './contents.js';
 
@@ -99,37 +99,41 @@ describe('a snapshot', () => {
     expect(dumpExactly(loaded, 0)).toEqual(dumpExactly(keyspace, 0));
   });
 
-  it('has the same digest when verified and when loaded, even with values larger than a window', async () => {
-    const keyspace = new Keyspace();
-    fillKeyspace(keyspace, new Rng(21), 500);
-    const database = keyspace.database(0);
-    for (let i = 0; i < 20; i++) database.set(`long${i}`, String.fromCharCode(i).repeat(i * 7919));
-    database.set('longest', 'x'.repeat(700_000));
-    const bytes = writeRdb(keyspace);
-    expect(bytes.length).toBeGreaterThan(2_000_000);
-    const path = `${directory}/verify.rdb`;
-    const verify = () => verifyRdb(systemDisk, path, new Pacer(systemClock, 1));
-    writeFileSync(path, bytes);
-    const report = await verify();
-    const loaded = new Digest();
-    for (const db of dbs) {
-      const { table } = keyspace.database(db);
-      for (let slot = 0; slot < table.slotCount; slot++) {
-        const value = table.valueAt(slot);
-        if (value !== undefined) loaded.add(db, table.keyAt(slot)!, value, table.expireAt(slot));
+  it.skipIf(IS_SAMPLING)(
+    'has the same digest when verified and when loaded, even with values larger than a window',
+    async () => {
+      const keyspace = new Keyspace();
+      fillKeyspace(keyspace, new Rng(21), 500);
+      const database = keyspace.database(0);
+      for (let i = 0; i < 20; i++)
+        database.set(`long${i}`, String.fromCharCode(i).repeat(i * 7919));
+      database.set('longest', 'x'.repeat(700_000));
+      const bytes = writeRdb(keyspace);
+      expect(bytes.length).toBeGreaterThan(2_000_000);
+      const path = `${directory}/verify.rdb`;
+      const verify = () => verifyRdb(systemDisk, path, new Pacer(systemClock, 1));
+      writeFileSync(path, bytes);
+      const report = await verify();
+      const loaded = new Digest();
+      for (const db of dbs) {
+        const { table } = keyspace.database(db);
+        for (let slot = 0; slot < table.slotCount; slot++) {
+          const value = table.valueAt(slot);
+          if (value !== undefined) loaded.add(db, table.keyAt(slot)!, value, table.expireAt(slot));
+        }
       }
-    }
-    expect(`${report.digest} ${report.keys}`).toBe(`${loaded} ${loaded.keys}`);
-    const rng = new Rng(22);
-    for (let i = 0; i < 3; i++) {
-      const damaged = Buffer.from(bytes);
-      damaged[rng.below(damaged.length)]! ^= 1 << rng.below(8);
-      writeFileSync(path, damaged);
-      await expect(verify()).rejects.toMatchObject({ code: 'E_RDB' });
-    }
-  });
+      expect(`${report.digest} ${report.keys}`).toBe(`${loaded} ${loaded.keys}`);
+      const rng = new Rng(22);
+      for (let i = 0; i < 3; i++) {
+        const damaged = Buffer.from(bytes);
+        damaged[rng.below(damaged.length)]! ^= 1 << rng.below(8);
+        writeFileSync(path, damaged);
+        await expect(verify()).rejects.toMatchObject({ code: 'E_RDB' });
+      }
+    },
+  );
 
-  it('is loaded without buffering a whole collection', async () => {
+  it.skipIf(IS_SAMPLING)('is loaded without buffering a whole collection', async () => {
     const keyspace = new Keyspace();
     const database = keyspace.database(0);
     const items = Array.from({ length: 4000 }, (_, i) => `${i}`.padEnd(1000, '.'));
@@ -212,18 +216,21 @@ describe('a snapshot', () => {
     expect(choices(loaded)).toEqual(choices(keyspace));
   });
 
-  it('is loaded even if a database has more table slots than a V8 Set can hold', async () => {
-    const keyspace = new Keyspace();
-    const { table } = keyspace.database(0);
-    table.setLayout(
-      2 ** 24 + 2,
-      new Uint32Array(2 ** 24 + 1).map((_, i) => i),
-    );
-    keyspace.database(0).set('key', 'value');
-    const { keyspace: loaded } = await load(writeRdb(keyspace));
-    expect(loaded.database(0).table.find('key')).toBe(2 ** 24 + 1);
-    expect(loaded.database(0).table.freeSlots.length).toBe(2 ** 24 + 1);
-  });
+  it.skipIf(IS_SAMPLING)(
+    'is loaded even if a database has more table slots than a V8 Set can hold',
+    async () => {
+      const keyspace = new Keyspace();
+      const { table } = keyspace.database(0);
+      table.setLayout(
+        2 ** 24 + 2,
+        new Uint32Array(2 ** 24 + 1).map((_, i) => i),
+      );
+      keyspace.database(0).set('key', 'value');
+      const { keyspace: loaded } = await load(writeRdb(keyspace));
+      expect(loaded.database(0).table.find('key')).toBe(2 ** 24 + 1);
+      expect(loaded.database(0).table.freeSlots.length).toBe(2 ** 24 + 1);
+    },
+  );
 
   it('has the same bytes for the same history, whatever changes between the steps', () => {
     const filledKeyspace = (): Keyspace => {
