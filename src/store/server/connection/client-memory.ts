@@ -11,7 +11,7 @@ const CHECK_INTERVAL_BYTES = 8 * 1024 * 1024;
 /** Caps on queued input: in general, and for an unauthenticated client. */
 const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
 const UNAUTHENTICATED_BYTES_MAX = 1024 * 1024;
-/** Queued input leaves this share of its limit free, for replies and for uncollected buffers. */
+/** Queued input leaves this share of maxmemory-clients free, for replies and garbage. */
 const RESERVED_SHARE = 1 / 4;
 
 export class ClientMemory {
@@ -59,12 +59,12 @@ export class ClientMemory {
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
     if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return false;
     const limit = Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
-    const neededBytes = Math.max(inputBytes, RESERVED_SHARE * limit);
+    const usedMax = Math.min(limit - inputBytes, (1 - RESERVED_SHARE) * this.#limitBytes);
     // At worst, all traffic since the last count is still buffered.
     const since = Math.abs(this.#trafficBytes - this.#trafficAtSum);
-    if (neededBytes + this.#usedBytes + since < limit) return true;
+    if (this.#usedBytes + since < usedMax) return true;
     if (since > limit / 32) this.#sumBuffers();
-    return neededBytes + this.#usedBytes < limit;
+    return this.#usedBytes < usedMax;
   }
 
   #sumBuffers(): void {
