@@ -16,7 +16,7 @@ export const ATLASD = join(BUILD_UNDER_TEST, 'bin/helios-atlasd');
 /** Versions before 0.3.0 listen only once they are ready. */
 const LISTENING_MESSAGE = OTHER_BUILD === undefined ? 'Listening' : 'Ready to accept connections';
 /** A NODE_OPTIONS value that makes a child process exit with its parent. */
-export const END_WITH_PARENT = `--import=${join(REPOSITORY, 'test/harness/end-with-parent.mjs')}`;
+export const END_WITH_PARENT = `--require=${join(REPOSITORY, 'test/harness/end-with-parent.cjs')}`;
 const START_MS_MAX = 30_000;
 
 /** Daemons to kill on exit. A daemon paused by SIGSTOP cannot notice that its parent has exited. */

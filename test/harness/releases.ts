@@ -63,7 +63,14 @@ export function builtRelease(release: Release): string {
   const env = { ...process.env, HELIOS_COMMIT: COMMITS[release] };
   const npm = (...args: string[]) =>
     execFileSync('npm', args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'inherit'] });
-  npm('ci', '--include=dev', '--ignore-scripts', '--no-progress', '--loglevel=error');
+  npm(
+    'ci',
+    '--include=dev',
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-progress',
+    '--loglevel=error',
+  );
   npm('run', '--silent', 'build');
   writeFileSync(join(directory, COMPLETION_MARKER), '');
   return directory;

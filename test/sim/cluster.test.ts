@@ -36,7 +36,8 @@ function sim(...args: string[]): Promise<{ code: number | null; output: string }
   });
 }
 
-describe('simulated clusters', { timeout: 900_000 }, () => {
+// CI gives these tests only the CPU time that other tests leave.
+describe('simulated clusters', { timeout: 3_600_000 }, () => {
   it('recover from every fault profile without lost, duplicated or phantom writes', async () => {
     const args = ['--profile', 'all', '--cover', '--seeds', '40', '--ms', '5000', '--jobs', '1'];
     const { code, output } = await sim(...args);

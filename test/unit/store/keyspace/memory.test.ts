@@ -184,7 +184,7 @@ describe('real memory stays close to the estimate', () => {
   const shapes = Object.entries({ ...SHAPES, ...GROUP_SHAPES }).filter(
     ([name]) => !IS_SAMPLING || SAMPLE.includes(name),
   );
-  it.for(shapes)('for %s', { timeout: 120_000 }, ([name, shape]) => {
+  it.for(shapes)('for %s', ([name, shape]) => {
     const member = new LoneMachine();
     member.raise(COMPACT_SIZES_LEVEL);
     const { keyspace } = member.machine;
