@@ -2,7 +2,8 @@
 // whether to trust it.
 
 import { constants } from 'node:crypto';
-import type { Socket } from 'node:net';
+import { createServer as createTcpServer, type Socket } from 'node:net';
+import { setImmediate as afterPoll } from 'node:timers/promises';
 import {
   connect as connectTls,
   createSecureContext,
@@ -60,6 +61,8 @@ export interface MemberNet {
 const HANDSHAKE_MS_MAX = 5000;
 /** Maximum concurrent handshakes. Beyond this, the oldest is aborted. */
 const HANDSHAKES_MAX = 128;
+/** A member sends less than this before it gets a reply. */
+const CLIENT_HELLO_BYTES_MAX = 2 ** 14;
 const BINDING_LABEL = 'EXPORTER-helios-member';
 const BINDING_BYTES = 32;
 
@@ -114,6 +117,25 @@ class MemberConnection extends SocketConnection {
   }
 }
 
+/**
+ * Whether the peer had already closed a connection when it was accepted. Its input stays readable.
+ * While a member is paused, each attempt to reach it stays in its accept queue. Their handshakes
+ * would delay the live connections behind them by several milliseconds each.
+ */
+async function isAbandoned(socket: Socket): Promise<boolean> {
+  const chunks: Buffer[] = [];
+  const collect = (chunk: Buffer): void => {
+    chunks.push(chunk);
+    if (socket.bytesRead > CLIENT_HELLO_BYTES_MAX) socket.pause();
+  };
+  socket.on('data', collect).on('error', () => {});
+  // The event loop reports the connection, its data and its end in three consecutive polls.
+  for (let polls = 0; polls < 3; polls++) await afterPoll();
+  if (!socket.readable) return true;
+  socket.pause().off('data', collect).unshift(Buffer.concat(chunks));
+  return false;
+}
+
 export class TlsMemberNet implements MemberNet {
   #identity: LinkIdentity;
   /** The TLS context for outgoing connections, created on first use. */
@@ -146,11 +168,9 @@ export class TlsMemberNet implements MemberNet {
       requestCert: true,
       rejectUnauthorized: false,
       handshakeTimeout: HANDSHAKE_MS_MAX,
-      noDelay: true,
-      keepAlive: true,
     });
     const handshakes = new Map<string, Socket>();
-    server.on('connection', (socket) => {
+    const tcpServer = createTcpServer({ noDelay: true, keepAlive: true }, async (socket) => {
       const [oldest] = handshakes;
       if (handshakes.size >= this.handshakesMax) {
         handshakes.delete(oldest![0]);
@@ -162,6 +182,8 @@ export class TlsMemberNet implements MemberNet {
       socket.once('close', () => {
         if (handshakes.get(remote) === socket) handshakes.delete(remote);
       });
+      if (await isAbandoned(socket)) socket.destroy();
+      else server.emit('connection', socket);
     });
     server.on('tlsClientError', (error, socket) => {
       // Ignore peers that have already disconnected, such as stopping members and port probes.
@@ -181,7 +203,7 @@ export class TlsMemberNet implements MemberNet {
       failed(connection.remote, 'no certificate');
       connection.destroy();
     });
-    const listener = await listenOn(server, at);
+    const listener = await listenOn(tcpServer, at);
     this.#servers.add(server);
     const close = (): Promise<void> => {
       // The listener waits for all of its sockets, but the caller closes only the accepted ones.
