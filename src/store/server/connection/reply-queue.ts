@@ -22,15 +22,20 @@ import type { Backpressure } from './backpressure.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
 
-/** Decoding pauses at either limit, and resumes at half of it. */
+/** Decoding pauses at this limit or the next, and resumes at half of it. */
 const SLOTS_MAX = 10_000;
-const BYTES_MAX = 64 * 1024 * 1024;
+/**
+ * One replication window. More pending writes would not commit sooner, and the writes of all other
+ * clients would wait behind them.
+ */
+const HELD_BYTES_MAX = 16 * 1024 * 1024;
+const EXPECTED_REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /** Estimated memory overhead per slot. */
 const SLOT_BYTES = 200;
 /**
  * The initial slot limit. Logged writes produce replies even if the client never reads them. The
  * limit therefore starts low and doubles as slots are answered, while the expected replies fit in
- * BYTES_MAX.
+ * EXPECTED_REPLY_BYTES_MAX.
  */
 const INITIAL_SLOT_LIMIT = 1000;
 /** Bounds the estimated time of queued reads, which all run at once before a following write. */
@@ -250,14 +255,17 @@ export class ReplyQueue {
     this.#slots.push(slot);
     this.#heldBytes += held;
     if (this.#slots.length >= this.#slotsMax) this.#adjustSlotLimit();
-    if (this.#heldBytes >= BYTES_MAX) this.#backpressure.hold(HOLD.PENDING_REPLIES);
+    if (this.#heldBytes >= HELD_BYTES_MAX) this.#backpressure.hold(HOLD.PENDING_REPLIES);
   }
 
   #adjustSlotLimit(): void {
     const answered = this.#firstSlot - this.#slotAtAdjustment;
     if (answered >= this.#slotsMax / 2) {
       const meanBytes = (this.#owner.sentBytes - this.#bytesAtAdjustment) / answered;
-      const most = Math.min(SLOTS_MAX, Math.ceil(BYTES_MAX / Math.max(1, meanBytes)));
+      const most = Math.min(
+        SLOTS_MAX,
+        Math.ceil(EXPECTED_REPLY_BYTES_MAX / Math.max(1, meanBytes)),
+      );
       this.#slotsMax = Math.min(2 * this.#slotsMax, most);
       this.#slotAtAdjustment = this.#firstSlot;
       this.#bytesAtAdjustment = this.#owner.sentBytes;
@@ -286,7 +294,7 @@ export class ReplyQueue {
       this.#lastChunk = null;
       this.#slotsMax = INITIAL_SLOT_LIMIT;
       this.#backpressure.onSettled();
-    } else if (slots.length <= this.#slotsMax / 2 && this.#heldBytes <= BYTES_MAX / 2) {
+    } else if (slots.length <= this.#slotsMax / 2 && this.#heldBytes <= HELD_BYTES_MAX / 2) {
       this.#backpressure.release(HOLD.PENDING_REPLIES);
     }
   }

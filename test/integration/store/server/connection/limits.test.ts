@@ -149,9 +149,9 @@ describe('limits', () => {
     const one = client();
     const write = Buffer.from(resp('SET', 'k', 'v'.repeat(1 << 20)));
     for (let i = 0; i < 200; i++) one.send(write);
-    await until(() => node.group.writes.length >= 64);
+    await until(() => node.group.writes.length >= 16);
     await sleep(100);
-    expect(node.group.writes.length).toBe(64);
+    expect(node.group.writes.length).toBe(16);
     node.group.automatic = true;
     node.group.step(1000);
     await one.expect('+OK\r\n'.repeat(200));
