@@ -17,6 +17,11 @@ export interface BacklogPlan {
   readonly messages: number;
   readonly perSecond: number;
   readonly probes: number;
+  /**
+   * Makes `place` depend only on the order of the queue. Otherwise, one node overtakes the message
+   * while the other node is slow, or waits for a delivery slot.
+   */
+  readonly preventsOvertaking?: boolean;
   /** The CPU time that these processes have used. */
   readonly cpuMs?: (daemons: readonly Daemon[]) => number;
 }
@@ -44,6 +49,8 @@ interface Deployment {
 }
 
 const CONNECTIONS = 3;
+const PLACE_MAX = 5;
+const HOLD_MS_MAX = 20_000;
 const CLIENTS = 20;
 const QUEUE = 'helios:mail:{q}:';
 const URGENT = 'urgent@example.net';
@@ -51,7 +58,7 @@ const URGENT = 'urgent@example.net';
 export function violationsOf(result: BacklogResult): string[] {
   const rules = {
     'a probe leases only a few messages': result.leasesPerProbe <= 15,
-    "the other sender's message is among the next five": result.place <= 5,
+    "the other sender's message is among the next five": result.place <= PLACE_MAX,
     'the connection limit holds': result.peakConnections <= CONNECTIONS,
     // Deliveries that start evenly may still arrive together, one per connection.
     'the rate limit holds': result.rateExcess <= CONNECTIONS,
@@ -100,6 +107,7 @@ async function run(deployment: Deployment, plan: BacklogPlan): Promise<BacklogRe
   await delivered(messages / 4);
   await sendOne(nodes[0]!.port, { from: 'reset@app.example', to: [URGENT] });
   const before = received.length;
+  if (plan.preventsOvertaking) await holdBacklogForUrgent(smarthost);
   await delivered(messages / 2);
   const deliveryCpuMs = (used() - atRecovery) / received.length;
   await (await cluster.leader()).kill();
@@ -116,6 +124,23 @@ async function run(deployment: Deployment, plan: BacklogPlan): Promise<BacklogRe
     queueCpuMs,
     deliveryCpuMs,
   };
+}
+
+/**
+ * Accepts a few more messages of the backlog, and delays the others until the urgent one arrives.
+ * Rejects if the urgent message is queued behind them, because they then occupy all connections.
+ */
+async function holdBacklogForUrgent(smarthost: Provider): Promise<void> {
+  const hasArrived = (): boolean => smarthost.received.some(({ to }) => to.includes(URGENT));
+  const arrival = eventually("the other sender's message arrives", hasArrived, HOLD_MS_MAX);
+  let others = 0;
+  smarthost.script = async (verb, { commands }) => {
+    const isOther = verb === '.' && !commands.some((line) => line.includes(URGENT));
+    if (isOther && ++others >= PLACE_MAX) await arrival;
+    return undefined;
+  };
+  await arrival;
+  smarthost.script = () => undefined;
 }
 
 async function read({ cluster }: Deployment, command: string): Promise<number> {
