@@ -1,40 +1,11 @@
-// The subset of the whole-node simulation in the test suite: every fault of every profile, one seed
-// run twice, and a sample of mutants. Each runs in its own process, because the simulator replaces
-// global functions (cluster/guard.ts).
+// The subset of the whole-node simulation in the test suite: every fault of every profile, and one
+// seed run twice.
 
-import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { WITH_SLOW } from '../harness/scale.js';
 import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
-
-/** Mutants from different layers. All but the first need a fault to show. */
-const SAMPLE_MUTANTS = [
-  'ack-before-flush',
-  'heartbeat-commit-uncapped',
-  'incarnation-not-counted',
-  'unknown-reported-as-refused',
-  'abandoned-write-is-resent',
-  'late-proposal-is-accepted',
-  'writes-of-ended-connections-stay',
-  'read-shortcut-ignores-announcements',
-];
-
-function sim(...args: string[]): Promise<{ code: number | null; output: string }> {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, ['test/sim/main.mjs', ...args], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    let output = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk) => {
-        output += String(chunk);
-      });
-    }
-    child.on('close', (code) => resolve({ code, output }));
-  });
-}
+import { sim } from './run-sim.js';
 
 // CI gives these tests only the CPU time that other tests leave.
 describe('simulated clusters', { timeout: 3_600_000 }, () => {
@@ -64,18 +35,6 @@ describe('simulated clusters', { timeout: 3_600_000 }, () => {
     );
     expect(output).toContain('never happened: deposeAndSave, any fault, writes amid faults');
     expect(code).toBe(1);
-  });
-
-  it.runIf(WITH_SLOW)('detect deliberately injected bugs (mutants)', async () => {
-    const { code, output } = await sim(
-      '--mutants',
-      '--mutant',
-      SAMPLE_MUTANTS.join(),
-      '--jobs',
-      '1',
-    );
-    expect(output).toContain(`${SAMPLE_MUTANTS.length} mutants, alive: none`);
-    expect(code).toBe(0);
   });
 });
 

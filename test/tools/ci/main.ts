@@ -1,4 +1,5 @@
 // The last step of .ci/run: `main.js [--failed STEP]... REPORT...` prints the summary of all runs.
+// --skip-documents is for runs that do not include the tests that docs/guides/ cites.
 
 import { parseArgs } from 'node:util';
 import { isProven, titleOf } from '../../docs/guides/line.js';
@@ -7,11 +8,16 @@ import { mergeRuns, readResults } from './results.js';
 import { verdictOf } from './verdict.js';
 
 const { values, positionals } = parseArgs({
-  options: { failed: { type: 'string', multiple: true, default: [] } },
+  options: {
+    failed: { type: 'string', multiple: true, default: [] },
+    'skip-documents': { type: 'boolean' },
+  },
   allowPositionals: true,
 });
 const results = mergeRuns(positionals.map(readResults));
-const unproven = DOCUMENTS.flatMap(([, lines]) => lines)
+const documents = values['skip-documents'] ? [] : DOCUMENTS;
+const unproven = documents
+  .flatMap(([, lines]) => lines)
   .filter((line) => 'tests' in line && !isProven(line, results))
   .map((line) => `documents: a cited test did not pass for "${titleOf(line)}"`);
 const { isPassed, lines } = verdictOf(results, [...values.failed, ...unproven]);

@@ -38,7 +38,15 @@ export function requiredSteps(seed: number): Step[] {
     {
       name: 'ci',
       command: `${pathWith(`node${CURRENT_NODE_LTS}`)} .ci/run`,
-      minutes: 43,
+      minutes: 37,
+      needs: [ROOT, node(CURRENT_NODE_LTS)],
+      skips: CI_SKIPS,
+      repeatAfter: EVERYTHING,
+    },
+    {
+      name: 'ci-long',
+      command: `${pathWith(`node${CURRENT_NODE_LTS}`)} .ci/run --long`,
+      minutes: 14,
       needs: [ROOT, node(CURRENT_NODE_LTS)],
       skips: CI_SKIPS,
       repeatAfter: EVERYTHING,
