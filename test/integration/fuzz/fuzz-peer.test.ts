@@ -102,8 +102,12 @@ function otherMemberId(): string {
 }
 
 async function connectAsMember(kind: LinkKind = 'raft'): Promise<RawClient> {
-  const client = connect();
-  await client.deliver(encodeHello(identity(otherMemberId()), kind, target.id));
+  // The real member reconnects too, which may replace this link before its welcome is sent.
+  const client = await eventually('the hello is answered', async () => {
+    const attempt = connect();
+    await attempt.deliver(encodeHello(identity(otherMemberId()), kind, target.id));
+    return (await attempt.receives(/./)) && attempt;
+  });
   expect(await client.answer(/"nodeId"/)).toContain(target.id);
   return client;
 }
