@@ -73,7 +73,6 @@ test.skipIf(IS_SAMPLING)(
     }
     expect(member.read('ZCARD', 'all')).toBe(1000);
   },
-  60_000,
 );
 
 test('a union keeps combining scores after it has left the heap', () => {

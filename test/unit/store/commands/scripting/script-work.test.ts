@@ -33,9 +33,10 @@ function run(script: string): { reply: Reply; work: number } {
   return { reply, work: member.machine.work - before };
 }
 
+// CI runs this file at a low priority, and its --testTimeout does not apply to hooks.
 beforeAll(() => {
   expect(run(FILL).reply).toBeNull();
-});
+}, 3_600_000);
 
 /** Commands that traverse a whole collection but return a small reply. */
 const TRAVERSING_COMMANDS: readonly string[] = [
