@@ -60,7 +60,10 @@ it('delivers each 1 MB message once while every member is killed, frozen and res
     const [reply] = await Promise.all([sendOne(node.smtpPort, { body }), fault()]);
     replies.push(reply, await sendOne(node.smtpPort, { body }));
   };
-  for (const member of cluster.daemons) {
+  const losses = (): number => lines.filter(({ event }) => event === 'Store lost').length;
+  // A fault may miss the member that the node uses, so the first round may not be enough.
+  for (let turn = 0; turn < 3 || (turn < 9 && losses() < 2); turn++) {
+    const member = cluster.daemons[turn % 3]!;
     await sendDuring(() => member.pause());
     member.resume();
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
@@ -76,7 +79,7 @@ it('delivers each 1 MB message once while every member is killed, frozen and res
     return pending + leased === 0;
   });
   expect(hop.received.map(({ queueId }) => queueId).sort()).toEqual(replies.map(queueIdOf).sort());
-  expect(lines.filter(({ event }) => event === 'Store lost').length).toBeGreaterThan(1);
+  expect(losses()).toBeGreaterThan(1);
 });
 
 it('uses other members when its only host is gone, and doctor reports that host', async () => {
