@@ -162,12 +162,7 @@ export class SocketConnection implements Connection {
 
 export const tcp: Net = {
   listen(at, accept) {
-    const allowHalfOpen = at.halfOpen === true;
-    const server = createServer({ noDelay: true, keepAlive: true, allowHalfOpen }, (socket) => {
-      const seconds = at.keepAliveSeconds?.();
-      if (seconds !== undefined) socket.setKeepAlive(seconds > 0, seconds * 1000);
-      accept(new SocketConnection(socket));
-    });
+    const server = createTcpServer(at, (socket) => accept(new SocketConnection(socket)));
     return listenOn(limitClients(server, RESP_REFUSAL), at);
   },
   connect(to, opened) {
@@ -176,6 +171,18 @@ export const tcp: Net = {
     return new SocketConnection(socket, endpoint(to.host, to.port));
   },
 };
+
+/** Creates a server whose sockets have the options of `at`. */
+export function createTcpServer(at: ListenAt, accept: (socket: Socket) => void): Server {
+  const { halfOpen: allowHalfOpen = false, keepAliveSeconds } = at;
+  // Enabling keepalive takes several system calls, so only one of the two places does it.
+  const keepAlive = keepAliveSeconds === undefined;
+  return createServer({ noDelay: true, keepAlive, allowHalfOpen }, (socket) => {
+    const seconds = keepAliveSeconds?.() ?? 0;
+    if (seconds > 0) socket.setKeepAlive(true, seconds * 1000);
+    accept(socket);
+  });
+}
 
 /** Rejects with the system's error. */
 export function listenOn(server: Server, at: { host: string; port: number }): Promise<Listener> {

@@ -3,7 +3,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import {
   createServer as createTlsServer,
   type TLSSocket,
@@ -15,6 +15,7 @@ import { limitClients } from './descriptors.js';
 import { tlsKeyOf } from './discovery-proof.js';
 import {
   type Connection,
+  createTcpServer,
   type ListenAt,
   type Listener,
   listenOn,
@@ -73,14 +74,10 @@ export class TlsPort {
 
   /** Like Net.listen. Call use() first. */
   async listen(at: ListenAt, accept: (connection: Connection) => void): Promise<Listener> {
-    const { host, port, halfOpen, keepAliveSeconds } = at;
-    const options = { noDelay: true, keepAlive: true, allowHalfOpen: halfOpen === true };
-    const server = createServer(options, (socket) => {
-      const seconds = keepAliveSeconds?.();
-      if (seconds !== undefined) socket.setKeepAlive(seconds > 0, seconds * 1000);
+    const server = createTcpServer(at, (socket) => {
       this.#handshake(this.#server!, socket, (secured) => accept(new SocketConnection(secured)));
     });
-    const listener = await listenOn(limitClients(server), { host, port });
+    const listener = await listenOn(limitClients(server), at);
     const close = (): Promise<void> => {
       for (const { socket: unfinished } of [...this.#handshakes.values()]) unfinished.destroy();
       return listener.close();
