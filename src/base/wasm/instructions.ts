@@ -56,44 +56,68 @@ export const VECTOR_OP = {
   shiftLeft32: [0xfd, 0xab, 0x01],
 } as const;
 
-/** By opcode, a function that skips the immediate arguments (core specification, section 5.4). */
-const IMMEDIATE_SKIPPERS = new Map<number, (reader: WasmReader) => void>();
+const IRREGULAR = -1;
+/** By opcode, the number of integers that follow it (core specification, section 5.4). */
+const INTEGER_COUNTS = new Int8Array(256);
+/** By opcode, a function that skips IRREGULAR immediate arguments. */
+const SKIPPERS = new Map<number, (reader: WasmReader) => void>();
 
-function setSkipper(from: number, to: number, skip: (reader: WasmReader) => void): void {
-  for (let opcode = from; opcode <= to; opcode++) IMMEDIATE_SKIPPERS.set(opcode, skip);
+function setIntegerCount(from: number, to: number, count: number): void {
+  INTEGER_COUNTS.fill(count, from, to + 1);
 }
 
-const skipOneInteger = (reader: WasmReader): void => reader.skipInteger();
-const skipTwoIntegers = (reader: WasmReader): void => {
-  reader.skipInteger();
-  reader.skipInteger();
-};
-const skipIntegerVector = (reader: WasmReader): void => {
-  for (let left = reader.u32(); left > 0; left--) reader.skipInteger();
-};
+function setSkipper(opcode: number, skip: (reader: WasmReader) => void): void {
+  INTEGER_COUNTS[opcode] = IRREGULAR;
+  SKIPPERS.set(opcode, skip);
+}
 
-setSkipper(0x02, 0x04, skipOneInteger);
-setSkipper(0x0c, 0x0d, skipOneInteger);
-setSkipper(0x0e, 0x0e, (reader) => {
-  skipIntegerVector(reader);
-  reader.skipInteger();
-});
-setSkipper(0x10, 0x10, skipOneInteger);
-setSkipper(0x11, 0x11, skipTwoIntegers);
-setSkipper(0x1c, 0x1c, skipIntegerVector);
-setSkipper(0x20, 0x26, skipOneInteger);
-setSkipper(0x28, 0x3e, skipTwoIntegers);
-setSkipper(0x3f, 0x42, skipOneInteger);
-setSkipper(0x43, 0x43, (reader) => void reader.take(4));
-setSkipper(0x44, 0x44, (reader) => void reader.take(8));
-setSkipper(0xd0, 0xd0, skipOneInteger);
-setSkipper(0xd2, 0xd2, skipOneInteger);
-setSkipper(0xfc, 0xfc, (reader) => {
+function skipIntegers(reader: WasmReader, count: number): void {
+  for (let left = count; left > 0; left--) reader.skipInteger();
+}
+
+setIntegerCount(0x02, 0x04, 1);
+setIntegerCount(0x0c, 0x0d, 1);
+setIntegerCount(0x10, 0x10, 1);
+setIntegerCount(0x11, 0x11, 2);
+setIntegerCount(0x20, 0x26, 1);
+setIntegerCount(0x28, 0x3e, 2);
+setIntegerCount(0x3f, 0x42, 1);
+setIntegerCount(0xd0, 0xd0, 1);
+setIntegerCount(0xd2, 0xd2, 1);
+setSkipper(0x0e, (reader) => skipIntegers(reader, reader.u32() + 1));
+setSkipper(0x1c, (reader) => skipIntegers(reader, reader.u32()));
+setSkipper(0x43, (reader) => void reader.take(4));
+setSkipper(0x44, (reader) => void reader.take(8));
+setSkipper(0xfc, (reader) => {
   assert(reader.u32() < 8, 'the interpreter has no bulk memory instructions');
 });
-setSkipper(0xfd, 0xfe, () => assert(false, 'the interpreter has no vector or atomic instructions'));
+setSkipper(0xfd, () => assert(false, 'the interpreter has no vector instructions'));
+setSkipper(0xfe, () => assert(false, 'the interpreter has no atomic instructions'));
 
 /** The reader must be just past the opcode. */
 export function skipImmediates(reader: WasmReader, opcode: number): void {
-  IMMEDIATE_SKIPPERS.get(opcode)?.(reader);
+  const count = INTEGER_COUNTS[opcode]!;
+  if (count === IRREGULAR) SKIPPERS.get(opcode)!(reader);
+  else skipIntegers(reader, count);
+}
+
+/**
+ * Returns a function that moves a reader to the next instruction that has one of `opcodes` or
+ * irregular arguments, and returns false at the end of the code. It makes no calls, because it runs
+ * before V8 has optimized it, while clients wait for the first script.
+ */
+export function scannerFor(opcodes: readonly number[]): (reader: WasmReader) => boolean {
+  const counts = INTEGER_COUNTS.map((count, code) => (opcodes.includes(code) ? IRREGULAR : count));
+  return (reader) => {
+    const { bytes } = reader;
+    const end = bytes.length;
+    let { at } = reader;
+    while (at < end) {
+      let left = counts[bytes[at]!]!;
+      if (left === IRREGULAR) break;
+      for (at++; left > 0; left--) while (bytes[at++]! >= 0x80);
+    }
+    reader.at = at;
+    return at < end;
+  };
 }

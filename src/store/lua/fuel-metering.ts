@@ -12,7 +12,14 @@
 
 import { assert } from '../../base/assert.js';
 import { KIND, name, SECTION, u32, WasmReader } from '../../base/wasm/encoding.js';
-import { I32, MUTABLE, NO_RESULT, OP, skipImmediates } from '../../base/wasm/instructions.js';
+import {
+  I32,
+  MUTABLE,
+  NO_RESULT,
+  OP,
+  scannerFor,
+  skipImmediates,
+} from '../../base/wasm/instructions.js';
 import { withoutHookTest } from './debug-hooks.js';
 
 export const FUEL_EXPORT = 'fuel';
@@ -26,6 +33,8 @@ const HEADER_BYTES = 8;
 const COUNTER_GLOBAL = [I32, MUTABLE, OP.const, 0, OP.end];
 /** The number of parameters of luaV_execute. Its local variables are numbered after them. */
 const EXECUTE_PARAMETERS = 2;
+
+const skipUnmetered = scannerFor([OP.loop, OP.return, OP.call, OP.callIndirect]);
 
 interface Meters {
   readonly atLoop: readonly number[];
@@ -167,7 +176,7 @@ function writeInstructions(
     out.write(instructions);
     copied = at;
   };
-  while (reader.at < bytes.length) {
+  while (skipUnmetered(reader)) {
     const start = reader.at;
     const opcode = reader.byte();
     const isSelfCall = opcode === OP.call && reader.u32() === self;
