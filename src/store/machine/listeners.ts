@@ -12,9 +12,11 @@ export interface MachineEvents {
   remotePop(): void;
   /** `apply` is about to run a command whose time depends on the data. */
   slowCommand(args: readonly string[]): void;
+  /** A Lua engine is about to start. The first one in a process takes as long as a long script. */
+  engineStart(): void;
   /** Lua code is about to run. */
   scriptStart(): void;
-  /** Emitted periodically during a long script. */
+  /** Emitted once during a long script. */
   longScript(): void;
   /** Commands have used much working memory, and one is about to allocate `bytes` more. */
   memoryPressure(bytes: number): void;
@@ -32,6 +34,7 @@ export function noListeners(): MachineListeners {
     denied: [],
     remotePop: [],
     slowCommand: [],
+    engineStart: [],
     scriptStart: [],
     longScript: [],
     memoryPressure: [],

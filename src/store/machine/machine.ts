@@ -458,6 +458,9 @@ export class Machine {
   #makeScripting(interpreter: LuaInterpreter): Scripting {
     const run: Execute = (command, context, args) => this.#execute(command, context, args);
     const scripting = new Scripting(interpreter, this.#commands, run, this.settings);
+    scripting.running.onEngineStart = () => {
+      for (const listener of this.#listeners.engineStart) listener();
+    };
     scripting.running.budget.onStart = () => {
       for (const listener of this.#listeners.scriptStart) listener();
     };

@@ -340,10 +340,12 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
   machine.on('scriptStart', () => {
     if (machine.level >= SCRIPT_LIVENESS_LEVEL) links.enterScript();
   });
-  machine.on('longScript', () => {
+  const sendCommitNotices = (): void => {
     for (const message of core.commitNotices()) links.send(message);
     links.flush();
-  });
+  };
+  machine.on('engineStart', sendCommitNotices);
+  machine.on('longScript', sendCommitNotices);
 }
 
 /** The cluster clock, which starts no earlier than the latest timestamp in the log. */

@@ -74,7 +74,9 @@ export class FunctionLibraries implements FunctionHost {
   }
 
   #ensureEngine(): LibraryEngine {
-    this.#engine ??= new LibraryEngine(this.#interpreter, [
+    if (this.#engine !== null) return this.#engine;
+    this.#scriptRun.onEngineStart();
+    this.#engine = new LibraryEngine(this.#interpreter, [
       (vm) => redisLibrary(vm, this.#scriptRun),
     ]);
     return this.#engine;

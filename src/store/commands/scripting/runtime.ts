@@ -48,7 +48,9 @@ export class Scripting implements ScriptHost {
 
   /** Starts the engine on first use, which saves a fifth of the node's start-up CPU time. */
   #ensureEngine(): ScriptEngine {
-    this.#engine ??= new ScriptEngine(
+    if (this.#engine !== null) return this.#engine;
+    this.running.onEngineStart();
+    this.#engine = new ScriptEngine(
       this.#interpreter,
       [(vm) => redisLibrary(vm, this.running, evalFunctions)],
       this.#featureLevel,

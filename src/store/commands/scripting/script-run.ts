@@ -63,6 +63,8 @@ export interface Runnable extends ScriptIdentity {
 
 export class ScriptRun implements ScriptCalls {
   resp: RespVersion = 2;
+  /** Called before the engine for scripts or functions starts. It must not change the state. */
+  onEngineStart: () => void = () => {};
   /** Called once in each long script. It must not change the state. */
   onLong: () => void = () => {};
   /** Called when the user of a script may not run one of its commands. */

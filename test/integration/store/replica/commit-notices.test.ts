@@ -13,7 +13,7 @@ it('does not queue a commit index behind an earlier TLS write before a script', 
   const leader = group.nodes.find(({ parts }) => parts.core.role === 'leader')!;
   const follower = group.nodes.find((node) => node !== leader)!;
   const { core, durable, links, machine } = leader.parts;
-  await leader.client.set('count', 0);
+  await leader.client.eval("redis.call('SET', 'count', 0)", 0);
 
   const completions: (() => void)[] = [];
   const submit = durable.submit.bind(durable);
@@ -50,4 +50,35 @@ it('does not queue a commit index behind an earlier TLS write before a script', 
   for (const complete of completions) complete();
   expect(await reply).toBe(1);
   expect(events.slice(0, 2)).toEqual(['sent', 'script']);
+});
+
+it.each([
+  ['EVAL', 'return 1', '0'],
+  ['SCRIPT', 'LOAD', 'return 1'],
+  ['FUNCTION', 'LOAD', "#!lua name=first\nredis.register_function('one', function() end)"],
+])('does not wait for the slower follower to acknowledge the first %s', async (name, ...args) => {
+  const group = await NodeGroup.start(3, ['-raft-election-timeout=2s']);
+  onTestFinished(() => group.stop());
+  await until(() => group.nodes.some(({ parts }) => parts.core.membershipSettled));
+  const leader = group.nodes.find(({ parts }) => parts.core.role === 'leader')!;
+  const slower = group.nodes.find((node) => node !== leader)!;
+  const { core, links, machine } = leader.parts;
+  await leader.client.set('count', 0);
+  await until(() => slower.parts.machine.appliedIndex === core.lastIndex);
+
+  const step = core.step.bind(core);
+  vi.spyOn(core, 'step').mockImplementation((message) => {
+    if (message.from !== slower.id) step(message);
+  });
+  const sent = vi.spyOn(links, 'send');
+  const notified: boolean[] = [];
+  machine.on('engineStart', () => {
+    const toSlower = sent.mock.calls.flat().filter(({ to }) => to === slower.id);
+    const commitsEntry = toSlower.some(
+      (message) => message.type === 'append' && message.commitIndex === core.commitIndex,
+    );
+    notified.push(commitsEntry && !links.hasUrgentFrames);
+  });
+  await leader.client.call(name, ...args);
+  expect(notified).toEqual([true]);
 });
