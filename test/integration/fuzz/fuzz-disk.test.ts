@@ -128,6 +128,8 @@ interface Damage {
   readonly image: Image;
   readonly file: string;
   readonly what: string;
+  /** The bytes that were cut from the end of the file, as latin1. */
+  readonly removed?: string;
 }
 
 /**
@@ -168,7 +170,8 @@ function damageFile(random: RandomSource, directory: string, inRaftDir: boolean)
   }
   const damaged = random.damage(bytes);
   writeFileSync(path, damaged.bytes);
-  return { image, file, what: damaged.what };
+  const removed = bytes.toString('latin1', damaged.bytes.length);
+  return { image, file, what: damaged.what, removed };
 }
 
 describe('files of a stopped node', () => {
@@ -183,7 +186,7 @@ describe('files of a stopped node', () => {
   });
 
   /** Compares `found` with the undamaged image. Returns the discrepancy, or null. */
-  function discrepancy({ image }: Damage, found: StartupState): string | null {
+  function discrepancy({ image, removed = '' }: Damage, found: StartupState): string | null {
     const right = healthy.get(image)!;
     if (found.joining && image !== 'other') {
       return found.entries.length === 0 && found.uuid !== right.uuid ? null : 'joining with data';
@@ -195,10 +198,35 @@ describe('files of a stopped node', () => {
     }
     if (entries.length > all.length) return `${entries.length} entries, there were ${all.length}`;
     if (entries.some((bytes, i) => bytes !== all[i])) return 'an entry differs';
-    if (entries.length < all.length && !cut)
-      return `${entries.length} entries, but no message about a truncated log`;
-    return null;
+    if (entries.length === all.length || cut) return null;
+    // A cut between two records leaves the same file as an earlier crash. Only a clean shutdown
+    // records where the log ends.
+    if (image !== 'stopped' && removed.startsWith(all[entries.length]!)) return null;
+    return `${entries.length} entries, but no message about a truncated log`;
   }
+
+  it.each([
+    { shift: -1, lost: 2, cut: true },
+    { shift: 0, lost: 1, cut: false },
+    { shift: 1, lost: 1, cut: true },
+  ])('keep whole records if cut at byte $shift of the last', async ({ shift, lost, cut }) => {
+    const directory = join(root, `shift-${shift}`);
+    cpSync(images.other, directory, { recursive: true });
+    const { entries } = healthy.get('other')!;
+    const last = entries.at(-1)!;
+    const read = (name: string): string => readFileSync(join(directory, name), 'latin1');
+    const segments = filesOf(directory).filter((name) => name.endsWith('.incr.aof'));
+    const file = segments.find((name) => read(name).includes(last))!;
+    const bytes = read(file);
+    const end = bytes.indexOf(last) + shift;
+    writeFileSync(join(directory, file), bytes.slice(0, end), 'latin1');
+
+    const found = await open(directory, 'other');
+    expect(found).toMatchObject({ entries: entries.slice(0, -lost), cut });
+    const damage: Damage = { image: 'other', file, what: 'cut', removed: bytes.slice(end) };
+    expect(discrepancy(damage, found)).toBeNull();
+    if (cut) expect(discrepancy(damage, { ...found, cut: false })).toContain('no message');
+  });
 
   it('are opened with the correct data or refused, after any damage', async () => {
     const random = new RandomSource('fuzz-disk');
