@@ -17,6 +17,8 @@ const CONFIRMATION_MS = 130;
 const DETECTION_MS = 3500;
 /** More than the buffers of a simulated connection hold. */
 const LARGE_ELEMENT = 'x'.repeat(300_000);
+/** A connection that is opened this long after a member's absence is not in doubt. */
+const AFTER_ABSENCE_MS = 1000;
 const SAVE_TRIES_MAX = 100;
 
 interface StrandedPop {
@@ -67,7 +69,7 @@ export class PopRulesRun extends PopClusterRun {
 
   async #confirm(): Promise<void> {
     // A recent absence would delay the confirmation.
-    await this.sleep(1000);
+    await this.sleep(AFTER_ABSENCE_MS);
     const worker = await this.connect(this.pick(...this.main.hosts));
     await worker.call(`LPOP ${LIST}`);
     expect(this.#kept === 1, 'a pop is not kept, or its reply waits for the confirmation');
@@ -93,6 +95,8 @@ export class PopRulesRun extends PopClusterRun {
   }
 
   async #stopAfterPop(): Promise<void> {
+    // Right after an absence, the pop of a client that disconnects at once is meant to return.
+    await this.sleep(AFTER_ABSENCE_MS);
     const origin = this.pick(...this.main.hosts);
     const worker = await this.connect(origin);
     await worker.call(`LPOP ${LIST}`);
