@@ -85,7 +85,7 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
       expect(output).toMatch(/node-1: .*sudo without a password/);
       expect(output).toMatch(/node-2: .*Make "ssh bob@10.0.0.2" work/);
       expect(output).toMatch(/node-3: .*Node is too old \(v18/);
-      expect(output).toMatch(/mail-1: .*store.url was edited on this host, or belongs to another/);
+      expect(output).toMatch(/mail-1: its host was deployed from another directory.*--adopt/);
     });
     expect(await site.fingerprint()).toBe(before);
   });
