@@ -2,20 +2,22 @@
 
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import { FOLDED_BYTES_MIN, foldingCrc32 } from './crc32-folding.js';
+import { type CrcFolder, crcFolder, FOLDED_BYTES_MIN } from '../base/wasm/crc-folding.js';
 
-let crc32ForLongInput: ((bytes: Uint8Array, seed: number) => number) | null = null;
+/** The exponents of a multiple of the CRC-32 polynomial, from the paper in crc-folding.ts. */
+const CRC32_MULTIPLE = [300, 155, 117, 89, 0];
+/** zlib inverts its seed, so this one starts it from zero. */
+const ZERO_STATE = 0xffff_ffff;
+
+/** Undefined until first use. */
+let fold: CrcFolder | null | undefined;
 
 /** CRC-32 in [0, 2^32). `seed` is the CRC of the preceding bytes. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   if (bytes.length < FOLDED_BYTES_MIN) return zlibCrc32(bytes, seed);
-  try {
-    // On ARM, zlib uses the CPU's CRC instructions.
-    crc32ForLongInput ??= process.arch === 'x64' ? foldingCrc32() : zlibCrc32;
-  } catch {
-    crc32ForLongInput = zlibCrc32;
-  }
-  return crc32ForLongInput(bytes, seed);
+  // Node's zlib uses the CPU's CRC instructions on ARM, but has no vector code for x86-64.
+  if (fold === undefined) fold = process.arch === 'x64' ? crcFolder(CRC32_MULTIPLE) : null;
+  return fold === null ? zlibCrc32(bytes, seed) : zlibCrc32(fold(bytes, ~seed, 0), ZERO_STATE);
 }
 
 /** Up to this size, a JavaScript loop is faster than a native call. */

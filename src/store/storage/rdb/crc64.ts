@@ -2,9 +2,16 @@
 // final xor. It uses two 32-bit halves and eight bytes per step, because bigint arithmetic would be
 // fifty times slower.
 
+import { type CrcFolder, crcFolder, FOLDED_BYTES_MIN } from '../../../base/wasm/crc-folding.js';
+
 /** 0xad93d23594c935a9 with its bits reversed. */
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;
+/** The exponents of a multiple of the polynomial, found by information set decoding. */
+const SPARSE_MULTIPLE = [280, 265, 240, 212, 184, 151, 90, 82, 78, 55, 28, 20, 0];
+
+/** Undefined until first use. */
+let fold: CrcFolder | null | undefined;
 
 /** The entry at k * 256 + b is the CRC of byte b followed by k zero bytes. */
 const LOW = new Int32Array(8 * 256);
@@ -17,6 +24,19 @@ export class Crc64 {
 
   /** Adds the bytes in [start, end). */
   update(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    const isLong = end - start >= FOLDED_BYTES_MIN;
+    if (isLong && fold === undefined) fold = crcFolder(SPARSE_MULTIPLE);
+    if (!isLong || !fold) {
+      this.#updateByTable(bytes, start, end);
+      return;
+    }
+    const rest = fold(bytes.subarray(start, end), this.#low, this.#high);
+    this.#low = 0;
+    this.#high = 0;
+    this.#updateByTable(rest, 0, rest.length);
+  }
+
+  #updateByTable(bytes: Uint8Array, start: number, end: number): void {
     let low = this.#low;
     let high = this.#high;
     let at = start;

@@ -32,4 +32,17 @@ describe('crc64', () => {
       expect(crc.digest().readBigUInt64LE()).toBe(referenceCrc64(bytes));
     }
   });
+
+  it.each([16_383, 16_384, 24_576, 24_577, 70_001])(
+    'equals the definition if one update has %i bytes',
+    (length) => {
+      const rng = new Rng(length);
+      const bytes = Buffer.from(Array.from({ length: length + 20 }, () => rng.below(256)));
+      const crc = new Crc64();
+      crc.update(bytes, 0, 11);
+      crc.update(bytes, 11, 11 + length);
+      crc.update(bytes, 11 + length);
+      expect(crc.digest().readBigUInt64LE()).toBe(referenceCrc64(bytes));
+    },
+  );
 });
