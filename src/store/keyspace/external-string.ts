@@ -27,7 +27,7 @@ export class ExternalString {
   // Only ExternalValues changes the next three fields.
   references = 0;
   /** The content while it is in memory. */
-  text: string | null = null;
+  content: string | Buffer | null = null;
   location: ValueLocation | null = null;
   readonly #reader: ContentReader;
 
@@ -42,7 +42,7 @@ export class ExternalString {
 
   /** Throws UnreadableValueError. */
   toString(): string {
-    return this.text ?? this.#reader.read(this).latin1Slice();
+    return typeof this.content === 'string' ? this.content : this.view().latin1Slice();
   }
 
   /** Reads the whole value, because the checksum covers all of it. */
@@ -52,6 +52,7 @@ export class ExternalString {
 
   /** Like `toString`, but valid only until another external string is read or stored. */
   view(): Buffer {
-    return this.text === null ? this.#reader.read(this) : Buffer.from(this.text, 'latin1');
+    if (typeof this.content === 'string') return Buffer.from(this.content, 'latin1');
+    return this.content ?? this.#reader.read(this);
   }
 }

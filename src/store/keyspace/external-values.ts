@@ -21,14 +21,25 @@ export interface SpillPolicy {
   readonly memoryBytesMax: () => number;
 }
 
+/**
+ * The size of a large message's parts. Such values wait in reusable slabs outside the heap, where
+ * the garbage collector would copy each of them twice and then need a full collection to free it.
+ */
+const SLAB_BYTES = 64 * 1024;
+const FREE_SLABS_MAX = 256;
+
 export class ExternalValues {
   /** Null keeps all values in memory. */
   #policy: SpillPolicy | null = null;
   /** Oldest first. */
   readonly #buffered = new Set<ExternalString>();
-  /** Written values without references. RENAME still needs its value after deleting the key. */
+  /**
+   * Values without references that still have a location or a slab. RENAME needs its value after
+   * deleting the key.
+   */
   readonly #released = new Set<ExternalString>();
   readonly #droppedValues = new WeakSet<ExternalString>();
+  readonly #freeSlabs: Buffer[] = [];
   #bufferedBytes = 0;
   #dropped = 0;
   #isFailing = false;
@@ -57,7 +68,7 @@ export class ExternalValues {
     // The factor lets an overfull buffer shrink without a long pause.
     this.spill(2 * text.length);
     const value = new ExternalString(this, text.length);
-    value.text = text;
+    value.content = this.#policy !== null && text.length === SLAB_BYTES ? this.#toSlab(text) : text;
     return this.retain(value);
   }
 
@@ -72,12 +83,11 @@ export class ExternalValues {
 
   retain(value: ExternalString): ExternalString {
     if (value.references++ > 0) return value;
-    if (value.text !== null) {
+    if (holdsSpace(value)) this.#released.delete(value);
+    if (value.content !== null) {
       this.#buffered.add(value);
       this.#bufferedBytes += value.length;
-    } else if (value.location !== null) {
-      this.#released.delete(value);
-    } else {
+    } else if (value.location === null) {
       this.#dropped++;
     }
     return value;
@@ -86,9 +96,9 @@ export class ExternalValues {
   release(value: ExternalString): void {
     assert(value.references > 0, 'a value is released as often as it was retained');
     if (--value.references > 0) return;
-    if (value.text !== null) this.#unbuffer(value);
-    else if (value.location !== null) this.#released.add(value);
-    else this.#dropped--;
+    if (holdsSpace(value)) this.#released.add(value);
+    if (value.content !== null) this.#unbuffer(value);
+    else if (value.location === null) this.#dropped--;
   }
 
   read(value: ExternalString): Buffer {
@@ -102,7 +112,7 @@ export class ExternalValues {
     if (this.#droppedValues.has(value)) return;
     if (value.location !== null) this.#policy!.storage.free(value.location);
     else this.#unbuffer(value);
-    value.text = null;
+    this.#freeContent(value);
     value.location = null;
     this.#dropped++;
     this.#droppedValues.add(value);
@@ -128,19 +138,37 @@ export class ExternalValues {
     if (!this.#isBufferFull) return false;
     const target = this.#bufferedBytes - bytesMax;
     for (const value of this.#buffered) {
-      value.location = storage.write(value.text!);
+      value.location = storage.write(value.content!);
       this.#isFailing = value.location === null;
       if (this.#isFailing && this.#bufferedBytes <= memoryBytesMax()) break;
       if (this.#isFailing) {
         this.drop(value);
       } else {
         this.#unbuffer(value);
-        value.text = null;
+        this.#freeContent(value);
       }
       if (!this.#isBufferFull) break;
       if (this.#bufferedBytes <= target) return true;
     }
     return false;
+  }
+
+  /** Call at intervals, so that an idle member gives up its unused slabs. */
+  trimSlabs(): void {
+    this.#freeSlabs.pop();
+  }
+
+  #toSlab(text: string): Buffer {
+    const slab = this.#freeSlabs.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES);
+    slab.latin1Write(text, 0, SLAB_BYTES);
+    return slab;
+  }
+
+  #freeContent(value: ExternalString): void {
+    if (Buffer.isBuffer(value.content) && this.#freeSlabs.length < FREE_SLABS_MAX) {
+      this.#freeSlabs.push(value.content);
+    }
+    value.content = null;
   }
 
   get #isBufferFull(): boolean {
@@ -154,11 +182,17 @@ export class ExternalValues {
 
   #freeReleased(storage: ValueStorage): void {
     for (const value of this.#released) {
-      storage.free(value.location!);
+      if (value.location !== null) storage.free(value.location);
+      this.#freeContent(value);
       value.location = null;
     }
     this.#released.clear();
   }
+}
+
+/** True if the value occupies space that must be freed explicitly. */
+function holdsSpace({ location, content }: ExternalString): boolean {
+  return location !== null || Buffer.isBuffer(content);
 }
 
 function droppedError(): MissingValueError {

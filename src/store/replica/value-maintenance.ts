@@ -59,6 +59,7 @@ export class ValueMaintenance {
   poll(): void {
     this.#trackFailures();
     this.#trackDropped();
+    this.#values.trimSlabs();
     if (this.#isWorking || !(this.#values.spill(SPILL_STEP_BYTES) || this.#shouldShrink)) return;
     this.#work().catch(this.#parts.fatal);
   }

@@ -70,11 +70,10 @@ export class ValueFile implements ValueStorage {
     if (this.#isClosed) return null;
     if (this.#buffer.length === 0) this.#buffer = Buffer.alloc(STORED_VALUE_BYTES_MAX);
     const { length } = content;
-    if (typeof content === 'string') this.#buffer.latin1Write(content, 0, length);
-    else this.#buffer.set(content);
+    const bytes = this.#inWholeBlocks(content);
     const block = this.#blocks.allocate(blocksFor(length));
-    if (!this.#writeOrFree(block, blocksFor(length))) return null;
-    const location = { block, length, crc: crc32(this.#buffer.subarray(0, length)) };
+    if (!this.#writeOrFree(bytes, block, blocksFor(length))) return null;
+    const location = { block, length, crc: crc32(bytes.subarray(0, length)) };
     this.#valuesByEnd.set(endOf(location), location);
     return location;
   }
@@ -141,7 +140,7 @@ export class ValueFile implements ValueStorage {
     const block = this.#blocks.allocateInHole(count);
     if (block === null) return false;
     this.read(location);
-    if (!this.#writeOrFree(block, count)) return false;
+    if (!this.#writeOrFree(this.#buffer, block, count)) return false;
     this.free(location);
     location.block = block;
     this.#valuesByEnd.set(endOf(location), location);
@@ -160,18 +159,23 @@ export class ValueFile implements ValueStorage {
     return true;
   }
 
-  /** Writes the buffer to newly allocated blocks, and frees them if that fails. */
-  #writeOrFree(block: number, count: number): boolean {
+  /** Returns bytes that begin with the content, and reach the end of its last block. */
+  #inWholeBlocks(content: string | Uint8Array): Uint8Array {
+    if (typeof content === 'string') this.#buffer.latin1Write(content, 0, content.length);
+    else if (content.length % VALUE_BLOCK_BYTES === 0) return content;
+    else this.#buffer.set(content);
+    return this.#buffer;
+  }
+
+  /** Writes newly allocated blocks, and frees them if that fails. */
+  #writeOrFree(bytes: Uint8Array, block: number, count: number): boolean {
     const { disk, directory, onGrowth } = this.#options;
     const growth = Math.max(0, (block + count) * VALUE_BLOCK_BYTES - this.#bytes);
     try {
       if (growth > 0) this.#reserve(growth);
       this.#file ??= disk.openScratch(directory);
       // Writing whole blocks saves the kernel from reading the last one first.
-      this.#file.write(
-        block * VALUE_BLOCK_BYTES,
-        this.#buffer.subarray(0, count * VALUE_BLOCK_BYTES),
-      );
+      this.#file.write(block * VALUE_BLOCK_BYTES, bytes.subarray(0, count * VALUE_BLOCK_BYTES));
     } catch (error) {
       this.#blocks.free(block, count);
       return this.#noteFailure(error);

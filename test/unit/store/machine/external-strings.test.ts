@@ -18,6 +18,7 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const MB = 2 ** 20;
 const KEY = 'mail:{q}:job:1';
+const PART_BYTES = 65_536;
 const BODY = 'x'.repeat(50_000);
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -28,7 +29,7 @@ function inMemory(level = EXTERNAL_STRINGS_LEVEL): LoneMachine {
   return member;
 }
 
-function onDisk(level = EXTERNAL_STRINGS_LEVEL) {
+function onDisk(level = EXTERNAL_STRINGS_LEVEL, bufferBytes = 0) {
   const member = inMemory(level);
   const scratch = openScratch(directory);
   const disk = { volumeOf, openScratch: () => scratch };
@@ -37,7 +38,7 @@ function onDisk(level = EXTERNAL_STRINGS_LEVEL) {
   const { keyspace } = member.machine;
   keyspace.externalValues.spillTo({
     storage: file,
-    bufferBytesMax: () => 0,
+    bufferBytesMax: () => bufferBytes,
     memoryBytesMax: () => MB,
   });
   const spill = () => keyspace.externalValues.spill(Infinity);
@@ -51,7 +52,10 @@ function sizesOf({ machine: { keyspace } }: LoneMachine): number[] {
 function randomCommand(rng: Rng, dump: string): string[] {
   const pick = <T>(...from: T[]): T => from[rng.below(from.length)]!;
   const key = (): string => pick('{q}:job:', '{q}:job:', '{r}:job:') + rng.below(3);
-  const text = ''.padEnd(pick(1, 999, 1000, 1001, 4096, 20_000), `${rng.below(99)}\xe9`);
+  const text = ''.padEnd(
+    pick(1, 999, 1000, 1001, 4096, 20_000, PART_BYTES, PART_BYTES),
+    `${rng.below(99)}\xe9`,
+  );
   const offset = String(rng.below(9000));
   return pick(
     ['SET', key(), text, 'GET'],
@@ -72,10 +76,14 @@ function randomCommand(rng: Rng, dump: string): string[] {
   );
 }
 
-test.each([4, 5])(
-  'at level %i, commands treat values on disk like other strings',
-  async (level) => {
-    const { member, file, spill } = onDisk(level);
+test.each([
+  [4, 0],
+  [5, 0],
+  [5, 2 * PART_BYTES],
+])(
+  'at level %i with a buffer of %i bytes, commands treat mail bodies like other strings',
+  async (level, bufferBytes) => {
+    const { member, file, spill } = onDisk(level, bufferBytes);
     const reloaded = inMemory(level);
     const plain = inMemory(level);
     const source = inMemory();
@@ -132,14 +140,15 @@ describe('with a damaged value file', () => {
   });
 });
 
+function finish(writer: SnapshotWriter): Buffer {
+  while (!writer.step(100));
+  return Buffer.concat(writer.drain());
+}
+
 test.each(['completes', 'is aborted'])(
   'a snapshot keeps deleted values on disk until it %s',
   (end) => {
     const { member, keyspace, file, spill } = onDisk();
-    const finish = (writer: SnapshotWriter): Buffer => {
-      while (!writer.step(100));
-      return Buffer.concat(writer.drain());
-    };
     for (let i = 0; i < 20; i++) member.write('SET', KEY + i, i + BODY);
     const expected = finish(new SnapshotWriter(keyspace, []));
     const writer = new SnapshotWriter(keyspace, []);
@@ -154,6 +163,21 @@ test.each(['completes', 'is aborted'])(
     expect(file.usedBytes).toBe(keyspace.externalBytes);
   },
 );
+
+test('a snapshot keeps deleted parts in memory while later parts reuse the buffers', () => {
+  const { member, keyspace, file } = onDisk(EXTERNAL_STRINGS_LEVEL, 10 * MB);
+  const fill = (mark: string): void => {
+    for (let i = 0; i < 20; i++) member.write('SET', KEY + i, ''.padEnd(PART_BYTES, mark + i));
+  };
+  fill('a');
+  const expected = finish(new SnapshotWriter(keyspace, []));
+  const writer = new SnapshotWriter(keyspace, []);
+  fill('b');
+  fill('c');
+  expect(finish(writer).equals(expected)).toBe(true);
+  expect(member.read('GET', `${KEY}7`)).toBe(''.padEnd(PART_BYTES, 'c7'));
+  expect([file.bytes, keyspace.externalValues.bufferedBytes]).toEqual([0, 20 * PART_BYTES]);
+});
 
 describe('limits', () => {
   function fill(level: number, disk: number) {
