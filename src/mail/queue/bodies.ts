@@ -7,6 +7,7 @@ import { QueueKeys } from '../../client/jobs/keys.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { loadData, loadStates, readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { noteStreamedBytes } from '../../platform/short-lived-buffers.js';
 
 export interface LargeBody {
   /** The message's queue id, or the job's id if the body was detached at a deferral. */
@@ -59,6 +60,7 @@ export class BodyStore {
       await this.#queue.parts.put(id, part, bytes, expireMs);
     } finally {
       this.#partsBeingStored -= 1;
+      noteStreamedBytes(bytes.length);
     }
   }
 
@@ -77,6 +79,7 @@ export class BodyStore {
     const bytes = await this.#queue.parts.get(id, part);
     if (bytes === null)
       throw new PartMissingError(`part ${part} of the message is not in the store`);
+    noteStreamedBytes(bytes.length);
     return bytes;
   }
 
