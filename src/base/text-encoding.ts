@@ -1,6 +1,8 @@
 // Decodes text files in UTF-8, or in UTF-16 with a byte order mark. Other encodings are rejected
 // instead of being misread.
 
+import { isAscii } from 'node:buffer';
+
 /** `message` continues a sentence that begins with the name of the file. */
 export class EncodingError extends Error {}
 
@@ -12,6 +14,7 @@ const BOMS: readonly [mark: string, encoding: string][] = [
 
 /** Strips the byte order mark. An EncodingError never quotes the text, which may be secret. */
 export function decodeText(bytes: Buffer): string {
+  if (isAscii(bytes) && !bytes.includes(0)) return bytes.latin1Slice();
   const start = bytes.toString('hex', 0, 3);
   const [mark = '', encoding = 'utf-8'] = BOMS.find(([mark]) => start.startsWith(mark)) ?? [];
   const body = bytes.subarray(mark.length / 2);

@@ -40,6 +40,7 @@ import { JobQueues } from './job-queues.js';
 import { MailQueues } from './mail-queues.js';
 import { clusterOverview } from './overview.js';
 import type { Call, Route } from './route.js';
+import { RouteCall, type SharedByCalls } from './route-call.js';
 import { allRoutes } from './routes/all-routes.js';
 import type { Services } from './services.js';
 import { rebalanceStatus } from './sharding.js';
@@ -114,7 +115,7 @@ async function openGrpc(
 class Gateway {
   readonly #server: RespServer;
   readonly #services: Services;
-  readonly #clients: DataClients;
+  readonly #shared: SharedByCalls;
   readonly #router = new Router(
     allRoutes,
     (path) => `${path} not found; /openapi.json lists the paths`,
@@ -144,7 +145,7 @@ class Gateway {
       mail: new MailQueues(server),
       metrics: new Metrics(server),
     };
-    this.#clients = new DataClients(server);
+    this.#shared = { server, services: this.#services, clients: new DataClients(server) };
   }
 
   close(): void {
@@ -154,9 +155,15 @@ class Gateway {
     this.#services.queues.close();
   }
 
-  async answer(request: HttpRequest): Promise<HttpResponse> {
+  answer(request: HttpRequest): Promise<HttpResponse> {
     const cors = corsHeaders(request, this.#server);
-    if (Object.keys(cors).length === 0) return this.#dispatch(request);
+    return cors === null ? this.#dispatch(request) : this.#dispatchWithCors(request, cors);
+  }
+
+  async #dispatchWithCors(
+    request: HttpRequest,
+    cors: Readonly<Record<string, string>>,
+  ): Promise<HttpResponse> {
     // A CORS preflight from another member's dashboard.
     if (request.method === 'OPTIONS') return { status: 204, headers: cors, body: '' };
     try {
@@ -196,22 +203,12 @@ class Gateway {
       request.connection.trusted = true;
       authorization.check(caller, permission);
     }
-    const { ignored, ...input } = await read();
+    const given = await read();
+    const { ignored } = given;
     // Permissions may have changed while the body was being read.
     if (caller !== null) caller = authorization.check(caller, permission);
-    const clients = this.#clients;
     try {
-      const result = await runHandler(route, {
-        ...input,
-        request,
-        caller,
-        server: this.#server,
-        services: this.#services,
-        get data() {
-          assert(caller !== null, 'a public route runs no commands');
-          return clients.of(request.connection, caller);
-        },
-      });
+      const result = await runHandler(route, new RouteCall(this.#shared, request, caller, given));
       const response = withResponseProof(responseOf(result), caller);
       if (ignored === '') return response;
       return { ...response, headers: { ...response.headers, [IGNORED_HEADER]: ignored } };

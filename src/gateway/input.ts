@@ -23,12 +23,16 @@ export async function readInput(
   fields: Readonly<Record<string, string>>,
 ): Promise<Input> {
   const isInBody = spec.method === 'POST' || spec.method === 'PUT';
-  const query = Object.fromEntries(request.query);
   const text = spec.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(spec));
-  const given = { ...(isInBody ? {} : query), ...parseObject(text) };
-  const unused = isInBody ? Object.keys(query).map((name) => `${name} (not in the body)`) : [];
+  let given = parseObject(text);
+  let unused: string[] = [];
+  if (request.query.size > 0) {
+    const query = Object.fromEntries(request.query);
+    if (isInBody) unused = Object.keys(query).map((name) => `${name} (not in the body)`);
+    else given = { ...query, ...given };
+  }
   const ignored = ignoredHeader([...unused, ...ignoredFields(spec, given)]);
-  return validInput(spec, { ...given, ...fields }, text, ignored);
+  return validInput(spec, Object.assign(given, fields), text, ignored);
 }
 
 export function bodyMaxOf(spec: RouteSpec): number {

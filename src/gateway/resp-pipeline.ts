@@ -81,5 +81,7 @@ export class RespPipeline {
 
 export function latin1Of(value: Argument): string {
   if (typeof value === 'number') return String(value);
+  const isAscii = typeof value === 'string' && Buffer.byteLength(value) === value.length;
+  if (isAscii) return value;
   return (typeof value === 'string' ? Buffer.from(value) : value).latin1Slice();
 }

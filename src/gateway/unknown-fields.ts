@@ -37,6 +37,7 @@ export function ignoredFields(spec: RouteSpec, given: object): readonly string[]
 
 /** Formats the fields as a header value: printable ASCII of bounded length. */
 export function ignoredHeader(ignored: readonly string[]): string {
+  if (ignored.length === 0) return '';
   const more = ignored.length > LISTED_MAX ? `, and ${ignored.length - LISTED_MAX} more` : '';
   return (
     ignored

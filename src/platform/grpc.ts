@@ -164,11 +164,12 @@ function wrapCall(
       name === 'host' ? stream.getHost() : stream.metadata.get(name).join(', ') || undefined,
     // Only the Proof scheme reads the body, and it does so before the client is authenticated.
     body: () => Promise.reject(new HttpError(401, 'expected Basic or Bearer credentials')),
-    get left() {
-      const leaving = new AbortController();
-      if (stream.cancelled) leaving.abort();
-      else stream.once('cancelled', () => leaving.abort());
-      return leaving.signal;
+    get hasLeft() {
+      return stream.cancelled;
+    },
+    onLeave(run) {
+      if (stream.cancelled) run();
+      else stream.once('cancelled', run);
     },
   };
   return {

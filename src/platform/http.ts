@@ -31,8 +31,10 @@ export interface HttpRequest {
   /** Reads and caches the body. Rejects with an HttpError if it exceeds `max` bytes. */
   body(max: number): Promise<Buffer>;
   readonly connection: HttpConnection;
-  /** Aborted if the client disconnects before it has the response. */
-  readonly left: AbortSignal;
+  /** True if the client has disconnected. */
+  readonly hasLeft: boolean;
+  /** Calls `run` if the client disconnects before it has the response, or has already done so. */
+  onLeave(run: () => void): void;
 }
 
 /** A streaming response. */
@@ -113,7 +115,7 @@ export function listenHttp(options: HttpOptions, handler: HttpHandler): Promise<
     noDelay: true,
   };
   const server = createServer(limits, (incoming, outgoing) => {
-    const request = wrapRequest(incoming, outgoing, connections.of(incoming.socket));
+    const request = new IncomingRequest(incoming, outgoing, connections.of(incoming.socket));
     respond(request, outgoing, handler).catch((error: unknown) => {
       sendError(outgoing, error);
       if (!(error instanceof HttpError)) options.onError?.(error);
@@ -239,32 +241,52 @@ export class Connections {
   }
 }
 
-function wrapRequest(
-  incoming: IncomingMessage,
-  outgoing: ServerResponse,
-  connection: HttpConnection,
-): HttpRequest {
-  const target = incoming.url ?? '/';
-  const mark = target.indexOf('?');
-  let received: Promise<Buffer> | null = null;
-  return {
-    method: incoming.method ?? 'GET',
-    path: mark < 0 ? target : target.slice(0, mark),
-    query: new URLSearchParams(mark < 0 ? '' : target.slice(mark + 1)),
-    header: (name) => incoming.headersDistinct[name]?.join(', '),
-    body: (max) => {
-      received ??= readBody(incoming, max);
-      return received;
-    },
-    connection,
-    get left() {
-      const leaving = new AbortController();
-      if (outgoing.destroyed) leaving.abort();
-      // Skip the abort after a complete response, because it captures a costly stack trace.
-      else outgoing.once('close', () => outgoing.writableFinished || leaving.abort());
-      return leaving.signal;
-    },
+class IncomingRequest implements HttpRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly query: URLSearchParams;
+  readonly connection: HttpConnection;
+  readonly #incoming: IncomingMessage;
+  readonly #outgoing: ServerResponse;
+  #body: Promise<Buffer> | null = null;
+
+  constructor(incoming: IncomingMessage, outgoing: ServerResponse, connection: HttpConnection) {
+    const target = incoming.url ?? '/';
+    const mark = target.indexOf('?');
+    this.method = incoming.method ?? 'GET';
+    this.path = mark < 0 ? target : target.slice(0, mark);
+    this.query = new URLSearchParams(mark < 0 ? undefined : target.slice(mark + 1));
+    this.connection = connection;
+    this.#incoming = incoming;
+    this.#outgoing = outgoing;
+  }
+
+  /** Node's `headers` drops some repeated fields, and its `headersDistinct` is slow to build. */
+  readonly header = (name: string): string | undefined => {
+    const { rawHeaders } = this.#incoming;
+    let joined: string | undefined;
+    for (let at = 0; at < rawHeaders.length; at += 2) {
+      const field = rawHeaders[at]!;
+      if (field.length !== name.length || field.toLowerCase() !== name) continue;
+      const value = rawHeaders[at + 1]!;
+      joined = joined === undefined ? value : `${joined}, ${value}`;
+    }
+    return joined;
   };
+
+  readonly body = (max: number): Promise<Buffer> => {
+    this.#body ??= readBody(this.#incoming, max);
+    return this.#body;
+  };
+
+  get hasLeft(): boolean {
+    return this.#outgoing.destroyed;
+  }
+
+  onLeave(run: () => void): void {
+    if (this.hasLeft) run();
+    else this.#outgoing.once('close', () => this.#outgoing.writableFinished || run());
+  }
 }
 
 async function respond(
@@ -281,7 +303,9 @@ async function respond(
     return;
   }
   const length = typeof body === 'string' ? Buffer.byteLength(body) : body.length;
-  outgoing.writeHead(status, { ...headers, 'content-length': length });
+  const fields = ['content-length', String(length)];
+  for (const name in headers) fields.push(name, headers[name]!);
+  outgoing.writeHead(status, fields);
   outgoing.end(headOnly ? undefined : body);
 }
 
@@ -303,17 +327,27 @@ function startStream(outgoing: ServerResponse): HttpStream {
   };
 }
 
-async function readBody(incoming: IncomingMessage, max: number): Promise<Buffer> {
-  const tooLarge = new HttpError(413, `the body is too large; expected at most ${max} bytes`);
-  if (Number(incoming.headers['content-length'] ?? 0) > max) throw tooLarge;
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of incoming as AsyncIterable<Buffer>) {
-    size += chunk.length;
-    if (size > max) throw tooLarge;
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+function readBody(incoming: IncomingMessage, max: number): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const refuse = (): void => {
+      incoming.pause();
+      reject(new HttpError(413, `the body is too large; expected at most ${max} bytes`));
+    };
+    const onClose = (): void => {
+      if (!incoming.readableEnded) reject(new HttpError(400, 'the body is incomplete'));
+    };
+    if (Number(incoming.headers['content-length'] ?? 0) > max) return refuse();
+    if (incoming.destroyed) return onClose();
+    const chunks: Buffer[] = [];
+    let size = 0;
+    incoming.on('data', (chunk: Buffer) => {
+      size += chunk.length;
+      if (size > max) refuse();
+      else chunks.push(chunk);
+    });
+    incoming.on('end', () => resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)));
+    incoming.on('close', onClose);
+  });
 }
 
 function sendError(outgoing: ServerResponse, error: unknown): void {
@@ -334,7 +368,7 @@ function sendError(outgoing: ServerResponse, error: unknown): void {
   outgoing.end(body);
 }
 
-const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
+export const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
 
 export function errorBody(message: string): string {
   return `${JSON.stringify({ error: message })}\n`;

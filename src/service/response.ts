@@ -1,6 +1,6 @@
 // HTTP responses: JSON, plain text and server-sent events.
 
-import type { HttpResponse, HttpStream } from '../platform/http.js';
+import { type HttpResponse, type HttpStream, JSON_HEADERS } from '../platform/http.js';
 
 /** An explicit response. Handlers can also return a plain value, which is sent as JSON. */
 export class Response implements HttpResponse {
@@ -21,7 +21,7 @@ export class Response implements HttpResponse {
 export function json(
   status: number,
   value: unknown,
-  headers: Readonly<Record<string, string>> = {},
+  headers?: Readonly<Record<string, string>>,
 ): Response {
   return jsonText(status, JSON.stringify(value), headers);
 }
@@ -30,10 +30,10 @@ export function json(
 export function jsonText(
   status: number,
   text: string,
-  headers: Readonly<Record<string, string>> = {},
+  headers?: Readonly<Record<string, string>>,
 ): Response {
-  const type = { 'content-type': 'application/json', 'cache-control': 'no-store' };
-  return new Response(status, `${text}\n`, { ...type, ...headers });
+  const all = headers === undefined ? JSON_HEADERS : { ...JSON_HEADERS, ...headers };
+  return new Response(status, `${text}\n`, all);
 }
 
 export function eventStream(body: (to: HttpStream) => void): Response {

@@ -9,7 +9,7 @@ import type { Server } from '../../store/server/server.js';
 import { hashOf } from '../../store/server/settings/access.js';
 import { upToDate } from '../group-calls.js';
 import { LoginCodes } from './login-codes.js';
-import { isCrossSite, isLocalName, originsOf } from './origin.js';
+import { isCrossSite, isLocalName } from './origin.js';
 import { PasswordProofs } from './password-proofs.js';
 import { Throttle } from './throttle.js';
 import type { Token, Tokens } from './tokens.js';
@@ -49,7 +49,7 @@ export class Authentication {
 
   /** Throws an HttpError for a cross-site request. */
   refuseCrossSite(request: HttpRequest): void {
-    if (!isCrossSite(request, originsOf(this.#server))) return;
+    if (!isCrossSite(request, this.#server)) return;
     throw new HttpError(403, 'cross-site requests are refused');
   }
 
@@ -57,11 +57,7 @@ export class Authentication {
   async identify(request: HttpRequest): Promise<ApiCaller> {
     this.refuseCrossSite(request);
     const header = request.header('authorization');
-    const [scheme = '', value = ''] = (header ?? '').trim().split(/ +/, 2);
-    if (/^basic$/i.test(scheme)) return this.#identifyByPassword(request, value);
-    if (/^bearer$/i.test(scheme)) return this.#identifyByToken(request, value);
-    if (/^proof$/i.test(scheme)) return this.#identifyByProof(request, value);
-    if (header !== undefined) throw unauthorized('expected "Authorization: Bearer TOKEN" or Basic');
+    if (header !== undefined) return this.#identifyByHeader(request, header);
     const cookie = cookieOf(request);
     const found = cookie && (await this.#findWithRetry(() => this.#callerForToken(cookie)));
     return found || this.#identifyAnonymous(request, cookie !== null);
@@ -105,6 +101,14 @@ export class Authentication {
     const { access } = this.#server;
     const user = access.users.find(name);
     return user?.number === number && access.accepts(user, givenHash) ? user : null;
+  }
+
+  #identifyByHeader(request: HttpRequest, header: string): Promise<ApiCaller> {
+    const [scheme = '', value = ''] = header.trim().split(/ +/, 2);
+    if (/^basic$/i.test(scheme)) return this.#identifyByPassword(request, value);
+    if (/^bearer$/i.test(scheme)) return this.#identifyByToken(request, value);
+    if (/^proof$/i.test(scheme)) return this.#identifyByProof(request, value);
+    throw unauthorized('expected "Authorization: Bearer TOKEN" or Basic');
   }
 
   async #identifyByPassword(request: HttpRequest, value: string): Promise<ApiCaller> {

@@ -40,7 +40,7 @@ export class Authorization {
       const command = permission.toUpperCase();
       throw new HttpError(403, `the user ${nameOf(user)} may not do this; it needs ${command}`);
     }
-    return { ...caller, user };
+    return user === caller.user ? caller : { ...caller, user };
   }
 
   /** Calls `lost` once `check` throws. Returns a function that stops watching. */

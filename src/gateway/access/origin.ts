@@ -5,10 +5,9 @@ import { splitHostPort } from '../../base/host-port.js';
 import type { HttpRequest } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 
-/** `members` lists the HTTP origins of all cluster members. */
-export function isCrossSite(request: HttpRequest, members: readonly string[]): boolean {
+export function isCrossSite(request: HttpRequest, server: Server): boolean {
   const origin = request.header('origin');
-  if (origin !== undefined && members.includes(origin)) return false;
+  if (origin !== undefined && originsOf(server).includes(origin)) return false;
   const site = request.header('sec-fetch-site');
   if (site !== undefined) return site !== 'same-origin' && site !== 'none';
   if (origin === undefined) return false;
@@ -17,17 +16,17 @@ export function isCrossSite(request: HttpRequest, members: readonly string[]): b
   return !URL.canParse(origin) || !own.includes(new URL(origin).host);
 }
 
-export function originsOf({ group }: Server): readonly string[] {
+function originsOf({ group }: Server): readonly string[] {
   return group.membership().members.flatMap(({ httpUrl }) => (httpUrl === '' ? [] : [httpUrl]));
 }
 
-/** CORS headers that let another member's dashboard fail over to this node. */
+/** CORS headers that let another member's dashboard fail over to this node; otherwise null. */
 export function corsHeaders(
   request: HttpRequest,
   server: Server,
-): Readonly<Record<string, string>> {
+): Readonly<Record<string, string>> | null {
   const origin = request.header('origin');
-  if (origin === undefined || !originsOf(server).includes(origin)) return {};
+  if (origin === undefined || !originsOf(server).includes(origin)) return null;
   return {
     'access-control-allow-origin': origin,
     'access-control-allow-credentials': 'true',

@@ -105,12 +105,11 @@ export class Tokens {
   }
 
   #isMember(key: string): boolean {
-    const { members } = this.#server.group.membership();
-    return key === this.#signer.key || members.some((member) => member.key === key);
+    return key === this.#signer.key || this.#server.group.hasMemberWithKey(key);
   }
 
   get #clusterId(): string {
-    return this.#server.group.membership().clusterId;
+    return this.#server.group.clusterId;
   }
 
   #verify(text: string): VerifiedToken | null {

@@ -11,6 +11,7 @@ import {
   NoResultError,
 } from '../../client/jobs/jobs.js';
 import { HttpError } from '../../platform/http.js';
+import type { Response } from '../../service/response.js';
 import { jobsResponse, jobText } from '../job-text.js';
 import { elementsOf, fieldOf } from '../json-source.js';
 import { type Call, type Route, route } from '../route.js';
@@ -152,31 +153,7 @@ export const jobRoutes: readonly Route[] = [
           .describe('How long to wait for the first job'),
       }),
     },
-    async ({ caller, input, request, server, services: { queues, authorization } }) => {
-      const { left } = request;
-      const open = (): JobQueue =>
-        queues.of(authorization.check(caller!, writeSpec.permission), input.queue, 'write');
-      const from = open();
-      const { max_jobs: max, max_bytes: maxBytes, visibility_ms: leaseMs, wait_ms: waitMs } = input;
-      if (waitMs > 0) admitLongPoll({ request, server });
-      const lost = new AbortController();
-      const end = authorization.watch(open, () => lost.abort());
-      const signal = AbortSignal.any([left, lost.signal]);
-      const jobs = await from.lease({ max, maxBytes, leaseMs, waitMs, signal }).finally(end);
-      const releaseJobs = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
-      try {
-        open();
-      } catch (error) {
-        await releaseJobs();
-        throw error;
-      }
-      if (left.aborted) await releaseJobs();
-      else if (jobs.length > 0) {
-        const ids = jobs.map(({ id }) => id);
-        queues.workers.took({ caller, request }, from, ids, leaseMs);
-      }
-      return jobsResponse(jobs.map((job) => leasedJobText(from, job)));
-    },
+    leaseJobs,
   ),
   route(
     {
@@ -296,6 +273,53 @@ function admitLongPoll({ request, server }: Pick<Call, 'request' | 'server'>): v
   );
 }
 
+interface LeaseQuery {
+  readonly queue: string;
+  readonly max_jobs: number;
+  readonly max_bytes?: number | undefined;
+  readonly visibility_ms: number;
+  readonly wait_ms: number;
+}
+
+async function leaseJobs(call: Call<LeaseQuery>): Promise<Response> {
+  const { caller, input, request } = call;
+  const { queues, authorization } = call.services;
+  const { max_jobs: max, max_bytes: maxBytes, visibility_ms: leaseMs, wait_ms: waitMs } = input;
+  const from = queues.of(caller!, input.queue, 'write');
+  const checkAccess = (): JobQueue =>
+    queues.of(authorization.check(caller!, writeSpec.permission), input.queue, 'write');
+  let jobs: Job[];
+  if (waitMs === 0) {
+    jobs = await from.lease({ max, maxBytes, leaseMs });
+  } else {
+    admitLongPoll(call);
+    const poll = abortOnLeave(call);
+    const unwatch = authorization.watch(checkAccess, () => poll.abort());
+    const { signal } = poll;
+    jobs = await from.lease({ max, maxBytes, leaseMs, waitMs, signal }).finally(unwatch);
+  }
+  const releaseJobs = (): Promise<unknown> => Promise.all(jobs.map((job) => from.release(job)));
+  try {
+    checkAccess();
+  } catch (error) {
+    await releaseJobs();
+    throw error;
+  }
+  if (request.hasLeft) {
+    await releaseJobs();
+  } else if (jobs.length > 0) {
+    const ids = jobs.map(({ id }) => id);
+    queues.workers.took(call, from, ids, leaseMs);
+  }
+  return jobsResponse(jobs.map((job) => leasedJobText(from, job)));
+}
+
+function abortOnLeave({ request }: Pick<Call, 'request'>): AbortController {
+  const controller = new AbortController();
+  request.onLeave(() => controller.abort());
+  return controller;
+}
+
 interface ResultQuery {
   readonly queue: string;
   readonly id: string;
@@ -303,14 +327,14 @@ interface ResultQuery {
 }
 
 async function waitForResult(call: Call<ResultQuery>): Promise<object> {
-  const { caller, input, request, services } = call;
+  const { caller, input, services } = call;
   const { id, wait_ms: waitMs } = input;
   const from = services.queues.of(caller!, input.queue, 'read');
   if (waitMs > 0) admitLongPoll(call);
   let progress: unknown;
   const onProgress = (value: unknown): void => void (progress = value);
   try {
-    const result = await from.result(id, { waitMs, onProgress, signal: request.left });
+    const result = await from.result(id, { waitMs, onProgress, signal: abortOnLeave(call).signal });
     return { done: true, result: result ?? null };
   } catch (error) {
     if (!(error instanceof NoResultError)) throw error;

@@ -305,6 +305,9 @@ export interface GroupView {
   readonly reports: Reports;
   status(): GroupStatus;
   membership(): MembershipStatus;
+  /** These two are much cheaper than `membership`, and meant for each request. */
+  readonly clusterId: string;
+  hasMemberWithKey(key: string): boolean;
   persistence(): PersistenceStatus;
   /** Expensive: sorts thousands of samples. */
   latencies(): Latencies;

@@ -42,6 +42,8 @@ function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> 
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
     leaderId: '',
+    clusterId: '',
+    hasMemberWithKey: () => false,
     capacities: { own: 0, ownDisk: 0, hardLimit: 0 },
     valueFileBytes: 0,
     reports: { own: () => '', ask: async () => new Map(), awaitApplied: async () => null },

@@ -221,6 +221,14 @@ export class ServerPort implements Group {
     return this.#members.status();
   }
 
+  get clusterId(): string {
+    return this.#members.clusterId;
+  }
+
+  hasMemberWithKey(key: string): boolean {
+    return this.#members.hasMemberWithKey(key);
+  }
+
   persistence(): PersistenceStatus {
     return this.#parts.own.status();
   }

@@ -23,6 +23,12 @@ async function serve(handler: HttpHandler, connectionsMax = 1000): Promise<strin
   return `http://127.0.0.1:${listener.port}`;
 }
 
+function sendRaw(fields: string, body = '') {
+  const socket = connect(listener!.port, '127.0.0.1');
+  socket.write(`POST / HTTP/1.1\r\nHost: a\r\n${fields}\r\n\r\n${body}`);
+  return socket;
+}
+
 describe('listenHttp', () => {
   it('passes method, path, query, headers and body to the handler, and sends its response', async () => {
     const url = await serve(async ({ method, path, query, header, body }) => ({
@@ -55,6 +61,40 @@ describe('listenHttp', () => {
       error: 'the body is too large; expected at most 10 bytes',
     });
     expect(errors).toEqual([]);
+  });
+
+  it.each([
+    [10, /^HTTP\/1.1 200 .*helloworld$/s],
+    [9, /^HTTP\/1.1 413 /],
+  ])('applies a limit of %i bytes to all chunks of a body together', async (max, expected) => {
+    await serve(async ({ body }) => ({ status: 200, body: String(await body(max)) }));
+    const socket = sendRaw('Transfer-Encoding: chunked', '5\r\nhello\r\n5\r\nworld\r\n0\r\n\r\n');
+    expect(String((await once(socket, 'data'))[0])).toMatch(expected);
+    socket.destroy();
+  });
+
+  it('joins repeated header fields, whatever their case', async () => {
+    await serve(({ header }) => ({ status: 200, body: header('authorization')! }));
+    const socket = sendRaw('Authorization: a\r\nAUTHORIZATION: b');
+    expect(String((await once(socket, 'data'))[0])).toMatch(/\r\na, b$/);
+    socket.destroy();
+  });
+
+  it.each(['before', 'while'])('notices a client that leaves %s its body is read', async (when) => {
+    const seen: unknown[] = [];
+    await serve(async (request) => {
+      seen.push(request.hasLeft);
+      const left = new Promise<void>((resolve) => request.onLeave(resolve));
+      if (when === 'before') await left;
+      const [read] = await Promise.allSettled([request.body(10), left]);
+      seen.push(request.hasLeft, read);
+      return { status: 200, body: '' };
+    });
+    const socket = sendRaw('Content-Length: 10', 'half');
+    await vi.waitFor(() => expect(seen).toHaveLength(1));
+    socket.destroy();
+    await vi.waitFor(() => expect(seen).toHaveLength(3));
+    expect(seen).toMatchObject([false, true, { reason: { status: 400 } }]);
   });
 
   it('responds with 500 if the handler throws, and continues', async () => {

@@ -144,11 +144,21 @@ export class Members {
     }));
   }
 
+  get clusterId(): string {
+    const { core, peerCheck } = this.#parts;
+    return peerCheck.clusterId || core.membership.roster.clusterId;
+  }
+
+  hasMemberWithKey(key: string): boolean {
+    const { membership } = this.#parts.core;
+    return allMembers(membership).some((id) => rosterMember(membership.roster, id)?.key === key);
+  }
+
   status(): MembershipStatus {
-    const { core, uuid, level, profile, peerCheck, timelines, fence } = this.#parts;
+    const { core, uuid, level, profile, timelines, fence } = this.#parts;
     const { roster } = core.membership;
     return {
-      clusterId: peerCheck.clusterId || roster.clusterId,
+      clusterId: this.clusterId,
       uuid,
       timeline: {
         id: timelines.current?.id ?? '',

@@ -364,6 +364,14 @@ export class FakeGroup implements Group {
   }
 
   readonly quarantine = null;
+  get clusterId(): string {
+    return this.membership().clusterId;
+  }
+
+  hasMemberWithKey(key: string): boolean {
+    return this.membership().members.some((member) => member.key === key);
+  }
+
   membership(): MembershipStatus {
     return MEMBERSHIP;
   }
