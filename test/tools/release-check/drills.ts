@@ -67,6 +67,7 @@ function faultDrills(seed: number): Drill[] {
       CONSENSUS,
       tool(`chaos --minutes 10 --seed ${seed}`, 13, { name: 'chaos-3-nodes' }),
       tool(`chaos --minutes 5 --nodes 5 --seed ${seed}`, 7, { name: 'chaos-5-nodes' }),
+      tool(`chaos --minutes 3 --nodes 7 --seed ${seed}`, 5, { name: 'chaos-7-nodes' }),
       tool(`chaos-membership --seed ${seed}`, 3),
       tool('sites', 4),
     ),
@@ -84,7 +85,14 @@ function faultDrills(seed: number): Drill[] {
     ),
     ...inArea(['src/mail/deliver/scheduling'], tool('backlog', 15)),
     ...inArea(['src/mail/queue', 'src/store/storage'], tool('disk-backlog', 40)),
-    ...inArea([...MAIL_QUEUE, ...SMTP], tool('soak', 11, { needs: [programs('smtp-source')] })),
+    ...inArea(
+      [...MAIL_QUEUE, ...SMTP],
+      tool('soak', 11, { needs: [programs('smtp-source')] }),
+      tool('soak --mail-nodes 12 --minutes 3 --kill-every 15', 5, {
+        name: 'soak-12-nodes',
+        needs: [programs('smtp-source')],
+      }),
+    ),
     ...inArea(
       [
         'src/cli/deploy',

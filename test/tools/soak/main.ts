@@ -1,7 +1,9 @@
-// `npm run tool -- soak`: mail through helios-proxy and three nodes with three stores, of which a
-// random one is killed every few seconds. Every message that got 250 must arrive, or come back as a
-// bounce. Options: --messages N (100000), --sessions N (30), --kill-every SECONDS (20), --minutes N
-// (60), after which no more messages are sent. It needs smtp-source of Postfix.
+// `npm run tool -- soak`: mail through helios-proxy, several mail nodes and three store nodes. A
+// random node is killed every few seconds. Every message that got 250 must arrive, or come back as
+// a bounce. It needs smtp-source of Postfix.
+//
+// Options: --mail-nodes N (3), --messages N (100000), --sessions N (30), --kill-every SECONDS (20),
+// and --minutes N (60), after which no more messages are sent.
 
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -20,12 +22,14 @@ import { startSink } from './sink.js';
 
 const { values } = parseArgs({
   options: {
+    'mail-nodes': { type: 'string', default: '3' },
     messages: { type: 'string', default: '100000' },
     sessions: { type: 'string', default: '30' },
     'kill-every': { type: 'string', default: '20' },
     minutes: { type: 'string', default: '60' },
   },
 });
+const MAIL_NODES = Number(values['mail-nodes']);
 const MESSAGES = Number(values.messages);
 const CONCURRENCY = 20;
 const SOURCE_MESSAGES = 200;
@@ -47,16 +51,16 @@ const retries = 'retry_schedule: [1s, 2s, 5s, 10s, 30s, 60s, 60s, 60s]';
 const queue = `{ ${limits}, ${retries}, lease: 10s, commit_timeout: 30s }`;
 writeFileSync(yamlFile, testYaml({ queue }));
 
-/** Each mail node lists a different store node first. */
+/** The mail nodes list different store nodes first. */
 function startNode(at: number): ChildProcess {
   const hosts = [0, 1, 2].map((step) => `127.0.0.1:${cluster.ports[(at + step) % 3]}`);
   const storeUrl = `valkey://${hosts.join(',')}`;
   return spawnNode({ id: `smtp-${at + 1}`, storeUrl, nextHopPort: sink.port }, yamlFile);
 }
-const nodes = [0, 1, 2].map(startNode);
+const nodes = Array.from({ length: MAIL_NODES }, (_, at) => startNode(at));
 const stores = cluster.ports.map((port) => `127.0.0.1:${port}`).join(',');
 const proxy = await startProxy(cluster.daemons[0]!, [`--valkey-url=valkey://${stores}`]);
-await waitForNodes(proxy, 3);
+await waitForNodes(proxy, MAIL_NODES);
 
 let sending = true;
 const kills = { nodes: 0, stores: 0 };
@@ -65,8 +69,9 @@ async function killRandomNodes(): Promise<void> {
   for (;;) {
     await sleep(Number(values['kill-every']) * 1_000);
     if (!sending) return;
-    const at = Math.floor(Math.random() * 3);
-    if (Math.random() < 0.5) {
+    const isMailNode = Math.random() < 0.5;
+    const at = Math.floor(Math.random() * (isMailNode ? MAIL_NODES : 3));
+    if (isMailNode) {
       kills.nodes += 1;
       console.log(`${seconds()} s: node ${at + 1} is killed`);
       await endProcess(nodes[at]!, 'SIGKILL');
