@@ -138,6 +138,9 @@ class HistoryFeed {
       this.#matchIndex = match;
       this.#progressAt = this.#sentAt = now;
       while (this.#inFlight.length > 0 && this.#inFlight[0]!.last <= match) this.#inFlight.shift();
+      // Delayed appends have overtaken this feed. The peer ignores an append that begins within its
+      // committed entries, even if the rest is new.
+      if ((this.#inFlight[0]?.first ?? this.#nextIndex) <= match) this.#restartAt(match + 1);
     }
     if (refusals > this.#refusals) {
       this.#refusals = refusals;
@@ -145,16 +148,18 @@ class HistoryFeed {
       this.#progressAt = now;
       // Back up to before the mismatch, or to the end of the peer's log.
       const refused = this.#inFlight[0]?.first ?? this.#nextIndex;
-      this.#inFlight.length = 0;
-      this.#nextIndex = Math.max(match + 1, Math.min(hint + 1, refused - 1));
-      this.#prevTerm = null;
+      this.#restartAt(Math.max(match + 1, Math.min(hint + 1, refused - 1)));
     }
     if (this.#inFlight.length > 0 && now - this.#sentAt >= RESEND_MS) {
-      this.#inFlight.length = 0;
-      this.#nextIndex = match + 1;
-      this.#prevTerm = null;
+      this.#restartAt(match + 1);
     }
     return now - this.#progressAt;
+  }
+
+  #restartAt(index: number): void {
+    this.#inFlight.length = 0;
+    this.#nextIndex = index;
+    this.#prevTerm = null;
   }
 
   /** Null if unknown. A snapshot's last entry may already have been compacted. */

@@ -40,7 +40,7 @@ const LEADER_TERMS = [...Array<number>(17).fill(1), ...Array<number>(8).fill(2)]
 const BASE = 19;
 
 /** A member whose log differs from the leader's from some entry on. */
-function fakeFollower(followerTerms: readonly number[]) {
+function fakeFollower(followerTerms: readonly number[], delayedThrough: number) {
   const log = [...followerTerms];
   const progress = {
     term: 2,
@@ -51,6 +51,12 @@ function fakeFollower(followerTerms: readonly number[]) {
     commitIndex: 25,
   };
   const take = ({ prevIndex, prevTerm, entries }: Append<unknown>): void => {
+    // Earlier appends arrive just before this one, and commit their entries.
+    if (prevIndex < delayedThrough) {
+      log.push(...LEADER_TERMS.slice(log.length, delayedThrough));
+      progress.match = delayedThrough;
+      return;
+    }
     if (prevIndex > 0 && log[prevIndex - 1] !== prevTerm) {
       progress.refusals++;
       progress.hint = Math.min(prevIndex, log.length);
@@ -64,10 +70,10 @@ function fakeFollower(followerTerms: readonly number[]) {
   return { log, progress, take };
 }
 
-async function feed(followerTerms: readonly number[]): Promise<{ outcome: string; log: number[] }> {
+async function feed(followerTerms: readonly number[], delayedThrough = 0) {
   const { store } = await openLogStore(storeOptions(temporaryDirectory()));
   for (const [at, term] of LEADER_TERMS.entries()) await append(store, item(at + 1, term));
-  const { log, progress, take } = fakeFollower(followerTerms);
+  const { log, progress, take } = fakeFollower(followerTerms, delayedThrough);
   const parts = {
     nodeId: 'a',
     core: { bulkProgress: () => (progress.match >= BASE ? null : { ...progress }) },
@@ -78,7 +84,7 @@ async function feed(followerTerms: readonly number[]): Promise<{ outcome: string
   };
   const outcome = await feedHistory(parts as unknown as FeederParts, 'b', null);
   await store.close();
-  return { outcome, log };
+  return { outcome, log, virtualMs: parts.clock.monotonic() };
 }
 
 describe('catch-up from the on-disk log', () => {
@@ -98,6 +104,11 @@ describe('catch-up from the on-disk log', () => {
     const { outcome, log } = await feed(LEADER_TERMS.slice(0, BASE));
     expect(outcome).toBe('done');
     expect(log).toEqual(LEADER_TERMS.slice(0, BASE));
+  });
+
+  it('continues without a wait after delayed appends have overtaken it', async () => {
+    const result = await feed(LEADER_TERMS.slice(0, 10), 15);
+    expect(result).toEqual({ outcome: 'done', log: LEADER_TERMS.slice(0, BASE), virtualMs: 0 });
   });
 
   it('sends all entries to a follower with an empty log', async () => {
