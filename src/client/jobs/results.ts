@@ -12,7 +12,7 @@ import { readState } from './records.js';
 import { type JobStore, pollIntervalMs } from './store.js';
 
 export interface ResultOptions {
-  /** How long to wait; 30 s by default. */
+  /** How long to wait; 30 s by default. The first read may always take up to 250 ms. */
   readonly waitMs?: number;
   /** Cancels the wait, but not the job. */
   readonly signal?: AbortSignal;
@@ -83,6 +83,9 @@ export function decodeChildResult(parentId: string, part: Buffer | null): unknow
   return text.startsWith('!') ? undefined : decodeResult(parentId, text);
 }
 
+/** A shorter wait still gives the first read this long, so that it finds a finished job. */
+const FIRST_READ_MS = 250;
+
 export class JobResults {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
@@ -111,8 +114,13 @@ export class JobResults {
         const text = `job ${id} did not finish within ${waitMs} ms; it was not cancelled`;
         end(() => reject(new NoResultError('E_JOB_LATE', text)));
       };
+      const awaitFirstRead = (): void => {
+        timer = this.#clock.after(FIRST_READ_MS - waitMs, late);
+        void begun.then(late);
+      };
+      const onTimeout = waitMs < FIRST_READ_MS ? awaitFirstRead : late;
       // With waitMs 0, poll once instead of starting a timer.
-      const timer = waitMs === 0 ? null : this.#clock.after(waitMs, late);
+      let timer = waitMs === 0 ? null : this.#clock.after(waitMs, onTimeout);
       const end = (settle: () => void): void => {
         timer?.cancel();
         signal?.removeEventListener('abort', stop);

@@ -6,6 +6,7 @@ import type { Job, NewJob } from '../../../../src/client/jobs/job.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import type { JobInfo } from '../../../../src/client/jobs/queue-view.js';
 import { type Handler, JobWorker } from '../../../../src/client/jobs/worker.js';
+import { TestClock } from '../../../../src/testing/exports.js';
 import { eventually } from '../../../harness/waiting.js';
 import { SERVERS, type TestServer } from './test-store.js';
 
@@ -68,6 +69,16 @@ describe.each(SERVERS)('job results on %s', (_, start) => {
     await expect(queue.result(bad)).rejects.toThrow(`job ${bad}: nothing to add`);
     await expect(other.result(bad)).rejects.toMatchObject({ code: 'E_JOB_DEAD' });
     await worker.stop();
+  });
+
+  it('a wait that ends before its first read still finds a finished job', async () => {
+    const id = await queue.enqueue({ payload: { numbers: [1] }, keepResult: true });
+    await other.ack(await leaseNext(), 1);
+    const clock = new TestClock();
+    const hasty = new JobQueue(server.store, 'q', { clock });
+    const [result] = await Promise.all([hasty.result(id, { waitMs: 1 }), clock.advance(1)]);
+    hasty.close();
+    expect(result).toBe(1);
   });
 
   it('callers are notified of progress, timeout, deletion and an unretained result', async () => {
