@@ -19,7 +19,8 @@ export async function bodyText(request: HttpRequest, max: number): Promise<strin
     return isUnicode ? decodeText(bytes) : decode(bytes, charset);
   } catch (error) {
     if (!(error instanceof EncodingError)) throw error;
-    const hint = 'or name its encoding in Content-Type, as "; charset=iso-8859-1"';
+    const likely = bytes.includes(0) ? 'utf-16le' : 'iso-8859-1';
+    const hint = `or name its encoding in Content-Type, as "; charset=${likely}"`;
     throw new HttpError(400, `the body ${error.message}, ${hint}`);
   }
 }

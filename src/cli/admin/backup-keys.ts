@@ -2,7 +2,7 @@
 // have the format of age-keygen.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { reasonOf } from '../../base/errors.js';
 import { decodeTextLossily } from '../../base/text-encoding.js';
@@ -56,6 +56,8 @@ export async function newBackupKey(): Promise<{ recipient: string; text: string 
 async function writeKeyFile(file: string, advise: (line: string) => void): Promise<Answer> {
   if (existsSync(file))
     throw new CliError(`${file} exists, and older backups may need it. Choose another name`);
+  if (!existsSync(dirname(file)))
+    throw new CliError(`the directory ${dirname(file)} does not exist. Choose another location`);
   const { recipient, text } = await newBackupKey();
   try {
     writeFileSync(file, text, { mode: 0o600, flag: 'wx', flush: true });

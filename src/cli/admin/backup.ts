@@ -182,8 +182,8 @@ async function showBackups(place: BackupTarget): Promise<Answer> {
   ];
   const rows = data.map(({ backup, begins, ends, bytes, cluster, timeline, recipients }) => [
     backup,
-    begins,
-    ends,
+    // The snapshot of a new cluster precedes its first entry, and has no time.
+    ...[begins, ends].map((time) => (time === isoTime(0) ? 'start' : time)),
     bytesText(bytes),
     ...(isMixed ? [cluster.slice(0, 8)] : []),
     ...(isForked ? [timeline.slice(0, 8) || 'original'] : []),

@@ -312,7 +312,7 @@ export interface SharedMailSettings {
     /** Password of next_hop.user. */
     readonly password?: string | undefined;
     /**
-     * Logins by next hop or by sender, sent with valid TLS only: smtp.isp.example:587
+     * Logins by next hop or by sender; remote hops need valid TLS: smtp.isp.example:587
      * user:password.
      */
     readonly logins?: Items<'host' | 'user' | 'password'> | undefined;

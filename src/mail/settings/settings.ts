@@ -550,7 +550,7 @@ export const mailSettings = {
     'next_hop.logins',
     logins,
     '',
-    'logins by next hop or by sender, sent with valid TLS only: smtp.isp.example:587 user:password',
+    'logins by next hop or by sender; remote hops need valid TLS: smtp.isp.example:587 user:password',
     { secret: true },
   ),
   ...deliverySettings,

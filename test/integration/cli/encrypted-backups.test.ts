@@ -154,6 +154,13 @@ describe('a key file', () => {
     expect(readFileSync(first.file, 'utf8')).toBe(before);
   });
 
+  it('needs a directory that exists', async () => {
+    const missing = newPath();
+    const result = await cli(['backup', 'keygen', join(missing, 'backup.key')]);
+    expect(result.code).toBe(1);
+    expect(JSON.stringify(result)).toContain(`the directory ${missing} does not exist`);
+  });
+
   it('may have several keys, and come from a Windows editor', async () => {
     const text = [unrelated, first].map(({ file }) => readFileSync(file, 'utf8')).join('\n');
     const saved = Buffer.from(`\uFEFF${text.replaceAll('\n', ' \r\n')}`, 'utf16le');
