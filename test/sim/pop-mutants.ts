@@ -160,6 +160,13 @@ export const POP_MUTANTS: readonly Mutant[] = [
     to: '(id === core.id ? 0 : arguments[0].links.silenceOf(id))',
     profile: 'pop-rules',
   },
+  {
+    name: 'returned-member-counts-as-silent',
+    file: 'store/replica/membership/leader-changes.ts',
+    from: 'standing.acknowledges ? null : times.lostMs',
+    to: 'times.lostMs',
+    profile: 'pop-rules',
+  },
   // What a return does.
   {
     name: 'return-to-the-other-end',

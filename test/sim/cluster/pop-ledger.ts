@@ -84,7 +84,10 @@ export class PopLedger {
       );
       if (copies === 0 && !mayBeDeleted) return `${element} of ${list} is lost`;
       const excused = delivered.filter((delivery) => this.#isNearFault(delivery)).length;
-      if (copies > 1 + excused) return `${element} of ${list} is duplicated without a fault`;
+      if (copies > 1 + excused) {
+        const replies = delivered.map(({ host, pop }) => `${host.id} at ${pop.returnedAt / 1000}`);
+        return `${element} of ${list} is duplicated without a fault (${replies.join(', ')})`;
+      }
       const deleted = deletions.find(
         ({ invokedAt, reply }) => invokedAt > push.returnedAt && isDone(reply),
       );
@@ -107,12 +110,12 @@ export class PopLedger {
     return deliveries;
   }
 
-  #isNearFault({ host, pop: { returnedAt } }: Delivery): boolean {
+  #isNearFault({ host, pop: { invokedAt, returnedAt } }: Delivery): boolean {
     return this.faults.some(
       (fault) =>
         fault.host === host &&
         returnedAt > fault.from - CONFIRMATION_MICROS &&
-        returnedAt < fault.until,
+        invokedAt < fault.until,
     );
   }
 

@@ -4,6 +4,7 @@
 import { EVICT } from '../../../src/store/commands/eviction.js';
 import { NODE } from '../../../src/store/machine/acl/users.js';
 import { ServerPort } from '../../../src/store/replica/server-port.js';
+import { hasOriginFailed } from '../../../src/store/replica/writes/failed-origins.js';
 import { InternalWrite } from '../../../src/store/server/internal-write.js';
 import { expect, OK, SCRIPTED_CLIENT_ADDRESS, type ScriptedClient } from './episode.js';
 import type { SimHost } from './host.js';
@@ -191,6 +192,14 @@ export class PopRulesRun extends PopClusterRun {
     expect(this.#kept === 2, 'a pop returns before the write timeout');
     await this.within(DETECTION_MS, 'the pop of a dead member stays', () => this.#kept === 0);
     origin.start();
+    await this.recover();
+    // The leader checks at intervals, so it must not rely on what it saw before the return.
+    await (await this.connect(origin)).call('INCR {a}count');
+    const { node } = origin.active!.parts!.machine.localOrigin;
+    expect(
+      !hasOriginFailed(this.leader.active!.parts!, node),
+      'a returned member counts as failed',
+    );
     await this.#expectList('a b c', 'an outage');
   }
 

@@ -32,6 +32,8 @@ export class ReliablePopsRun extends PopClusterRun {
     const end = this.events.now + 1000 * this.options.durationMs;
     while (this.events.now < end && this.failure === '') {
       await this.sleep(500 + this.rng.below(500));
+      // The previous fault may have caused a late election.
+      await this.recover();
       await this.#disturb(this.pick(this.leader, this.follower));
     }
     this.#hasFaults = false;

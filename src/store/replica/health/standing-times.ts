@@ -28,6 +28,8 @@ export interface HealthTimes {
 /** All times are in monotonic ms. */
 interface MemberTimestamps {
   readonly since: number;
+  /** The member's last acknowledged entry at the previous observation. */
+  match: number;
   lostSince: number | null;
   keepsUpSince: number | null;
   healthySince: number | null;
@@ -98,6 +100,7 @@ export class StandingTimes {
   ): void {
     const member = this.#members.get(id) ?? {
       since: now,
+      match,
       lostSince: null,
       keepsUpSince: null,
       healthySince: null,
@@ -108,6 +111,9 @@ export class StandingTimes {
     const follows = acknowledges && admitted && state === 'replicate';
     const keepsUp = follows && this.#logAges.ageAfter(match, now) <= BEHIND_MS;
     const isHealthy = keepsUp && now < member.reportExpiresAt;
+    // The member may have returned and failed again between two observations.
+    if (match > member.match) member.lostSince = null;
+    member.match = match;
     member.lostSince = acknowledges || !hasQuorum ? null : (member.lostSince ?? now);
     member.keepsUpSince = keepsUp ? (member.keepsUpSince ?? now) : null;
     member.healthySince = isHealthy ? (member.healthySince ?? now) : null;

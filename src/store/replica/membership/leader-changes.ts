@@ -192,7 +192,19 @@ export class LeaderChanges {
     // Under load, a member behind a long link is always a round trip behind.
     const caughtUp = this.#caughtUpLearners.has(id) || (times.keepsUpMs ?? 0) >= STEADY_MS;
     const healthyMs = tooSmall || members.stopping.has(id) ? null : times.healthyMs;
-    return { ...times, healthyMs, seen, standing, caughtUp, tooSmall, reachedAt, knownAddress };
+    // The times are those of the last poll, and the member may have returned since.
+    const lostMs = standing.acknowledges ? null : times.lostMs;
+    return {
+      ...times,
+      lostMs,
+      healthyMs,
+      seen,
+      standing,
+      caughtUp,
+      tooSmall,
+      reachedAt,
+      knownAddress,
+    };
   }
 }
 

@@ -7,7 +7,7 @@ import type { GroupContext } from '../../../../../src/store/replica/group-contex
 import { GroupHealth } from '../../../../../src/store/replica/health/group-health.js';
 import { StandingTimes } from '../../../../../src/store/replica/health/standing-times.js';
 
-it('a leader does not count the time for which it was paused, or no quorum worked', () => {
+function observingLeader() {
   let now = 0;
   const context = {
     core: { term: 1, lastIndex: 5, id: 'a', membership: { voters: ['a', 'b', 'lost'] } },
@@ -17,7 +17,7 @@ it('a leader does not count the time for which it was paused, or no quorum worke
   const health = new GroupHealth(context, () => 0);
   const times = new StandingTimes(context, health);
   const peers = [
-    { id: 'lost', alive: false },
+    { id: 'lost', alive: false, match: 1 },
     { id: 'spare', alive: true, admitted: true, state: 'replicate', match: 5 },
   ] as PeerStatus[];
   function observeAfter(ms: number) {
@@ -25,6 +25,19 @@ it('a leader does not count the time for which it was paused, or no quorum worke
     times.observe(peers);
     return [times.timesOf('lost').lostMs, times.timesOf('spare').keepsUpMs];
   }
+  return { health, peers, observeAfter };
+}
+
+it('an acknowledgement between two observations restarts the time as a lost member', () => {
+  const { peers, observeAfter } = observingLeader();
+  observeAfter(0);
+  peers[0] = { ...peers[0]!, match: 5 };
+  expect(observeAfter(600)).toEqual([0, 600]);
+  expect(observeAfter(600)).toEqual([600, 1200]);
+});
+
+it('a leader does not count the time for which it was paused, or no quorum worked', () => {
+  const { health, observeAfter } = observingLeader();
   expect(observeAfter(0)).toEqual([0, 0]);
   expect(observeAfter(600)).toEqual([600, 600]);
   expect(observeAfter(60_000)).toEqual([0, 0]);
