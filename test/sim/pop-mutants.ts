@@ -97,6 +97,13 @@ export const POP_MUTANTS: readonly Mutant[] = [
     profile: 'pop-rules',
   },
   {
+    name: 'stop-closes-a-connection-in-doubt',
+    file: 'store/server/connection/session.ts',
+    from: 'if (this.repliesInDoubt > 0) return;',
+    to: '',
+    profile: 'pop-rules',
+  },
+  {
     name: 'stops-without-confirming',
     file: 'atlasd/node-lifecycle.ts',
     from: 'await this.#popSettler?.finish();',

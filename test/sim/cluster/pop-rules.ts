@@ -34,6 +34,7 @@ export class PopRulesRun extends PopClusterRun {
       'suppressed reply': () => this.#suppressReply(),
       'pop in a transaction': () => this.#popInTransaction(),
       'planned stop after a pop': () => this.#stopAfterPop(),
+      'planned stop after a freeze': () => this.#stopAfterFreeze(),
       'long election after a pop': () => this.#electAfterPop(),
       'unsent reply': () => this.#holdReply(),
       'disconnect during a pop': () => this.#disconnect(),
@@ -106,6 +107,23 @@ export class PopRulesRun extends PopClusterRun {
     await this.until('a member does not stop', () => !origin.running);
     origin.start();
     await this.#expectList('b c', 'a planned stop');
+  }
+
+  /** The reply is in doubt, and the stopping member closes connections after their next reply. */
+  async #stopAfterFreeze(): Promise<void> {
+    const origin = this.follower;
+    const worker = await this.connect(origin);
+    origin.pause();
+    await this.sleep(1200);
+    origin.resume();
+    await this.recover();
+    await worker.call(`LPOP ${LIST}`);
+    origin.stop(false);
+    await this.sleep(25);
+    await worker.send('PING');
+    await this.until('a member does not stop', () => !origin.running);
+    origin.start();
+    await this.#expectList('b c', 'a planned stop after a freeze');
   }
 
   /** The confirmation times out, and its origin is the last to reach the new leader. */

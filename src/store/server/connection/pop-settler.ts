@@ -99,9 +99,10 @@ export class PopSettler {
   #track(seq: number): void {
     if (this.#unsettled.has(seq)) return;
     this.#unsettled.add(seq);
-    const { writer } = this.#server;
+    const { writer, clock } = this.#server;
     if (writer !== null) {
-      this.#newReplies.push({ seq, delivery: new ReplyDelivery(writer) });
+      const sinceAbsenceMs = this.#parts.writes.absence.msSinceEnd(clock.monotonic());
+      this.#newReplies.push({ seq, delivery: new ReplyDelivery(writer, sinceAbsenceMs) });
       return;
     }
     this.#returned.push(seq);

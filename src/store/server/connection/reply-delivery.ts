@@ -25,13 +25,15 @@ export class ReplyDelivery {
   readonly #slot: number;
   readonly #isSuppressed: boolean;
   readonly #hasTimedOut: boolean;
+  /** If a stopping node closed the connection, it would take its own close for the client's. */
+  readonly #keepsConnectionOpen: boolean;
   /** The connection's count of output bytes after the reply; null until the reply is encoded. */
   #endOffset: number | null = null;
   /** Set once a reply in doubt has been sent, in monotonic ms. */
   #watchUntil: number | null = null;
 
   /** Call while the session's write is being applied. */
-  constructor(session: Session) {
+  constructor(session: Session, sinceAbsenceMs: number) {
     const { replyMode, replies, server, writeSlot } = session;
     this.#session = session;
     this.#slot = writeSlot;
@@ -39,10 +41,24 @@ export class ReplyDelivery {
       replyMode === 'off' || (replyMode === 'skip' && replies.firstSlot === writeSlot);
     this.#hasTimedOut =
       session.hasEnded && server.group.now() - session.lastActiveAt > TIMEOUT_MS_MIN;
+    this.#keepsConnectionOpen = this.#isInDoubt(sinceAbsenceMs);
+    if (this.#keepsConnectionOpen) session.repliesInDoubt++;
   }
 
-  /** `now`: monotonic ms. `sinceAbsenceMs`: the time since this node's last absence ended. */
+  /**
+   * Call until the outcome is no longer pending. `now`: monotonic ms. `sinceAbsenceMs`: the time
+   * since this node's last absence ended.
+   */
   check(now: number, sinceAbsenceMs: number): ReplyOutcome {
+    const outcome = this.#outcome(now, sinceAbsenceMs);
+    if (outcome !== 'pending' && this.#keepsConnectionOpen) {
+      const session = this.#session;
+      if (--session.repliesInDoubt === 0 && session.closesWhenAnswered) session.needsFlush();
+    }
+    return outcome;
+  }
+
+  #outcome(now: number, sinceAbsenceMs: number): ReplyOutcome {
     if (this.#isSuppressed) return 'sent';
     if (this.#hasTimedOut) return 'lost';
     if (this.#watchUntil === null) {

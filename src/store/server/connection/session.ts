@@ -92,6 +92,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   isReplica = false;
   closesAfterReply = false;
   closesWhenAnswered = false;
+  /** Replies that count as lost if the connection ends now (reply-delivery.ts). */
+  repliesInDoubt = 0;
   /** Bytes of the server command that runs now. */
   runningBytes = 0;
   commandsProcessed = 0;
@@ -436,6 +438,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.lastActiveAt = this.server.executor.now;
     this.#output.flush();
     if (!this.closesWhenAnswered || this.#hasPendingReplies || this.decoder.buffered > 0) return;
+    if (this.repliesInDoubt > 0) return;
     this.closesWhenAnswered = false;
     this.close('soon');
   }
