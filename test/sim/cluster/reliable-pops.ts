@@ -172,6 +172,7 @@ export class ReliablePopsRun extends PopClusterRun {
     this.#write(this.main, ['CONFIG', 'SET', 'maxmemory', '0']);
     await this.until('a migration does not finish', () => this.main.hasNoMigration);
     await this.sleep(500);
+    await this.recover();
     const victim = this.follower;
     await this.#awaitPopOf(victim);
     const from = this.events.now;
