@@ -46,7 +46,7 @@ export interface ShardPlan extends PlanVerdict {
 export function planShard(options: DeployOptions, shard: ShardFacts): ShardPlan {
   if (options.goal === 'uninstall') return planUninstallation(options, shard);
   const plan = shard.restored === null ? planStart(options, shard) : planRestore(options, shard);
-  return { ...plan, warnings: [...plan.warnings, ...voterWarnings(options, shard)] };
+  return { ...plan, warnings: [...plan.warnings, ...voterWarnings(options, shard, plan)] };
 }
 
 /** True if the latest state is wanted, and the cluster of the backups, `source`, still serves it. */
@@ -247,14 +247,31 @@ function moveAdvice({ id, host }: SurveyedNode): string {
   );
 }
 
-function voterWarnings(options: DeployOptions, { name, nodes }: ShardFacts): string[] {
-  const before = nodes.filter((node) => node.place !== 'former' && wasVoter(node));
+function voterWarnings(
+  options: DeployOptions,
+  { name, nodes }: ShardFacts,
+  plan: ShardPlan,
+): string[] {
+  const before = nodes.filter(
+    (node) => node.place !== 'former' && wasVoter(node) && !joins(node, plan),
+  );
   const after = listedIn(nodes).filter(({ role }) => role === 'voter');
   if (options.ids.length > 0 || after.length >= Math.min(before.length, SAFE_VOTERS_MIN)) return [];
   return [
     `${name} goes from ${before.length} voters to ${after.length}, so the loss of one host will ` +
       'stop it, and can lose acknowledged writes',
   ];
+}
+
+/** True if the node has formed an empty cluster of its own, as after an interrupted run. */
+export function joins({ store }: SurveyedNode, { outcome, cluster }: ShardPlan): boolean {
+  return (
+    outcome === 'kept' &&
+    cluster !== '' &&
+    store?.keys === 0 &&
+    store.isServing &&
+    store.cluster !== cluster
+  );
 }
 
 function wasVoter({ role, place, found }: SurveyedNode): boolean {

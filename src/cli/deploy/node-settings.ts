@@ -71,6 +71,16 @@ export class NodeSettings {
     return row.kind.formatRedis(this.value(row));
   }
 
+  /** For a mail node: true if `store.url` differs in more than its login. */
+  hasOtherStoreAddress(before: NodeSettings): boolean {
+    const addressIn = (settings: NodeSettings): object => ({
+      ...settings.value(mailSettings.storeUrl),
+      username: '',
+      password: '',
+    });
+    return !isDeepStrictEqual(addressIn(this), addressIn(before));
+  }
+
   /** Predicts which changes need a restart. In a real run, the reloaded daemon decides. */
   restartsSince(before: NodeSettings): string[] {
     return RESTART_SETTINGS[this.#service]

@@ -129,7 +129,11 @@ export class Rollout {
     if (options.restartsAll) return { action: 'restart', reason: names || 'as requested', live };
     const isCurrent =
       files.length === 0 && unfinished === null && (live === null || staleConfig(live) === '');
-    return { action: isCurrent ? 'none' : 'reload', reason, live };
+    if (isCurrent) return { action: 'none', reason, live };
+    // A mail node reports its reload through the store, which it may no longer reach.
+    const { isStore, settings, previous } = node;
+    const hasMoved = !isStore && previous !== null && settings.hasOtherStoreAddress(previous);
+    return { action: hasMoved ? 'restart' : 'reload', reason, live };
   }
 
   /** Returns null if the node is up to date. */

@@ -7,7 +7,7 @@ import type { DeploymentDirectory } from '../init/directory.js';
 import type { DeployBackups } from './backups.js';
 import type { LiveNode } from './cluster-probe.js';
 import { ClusterRestore, latestRestore, unfinishedRestoreError } from './cluster-restore.js';
-import { planShard, type ShardFacts, type ShardPlan } from './data-plan.js';
+import { joins, planShard, type ShardFacts, type ShardPlan } from './data-plan.js';
 import { DeployedShard } from './deployed-shard.js';
 import type { LeavingNodes } from './leaving-nodes.js';
 import { ShardMembership } from './membership.js';
@@ -196,8 +196,10 @@ export class DeployTopology {
     const loaded = this.#restore?.loaded.get(shard);
     if (plan === undefined) return program;
     if (plan.outcome === 'new') return `${program}; a new, empty cluster`;
-    if (loaded === undefined)
-      return `${program}; ${found?.data ? 'the same data' : `a copy of ${clusterText(plan.cluster)}`}`;
+    if (loaded === undefined) {
+      const keepsData = found?.data && !joins(node, plan);
+      return `${program}; ${keepsData ? 'the same data' : `a copy of ${clusterText(plan.cluster)}`}`;
+    }
     const aside = found?.data ? '; its present data is set aside' : '';
     const keys = pluralize(loaded.keys, 'restored key');
     return `${program}; ${keys}, last entry ${writeText(loaded.last)}${aside}`;

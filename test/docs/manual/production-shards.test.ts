@@ -35,6 +35,10 @@ describe.skipIf(!IS_DRILL || !CAN_RUN_SITE)(
       await mountSharedBackups(site, ['10.0.0.1', '10.0.0.2', '10.0.0.3']);
       await site.run('helios-cli init 10.0.0.2 --mail 10.0.0.4 --client shop');
       site.configure();
+      // A quick move can remove the old member before the mail node has learned the new one.
+      await site.run(
+        "sed -i '/^store:/a\\  learn_members: false' helios-deploy/mail-1/etc/smtp.yaml",
+      );
       await site.run('export HELIOS_PROFILE=$PWD/helios-deploy/admin/profile.yaml');
       await site.deploy(0);
       await archiveValues('first');
@@ -49,7 +53,7 @@ describe.skipIf(!IS_DRILL || !CAN_RUN_SITE)(
       await runDocumented(site, 'helios-cli init replace 10.0.0.2=10.0.0.5');
       expect(await site.deploy(0, '--dry-run')).toMatch(/node-2: would join.*node-1: would leave/s);
       await killDeployAt(site, ['node-2: starting']);
-      await site.deploy(0);
+      expect(await site.deploy(0)).toMatch(/voter; a copy of cluster.*mail-1: restarting/s);
       await expectValues('first');
       await site.on('10.0.0.2', '! systemctl is-active helios-atlasd');
       await site.on('10.0.0.2', 'ls /var/lib/helios/atlasd/set-aside-*/appendonlydir');

@@ -303,6 +303,7 @@ describe('a change of hosts', () => {
     );
     expect(warningsFor(serving(1), node(4, EMPTY), node(5, EMPTY), ...gone)).toBe('');
     expect(warningsFor(serving(1))).toBe('');
+    expect(warningsFor(serving(2, OTHER, 0), { ...serving(1), ...LEAVING })).toBe('');
   });
 });
 
