@@ -64,7 +64,7 @@ export class RdbInput {
   #windowOffset = 0;
   readonly #sourceBytes: number;
   readonly #crc32 = new Crc32();
-  /** Null if omitted, because it is ten times slower than the CRC-32. */
+  /** Null if omitted, because it is several times slower than the CRC-32. */
   #crc64: Crc64 | null = new Crc64();
 
   /** `total`: size of the source; `window`: its first bytes. */
