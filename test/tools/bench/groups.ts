@@ -4,8 +4,10 @@
 // compared with four independent nodes and four redis-servers.
 //
 // Migration: the maximum latency while half of the slots migrate, for keys that stay and keys that
-// move, compared with no migration.
-// Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000).
+// move, compared with no migration. Then the throughput of jobs with and without a migration.
+//
+// Options: --queues N (1024), --rounds N (15), --warm-up N (16), --keys N (500000), and
+// --only scaling or --only migration.
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -29,6 +31,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '15' },
     'warm-up': { type: 'string', default: '16' },
     keys: { type: 'string', default: '500000' },
+    only: { type: 'string' },
   },
 });
 const QUEUES = Number(values.queues);
@@ -40,6 +43,8 @@ const KEYS = Number(values.keys);
 const JOBS = 4096;
 if (QUEUES < 4 || (JOBS / 4) % QUEUES !== 0) throw new Error('--queues: a power of 2, 4 to 1024');
 const QUIET_MS = 5000;
+const WORKERS = 64;
+const MIGRATIONS = 4;
 
 async function startShards(count: number): Promise<readonly Cluster[]> {
   const groups = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
@@ -192,6 +197,40 @@ async function longestWait(client: ClusterClient, done: Promise<unknown>): Promi
   return longest;
 }
 
+/** Adds, leases and acknowledges jobs in all queues until `done` resolves. */
+async function jobsPerSecond({ queues }: Store, done: Promise<unknown>): Promise<number> {
+  const begun = performance.now();
+  let isDone = false;
+  let jobs = 0;
+  const work = async (): Promise<void> => {
+    while (!isDone) {
+      // The odd stride visits every queue, and mixes the shards.
+      const queue = queues[(jobs++ * 389) % QUEUES]!;
+      await queue.enqueue({ payload: { to: 'ann@example.org' } });
+      for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
+    }
+  };
+  const stop = done.finally(() => {
+    isDone = true;
+  });
+  await Promise.all([stop, ...Array.from({ length: WORKERS }, work)]);
+  return (1000 * jobs) / (performance.now() - begun);
+}
+
+async function benchmarkOverhead(
+  store: Store,
+  migrate: (round: number) => Promise<void>,
+): Promise<void> {
+  await jobsPerSecond(store, sleep(3 * QUIET_MS));
+  let without = 0;
+  let during = 0;
+  for (let round = 0; round < MIGRATIONS; round++) {
+    without += (await jobsPerSecond(store, sleep(QUIET_MS))) / MIGRATIONS;
+    during += (await jobsPerSecond(store, migrate(round))) / MIGRATIONS;
+  }
+  console.log(`${during.toFixed(0)} jobs per second in a migration, ${without.toFixed(0)} without`);
+}
+
 async function benchmarkMigration(): Promise<void> {
   const groups = await startShards(2);
   const [port = 0, to = 0] = groups.map(({ ports }) => ports[0]!);
@@ -217,8 +256,11 @@ async function benchmarkMigration(): Promise<void> {
   console.log(`${moved} of ${KEYS} hashes moved in ${seconds.toFixed(1)} s`);
   console.log(`a client whose key stays waits at most ${ms(busy)}, without a move ${ms(quiet)}`);
   console.log(`a client whose keys move waits at most ${ms(during)}, without ${ms(without)}`);
-  client.disconnect();
   await other.stop();
+  await benchmarkOverhead(storeOf(groups, [client]), (round) =>
+    heliosCli(port, 'groups', 'move', migratingSlots, `127.0.0.1:${round % 2 === 0 ? port : to}`),
+  );
+  client.disconnect();
   await Promise.all(groups.map((group) => group.stop()));
 }
 
@@ -226,18 +268,22 @@ function ms(time: number): string {
   return `${time.toFixed(0)} ms`;
 }
 
-await benchmarkScaling(
-  'node',
-  [await startSharded(2), await startSharded(4), await startIndependent(4)],
-  await startIndependent(1),
-);
-if (HAS_REDIS) {
-  const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
+async function compareScaling(): Promise<void> {
   await benchmarkScaling(
-    'redis-server',
-    [await startIndependent(4, durable)],
-    await startIndependent(1, durable),
+    'node',
+    [await startSharded(2), await startSharded(4), await startIndependent(4)],
+    await startIndependent(1),
   );
+  if (HAS_REDIS) {
+    const durable = (): Promise<Target> => redis('--appendonly', 'yes', '--appendfsync', 'always');
+    await benchmarkScaling(
+      'redis-server',
+      [await startIndependent(4, durable)],
+      await startIndependent(1, durable),
+    );
+  }
 }
-await benchmarkMigration();
+
+if (values.only !== 'migration') await compareScaling();
+if (values.only !== 'scaling') await benchmarkMigration();
 process.exit(0);

@@ -1,11 +1,11 @@
 // `npm run bench -- --only http-jobs`: jobs per second over HTTP on three nodes, compared with
 // RivetQ's published figures, and total CPU time per job. The client shares the nodes' cores.
 
-import { Agent, request } from 'node:http';
 import { Cluster } from '../../harness/cluster.js';
 import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
 import { type Bench, type Figure, median } from './figure.js';
-import { cpuSeconds } from './targets.js';
+import { BenchHttpClient } from './http-client.js';
+import { cpuSeconds, startHeliosNode, type Target } from './targets.js';
 
 /** Jobs per second that RivetQ claims. */
 const RIVETQ_RATES = { enqueue: 2000, lease: 5000, ack: 8000 } as const;
@@ -50,16 +50,13 @@ interface Leased {
 
 export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
   const cluster = await Cluster.start(3, [FREE_HTTP_PORT]);
-  const agent = new Agent({ keepAlive: true, maxSockets: 32 });
   try {
     await cluster.ready();
-    const post = roundRobinPost(cluster.daemons.map(httpPort), agent);
     for (const pattern of PATTERNS) {
       // V8 compiles the hot functions during the first jobs.
-      for (let i = 0; i < WARM_UP_ROUNDS; i++) await measure(pattern, post, cluster);
+      for (let i = 0; i < WARM_UP_ROUNDS; i++) await measure(pattern, cluster);
       const samples: Record<Step, Sample>[] = [];
-      for (let round = 0; round < rounds; round++)
-        samples.push(await measure(pattern, post, cluster));
+      for (let round = 0; round < rounds; round++) samples.push(await measure(pattern, cluster));
       for (const step of STEPS) {
         const ours = median(samples.map((sample) => sample[step].rate));
         const base = RIVETQ_RATES[step];
@@ -69,63 +66,45 @@ export async function* httpJobs({ rounds }: Bench): AsyncGenerator<Figure> {
         yield { what: '  CPU time per job', unit: 'us', ours: cost, base: 0 };
       }
     }
-    const sequential = await measure(SEQUENTIAL, post, cluster);
-    for (const step of STEPS) {
-      const ours = 1000 / sequential[step].rate;
-      yield { what: `${step}, mean latency`, unit: 'ms', ours, base: 0 };
-    }
+    yield* latencies(cluster, 'mean latency');
   } finally {
-    agent.destroy();
     await cluster.stop();
+  }
+  const single = await startHeliosNode('every', {}, FREE_HTTP_PORT);
+  for (let i = 0; i < WARM_UP_ROUNDS; i++) await measure(SEQUENTIAL, single);
+  yield* latencies(single, 'mean latency on one node');
+}
+
+type Nodes = Pick<Target, 'daemons'>;
+
+async function* latencies(nodes: Nodes, what: string): AsyncGenerator<Figure> {
+  const samples = await measure(SEQUENTIAL, nodes);
+  for (const step of STEPS) {
+    yield { what: `${step}, ${what}`, unit: 'ms', ours: 1000 / samples[step].rate, base: 0 };
   }
 }
 
-type Nodes = Pick<Cluster, 'daemons'>;
-type Post = (path: string, body: object) => Promise<unknown>;
-
-/** Sends requests to the nodes in turn. */
-function roundRobinPost(ports: readonly number[], agent: Agent): Post {
-  let turn = 0;
-  return (path, body) =>
-    new Promise((resolve, reject) => {
-      const port = ports[turn++ % ports.length]!;
-      const sent = request({ port, host: '127.0.0.1', path, method: 'POST', agent }, (response) => {
-        let text = '';
-        response.setEncoding('utf8').on('data', (chunk: string) => {
-          text += chunk;
-        });
-        response.on('end', () => {
-          if (response.statusCode === 200) resolve(JSON.parse(text));
-          else reject(new Error(`${path}: ${response.statusCode} ${text}`));
-        });
-      });
-      sent.on('error', reject).end(JSON.stringify(body));
-    });
-}
-
-async function measure(
-  pattern: RequestPattern,
-  post: Post,
-  nodes: Nodes,
-): Promise<Record<Step, Sample>> {
+async function measure(pattern: RequestPattern, nodes: Nodes): Promise<Record<Step, Sample>> {
   const { size } = pattern;
   const job = { payload: { to: 'user@example.com', subject: 'Hello' } };
   const leased: Leased[] = [];
   const at = '/v1/queues/bench';
-  const enqueue = await timed(pattern, nodes, () =>
+  const enqueue = await timed(pattern, nodes, (client) =>
     size === 1
-      ? post(`${at}/enqueue`, job)
-      : post(`${at}/enqueue_batch`, { jobs: Array<object>(size).fill(job) }),
+      ? client.post(`${at}/enqueue`, job)
+      : client.post(`${at}/enqueue_batch`, { jobs: Array<object>(size).fill(job) }),
   );
-  const lease = await timed(pattern, nodes, async () => {
-    const { jobs } = (await post(`${at}/lease`, { max_jobs: size })) as { jobs: Leased[] };
+  const lease = await timed(pattern, nodes, async (client) => {
+    const { jobs } = (await client.post(`${at}/lease`, { max_jobs: size })) as { jobs: Leased[] };
     leased.push(...jobs);
   });
   if (leased.length !== pattern.jobs)
     throw new Error(`${leased.length} of ${pattern.jobs} were leased`);
-  const ack = await timed(pattern, nodes, () => {
+  const ack = await timed(pattern, nodes, (client) => {
     const leases = leased.splice(0, size).map(({ id, lease_id }) => ({ job_id: id, lease_id }));
-    return size === 1 ? post('/v1/ack', leases[0]!) : post('/v1/ack_batch', { leases });
+    return size === 1
+      ? client.post('/v1/ack', leases[0]!)
+      : client.post('/v1/ack_batch', { leases });
   });
   return { enqueue, lease, ack };
 }
@@ -133,14 +112,18 @@ async function measure(
 async function timed(
   { jobs, size, parallel }: RequestPattern,
   nodes: Nodes,
-  run: () => Promise<unknown>,
+  run: (client: BenchHttpClient) => Promise<unknown>,
 ): Promise<Sample> {
+  const ports = nodes.daemons.map(httpPort);
   let left = jobs;
   const work = async (): Promise<void> => {
-    while (left > 0) {
+    // Each worker sends its requests to the nodes in turn.
+    const clients = ports.map((port) => new BenchHttpClient(port));
+    for (let turn = left / size; left > 0; turn++) {
       left -= size;
-      await run();
+      await run(clients[turn % clients.length]!);
     }
+    for (const client of clients) client.close();
   };
   const before = cpuSeconds(nodes);
   const started = performance.now();
