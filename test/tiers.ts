@@ -108,7 +108,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'docs/manual/commands.': ['long'],
   'docs/manual/contents.': ['standard'],
   'docs/manual/links.': ['standard'],
-  'docs/manual/production.': ['long', 'first'],
+  'docs/manual/production.': ['ci', 'first'],
   'docs/manual/references.': ['standard'],
   'docs/manual/shared-lists.': ['long'],
   'docs/manual/transactional.': ['long'],
@@ -121,7 +121,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'releases/released-tests/': ['standard', 'in-process'],
   'releases/upgrade/counted-work.': ['ci', 'computes'],
   'releases/upgrade/data.': ['standard'],
-  'releases/upgrade/rolling.': ['long', 'first'],
+  'releases/upgrade/rolling.': ['ci', 'first'],
 
   'harness/': ['standard', 'in-process'],
   'tools/abuse/': ['long'],
