@@ -36,6 +36,10 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
   };
 }
 
+function emptyLatencies(): ReturnType<GroupView['latencies']> {
+  return { fsync: NO_LATENCIES, queue: NO_LATENCIES, commit: NO_LATENCIES, apply: NO_LATENCIES };
+}
+
 function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> {
   return {
     leads: false,
@@ -47,12 +51,7 @@ function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> 
     capacities: { own: 0, ownDisk: 0, hardLimit: 0 },
     valueFileBytes: 0,
     reports: { own: () => '', ask: async () => new Map(), awaitApplied: async () => null },
-    latencies: () => ({
-      fsync: NO_LATENCIES,
-      queue: NO_LATENCIES,
-      commit: NO_LATENCIES,
-      apply: NO_LATENCIES,
-    }),
+    latencies: emptyLatencies,
     status: () => ({
       enabled: true,
       nodeId,
