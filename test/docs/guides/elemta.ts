@@ -180,5 +180,5 @@ bin/helios-smtp`,
     fact: 'mail nodes can use a store in cluster mode',
     tests: ['e2e/smtp/redis-cluster.test.ts'],
   },
-  { fact: 'more than ten mail nodes', notChecked: 'no test starts that many' },
+  { fact: 'more than ten mail nodes', notChecked: 'only in the drill soak-12-nodes' },
 ];

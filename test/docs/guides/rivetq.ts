@@ -207,14 +207,15 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
-    notMet: '2,900, 2,400 and 3,000 with one job per request; batches exceed all three figures',
+    notMet: 'with one job per request, only enqueues reach it; batches exceed all three figures',
   },
   {
     fact: 'a latency of 2 to 10 ms in a local cluster',
-    measured: 'a mean of 3 ms on three nodes',
+    measured: 'a mean of 5 to 6 ms on three nodes',
   },
-  { fact: 'a latency of 1 to 5 ms on one node', notChecked: 'the benchmark has three nodes' },
-  { fact: 'clusters of 7 nodes', notChecked: 'npm run tool -- chaos --nodes 7 runs one' },
+  { fact: 'a latency of 1 to 5 ms on one node', measured: 'a mean of 2 to 3 ms' },
+  { fact: 'about 20% overhead while rebalancing', measured: '14% fewer jobs per second' },
+  { fact: 'clusters of 7 nodes', notChecked: 'only in the drill chaos-7-nodes' },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];
 

@@ -6,13 +6,14 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { cpus, loadavg } from 'node:os';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_VALKEY, REDIS_VERSION } from '../../harness/redis-server.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { sleep } from '../../harness/waiting.js';
 import { readChartData } from '../bench/chart.js';
 import type { Figure } from '../bench/figure.js';
 import { compileLoad } from '../bench/load-client.js';
@@ -25,6 +26,8 @@ import { type Measurements, TABLES } from './tables.js';
 const PAGE = join(REPOSITORY, 'docs/reference/performance.md');
 const README = join(REPOSITORY, 'README.md');
 const PARTS = ['chart', ...Object.keys(TABLES)];
+const IDLE_CHECK_MS = 5000;
+const BUSY_SHARE_MAX = 0.15;
 
 function programFile(path: string): string {
   return fileURLToPath(new URL(`../${path}.js`, import.meta.url));
@@ -79,16 +82,24 @@ async function measurePart(name: string, measurements: Measurements): Promise<vo
   writeFileSync(PAGE, withTable(readFileSync(PAGE, 'utf8'), name, table, stamp()));
 }
 
+/** The load average would still count the build, or an earlier run of this tool. */
+async function busyShare(): Promise<number> {
+  const busyMs = (): number =>
+    cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0);
+  const before = busyMs();
+  await sleep(IDLE_CHECK_MS);
+  return (busyMs() - before) / (IDLE_CHECK_MS * cpus().length);
+}
+
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { only: { type: 'string' } } });
   const names = values.only?.split(',') ?? PARTS;
   const unknown = names.find((name) => !PARTS.includes(name));
   if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${PARTS.join(', ')}`);
   if (!IS_VALKEY) throw new Error('the page compares with Valkey; set HELIOS_REDIS_SERVER');
-  // The five-minute average, because the build has just run.
-  const load = loadavg()[1]!;
-  if (load > cpus().length / 2)
-    throw new Error(`the machine is busy: its load is ${load.toFixed(1)}`);
+  const busy = await busyShare();
+  if (busy > BUSY_SHARE_MAX)
+    throw new Error(`the machine is busy: ${Math.round(100 * busy)}% of its CPU time is in use`);
   const directory = temporaryDirectory();
   try {
     const measurements = measurementsIn(directory);

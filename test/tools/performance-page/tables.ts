@@ -122,7 +122,7 @@ async function memory(measure: Measurements): Promise<Table> {
 }
 
 async function sharding(measure: Measurements): Promise<Table> {
-  const output = await measure.program('bench/groups', '--keys=200000');
+  const output = await measure.program('bench/groups', '--only=scaling');
   const row = (shards: number) => [
     String(shards),
     ...['each in turn', 'all at once']
@@ -130,6 +130,19 @@ async function sharding(measure: Measurements): Promise<Table> {
       .map(formatNumber),
   ];
   return [['shards', 'nodes loaded one at a time', 'all nodes loaded at once'], row(2), row(4)];
+}
+
+async function rebalancing(measure: Measurements): Promise<Table> {
+  const output = await measure.program('bench/groups', '--only=migration', '--keys=200000');
+  const [during = 0, without = 0] = capture(
+    output,
+    '^(\\d+) jobs per second in a migration, (\\d+)',
+  );
+  const loss = `${Math.round(100 * (1 - during / without))}%`;
+  return [
+    ['jobs per second without a migration', 'during a migration', 'overhead'],
+    [formatNumber(without), formatNumber(during), loss],
+  ];
 }
 
 async function library(measure: Measurements): Promise<Table> {
@@ -159,6 +172,7 @@ async function http(measure: Measurements): Promise<Table> {
     row('jobs per second, one per request', 'one per request'),
     row('jobs per second, in batches of 1,000', 'in batches of 1,000'),
     row('mean latency, one request at a time', 'mean latency'),
+    row('the same on a single node', 'mean latency on one node'),
   ];
 }
 
@@ -172,6 +186,15 @@ async function mail(measure: Measurements): Promise<Table> {
   return [['messages per second through one node', 'Helios', 'Postfix'], row('1 KB'), row('10 MB')];
 }
 
+async function limits(measure: Measurements): Promise<Table> {
+  const row = async (nodes: number) => {
+    const output = await measure.program('bench/policy', `--nodes=${nodes}`);
+    const times = capture(output, '^median ([\\d.]+) ms, .* 99 % ([\\d.]+) ms');
+    return [String(nodes), ...times.map((ms) => quantity(ms, 'ms'))];
+  };
+  return [['store nodes', 'median', 'p99'], await row(1), await row(3)];
+}
+
 export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<Table>>> = {
   throughput,
   scripts,
@@ -179,7 +202,9 @@ export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<
   failover,
   memory,
   sharding,
+  rebalancing,
   library,
   http,
   mail,
+  limits,
 };
