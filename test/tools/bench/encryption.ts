@@ -1,6 +1,9 @@
 // `npm run tool -- bench-encryption [MEGABYTES]`: what a scheduled backup of 500 MB costs a node,
 // in clear text and encrypted. It reads /proc, so it needs Linux. A busy machine inflates latencies,
 // so the main thread's CPU time during a request is reported too.
+//
+// The encrypted run follows a restart. About eight seconds after it has loaded this much data, a
+// node pauses twice for tens of milliseconds, even without encryption.
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

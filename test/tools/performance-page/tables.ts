@@ -188,7 +188,7 @@ async function mail(measure: Measurements): Promise<Table> {
 
 async function limits(measure: Measurements): Promise<Table> {
   const row = async (nodes: number) => {
-    const output = await measure.program('bench/policy', `--nodes=${nodes}`);
+    const output = await measure.program('bench/policy', `--nodes=${nodes}`, '--rate=200');
     const times = capture(output, '^median ([\\d.]+) ms, .* 99 % ([\\d.]+) ms');
     return [String(nodes), ...times.map((ms) => quantity(ms, 'ms'))];
   };
