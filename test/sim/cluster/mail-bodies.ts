@@ -164,7 +164,9 @@ export class MailBodiesRun extends BaseRun {
     const { table } = victim.active!.parts!.machine.keyspace.database(0);
     const slot = [...table.slots()].find((each) => {
       const value = table.externalAt(each);
-      return value?.text === null && value.location === null && this.#model.has(table.keyAt(each)!);
+      return (
+        value?.content === null && value.location === null && this.#model.has(table.keyAt(each)!)
+      );
     });
     await this.#deleteAllBut(0, slot === undefined ? '' : table.keyAt(slot));
     await this.runFor(1000, () => false);
