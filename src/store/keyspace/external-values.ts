@@ -22,8 +22,8 @@ export interface SpillPolicy {
 }
 
 /**
- * The size of a large message's parts. Such values wait in reusable slabs outside the heap, where
- * the garbage collector would copy each of them twice and then need a full collection to free it.
+ * The size of a large message's parts. Such values wait in reusable slabs. On the heap, the garbage
+ * collector would copy each of them twice, and then need a full collection to free it.
  */
 const SLAB_BYTES = 64 * 1024;
 const FREE_SLABS_MAX = 256;
