@@ -76,6 +76,15 @@ it("a manual backup uses the node's keys, and has no data in clear text", async 
   expect(await list(backup)).toMatchObject([{ recipients: [first.recipient, second.recipient] }]);
 });
 
+it('the backup of a new node is listed from "start", instead of from 1970', async () => {
+  const fresh = await startAlone(newPath(), [`-backup-recipients=${first.recipient}`]);
+  onTestFinished(() => fresh.kill());
+  await ask(fresh.port, 'SET a 1');
+  const location = newPath();
+  await at(fresh, 'backup', '--to', location);
+  expect((await cli(['backup', 'list', '--from', location])).out).toMatch(/ start +2\d{3}-/);
+});
+
 it('each recipient can verify, read and restore it', async () => {
   const verified = await cli(['backup', 'verify', '--from', backup, '--identity', first.file]);
   expect(verified.out).toContain('is intact: 3 keys');
