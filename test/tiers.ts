@@ -126,6 +126,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'harness/': ['standard', 'in-process'],
   'tools/abuse/': ['long'],
   'tools/chaos/check/': ['standard', 'in-process'],
+  'tools/chaos/degraded/': ['long', 'first'],
   'tools/ci/': ['standard', 'in-process'],
   'tools/performance-page/': ['standard'],
   'tools/release-check/': ['standard'],

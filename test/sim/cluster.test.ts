@@ -10,7 +10,7 @@ import { sim } from './run-sim.js';
 // CI gives these tests only the CPU time that other tests leave.
 describe('simulated clusters', { timeout: 3_600_000 }, () => {
   it('recover from every fault profile without lost, duplicated or phantom writes', async () => {
-    const args = ['--profile', 'all', '--cover', '--seeds', '40', '--ms', '5000', '--jobs', '1'];
+    const args = ['--profile', 'all', '--cover', '--seeds', '40', '--ms', '5000', '--jobs', '2'];
     const { code, output } = await sim(...args);
     expect(output).toContain('lost 0, duplicated 0, stale 0, wrong 0\nfailed seeds: 0\n');
     expect(code).toBe(0);

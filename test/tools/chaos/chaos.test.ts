@@ -54,23 +54,6 @@ describe('npm run tool -- chaos', () => {
   });
 });
 
-describe('npm run tool -- chaos-degraded', () => {
-  it.each([
-    'frozen-disk/leader',
-    'slow-disk/leader',
-    'read-only-disk/follower',
-    'nearly-full-disk/follower',
-  ])('passes for %s', { timeout: RUN_MS_MAX }, async (name) => {
-    const { code, output } = await runCompiled(
-      'tools/chaos/degraded/main',
-      ['--only', name],
-      RUN_MS_MAX,
-    );
-    expect(code, output).toBe(0);
-    expect(output).toContain(`ok ${name}`);
-  });
-});
-
 describe('the options of npm run tool -- chaos', () => {
   it.each([
     [['--minutes', 'x'], /--minutes takes a number/],
