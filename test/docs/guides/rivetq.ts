@@ -199,11 +199,11 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'recovery from a leader failure in 1 to 2 s',
-    measured: 'at most 417 ms after a crash, and 1,730 ms after the loss of a machine',
+    measured: 'at most 150 ms after a crash, and 860 ms after the loss of a machine',
   },
   {
     fact: 'linear scaling up to 5 nodes',
-    notMet: 'by the CPU time of the busiest node, two shards scale 1.6 times and four 2.6 times',
+    notMet: 'by the CPU time of the busiest node, two shards scale 1.4 times and four 2.4 times',
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
