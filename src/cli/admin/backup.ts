@@ -80,10 +80,12 @@ export const LOG_SUBCOMMAND: Subcommand = {
     IDENTITY_OPTION,
   ],
   async run(session, [key = ''], given) {
-    const { keyLog } = await import('../restore/key-log.js');
-    const events = await withReadableBackups(session, given, (place) =>
-      keyLog(place, key, session.variable),
-    );
+    const { explainEmptyLog, keyLog } = await import('../restore/key-log.js');
+    const events = await withReadableBackups(session, given, async (place) => {
+      const found = await keyLog(place, key, session.variable);
+      if (found.length === 0) session.terminal.error(await explainEmptyLog(place, key));
+      return found;
+    });
     const data = events.map(({ line: _, ...event }) => event);
     const none = [`${given.from} contains no writes to ${key}`];
     return { lines: events.length === 0 ? none : events.map(({ line }) => line), data };
@@ -178,7 +180,7 @@ async function showBackups(place: BackupTarget): Promise<Answer> {
     'SIZE',
     ...(isMixed ? ['SHARD'] : []),
     ...(isForked ? ['TIMELINE'] : []),
-    ...(isEncrypted ? ['KEYS'] : []),
+    ...(isEncrypted ? ['ENCRYPTED TO'] : []),
   ];
   const rows = data.map(({ backup, begins, ends, bytes, cluster, timeline, recipients }) => [
     backup,

@@ -3,6 +3,7 @@
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
+import { hasBackups, listBackups } from '../../store/backup/catalogue.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
 import { keyHistory } from '../../store/replica/boot/key-history.js';
@@ -28,6 +29,22 @@ export async function keyLog(
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
   }
+}
+
+/** Says why the log may lack a write that the user expects. */
+export async function explainEmptyLog(place: BackupTarget, key: string): Promise<string> {
+  if (/[*?]/.test(key)) return 'log takes the name of one key, and does not expand patterns.';
+  if (!(await hasBackups(place))) {
+    return 'A data directory keeps only the recent log. Older writes may be in the backups.';
+  }
+  const { backups } = await listBackups(place);
+  const begins = Math.min(...backups.map(({ about }) => about.time));
+  const ends = Math.max(...backups.map(({ last }) => last.time));
+  const [from, to] = [begins, ends].map((time) => (time === 0 ? 'the start' : isoTime(time)));
+  return (
+    `These backups have the log from ${from} to ${to}. ` +
+    "For other writes, try a member's data directory."
+  );
 }
 
 function formatEvent({ index, time: ms, db, user, command: bytes }: KeyEvent): FormattedKeyEvent {

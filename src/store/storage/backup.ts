@@ -30,7 +30,7 @@ export interface OwnBackup {
 
 const USAGE_HINT =
   'Expected a data directory, the appendonlydir in it, or an RDB file, of Helios, Redis or Valkey, ' +
-  'or a redis.conf';
+  'a redis.conf, or a location with backups';
 
 /** Rejects with E_BACKUP if there is no backup at `path`. */
 export async function findBackup(disk: Disk, path: string): Promise<OwnBackup | ForeignData> {

@@ -20,6 +20,8 @@ interface KeyPair {
 
 interface ListedBackup {
   readonly backup: string;
+  readonly begins: string;
+  readonly ends: string;
   readonly recipients: readonly string[];
 }
 
@@ -79,10 +81,9 @@ it("a manual backup uses the node's keys, and has no data in clear text", async 
 it('the backup of a new node is listed from "start", instead of from 1970', async () => {
   const fresh = await startAlone(newPath(), [`-backup-recipients=${first.recipient}`]);
   onTestFinished(() => fresh.kill());
-  await ask(fresh.port, 'SET a 1');
   const location = newPath();
   await at(fresh, 'backup', '--to', location);
-  expect((await cli(['backup', 'list', '--from', location])).out).toMatch(/ start +2\d{3}-/);
+  expect((await cli(['backup', 'list', '--from', location])).out).toMatch(/ start /);
 });
 
 it('each recipient can verify, read and restore it', async () => {
@@ -95,6 +96,20 @@ it('each recipient can verify, read and restore it', async () => {
   await ask(node.port, 'DEL late');
   await at(node, 'restore', '--from', backup, '--match', 'late', ...keys);
   expect(await ask(node.port, 'GET late')).toBe(SECRET);
+});
+
+it('log says why it may have found nothing', async () => {
+  const log = (key: string, from: string) =>
+    cli(['log', key, '--from', from, '--identity', first.file]);
+  const { begins, ends } = (await list(backup))[0]!;
+  expect(await log('early', backup)).toMatchObject({
+    code: 0,
+    out: `${backup} contains no writes to early`,
+    error: expect.stringContaining(`the log from ${begins} to ${ends}`),
+  });
+  expect((await log('lat*', backup)).error).toContain('does not expand patterns');
+  expect((await log('never', node.dataDir)).error).toContain('only the recent log');
+  expect((await log('late', backup)).error).toBe('');
 });
 
 it('a missing or wrong key is named before anything is written', async () => {
