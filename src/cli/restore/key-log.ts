@@ -40,10 +40,11 @@ export async function explainEmptyLog(place: BackupTarget, key: string): Promise
   const { backups } = await listBackups(place);
   const begins = Math.min(...backups.map(({ about }) => about.time));
   const ends = Math.max(...backups.map(({ last }) => last.time));
-  const [from, to] = [begins, ends].map((time) => (time === 0 ? 'the start' : isoTime(time)));
+  const from = begins === 0 ? 'its start' : isoTime(begins);
+  const range = ends === 0 ? 'no log yet' : `the log from ${from} to ${isoTime(ends)}`;
   return (
-    `These backups have the log from ${from} to ${to}. ` +
-    "For other writes, try a member's data directory."
+    `These backups have ${range}. For newer writes, wait for backup_log_interval, ` +
+    "or pass a member's data directory to --from."
   );
 }
 

@@ -84,6 +84,8 @@ it('the backup of a new node is listed from "start", instead of from 1970', asyn
   const location = newPath();
   await at(fresh, 'backup', '--to', location);
   expect((await cli(['backup', 'list', '--from', location])).out).toMatch(/ start /);
+  const log = await cli(['log', 'a', '--from', location, '--identity', first.file]);
+  expect(log.error).toMatch(/no log yet|from its start to 2/);
 });
 
 it('each recipient can verify, read and restore it', async () => {
