@@ -30,6 +30,9 @@ function dataDirectory(): string {
 
 const runDirectory = createRunDirectory(dataDirectory());
 const retries = process.env.CI === 'true' && process.env.HELIOS_TEST_RETRY !== 'no' ? 1 : 0;
+// Every start of Node would read this machine's extra certificates. Only the tests that install from
+// the registry need them, behind a proxy.
+const certificates = process.env.HELIOS_TEST_MANUAL === 'all' ? {} : { NODE_EXTRA_CA_CERTS: '' };
 const tier = process.env.HELIOS_TEST_TIER;
 // test/tools/clients has its own configuration and packages.
 const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
@@ -50,8 +53,7 @@ function project(
       // A new process for each file would take longer than most of the files.
       isolate,
       pool: 'forks',
-      // Every start of Node would read the extra certificates of this machine. No test needs them.
-      env: { TMPDIR: runDirectory, NODE_EXTRA_CA_CERTS: '' },
+      env: { TMPDIR: runDirectory, ...certificates },
       // Tests take long on a busy machine.
       testTimeout: 120_000,
       hookTimeout: 120_000,
