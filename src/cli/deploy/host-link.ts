@@ -42,7 +42,7 @@ function remoteCommand(): string {
   const script = `sudo=;
     if [ "$(id -u)" -ne 0 ]; then sudo="sudo -n"; $sudo true </dev/null || exit ${EXIT.noSudo}; fi;
     node=$(PATH=${SERVICE_PATH}; command -v node) || exit ${EXIT.noNode};
-    version=$("$node" --version);
+    version=$("$node" --version) || exit 1;
     printf "%s\\n" v${minimumNode()} "$version" | sort -CV || { echo "$version" >&2; exit ${EXIT.oldNode}; };
     exec $sudo "$node" -e ${shellWord(LOADER)}`;
   return `sh -c ${shellWord(script.replace(/\n\s*/g, ' '))}`;

@@ -52,6 +52,13 @@ async function expireCertificate(): Promise<void> {
 }
 
 function testReleases(): void {
+  it('does not call a Node too old that cannot start', async () => {
+    const brokenNode = '#!/bin/sh\\necho libnode.so is missing >&2; exit 127';
+    await site.on(FIRST, `printf '${brokenNode}' | install -D /dev/stdin /usr/local/bin/node`);
+    const output = await site.deploy(1).finally(() => site.on(FIRST, 'rm /usr/local/bin/node'));
+    expect(output).toMatch(/cannot run Node.*libnode.so is missing/s);
+  });
+
   it('renews an expired certificate with a newer helios-cli', async () => {
     await expireCertificate();
     await site.run('helios-cli init renew');
