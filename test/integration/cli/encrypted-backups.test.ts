@@ -80,7 +80,7 @@ it("a manual backup uses the node's keys, and has no data in clear text", async 
 
 it('the backup of a new node is listed from "start", instead of from 1970', async () => {
   const fresh = await startAlone(newPath(), [`-backup-recipients=${first.recipient}`]);
-  onTestFinished(() => fresh.kill());
+  onTestFinished(async () => void (await fresh.kill()));
   const location = newPath();
   await at(fresh, 'backup', '--to', location);
   expect((await cli(['backup', 'list', '--from', location])).out).toMatch(/ start /);
