@@ -83,7 +83,9 @@ export const LOG_SUBCOMMAND: Subcommand = {
     const { explainEmptyLog, keyLog } = await import('../restore/key-log.js');
     const events = await withReadableBackups(session, given, async (place) => {
       const found = await keyLog(place, key, session.variable);
-      if (found.length === 0) session.terminal.error(await explainEmptyLog(place, key));
+      if (found.length === 0 && !session.isJson) {
+        session.terminal.error(await explainEmptyLog(place, key));
+      }
       return found;
     });
     const data = events.map(({ line: _, ...event }) => event);

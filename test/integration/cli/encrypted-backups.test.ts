@@ -114,6 +114,11 @@ it('log says why it may have found nothing', async () => {
   expect((await log('late', backup)).error).toBe('');
 });
 
+it('log --json prints nothing but JSON when it finds nothing', async () => {
+  const result = await cli(['--json', 'log', 'early', '--from', backup, '--identity', first.file]);
+  expect(result).toMatchObject({ code: 0, out: '[]', error: '' });
+});
+
 it('a missing or wrong key is named before anything is written', async () => {
   const dataDir = newPath();
   const command = ['restore', '--from', backup, '--data-dir', dataDir];
