@@ -8,8 +8,6 @@ import { setFlagsFromString } from 'node:v8';
 import { constants, Script } from 'node:vm';
 import { dropPrivileges } from './container.mjs';
 
-dropPrivileges();
-
 /** Where scripts/bundle.mjs puts the programs. */
 const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 
@@ -20,6 +18,9 @@ const PROGRAMS = fileURLToPath(new URL('../dist/platform/', import.meta.url));
 const NODE_BUILD = [process.arch, process.version, statSync(process.execPath).size]
   .join('_')
   .replace(/\W/g, '_');
+
+// This must follow NODE_BUILD: the new user may have no access to the directory that holds Node.
+dropPrivileges();
 
 // V8 rejects a code cache built with different flags, so reset the flags that only affect start-up.
 setFlagsFromString('--no-expose-gc');

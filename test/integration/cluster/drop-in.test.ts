@@ -1,7 +1,15 @@
 // A node that is started, configured and used like redis-server.
 
 import { spawnSync } from 'node:child_process';
-import { chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect, type NetConnectOpts } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -210,7 +218,12 @@ it.skipIf(process.getuid!() !== 0).each<[string, number, Record<string, number>,
     mkdirSync(join(volume, name), 0o755);
     chownSync(join(volume, name), owner, owner);
   }
+  // Only root can reach this path, as with a Node that is installed in root's home directory.
+  mkdirSync(join(directory, 'private'), 0o700);
+  const node = join(directory, 'private/node');
+  symlinkSync(process.execPath, node);
   const script =
+    `process.execPath = ${JSON.stringify(node)};` +
     `process.setgid(${initialGroup});` +
     "import('./bin/built.mjs').then(() => console.log([process.getuid(), ...process.getgroups()].join()))";
   const { output } = await run(process.execPath, ['-e', script], {
