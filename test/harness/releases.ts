@@ -18,6 +18,7 @@ const COMMITS = {
   '0.5.0': '1b58ef0',
   '0.6.0': 'fdb2248',
   '0.7.0': 'd19ef15',
+  '0.8.0': '19818e9',
 } as const;
 
 export type Release = keyof typeof COMMITS;

@@ -13,6 +13,7 @@ const STORE_FOLDERS = {
   '0.5.0': 'dist/store',
   '0.6.0': 'dist/store',
   '0.7.0': 'dist/store',
+  '0.8.0': 'dist/store',
 } as const;
 const load = createRequire(import.meta.url);
 
