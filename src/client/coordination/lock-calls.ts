@@ -2,9 +2,12 @@
 // the background as soon as the store answers again.
 
 import { nextBackoffMs } from '../../base/backoff.js';
+import { isAclDenial } from '../../base/error-replies.js';
+import { warnOnce } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { isTemporary } from '../calls/repeat.js';
-import { entropyOf, type JobStore } from '../jobs/store.js';
+import type { Script } from '../jobs/lua.js';
+import { entropyOf, type JobStore, type StoreValue } from '../jobs/store.js';
 import { keyOf, LATE_CALL_MS, lock, prolong, withdraw } from './scripts.js';
 
 /** One caller's attempt to get a lock, from its first request until the release. */
@@ -30,6 +33,14 @@ const RETRY_MS_MAX = 500;
 /** Further withdrawals are dropped. The oldest are kept: their calls have most likely been sent. */
 const WITHDRAWALS_MAX = 10_000;
 const WITHDRAWALS_PER_BATCH = 100;
+/**
+ * How many of a lock's keys a call passes: all, none for waiters, or none for late calls either.
+ * An ACL that was written for a version before 0.8.0 may allow only the shorter forms.
+ */
+const KEY_COUNTS = [5, 3, 2];
+const UNFAIR_WARNING =
+  'lock waiters are not served in order, because the ACL denies sorted sets or keys that match ' +
+  '<prefix>{cluster}:lock:*';
 
 export class LockCalls {
   readonly #store: JobStore;
@@ -40,6 +51,8 @@ export class LockCalls {
   readonly #freeCallers: number[] = [];
   #callerCount = 0;
   #callCount = 0;
+  /** The index in KEY_COUNTS of the longest form that the ACL is not known to deny. */
+  #form = 0;
   readonly #withdrawals = new Set<Withdrawal>();
 
   constructor(store: JobStore, prefix: string, clock: Clock) {
@@ -49,14 +62,19 @@ export class LockCalls {
     this.#instanceId = entropyOf(store).bytes(9).toString('base64url');
   }
 
+  lockKey(resource: string): string {
+    return keyOf(this.#prefix, `lock:${resource}`);
+  }
+
   /** With `waits`, the claim joins the waiters or keeps the place of its last `ticket`. */
   async acquire(claim: LockClaim, ms: number, waits: boolean, ticket = ''): Promise<LockReply> {
     const caller = this.#takeCaller();
     const args = [++this.#callCount, claim.owner, ms, waits ? 1 : 0, ticket];
     try {
       const keys = this.#keysOf(claim, caller);
-      const reply = String(await this.#store.script(lock, keys, args, TIMEOUT_MS));
+      const reply = String(await this.#runPermitted(lock, keys, args, TIMEOUT_MS));
       this.#freeCallers.push(caller);
+      if (waits && this.#form > 0) warnOnce(UNFAIR_WARNING);
       if (reply.startsWith('+')) return { token: reply.slice(1) };
       const [ahead, nextTicket = ''] = reply.slice(1).split(' ');
       return { waitersAhead: Number(ahead), ticket: nextTicket };
@@ -68,7 +86,7 @@ export class LockCalls {
 
   /** `extension` numbers the extensions of one lock from 1. False if the lock is lost. */
   async extend(claim: LockClaim, token: string, ms: number, extension: number): Promise<boolean> {
-    const keys = [keyOf(this.#prefix, `lock:${claim.resource}`)];
+    const keys = [this.lockKey(claim.resource)];
     const args = [`${token} ${claim.owner}`, ms, extension];
     return (await this.#store.script(prolong, keys, args, TIMEOUT_MS)) === 1;
   }
@@ -107,10 +125,29 @@ export class LockCalls {
   async #tryWithdraw({ claim, caller, giveUpAt }: Withdrawal): Promise<boolean> {
     const args = [++this.#callCount, claim.owner];
     try {
-      await this.#store.script(withdraw, this.#keysOf(claim, caller), args, 0);
+      await this.#runPermitted(withdraw, this.#keysOf(claim, caller), args, 0);
       return true;
     } catch (error) {
       return !isTemporary(error) || this.#clock.monotonic() >= giveUpAt;
+    }
+  }
+
+  /** Runs the script with as many of its keys as the ACL allows. */
+  async #runPermitted(
+    script: Script,
+    keys: readonly string[],
+    args: readonly StoreValue[],
+    withinMs: number,
+  ): Promise<unknown> {
+    for (let form = this.#form; ; form += 1) {
+      try {
+        const passed = keys.slice(0, KEY_COUNTS[form]);
+        const reply = await this.#store.script(script, passed, args, withinMs);
+        this.#form = Math.max(this.#form, form);
+        return reply;
+      } catch (error) {
+        if (!isAclDenial(error) || form === KEY_COUNTS.length - 1) throw error;
+      }
     }
   }
 
@@ -127,10 +164,10 @@ export class LockCalls {
   #keysOf({ resource }: LockClaim, caller: number): string[] {
     const names = [
       `lock:${resource}`,
+      'tokens',
       `lock:~caller:${this.#instanceId}.${caller}`,
       `lock:${resource}:~waiters`,
       `lock:${resource}:~alive`,
-      'tokens',
     ] as const;
     return names.map((name) => keyOf(this.#prefix, name));
   }

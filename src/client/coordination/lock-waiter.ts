@@ -8,12 +8,18 @@ const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 400;
 /** The first waiter's pause, as a share of the time for which the lock has not moved on. */
 const PAUSE_SHARE = 1 / 4;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+interface Sleep {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
 
 export class LockWaiter {
   readonly #clock: Clock;
   #waitersAhead = -1;
   #advancedAt = 0;
-  #wake: (() => void) | null = null;
+  #sleep: Sleep | null = null;
   #isWoken = false;
 
   constructor(clock: Clock) {
@@ -23,26 +29,33 @@ export class LockWaiter {
   /** Ends the current pause, or skips the next one. */
   wake(): void {
     this.#isWoken = true;
-    this.#wake?.();
+    this.#sleep?.resolve();
+  }
+
+  /** Rejects the current pause, if there is one. */
+  fail(error: unknown): void {
+    this.#sleep?.reject(error);
   }
 
   /** Resolves when the next poll is due, but at the latest after `leftMs`. */
-  async pause(waitersAhead: number, leftMs: number): Promise<void> {
+  pause(waitersAhead: number, leftMs: number): Promise<void> {
     const now = this.#clock.monotonic();
     if (waitersAhead !== this.#waitersAhead) this.#advancedAt = now;
     this.#waitersAhead = waitersAhead;
     const turnMs = Math.max(PAUSE_MS_MIN, (now - this.#advancedAt) * PAUSE_SHARE);
-    const ms = Math.min((waitersAhead + 1) * turnMs, PAUSE_MS_MAX, leftMs);
-    if (!this.#isWoken) {
-      await new Promise<void>((resolve) => {
-        const timer = this.#clock.after(ms, resolve);
-        this.#wake = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
+    return this.pauseUntilWoken(Math.min((waitersAhead + 1) * turnMs, PAUSE_MS_MAX, leftMs));
+  }
+
+  /** Resolves on wake(), but at the latest after `ms`. */
+  async pauseUntilWoken(ms: number): Promise<void> {
+    const timer = this.#clock.after(Math.min(ms, TIMER_MS_MAX), () => this.wake());
+    try {
+      if (this.#isWoken) return;
+      await new Promise<void>((resolve, reject) => (this.#sleep = { resolve, reject }));
+    } finally {
+      timer.cancel();
+      this.#sleep = null;
+      this.#isWoken = false;
     }
-    this.#wake = null;
-    this.#isWoken = false;
   }
 }

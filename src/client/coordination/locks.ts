@@ -12,9 +12,11 @@ import {
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
+import { isTemporary } from '../calls/repeat.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
 import { HeldLock } from './held-lock.js';
 import { LockCalls, type LockClaim } from './lock-calls.js';
+import { LockQueues } from './lock-queues.js';
 import { LockWaiter } from './lock-waiter.js';
 
 /**
@@ -55,6 +57,9 @@ const DEFAULT_TTL_MS = 30_000;
 /** How often a call that may not wait any longer repeats a grant that has arrived too late. */
 const LATE_REPEATS_MAX = 2;
 
+/** Shared, because a program may create a `Cluster` for each request. */
+const queuesByStore = new WeakMap<JobStore, LockQueues>();
+
 function checkTtl(ms: number | undefined): number {
   return checkOptions('E_LOCK', 'a lock', { ms: ms ?? null }, TTL_VALIDATOR).ms!;
 }
@@ -63,13 +68,14 @@ export class Locks {
   readonly #store: JobStore;
   readonly #clock: Clock;
   readonly #calls: LockCalls;
-  /** The callers in this process that wait for each lock, oldest first. */
-  readonly #waiters = new Map<string, Set<LockWaiter>>();
+  readonly #queues: LockQueues;
 
   constructor(store: JobStore, prefix: string, clock = clockOf(store)) {
     this.#store = store;
     this.#clock = clock;
     this.#calls = new LockCalls(store, prefix, clock);
+    this.#queues = queuesByStore.get(store) ?? new LockQueues();
+    queuesByStore.set(store, this.#queues);
   }
 
   /**
@@ -142,8 +148,7 @@ export class Locks {
     const claim = { resource, owner: entropyOf(this.#store).uuid() };
     if (waitMs === 0) return this.#poll(claim, ms, null);
     const waiter = new LockWaiter(this.#clock);
-    const waiters = this.#waiters.get(resource) ?? new Set();
-    this.#waiters.set(resource, waiters.add(waiter));
+    const key = this.#calls.lockKey(resource);
     // A derived signal adds no listener to `signal`, which many waiters may share.
     const stop = signal && AbortSignal.any([signal]);
     const wake = (): void => waiter.wake();
@@ -151,16 +156,21 @@ export class Locks {
     try {
       const deadline = this.#clock.monotonic() + waitMs;
       return await this.#poll(claim, ms, { waiter, deadline, signal });
+    } catch (error) {
+      // Otherwise each waiter in turn would wait for its own timeout.
+      const isOutage = isTemporary(error) && this.#queues.first(key) === waiter;
+      if (isOutage) this.#queues.failIdle(key, error);
+      throw error;
     } finally {
       stop?.removeEventListener('abort', wake);
-      waiters.delete(waiter);
-      if (waiters.size === 0) this.#waiters.delete(resource);
+      this.#queues.remove(key, waiter);
     }
   }
 
   async #poll(claim: LockClaim, ms: number, wait: LockWait | null): Promise<HeldLock | null> {
     const clock = this.#clock;
     const leftMs = (): number => (wait === null ? 0 : wait.deadline - clock.monotonic());
+    const key = this.#calls.lockKey(claim.resource);
     let ticket = '';
     for (let lateGrants = 0; !wait?.signal?.aborted; ) {
       const until = clock.monotonic() + ms;
@@ -169,9 +179,14 @@ export class Locks {
         if (wait === null) return null;
         if (leftMs() <= 0) break;
         ticket = reply.ticket;
-        await wait.waiter.pause(reply.waitersAhead, leftMs());
+        const { waiter } = wait;
+        this.#queues.add(key, waiter, Number(ticket));
+        if (this.#queues.first(key) === waiter) await waiter.pause(reply.waitersAhead, leftMs());
+        else await waiter.pauseUntilWoken(leftMs());
         continue;
       }
+      // The next waiter has to restore its place before this caller can release the lock.
+      if (wait !== null) this.#queues.remove(key, wait.waiter);
       const held = new HeldLock(this.#calls, claim, clock, reply.token, until);
       // Asking again renews the lock. If the store stays slow, a shorter time has to do.
       if (held.remainingMs > (lateGrants === 0 ? ms / 2 : 0)) return held;
@@ -197,8 +212,7 @@ export class Locks {
       },
       release: async () => {
         await held.release();
-        const [next] = this.#waiters.get(resource) ?? [];
-        next?.wake();
+        this.#queues.first(this.#calls.lockKey(resource))?.wake();
       },
     };
   }

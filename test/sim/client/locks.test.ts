@@ -46,6 +46,59 @@ it(
   }),
 );
 
+it(
+  'serves the waiters of several processes in order, with a few calls for each',
+  scenario(async (world) => {
+    const [holder, ...apps] = (await start(world, 4)) as [LockApp, ...LockApp[]];
+    const lock = await world.loop.finish(holder.locks.acquire('x', 60_000));
+    const scripts = apps.map(({ store }) => vi.spyOn(store, 'script'));
+    const order: number[] = [];
+    const all: Promise<unknown>[] = [];
+    for (let at = 0; at < 150; at += 1) {
+      all.push(new Locks(world.pick(apps).store, '').hold('x', () => order.push(at)));
+      await world.advance(5);
+    }
+    // The places of the waiters that do not poll expire meanwhile.
+    await world.advance(10_000);
+    await world.loop.finish(lock!.release());
+    await world.loop.finish(Promise.all(all));
+    expect(order).toEqual([...all.keys()]);
+    expect(scripts.flatMap(({ mock }) => mock.calls).length).toBeLessThan(8 * all.length);
+  }),
+);
+
+it(
+  'each waiter of a process keeps its own deadline and signal',
+  scenario(async (world) => {
+    const [{ locks }] = (await start(world, 1)) as [LockApp];
+    const lock = await world.loop.finish(locks.acquire('x', 60_000));
+    const stop = new AbortController();
+    const first = locks.acquire('x', 1_000, { waitMs: 9_000 });
+    const timed = locks.acquire('x', 1_000, { waitMs: 3_000 });
+    const cancelled = locks.acquire('x', 1_000, { waitMs: 60_000, signal: stop.signal });
+    const last = locks.acquire('x', 1_000, { waitMs: 60_000 });
+    expect(await world.loop.finish(timed, 3_100)).toBeNull();
+    stop.abort();
+    expect(await world.loop.finish(cancelled, 100)).toBeNull();
+    expect(await world.loop.finish(first)).toBeNull();
+    world.server.call('del', KEY);
+    expect((await world.loop.finish(last, 500))?.token).toBe(lock!.token + 1);
+  }),
+);
+
+it(
+  'all waiters of a process reject together when the store stays silent',
+  scenario(async (world) => {
+    const [{ locks, link }] = (await start(world, 1)) as [LockApp];
+    await world.loop.finish(locks.acquire('x', 60_000));
+    const codes = [1, 2, 3].map(() => locks.hold('x', () => {}).catch(({ code }) => code));
+    await world.advance(100);
+    link.state = 'silent';
+    const outcomes = await world.loop.finish(Promise.all(codes), 5_500);
+    expect(outcomes).toEqual(Array(3).fill('E_STORE_TIMEOUT'));
+  }),
+);
+
 it.each([
   ['has crashed', 2_000],
   ['was cancelled', 450],

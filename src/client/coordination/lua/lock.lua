@@ -2,12 +2,14 @@
 --- is taken or n waiters are ahead. A call that does not wait ignores the waiters.
 ---
 --- A waiter also gets ` <ticket>`, and sends the ticket with its next call. That restores a place
---- that has expired, as all do while the store stalls.
+--- that has expired, because the store has stalled or the waiter has not polled (lock-queues.ts).
 --- include lock-step
 --- role: drains
 local ttlMs, waits, ticket = ARGV[3], ARGV[4] == '1', ARGV[5]
 if holder == owner then
-  call('PEXPIRE', LOCK, ttlMs)
+  -- A request that arrives after an extension is a late copy, which could shorten the lock.
+  local isExtended = string.sub(held, -2) ~= ' 0'
+  if not isExtended then call('SET', LOCK, held, 'PX', ttlMs) end
   return done('+' .. token)
 end
 
@@ -16,6 +18,7 @@ local function keepWaiting()
   own(WAITERS, 'zset')
   own(ALIVE, 'zset')
   call('ZADD', ALIVE, now + WAITER_MS, owner)
+  call('PEXPIRE', ALIVE, WAITER_MS)
   local silent = call('ZRANGEBYSCORE', ALIVE, '-inf', now, 'LIMIT', 0, 1000)
   -- These were last seen before the store's clock moved back.
   if #silent == 0 then
@@ -29,10 +32,9 @@ local function keepWaiting()
   end
   call('ZADD', WAITERS, ticket, owner)
   call('PEXPIRE', WAITERS, WAITER_MS)
-  call('PEXPIRE', ALIVE, WAITER_MS)
   return call('ZRANK', WAITERS, owner)
 end
-if waits and (held or call('EXISTS', WAITERS) == 1) then
+if waits and WAITERS and (held or call('EXISTS', WAITERS) == 1) then
   local ahead = keepWaiting()
   if held or ahead > 0 then return done('-' .. ahead .. ' ' .. ticket) end
   removeWaiters(owner)
