@@ -163,13 +163,14 @@ function recipientText({ to, originalTo }: MailEvent): string {
 }
 
 function eventText(event: MailEvent): string {
-  const { type, late, node, client, user, attempt, server, tls, reply } = event;
+  const { type, late, node, client, user, attempt, server, tls, reply, finalTo } = event;
   const details = [
     node === undefined ? 'by an operator' : `on ${node}`,
     client && `client ${client}`,
     client && user && `login ${user}`,
     attempt && `attempt ${attempt}`,
     server && (late ? `reported by ${server}` : `server ${server} (${tls ?? 'no TLS'})`),
+    finalTo && `forwarded to <${finalTo}>`,
   ];
   return `${type}${late ? ' late' : ''} ${details.filter(Boolean).join(', ')}${reply === undefined ? '' : `: ${reply}`}`;
 }

@@ -192,11 +192,12 @@ function MessageTimeline({ id }: { id: string }) {
 }
 
 function TimelineStep({ event }: { event: MailEvent }) {
-  const { type, at, attempt, node, server, tls, status, reply, late, cause } = event;
+  const { type, at, attempt, node, server, tls, status, reply, late, cause, finalTo } = event;
   const details = [
     attempt && `attempt ${attempt}`,
     node && `by ${node}`,
     server && (late ? `reported by ${server}` : `to ${server}`),
+    finalTo && `forwarded to ${finalTo}`,
     tls,
     status && `status ${status}`,
     cause && `cause: ${cause}`,

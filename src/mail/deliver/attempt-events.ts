@@ -2,13 +2,13 @@
 // attempt get no events, so a long outage does not push other mail out of the history.
 
 import { createHash } from 'node:crypto';
-import type { MailEventCause, MailEventData, MailEventType } from '../history/history-types.js';
+import type { MailEventData, MailEventType } from '../history/history-types.js';
 import { baseEvent } from '../queue/entry-events.js';
 import type { QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
+import { eventCause } from './event-cause.js';
 import type { DeliveryOutcome } from './outcome.js';
 import { isRejected, type RecipientRefusal, type RefusalDetails } from './refusal.js';
-import { causeOf, type RefusingReply, type ReplyCause } from './reply-causes.js';
 import type { ServerSession } from './smtp/sending.js';
 
 /** The last session in which each recipient was offered. */
@@ -18,24 +18,6 @@ export type RecipientSessions = Map<
 >;
 
 const GIST_LENGTH_MAX = 100;
-const EVENT_CAUSES: Readonly<Record<ReplyCause, MailEventCause | undefined>> = {
-  'dead mailbox': 'mailbox',
-  'invalid mailbox': 'mailbox',
-  mailbox: 'mailbox',
-  sender: 'sender',
-  account: 'account',
-  'relay access': 'account',
-  'client address': 'client address',
-  content: 'content',
-  rate: 'rate',
-  other: undefined,
-};
-
-export function eventCause(reply: RefusingReply): MailEventCause | undefined {
-  // An unknown domain or a null MX fails before any server replies.
-  const isBadAddress = /^5\.1\.(?:[23]|10)$/.test(enhancedCode(reply.code, reply.reason));
-  return EVENT_CAUSES[causeOf(reply)] ?? (isBadAddress ? 'mailbox' : undefined);
-}
 
 export function attemptEvents(
   { id, facts, attempt }: QueuedMessage,
@@ -57,7 +39,7 @@ export function attemptEvents(
       tls: server === session?.server ? session?.tls : undefined,
       status: enhancedCode(code, reason),
       reply: reason,
-      cause: eventCause(result),
+      cause: eventCause(result, facts.rewrittenFrom ?? facts.envelope.from),
       tokenHash: type === 'delivered' ? session?.tokenHash : undefined,
     };
   };

@@ -17,7 +17,7 @@ import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { type AttemptParts, type AttemptResult, DeliveryAttempt } from './attempt.js';
 import { attemptEvents, deferralDigest, mentionsReason } from './attempt-events.js';
 import type { Dispatcher } from './dispatcher.js';
-import { keepFailed, settleKept } from './last-copy.js';
+import { keepFailed, type LastCopyParts, noteDroppedBounce, settleKept } from './last-copy.js';
 import { type MailboxVerdict, mailboxVerdicts } from './mailbox-verdicts.js';
 import { type NoticeParts, noticeFor } from './notices.js';
 import { type DeliveryOutcome, type OutcomeSettings, outcomeOf } from './outcome.js';
@@ -39,6 +39,7 @@ export interface DeliveryOptions extends OutcomeSettings, NoticeParts {
   readonly nextHops: NextHops;
   readonly routing: Routing;
   readonly isReturnAddress: AttemptParts['isReturnAddress'];
+  readonly dropsBounceTo: LastCopyParts['dropsBounceTo'];
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
   readonly onVerdicts: (facts: MessageFacts, verdicts: readonly MailboxVerdict[]) => void;
@@ -227,6 +228,7 @@ export class Delivery {
     const events = attemptEvents(message, outcome, nodeId, sessions);
     const failures = { reason, recipients, bounce };
     if (failed.length > 0) await keepFailed(this.#options, job, outcome, bounce);
+    if (message.facts.bounceOf) await noteDroppedBounce(this.#options, message, outcome);
     const recording = this.#recordOutcome(job, message, outcome, failures, events);
     // This node has the open connection, so it should lease the destination's next message.
     queue.jobs.wakeWorker();

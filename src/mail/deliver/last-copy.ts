@@ -18,7 +18,9 @@ import {
 import type { DeliveryOutcome } from './outcome.js';
 import { isResendFutile } from './resend-prospect.js';
 
-interface LastCopyParts {
+export interface LastCopyParts {
+  /** True if a bounce to this address comes back to the nodes, so that nobody reads it. */
+  readonly dropsBounceTo: (address: string) => boolean;
   readonly queue: MailQueue;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -45,6 +47,7 @@ export async function keepFailed(
     bounce: bounceId,
     state: bounceId === '' ? 'no bounce' : 'bouncing',
     isFutile: to.every((address) => futile.has(address)),
+    awaitedEvents: bounce?.facts.awaitedEvents,
   });
   const failed = outcome.failed.map(({ to }) => to);
   const silent = failed.filter(
@@ -64,16 +67,38 @@ export async function keepFailed(
   }
 }
 
+/**
+ * Call before the outcome of a bounce is recorded, because a delivered job leaves no trace for the
+ * sweep. Never rejects.
+ */
+export async function noteDroppedBounce(
+  { queue, log, dropsBounceTo }: LastCopyParts,
+  { id, facts: { bounceOf } }: QueuedMessage,
+  { delivered, deferred }: DeliveryOutcome,
+): Promise<void> {
+  const isDropped = delivered.length > 0 && deferred.length === 0 && delivered.every(dropsBounceTo);
+  if (bounceOf === undefined || !isDropped) return;
+  log.warn('Bounce sent to a return address without a mailbox; see helios-cli queue --unreported', {
+    original: bounceOf,
+    bounce: id,
+  });
+  try {
+    await queue.kept.review(bounceOf, id);
+  } catch (error) {
+    log.warn('Failed to update a kept message', { id: bounceOf, reason: reasonOf(error) });
+  }
+}
+
 /** Call after an attempt to deliver a bounce. Never rejects: the sweep catches up on failures. */
 export async function settleKept(
-  { queue, log }: LastCopyParts,
+  { queue, log, dropsBounceTo }: LastCopyParts,
   { id, facts: { bounceOf } }: QueuedMessage,
   { delivered, deferred }: DeliveryOutcome,
 ): Promise<void> {
   if (bounceOf === undefined) return;
   try {
-    if (delivered.length > 0) await queue.kept.release(bounceOf, id);
-    else if (deferred.length === 0) {
+    if (delivered.some((to) => !dropsBounceTo(to))) await queue.kept.release(bounceOf, id);
+    else if (delivered.length === 0 && deferred.length === 0) {
       log.warn('Bounce undeliverable; see helios-cli queue --unreported', {
         original: bounceOf,
         bounce: id,

@@ -177,7 +177,7 @@ export function causeOf({ code, reason, stage }: RefusingReply): ReplyCause {
  * may contain any word, unless they name a DNSBL. An IP address becomes "ipaddr": many replies
  * quote it without blaming it.
  */
-function wordingOf(reply: string): string {
+export function wordingOf(reply: string): string {
   return reply
     .replace(/ [45]\d\d[ -][45]\.\d+\.\d+(?= )|\S*@\S*/g, '')
     .replace(/\b\d{1,3}(?:\.\d{1,3}){3}\b|\b[\da-f]{4}(?::[\da-f]{0,4}){2,7}/gi, 'ipaddr')

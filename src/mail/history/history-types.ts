@@ -62,6 +62,8 @@ export interface MailEventData {
   readonly cause?: MailEventCause | undefined;
   /** The next hop had accepted the message, and a report has revealed its failure. */
   readonly late?: true | undefined;
+  /** For a late bounce: the address that failed, if the receiver had forwarded `to` there. */
+  readonly finalTo?: string | undefined;
   /** For a delivery: the hash of the token that a report must quote. */
   readonly tokenHash?: string | undefined;
   /** For a failure: the queue ID of the bounce that a webhook's acknowledgement cancels. */

@@ -56,6 +56,7 @@ import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import { LateBounces, REPORT_RESULTS } from '../reports/late-bounces.js';
+import { ReturnAddresses } from '../reports/return-addresses.js';
 import { openStore } from '../settings/open-store.js';
 import type { MailConfig } from '../settings/settings.js';
 import { configWarnings } from '../settings/warnings.js';
@@ -260,7 +261,6 @@ export class MailService {
       for (const result of REPORT_RESULTS) reports.inc({ result }, 0);
     return new LateBounces({
       config,
-      relay: this.relay,
       history: this.history.recorder,
       suppressions: this.lists.suppressions,
       onReport: (result) => reports.inc({ result }),
@@ -286,7 +286,7 @@ export class MailService {
 
   openWorker(): DeliveryWorker {
     const { config, clock, log, random, platform } = this.#deps;
-    const { lateBounces } = this.reception.options;
+    const { returnAddresses } = this.reception.options;
     const worker = new DeliveryWorker({
       ...config,
       source: sourceId(config, externalAddresses(platform.interfaces())),
@@ -296,7 +296,8 @@ export class MailService {
       calls: this.calls,
       dkim: this.lists.dkim,
       onVerdicts: (facts, verdicts) => void this.lists.suppressions?.observe(facts, verdicts),
-      isReturnAddress: (address) => lateBounces.isReturnAddress(address),
+      isReturnAddress: (address) => returnAddresses.has(address),
+      dropsBounceTo: (address) => returnAddresses.dropsBounceTo(address),
       routing: this.#routing,
       aliases: this.#deps.aliases,
       clock,
@@ -523,6 +524,7 @@ export class MailService {
       capacity: this.capacity,
       history: this.history.recorder,
       lateBounces: this.#createLateBounces(),
+      returnAddresses: new ReturnAddresses(config, this.relay, this.#recipients),
       names: this.#clientNames,
       lists: this.lists,
       hiddenProxies: this.#hiddenProxies,

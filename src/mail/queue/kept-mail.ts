@@ -35,6 +35,8 @@ export interface KeptBatch {
   readonly state: 'bouncing' | 'unreported' | 'unknown' | 'no bounce';
   /** No resend can help, as with a mistyped address. Absent in the copies of 0.7.0. */
   readonly isFutile?: boolean;
+  /** As in the facts of the bounce, which the batch may outlive. Absent in the copies of 0.8.0. */
+  readonly awaitedEvents?: number | undefined;
 }
 
 export interface KeptCopy {
@@ -145,9 +147,9 @@ export class KeptMail {
       await this.#run(releaseKept, { ids: ids.splice(0, LUA_CONSTANTS.BATCH_SIZE) });
   }
 
-  /** Call after a bounce about this job has failed. */
-  async review(id: string): Promise<void> {
-    await this.#run(reviewKept, { id });
+  /** Call after a bounce about this job has failed, or with the ID of one that nobody will read. */
+  async review(id: string, droppedBounce?: string): Promise<void> {
+    await this.#run(reviewKept, { id, droppedBounce });
   }
 
   /** Deletes expired copies, and finds the failed bounces that no node has reported. */

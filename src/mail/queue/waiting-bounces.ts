@@ -31,8 +31,8 @@ export async function cancelBounces(
 ): Promise<void> {
   const ids = new Set(events.flatMap(({ bounceId }) => bounceId ?? []));
   const cancelOne = (id: string): Promise<void> => {
-    const recipients = events.filter(({ bounceId }) => bounceId === id).map(({ to }) => to);
-    return cancel(parts, id, recipients).catch((error: unknown) =>
+    const failures = events.filter(({ bounceId }) => bounceId === id);
+    return cancel(parts, id, failures).catch((error: unknown) =>
       parts.log.warn('Failed to cancel a bounce', { id, reason: reasonOf(error) }),
     );
   };
@@ -42,19 +42,22 @@ export async function cancelBounces(
 async function cancel(
   { queue, history, store, namespace, nodeId }: WaitingBounceParts,
   id: string,
-  recipients: readonly string[],
+  failures: readonly MailEvent[],
 ): Promise<void> {
   const job = await queue.jobs.admin.get(id);
   const facts = (job?.payload as MailPayload | null | undefined)?.facts;
-  if (job === null || facts?.awaitedEvents === undefined) return;
-  if (facts.awaitedEvents > 1) {
+  const original = facts?.bounceOf ?? failures[0]!.entryId ?? failures[0]!.queueId;
+  const awaitedEvents = facts?.awaitedEvents ?? (await awaitedByCopy(queue, original, id));
+  if (awaitedEvents === undefined) return;
+  if (awaitedEvents > 1) {
     const key = `${namespace}{q}:acknowledged:${id}`;
-    const args = [WEBHOOK_WAIT_MS, ...recipients];
+    const args = [WEBHOOK_WAIT_MS, ...failures.map(({ to }) => to)];
     const count = await store.script(acknowledge, [key], args, SCRIPT_TIMEOUT_MS);
-    if (Number(count) < facts.awaitedEvents) return;
+    if (Number(count) < awaitedEvents) return;
   }
   // The job goes last, because a repeat after a crash needs it.
-  if (facts.bounceOf !== undefined) await queue.kept.release(facts.bounceOf, id);
+  await queue.kept.release(original, id);
+  if (job === null || facts === undefined) return;
   if (job.place === 'leased' || job.place === 'dead') return;
   const discarded = facts.envelope.to.map((to) => ({
     ...baseEvent('discarded', id, facts, to),
@@ -62,4 +65,14 @@ async function cancel(
     reply: 'a webhook has acknowledged the failure',
   }));
   await queue.jobs.admin[JOURNAL]('remove', [{ id, [JOURNAL]: history.encode(discarded) }]);
+}
+
+/** A message stays kept after its bounce has gone to a return address without a mailbox. */
+async function awaitedByCopy(
+  queue: MailQueue,
+  original: string,
+  bounceId: string,
+): Promise<number | undefined> {
+  const [copy] = await queue.kept.copiesOf([original]);
+  return copy?.batches.find(({ bounce }) => bounce === bounceId)?.awaitedEvents;
 }

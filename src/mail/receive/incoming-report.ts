@@ -1,23 +1,33 @@
-// The part of a transaction that concerns a report: mail from the null sender to a return domain.
-// A report is always read. It is queued only for the recipients that pass the usual checks.
+// The part of a transaction that concerns a return domain. A report is always read, and is queued
+// only for the recipients that pass the usual checks. Other mail is queued or refused, never dropped.
 
-import type { LateBounces } from '../reports/late-bounces.js';
+import type { LateBounces, ReportEnvelope } from '../reports/late-bounces.js';
 import { REPORT_BYTES_MAX } from '../reports/status-report.js';
-import type { SmtpReply } from '../smtp-reply.js';
+import { SmtpReply } from '../smtp-reply.js';
 import type { MessageData } from './intake.js';
+
+const ONLY_REPORTS = new SmtpReply(
+  550,
+  '5.7.1 This address accepts only delivery status notifications',
+);
 
 export class IncomingReport {
   readonly #lateBounces: LateBounces;
-  /** The first recipient in a return domain. */
-  readonly #to: string;
+  /** Has the first recipient in a return domain. */
+  readonly #envelope: ReportEnvelope;
   /** In lower case, since a repeated RCPT replaces an address in any case. */
   readonly #unforwarded = new Set<string>();
   readonly #chunks: Buffer[] = [];
   #bytes = 0;
 
-  constructor(lateBounces: LateBounces, to: string) {
+  constructor(lateBounces: LateBounces, envelope: ReportEnvelope) {
     this.#lateBounces = lateBounces;
-    this.#to = to;
+    this.#envelope = envelope;
+  }
+
+  /** True if the data will be refused unless it is a report. */
+  get isRequired(): boolean {
+    return this.#envelope.from !== '' && this.#unforwarded.size > 0;
   }
 
   setForwarded(recipient: string, isForwarded: boolean): void {
@@ -34,9 +44,11 @@ export class IncomingReport {
     return { chunks: this.#keepBeginning(data.chunks), abort: () => data.abort() };
   }
 
-  /** Call after the end of the data. Null unless the client has to try again. */
-  read(client: string): Promise<SmtpReply | null> {
-    return this.#lateBounces.read(Buffer.concat(this.#chunks.splice(0)), { to: this.#to, client });
+  /** Call after the end of the data. Resolves with a reply if the message is refused. */
+  async read(): Promise<'read' | 'no report' | SmtpReply> {
+    const message = Buffer.concat(this.#chunks.splice(0));
+    const result = await this.#lateBounces.read(message, this.#envelope);
+    return result === 'no report' && this.isRequired ? ONLY_REPORTS : result;
   }
 
   async *#keepBeginning(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

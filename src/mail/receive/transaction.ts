@@ -38,6 +38,12 @@ export interface TransactionOwner {
 /** Pipelined recipients of one session whose checks run at once. */
 const EARLY_CHECKS_MAX = 100;
 const NO_REFUSAL = Promise.resolve(null);
+const SEND_SEPARATELY = new SmtpReply(
+  452,
+  '4.5.3 Too many recipients, a return address needs a transaction of its own',
+);
+/** Stops the intake from queueing a report. No client gets this reply. */
+const ONLY_READ = new SmtpReply(250, '2.0.0 The report was read');
 
 export class InboundTransaction {
   readonly #reception: ReceptionState;
@@ -49,7 +55,7 @@ export class InboundTransaction {
   #givenSender = '';
   /** The checks of pipelined recipients, in the order of their commands. */
   #earlyChecks: EarlyCheck[] = [];
-  /** Null unless the message is a report for a return domain. */
+  /** Null unless a recipient is in a return domain. */
   #report: IncomingReport | null = null;
 
   constructor(reception: ReceptionState, session: TransactionOwner) {
@@ -96,7 +102,8 @@ export class InboundTransaction {
     address: SMTPServerAddress,
     early: EarlyCheck | undefined,
   ): Promise<SmtpReply | null> {
-    const { config, calls, admission, capacity, lateBounces, log } = this.#reception.options;
+    const { config, calls, admission, capacity, lateBounces, returnAddresses, log } =
+      this.#reception.options;
     const count = this.envelope.rcptTo.length;
     if (count >= config.maxRecipients) {
       const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
@@ -113,9 +120,9 @@ export class InboundTransaction {
     const tooMany = this.#aliased.refusal(targets?.length ?? 1);
     if (tooMany !== null) return tooMany;
     const from = senderOf(this.envelope);
-    const { address: client, user } = this.#session.link;
-    const isReport = from === '' && lateBounces.isReturnAddress(full);
-    const isOnlyRead = isReport && targets === null && !lateBounces.mayForward(client, user, full);
+    const isReturned = returnAddresses.has(full);
+    const isReport = isReturned && from === '';
+    const isOnlyRead = isReturned && targets === null && this.#isOnlyRead(recipient);
     const refusal =
       this.#session.proxied?.takeReplayed() || isOnlyRead
         ? null
@@ -129,18 +136,32 @@ export class InboundTransaction {
           );
     // A report is read even if it cannot be forwarded, as when the sender has no mailbox.
     if (refusal !== null && !(isReport && refusal.responseCode >= 500)) return refusal;
+    // The one reply to the data could not refuse the return address and accept this recipient.
+    if (this.#report?.isRequired && !isOnlyRead) return SEND_SEPARATELY;
     // The store went down after MAIL. Once a recipient is accepted, the client sends its data.
     if (count === 0 && !(await calls.isAvailable())) {
       this.#charges.refundAll();
       return QUEUE_UNAVAILABLE;
     }
     address.address = full;
-    if (isReport) {
-      this.#report ??= new IncomingReport(lateBounces, full);
+    if (isReturned) {
+      const client = canonicalIp(this.#identity.client);
+      this.#report ??= new IncomingReport(lateBounces, { from, to: full, client });
       this.#report.setForwarded(full, refusal === null && !isOnlyRead);
     }
     if (targets !== null && refusal === null) this.#aliased.add(address, targets);
     return null;
+  }
+
+  /** Whether a return address is accepted although no message will be queued for it. */
+  #isOnlyRead({ to }: GivenRecipient): boolean {
+    const { returnAddresses } = this.#reception.options;
+    const { client, user } = this.#identity;
+    if (senderOf(this.envelope) === '')
+      return !returnAddresses.mayForward(client, user, this.#qualify(to));
+    // Sender verification probes and some reports have a sender, but no ordinary recipient.
+    const isAlone = this.envelope.rcptTo.length === 0 || this.#report?.isRequired === true;
+    return isAlone && returnAddresses.takesOnlyReports(client, user, to);
   }
 
   #resolveRecipient(given: string): GivenRecipient | InvalidValue {
@@ -222,16 +243,33 @@ export class InboundTransaction {
       const report = this.#report;
       if (report === null) return await receiveMessage(intake, data, origin, admit);
       const admitAndRead = async (sizeBytes: number): Promise<SmtpReply | null> =>
-        (await admit(sizeBytes)) ?? report.read(origin.clientIp);
+        (await admit(sizeBytes)) ?? this.#readReport(report, origin);
       if (origin.envelope.to.length > 0)
         return await receiveMessage(intake, report.watch(data), origin, admitAndRead);
       const refusal = await admitAndRead(await skipMessage(intake, report.watch(data)));
       if (refusal !== null) throw refusal;
       return null;
     } catch (error) {
+      if (error === ONLY_READ) return null;
       if (error === QUEUE_UNAVAILABLE) this.#charges.refundAll();
       throw error;
     }
+  }
+
+  /** Resolves with null if the message is to be queued for the recipients in its envelope. */
+  async #readReport(
+    report: IncomingReport,
+    { envelope }: MessageOrigin,
+  ): Promise<SmtpReply | null> {
+    const result = await report.read();
+    if (result instanceof SmtpReply) return result;
+    if (result === 'no report' || envelope.from === '') return null;
+    // A client that may relay has passed RCPT as usual, but its report would only come back here.
+    const { returnAddresses } = this.#reception.options;
+    const { client, user } = this.#identity;
+    const endsHere = (to: string): boolean =>
+      returnAddresses.has(to) && !returnAddresses.mayForward(client, user, to);
+    return envelope.to.every(endsHere) ? ONLY_READ : null;
   }
 
   #messageOrigin(): MessageOrigin {

@@ -6,15 +6,12 @@ import { Semaphore } from '../../base/semaphore.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import type { RelayPolicy } from '../access/relay-policy.js';
-import { domainOf, findDomain } from '../address/domains.js';
-import type { RoutingSettings } from '../deliver/routing/routing.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { SuppressionGuard } from '../lists/suppression-guard.js';
 import { timeOfQueueId } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { failuresIn, type LateFailure, matchReport, type ReportMatch } from './report-match.js';
-import { type ParsedReport, parseReport, type StatusReport } from './status-report.js';
+import { isAutomatic, type ParsedReport, parseReport, type StatusReport } from './status-report.js';
 
 /** `ignored`: a report of a delay or of success. */
 export const REPORT_RESULTS = [
@@ -27,12 +24,10 @@ export const REPORT_RESULTS = [
 export type ReportResult = (typeof REPORT_RESULTS)[number];
 
 export interface LateBounceParts {
-  readonly config: Pick<RoutingSettings, 'nextHopRoutes'> & {
-    readonly returnDomains: readonly string[];
+  readonly config: {
     readonly historySubjects: boolean;
     readonly nodeId: string;
   };
-  readonly relay: RelayPolicy;
   readonly history: HistoryRecorder;
   readonly suppressions: SuppressionGuard | null;
   readonly onReport: (result: ReportResult) => void;
@@ -41,6 +36,8 @@ export interface LateBounceParts {
 }
 
 export interface ReportEnvelope {
+  /** Empty for the null sender. */
+  readonly from: string;
   /** The address in a return domain. */
   readonly to: string;
   /** The IP address of the sending server. */
@@ -55,35 +52,27 @@ const NOT_NOW = new SmtpReply(451, '4.3.0 The report cannot be processed now, tr
 
 export class LateBounces {
   readonly #parts: LateBounceParts;
-  readonly #domains: ReadonlyMap<string, true>;
-  readonly #routes: ReadonlyMap<string, unknown>;
   readonly #lookups = new Semaphore(CONCURRENT_LOOKUPS);
 
   constructor(parts: LateBounceParts) {
     this.#parts = parts;
-    this.#domains = new Map(parts.config.returnDomains.map((domain) => [domain, true]));
-    this.#routes = new Map(parts.config.nextHopRoutes);
   }
 
-  isReturnAddress(address: string): boolean {
-    return this.#domains.size > 0 && findDomain(this.#domains, domainOf(address)) === true;
-  }
-
-  /** False if the client may not relay to the address, or if its MX hosts would be these nodes. */
-  mayForward(client: string, user: string, to: string): boolean {
-    const { relay } = this.#parts;
-    const hasRoute = relay.isOurs(to) || findDomain(this.#routes, domainOf(to)) !== undefined;
-    return hasRoute && relay.refusal(client, user, to) === null;
-  }
-
-  /** Null once the report is dealt with. Otherwise its sender has to try again. Never rejects. */
-  async read(message: Buffer, envelope: ReportEnvelope): Promise<SmtpReply | null> {
+  /**
+   * Resolves with a reply if the client has to try again. Mail from the null sender always counts
+   * as a report. Never rejects.
+   */
+  async read(message: Buffer, envelope: ReportEnvelope): Promise<'read' | 'no report' | SmtpReply> {
     const { onReport, log } = this.#parts;
+    const hasSender = envelope.from !== '';
+    if (hasSender && !isAutomatic(message)) return 'no report';
     try {
-      const result = await this.#handle(await parseReport(message), envelope);
+      const report = await parseReport(message);
+      if (hasSender && report.is === 'unreadable') return 'no report';
+      const result = await this.#handle(report, envelope);
       if (result === 'early') return NOT_NOW;
       onReport(result);
-      return null;
+      return 'read';
     } catch (error) {
       log.warn('Report refused with 451', { reason: reasonOf(error) });
       return NOT_NOW;
@@ -135,7 +124,7 @@ export class LateBounces {
     log.info('Late bounce', { id, to, status, reply });
   }
 
-  #listUnmatched(report: ParsedReport, { to, client }: ReportEnvelope, reason: string): void {
+  #listUnmatched(report: ParsedReport, { from, to, client }: ReportEnvelope, reason: string): void {
     const { config, history } = this.#parts;
     const [failure] = report.is === 'report' ? failuresIn(report) : [];
     const claim =
@@ -144,7 +133,7 @@ export class LateBounces {
       {
         type: 'unmatched',
         queueId: '',
-        from: '',
+        from,
         to,
         messageId: report.is === 'report' ? report.messageId : undefined,
         subject: config.historySubjects ? report.subject : undefined,

@@ -1,7 +1,7 @@
 // Compares the failures in a report with the history of the message whose token it quotes.
 
 import { asciiDomain } from '../address/domains.js';
-import { eventCause } from '../deliver/attempt-events.js';
+import { eventCause } from '../deliver/event-cause.js';
 import { isFinal, safeText } from '../history/events.js';
 import type { MailEvent, MailEventData } from '../history/history-types.js';
 import type { ReportToken } from '../message/report-token.js';
@@ -42,10 +42,14 @@ export function matchReport(
       : { is: 'unmatched', reason: 'its token belongs to no recorded delivery' };
   }
   const byAddress = new Map(deliveries.map((event) => [addressKey(event.to), event]));
+  // A trimmed history may have lost the other deliveries of the transaction.
+  const isComplete = token.recipients === 1 || events[0]!.type === 'accepted';
+  // Many forwarders name only the final address.
+  const sole = isComplete && deliveries.length === 1 ? deliveries[0] : undefined;
   const failures = new Map<MailEvent, LateFailure>();
   for (const reported of failuresIn(report)) {
     const direct = byAddress.get(addressKey(reported.finalAddress));
-    const delivery = direct ?? byAddress.get(addressKey(reported.originalAddress));
+    const delivery = direct ?? byAddress.get(addressKey(reported.originalAddress)) ?? sole;
     if (delivery === undefined || (failures.has(delivery) && direct === undefined)) continue;
     const refusal = refusalOf(delivery.to, reported);
     // One recipient could forge a report about another. A list outlives one dead member.
@@ -68,12 +72,15 @@ function addressKey(address: string): string {
   return safeText(unquoted).normalize().toLowerCase();
 }
 
+/** A report that names no recipient of the message may be about any that was forwarded. */
 function isAnyPending(report: StatusReport, events: readonly MailEvent[]): boolean {
-  const pending = new Set(events.map(({ to }) => addressKey(to)));
+  const recipients = new Set(events.map(({ to }) => addressKey(to)));
+  const pending = new Set(recipients);
   for (const { type, to } of events) if (isFinal(type)) pending.delete(addressKey(to));
-  return failuresIn(report).some(({ finalAddress, originalAddress }) =>
-    [finalAddress, originalAddress].some((address) => pending.has(addressKey(address))),
-  );
+  const named = failuresIn(report)
+    .flatMap(({ finalAddress, originalAddress }) => [finalAddress, originalAddress].map(addressKey))
+    .filter((address) => recipients.has(address));
+  return named.length === 0 ? pending.size > 0 : named.some((address) => pending.has(address));
 }
 
 /** A diagnostic need not be an SMTP reply. A server that has given up reports a 4.x.x status. */
@@ -89,10 +96,11 @@ function refusalOf(to: string, { status, diagnostic }: ReportedRecipient): Recip
 function lateEvent(
   delivery: MailEvent,
   { reportingServer }: StatusReport,
-  { status, diagnostic }: ReportedRecipient,
+  { status, diagnostic, finalAddress, originalAddress }: ReportedRecipient,
   refusal: RecipientFailure,
 ): MailEventData {
   const { queueId, entryId, from, to, originalTo, messageId, user, envid } = delivery;
+  const failedAddress = finalAddress || originalAddress;
   // A report does not say at which step the message was refused.
   const stage = CONTENT_WORDS.test(diagnostic) ? 'message' : 'rcpt';
   return {
@@ -103,12 +111,13 @@ function lateEvent(
     from,
     to,
     originalTo,
+    finalTo: addressKey(failedAddress) === addressKey(to) ? undefined : failedAddress,
     messageId,
     user,
     envid,
     server: reportingServer,
     status: status || '5.0.0',
     reply: diagnostic,
-    cause: eventCause({ ...refusal, stage }),
+    cause: eventCause({ ...refusal, to: failedAddress, stage }, from),
   };
 }

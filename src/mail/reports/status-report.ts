@@ -48,6 +48,16 @@ const RECIPIENT_FIELDS = ['original-recipient', 'final-recipient', 'action', 'st
 
 type ReportFields = Map<string, string>;
 
+/**
+ * True if the header says that a program wrote the message. A person who forwards a bounce may
+ * attach the same parts that a report has.
+ */
+export function isAutomatic(message: Buffer): boolean {
+  const beginning = message.toString('latin1', 0, PARSER_LIMITS.maxHeadersSize);
+  const [header = ''] = beginning.split(/(?:^|\n)\r?\n/, 1);
+  return /^(?:Content-Type:\s*multipart\/report\b|Auto-Submitted:\s*auto-)/im.test(header);
+}
+
 /** Never rejects. */
 export async function parseReport(message: Buffer): Promise<ParsedReport> {
   let subject = '';

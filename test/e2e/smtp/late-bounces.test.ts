@@ -72,7 +72,7 @@ it('reads the reports of any client, and relays nothing for it', async () => {
   await arrival(rig, SENDER);
 
   const body = reportOn(text, 'gone@b.test');
-  expect(await sendOne(mx.smtpPort, { from: 'eve@b.test', to: [SENDER], body })).toMatch(/^554/);
+  expect(await sendOne(mx.smtpPort, { from: 'eve@b.test', to: [SENDER] })).toMatch(/^550/);
   const remoteMta = SmtpClient.open(mx.smtpPort);
   onTestFinished(() => remoteMta.end());
   await remoteMta.reply();

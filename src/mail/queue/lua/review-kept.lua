@@ -1,5 +1,6 @@
 --- Looks up the bounces of the job `request.id`, or of the copies whose review is due, and deletes
 --- expired copies. Older nodes fail a bounce without telling. Returns 1 if more work is due.
+--- The bounce `request.droppedBounce` counts as failed.
 --- include kept
 --- role: drains
 local function review(id)
@@ -7,6 +8,7 @@ local function review(id)
   if not record then return dropRecord(id, nil) end
   local job = parse(call('HGET', STATE, id))
   for _, batch in ipairs(record.batches) do
+    if batch.bounce == request.droppedBounce then batch.state = 'unreported' end
     if batch.state == 'bouncing' then
       local bounce = parse(call('HGET', STATE, batch.bounce))
       if bounce and bounce.place == 'd' then batch.state = 'unreported' end

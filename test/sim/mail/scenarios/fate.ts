@@ -88,6 +88,8 @@ const LATE_BOUNCES: readonly Scenario[] = [
       await world.settle();
       const [ann, eve] = world.ledger.copies.toSorted((a, b) => a.to.localeCompare(b.to));
       const claim = { to: ann!.to, reply: UNKNOWN_USER };
+      // Eve's token speaks only for her own address, which may forward to Ann.
+      world.ledger.slandered.add(eve!.to);
       reports.forge(ann!, 'no token');
       reports.forge(ann!, 'wrong token');
       reports.send(eve!.from, reportText(eve!.text, [{ ...claim, action: 'failed' }]));
@@ -96,11 +98,11 @@ const LATE_BOUNCES: readonly Scenario[] = [
       await world.settle();
       assert.deepEqual(await unmatched(world), [
         'it has no message/delivery-status part',
-        'it names no recipient of that delivery',
         'it quotes no token',
         'its token belongs to no recorded delivery',
       ]);
       assert.deepEqual(historyOf(world, ann!.to), ['accepted', 'delivered']);
+      assert.deepEqual(await suppressed(world), []);
     },
   },
   {
@@ -188,8 +190,8 @@ const REPLACED_BOUNCES: readonly Scenario[] = [
       );
       const failed = await world.finish(world.operator.list(['failed']));
       assert.deepEqual(
-        failed.map(({ kept }) => kept),
-        [undefined, undefined, undefined],
+        failed.flatMap(({ from, kept }) => (kept ? from : [])),
+        ['news@app.test'],
       );
       await world.check();
       await world.checkCleanUp();

@@ -1,0 +1,55 @@
+// Tells which addresses are in a return domain, and whether their mail can reach a mailbox.
+
+import type { RelayPolicy } from '../access/relay-policy.js';
+import { domainOf, findDomain } from '../address/domains.js';
+import type { KnownRecipients } from '../recipients/known-recipients.js';
+
+export interface ReturnAddressSettings {
+  readonly returnDomains: readonly string[];
+  readonly nextHopRoutes: readonly (readonly [domain: string, route: { readonly host: unknown }])[];
+  readonly nextHopHost: { readonly isLmtp?: boolean } | null;
+}
+
+export class ReturnAddresses {
+  readonly #domains: ReadonlyMap<string, true>;
+  readonly #routes: ReadonlyMap<string, { readonly host: unknown }>;
+  readonly #isNextHopMailboxServer: boolean;
+  readonly #relay: RelayPolicy;
+  readonly #recipients: Pick<KnownRecipients, 'unlisted'>;
+
+  constructor(
+    settings: ReturnAddressSettings,
+    relay: RelayPolicy,
+    recipients: Pick<KnownRecipients, 'unlisted'>,
+  ) {
+    this.#domains = new Map(settings.returnDomains.map((domain) => [domain, true]));
+    this.#routes = new Map(settings.nextHopRoutes);
+    this.#isNextHopMailboxServer = settings.nextHopHost?.isLmtp === true;
+    this.#relay = relay;
+    this.#recipients = recipients;
+  }
+
+  has(address: string): boolean {
+    return this.#domains.size > 0 && findDomain(this.#domains, domainOf(address)) === true;
+  }
+
+  /** False if the client may not relay to the address, or if its MX hosts would be these nodes. */
+  mayForward(client: string, user: string, to: string): boolean {
+    const hasRoute = this.#relay.isOurs(to) || findDomain(this.#routes, domainOf(to)) !== undefined;
+    return hasRoute && this.#relay.refusal(client, user, to) === null;
+  }
+
+  /** True if the address has no mailbox that this client could write to. */
+  takesOnlyReports(client: string, user: string, to: string): boolean {
+    return this.has(to) && !this.#relay.isOurs(to) && !this.#relay.isOwn(client, user);
+  }
+
+  /** True if our own bounce would follow the MX records back to these nodes, and end there. */
+  dropsBounceTo(address: string): boolean {
+    if (!this.has(address)) return false;
+    const route = findDomain(this.#routes, domainOf(address));
+    const bypassesMx = route === undefined ? this.#isNextHopMailboxServer : route.host !== null;
+    if (bypassesMx) return false;
+    return !this.#relay.isOurs(address) || this.#recipients.unlisted(address) !== null;
+  }
+}
