@@ -157,6 +157,21 @@ it(
 );
 
 it(
+  'renews a lock whose grant has arrived late',
+  scenario(async (world) => {
+    const [{ locks, process }] = (await start(world, 1)) as [LockApp];
+    await world.loop.finish(locks.hold('x', () => {}));
+    const acquiring = locks.acquire('x', 1_000);
+    await world.loop.runUntil(() => world.server.call('exists', KEY) === 1, 100);
+    process.freeze();
+    await world.advance(700);
+    process.thaw();
+    expect(await world.loop.finish(acquiring)).not.toBeNull();
+    expect(world.server.call('pttl', KEY)).toBeGreaterThan(900);
+  }),
+);
+
+it(
   'a copy of a request that arrives after the release takes nothing',
   scenario(async (world) => {
     const [{ locks, link }] = (await start(world, 1)) as [LockApp];

@@ -1,6 +1,7 @@
 // Argument validation in SharedMail, before it connects to the store.
 
-import { expect, it } from 'vitest';
+import { setTimeout as delay } from 'node:timers/promises';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Counted, SharedMailSettings } from '../../../src/mail/exports.js';
 import { SharedMail } from '../../../src/mail/exports.js';
 
@@ -43,10 +44,11 @@ it.each([
   },
 );
 
-it('stops promptly while the store is unavailable', async () => {
+it('stops without waiting for any timeout while the store is unavailable', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
   const store = { url: 'valkey://127.0.0.1:1', command_timeout: '1m' };
   const mail = new SharedMail({ ...QUIET, store });
-  const started = mail.start();
-  await mail.stop();
-  await started;
+  const stopped = Promise.all([mail.start(), mail.stop()]).then(() => 'stopped');
+  expect(await Promise.race([stopped, delay(30_000, 'waiting', { ref: false })])).toBe('stopped');
 });
