@@ -54,6 +54,10 @@ export type RefusalCause =
   | 'busy'
   | 'spam'
   | 'greylisted'
+  /** A passing fault of the receiver. */
+  | 'sporadic'
+  /** A smarthost cannot resolve the recipient's domain. */
+  | 'unknown domain'
   | 'throttled'
   | 'quota'
   | 'connections'

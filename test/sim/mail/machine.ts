@@ -64,6 +64,8 @@ export class MailMachine {
   readonly logged: LoggedEvent[] = [];
   /** All machines behind NAT have the same interface address, as containers do. */
   isBehindNat = false;
+  /** Replaces every random fraction that the node draws, such as the jitter of a retry. */
+  jitter: number | null = null;
   /** True once the machine has had a fault that its peers do not have. */
   wasSick = false;
   files: MailFiles;
@@ -239,9 +241,12 @@ export class MailMachine {
 
   #platform(process: SimProcess, link: StoreLink): MailPlatform {
     const { internet } = this.#world;
+    const { entropy } = process;
+    const { jitter } = this;
     return {
       clock: process,
-      entropy: process.entropy,
+      entropy:
+        jitter === null ? entropy : { ...entropy, seed48: () => Math.floor(jitter * 2 ** 48) },
       hashing: {
         scrypt: (password, salt, length) =>
           pause(process, HASH_MS).then(() => simulatedHash(password, salt, length)),

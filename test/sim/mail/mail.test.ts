@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { IS_SAMPLING } from '../../harness/scale.js';
 import { MUTANTS } from './mutants.js';
+import { PROBE_PATCHES } from './probes.js';
 
 function simulate(...args: string[]): Promise<{ code: unknown; output: string }> {
   return new Promise((resolve) => {
@@ -15,17 +16,28 @@ function simulate(...args: string[]): Promise<{ code: unknown; output: string }>
   });
 }
 
+function missedProbes(output: string): string[] {
+  const names = /^never hit: (.*)$/m.exec(output)![1]!;
+  return names === 'none' ? [] : names.split(', ');
+}
+
 // CI gives these tests only the CPU time that other tests leave.
 describe('the mail simulator', { timeout: 3_600_000 }, () => {
-  it('passes every scenario', async () => {
-    const { code, output } = await simulate('--scenario', '');
-    expect(output).toMatch(/^\d\d+ scenarios, 0 failed$/m);
-    expect(code).toBe(0);
+  it('passes every scenario and 20 random runs, which together hit every probe', async () => {
+    const [scenarios, seeds] = await Promise.all([
+      simulate('--scenario', ''),
+      simulate('--seeds', '20'),
+    ]);
+    expect(scenarios.output).toMatch(/^\d\d+ scenarios, 0 failed$/m);
+    expect(seeds.output).toContain('\n20 seeds, 0 failed');
+    expect([scenarios.code, seeds.code]).toEqual([0, 0]);
+    const missed = missedProbes(seeds.output);
+    expect(missedProbes(scenarios.output).filter((name) => missed.includes(name))).toEqual([]);
   });
 
-  it.skipIf(IS_SAMPLING)('passes random runs, and repeats each exactly', async () => {
-    const { code, output } = await simulate('--seeds', '6', '--twice');
-    expect(output).toContain('\n6 seeds, 0 failed');
+  it.skipIf(IS_SAMPLING)('repeats a random run exactly', async () => {
+    const { code, output } = await simulate('--from', '21', '--seeds', '3', '--twice');
+    expect(output).toContain('\n3 seeds, 0 failed');
     expect(code).toBe(0);
   });
 
@@ -36,8 +48,8 @@ describe('the mail simulator', { timeout: 3_600_000 }, () => {
     expect(code).toBe(0);
   });
 
-  it('has mutants that each patch exactly one place', () => {
-    const wrong = MUTANTS.filter(
+  it('has mutants and probes that each patch exactly one place', () => {
+    const wrong = [...MUTANTS, ...PROBE_PATCHES].filter(
       ({ file, from }) => readFileSync(`src/${file}`, 'utf8').split(from).length !== 2,
     );
     expect(wrong.map(({ name }) => name)).toEqual([]);

@@ -12,6 +12,7 @@ const HELP = `usage: npm run tool -- mail-sim [OPTION...]
   --from F         begin at seed F (default 1)
   --seed S         run this seed, and print its trace
   --scenario TEXT  run the scenarios whose names contain TEXT; "" runs all
+  --ordinary       the seeds choose ordinary days, on which Helios must match a plain MTA
   --twice          run each seed twice, and compare the runs
   --mutants        plant each fault of mutants.ts, and look for a run that fails
   --mutant A,B     with --mutants, only these; otherwise run with the first`;
@@ -32,6 +33,7 @@ function readOptions() {
     seed: text,
     scenario: text,
     mutant: text,
+    ordinary: flag,
     twice: flag,
     mutants: flag,
     help: flag,
@@ -48,22 +50,26 @@ function wholeNumber(name, text) {
   return Number(text);
 }
 
-/** Loads runner.ts. A mutant changes only the bundle, never a source file. */
-async function load(mutant) {
+function applyPatch(text, { name, from, to }) {
+  const parts = text.split(from);
+  if (parts.length !== 2) throw new Error(`${name}: its text must occur exactly once`);
+  return parts.join(to);
+}
+
+/** Loads a module of this folder. Patches change only the bundle, never a source file. */
+async function load(module, patches = []) {
   const directory = mkdtempSync(join(ROOT, 'node_modules/.helios-mail-sim-'));
-  const file = join(directory, 'runner.mjs');
+  const file = join(directory, 'bundle.mjs');
   const plant = (id) => {
-    if (mutant === undefined || id !== join(ROOT, 'src', mutant.file)) return null;
-    const parts = readFileSync(id, 'utf8').split(mutant.from);
-    if (parts.length !== 2) throw new Error(`${mutant.name}: its text must occur exactly once`);
-    return parts.join(mutant.to);
+    const own = patches.filter((patch) => id === join(ROOT, 'src', patch.file));
+    return own.length === 0 ? null : own.reduce(applyPatch, readFileSync(id, 'utf8'));
   };
   try {
     await build({
-      input: join(ROOT, 'test/sim/mail/runner.ts'),
+      input: join(ROOT, 'test/sim/mail', module),
       platform: 'node',
       external: /^[^./]/,
-      plugins: [{ name: 'mutant', load: plant }],
+      plugins: [{ name: 'patches', load: plant }],
       logLevel: 'silent',
       output: { file, codeSplitting: false },
     });
@@ -76,7 +82,7 @@ async function load(mutant) {
 async function huntAll(mutants, job) {
   const alive = [];
   for (const mutant of mutants) {
-    const catcher = await (await load(mutant)).hunt(mutant, job);
+    const catcher = await (await load('runner.ts', [mutant])).hunt(mutant, job);
     if (catcher === null) alive.push(mutant.name);
     console.log(`${mutant.name}: ${catcher ?? 'ALIVE'}`);
   }
@@ -95,13 +101,15 @@ async function main() {
     count: values.seed ? 1 : wholeNumber('seeds', values.seeds ?? '100'),
     showsTrace: values.seed !== undefined,
     twice: values.twice,
+    isOrdinary: values.ordinary,
   };
-  const plain = await load();
+  const { MUTANTS } = await load('mutants.ts');
   const chosen = values.mutant
     ?.split(',')
-    .map((name) => plain.MUTANTS.find((one) => one.name === name) ?? fail(`no mutant "${name}"`));
-  if (values.mutants) return huntAll(chosen ?? plain.MUTANTS, job);
-  const runner = chosen === undefined ? plain : await load(chosen[0]);
+    .map((name) => MUTANTS.find((one) => one.name === name) ?? fail(`no mutant "${name}"`));
+  if (values.mutants) return huntAll(chosen ?? MUTANTS, job);
+  const patches = chosen?.slice(0, 1) ?? (await load('probes.ts')).PROBE_PATCHES;
+  const runner = await load('runner.ts', patches);
   return values.scenario === undefined
     ? runner.runSeeds(job)
     : runner.runScenarios(values.scenario);

@@ -264,6 +264,20 @@ const OUTCOME_RULES: readonly MailMutant[] = [
 
 const OTHER_FAULTS: readonly MailMutant[] = [
   {
+    name: 'first-domain-deletes-the-shared-body',
+    file: 'mail/queue/bodies.ts',
+    from: 'body.jobs > 1 &&',
+    to: 'false &&',
+    scenario: 'its second domain',
+  },
+  {
+    name: 'quota-admits-one-more',
+    file: 'mail/limits/limit.ts',
+    from: '    max,\n',
+    to: '    max: max + 1,\n',
+    scenario: 'whole quota',
+  },
+  {
     name: 'deferral-keeps-delivered-recipients',
     file: DELIVERY,
     from: 'factsFor(facts, waiting)',

@@ -44,6 +44,8 @@ export class Behaviour {
   /** The step at which a listed client is refused. */
   refusesListedAt: 'greeting' | 'RCPT' = 'RCPT';
   refusesAccount = false;
+  /** Takes precedence over the state of the mailbox. */
+  scriptedRefusal: (to: string, caller: Caller) => RefusalCause | null = () => null;
   /** The probability of a hang-up at each step. */
   hangUpRate = 0;
   /** How long the reply to a step takes. With Infinity it never comes. */
@@ -109,6 +111,8 @@ export class Provider extends Behaviour {
   judgeRecipient(caller: Caller, host: MailHost, from: string, to: string): RefusalCause | null {
     if (caller.isListed) return 'listed';
     if (!caller.hasReverseDns) return 'no reverse DNS';
+    const scripted = this.scriptedRefusal(to, caller);
+    if (scripted !== null) return scripted;
     const state = host.isStale ? 'stale' : mailboxState(to);
     if (state !== 'live') return state;
     const triple = `${caller.address} ${from} ${to}`;

@@ -166,7 +166,9 @@ class RandomStory {
           ),
         ),
       ],
-      bytes: chance.of(0.06) ? chance.between(70_000, 200_000) : chance.pick([200, 3_000]),
+      bytes: chance.of(isNewsletter ? 0.5 : 0.06)
+        ? chance.between(70_000, 200_000)
+        : chance.pick([200, 3_000]),
       isSpam: chance.of(0.05),
       pipelines: chance.of(0.5),
       ...(chance.of(0.3) && { user: chance.pick(USERS), mistypes: chance.of(0.2), tries: 2 }),

@@ -1,11 +1,15 @@
 // Runs seeds, scenarios and the hunt for a mutant in this process. main.mjs bundles and starts it.
 
 import type { MailMutant } from './mutants.js';
+import { dayScenario } from './ordinary/day-run.js';
+import { randomDay } from './ordinary/random-day.js';
+import { ProbeCounter } from './probes.js';
 import { type RunResult, runSeed } from './random-run.js';
 import { DELIVERY_SCENARIOS } from './scenarios/delivery.js';
 import { FATE_SCENARIOS } from './scenarios/fate.js';
 import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
+import { QUEUE_SCENARIOS } from './scenarios/queue.js';
 import { REFUSAL_SCENARIOS } from './scenarios/refusals.js';
 import type { Scenario } from './scenarios/scenario.js';
 import { SICK_NODE_SCENARIOS } from './scenarios/sick-node.js';
@@ -13,18 +17,19 @@ import { STORE_CALL_SCENARIOS } from './scenarios/store-calls.js';
 import { SUPPRESSION_SCENARIOS } from './scenarios/suppression.js';
 import { failureOf, MailWorld } from './world.js';
 
-export { MUTANTS } from './mutants.js';
-
 export interface SeedsJob {
   readonly from: number;
   readonly count: number;
   readonly showsTrace: boolean;
   /** Runs each seed twice, and compares the runs. */
   readonly twice: boolean;
+  /** The seeds choose ordinary days instead of faults. */
+  readonly isOrdinary: boolean;
 }
 
 const SCENARIOS = [
   ...DELIVERY_SCENARIOS,
+  ...QUEUE_SCENARIOS,
   ...SICK_NODE_SCENARIOS,
   ...REFUSAL_SCENARIOS,
   ...SUPPRESSION_SCENARIOS,
@@ -41,16 +46,24 @@ function cpuSeconds(): number {
   return (user + system) / 1e6;
 }
 
+function runRandom({ isOrdinary }: SeedsJob, seed: number): Promise<RunResult> {
+  return isOrdinary
+    ? runScenario(dayScenario(`day ${seed}`, randomDay(seed)), seed)
+    : runSeed(seed);
+}
+
 /** Resolves with the number of failed seeds. */
 export async function runSeeds(job: SeedsJob): Promise<number> {
   const totals = new Map<string, number>();
+  const probes = new ProbeCounter();
   const costs: number[] = [];
   let failures = 0;
   for (let seed = job.from; seed < job.from + job.count; seed += 1) {
     const before = cpuSeconds();
-    const { world, ...result } = await runSeed(seed);
+    const { world, ...result } = await runRandom(job, seed);
     costs.push(cpuSeconds() - before);
-    const again = job.twice ? (await runSeed(seed)).world : world;
+    probes.readLogs(world);
+    const again = job.twice ? (await runRandom(job, seed)).world : world;
     const isSame = again.loop.fingerprint === world.loop.fingerprint;
     const failure = isSame ? result.failure : 'the second run differs from the first';
     if (job.showsTrace) console.log(world.loop.trace.join('\n'));
@@ -64,6 +77,7 @@ export async function runSeeds(job: SeedsJob): Promise<number> {
   const counts = [...totals].sort().map(([what, count]) => `${what} ${count}`);
   const mean = costs.reduce((sum, cost) => sum + cost) / costs.length;
   console.log(`occurred: ${counts.join(', ')}`);
+  console.log(probes.summary());
   console.log(
     `CPU time per seed: mean ${mean.toFixed(2)} s, max ${Math.max(...costs).toFixed(2)} s`,
   );
@@ -71,8 +85,8 @@ export async function runSeeds(job: SeedsJob): Promise<number> {
   return failures;
 }
 
-async function runScenario({ options, story }: Scenario): Promise<RunResult> {
-  const world = new MailWorld(1, options);
+async function runScenario({ options, story }: Scenario, seed = 1): Promise<RunResult> {
+  const world = new MailWorld(seed, options);
   const run = world.run(async () => {
     await story(world);
     if (world.checkedAt === Infinity) await world.check();
@@ -83,10 +97,12 @@ async function runScenario({ options, story }: Scenario): Promise<RunResult> {
 /** Resolves with the number of failures. A scenario that is alone in matching prints its trace. */
 export async function runScenarios(text: string): Promise<number> {
   const chosen = SCENARIOS.filter(({ name }) => name.includes(text));
+  const probes = new ProbeCounter();
   let failures = 0;
   for (const scenario of chosen) {
     const before = cpuSeconds();
     const { world, failure } = await runScenario(scenario);
+    probes.readLogs(world);
     if (chosen.length === 1) console.log(world.loop.trace.join('\n'));
     const cost = `${(cpuSeconds() - before).toFixed(1)} s`;
     console.log(`${failure === '' ? 'ok' : 'FAILED'}: ${scenario.name} (${cost})`);
@@ -94,6 +110,7 @@ export async function runScenarios(text: string): Promise<number> {
     console.log([...world.loop.trace.slice(-TRACE_LINES_SHOWN), failure].join('\n'));
     failures += 1;
   }
+  console.log(probes.summary());
   console.log(`${chosen.length} scenarios, ${failures} failed`);
   return chosen.length === 0 ? 1 : failures;
 }
@@ -106,7 +123,7 @@ export async function hunt({ scenario: text }: MailMutant, job: SeedsJob): Promi
     if (failure !== '') return `scenario "${text}": ${firstLine(failure)}`;
   }
   for (let seed = job.from; seed < job.from + job.count; seed += 1) {
-    const { failure } = await runSeed(seed);
+    const { failure } = await runRandom(job, seed);
     if (failure !== '') return `seed ${seed}: ${firstLine(failure)}`;
   }
   return null;

@@ -6,7 +6,7 @@ import type { MailFiles } from '../../../src/mail/node/mail-service.js';
 import { mailConfigFrom } from '../../../src/mail/settings/config.js';
 import { readFiles } from '../../../src/mail/settings/key-files.js';
 
-/** Sections of the YAML file. Their keys replace those of the defaults. */
+/** Sections of the YAML file. Their keys replace those below; undefined leaves a key unset. */
 export type SettingSections = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 export const NAMESPACE = 'helios:mail:';
@@ -77,7 +77,7 @@ export function filesOf(node: string, changes: SettingSections, userQuota: numbe
   const text = JSON.stringify(settings);
   let files = filesByText.get(text);
   if (files === undefined) {
-    const { values: config } = mailConfigFrom(settings, node);
+    const { values: config } = mailConfigFrom(JSON.parse(text), node);
     files = { config, ...readFiles(config) };
     filesByText.set(text, files);
   }

@@ -1,5 +1,6 @@
 // What the checks read from the store, with plain commands and without the mail programs' readers.
 
+import { EPOCH } from '../runtime/loop.js';
 import type { SimStore } from '../runtime/store.js';
 import { NAMESPACE, RATE_PREFIX } from './settings.js';
 
@@ -41,6 +42,17 @@ export class StoreView {
   get queued(): number {
     const all = Number(this.#store.call('hlen', `${QUEUE}state`));
     return all - Number(this.#store.call('zcard', `${QUEUE}dead`));
+  }
+
+  /** True if an entry is being delivered, or waits for nothing but a worker. */
+  get hasActiveMail(): boolean {
+    return this.queued > Number(this.#store.call('zcard', `${QUEUE}delayed`));
+  }
+
+  /** When the next retry is due, in ms since the start. */
+  get nextDueAt(): number {
+    const [, score] = this.#store.call('zrange', `${QUEUE}delayed`, 0, 0, 'withscores') as string[];
+    return score === undefined ? Infinity : Number(score) - EPOCH;
   }
 
   /** The value of a fixed-window limit of the whole cluster. */

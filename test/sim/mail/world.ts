@@ -27,6 +27,8 @@ export interface WorldOptions {
   /** Sends all mail through one smarthost, with a login. */
   readonly hasSmarthost?: boolean;
   readonly isBehindNat?: boolean;
+  /** The jitter of all retries, in [0, 1). Default: random */
+  readonly jitter?: number;
   /** The messages that each login may send. Default: 1,000 */
   readonly userQuota?: number;
 }
@@ -92,6 +94,7 @@ export class MailWorld {
         surroundings,
       );
       machine.isBehindNat = options.isBehindNat ?? false;
+      machine.jitter = options.jitter ?? null;
       return machine;
     });
     if (options.hasSmarthost) this.provider(SMARTHOST);
