@@ -47,6 +47,7 @@ export const INFO_NAMES = [
   'rdb_last_save_time',
   'aof_current_size',
   'log_history_size',
+  'helios_flushed_at',
   'helios_disk_full',
   'helios_disk_low',
   'helios_disk_own_low',

@@ -1,12 +1,18 @@
 // helios-cli smtp recover --from: undoes a flush for the mail programs. It loads the state from
 // before the flush, and merges the lists, overrides and then the queue into the running cluster.
+// A source that ends before the flush is merged too, but the loss then stays reported.
 
 import { keySlot } from '../../base/key-slot.js';
 import { pluralize } from '../../base/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
 import { mailKeys } from '../../mail/keys.js';
 import { OverrideStore, parseOverride } from '../../mail/limits/override-store.js';
-import { FlushMarkers, type SavedMarkers } from '../../mail/lists/flush-markers.js';
+import {
+  FlushMarkers,
+  MARKED_LISTS,
+  type MarkedData,
+  type SavedMarkers,
+} from '../../mail/lists/flush-markers.js';
 import { listKeys } from '../../mail/lists/list-keys.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
@@ -26,12 +32,13 @@ import { LiveCluster } from './live-cluster.js';
 import { MailListRestore } from './mail-lists.js';
 import { MailQueueRestore } from './mail-queue.js';
 import { warningLogger, withAdvice } from './messages.js';
+import { removeOutdatedMail } from './outdated-mail.js';
 import { ShardBackups } from './shard-backups.js';
 
 export interface MailRecoveryRequest {
   readonly from: string;
   readonly place: BackupTarget;
-  /** Null: just before the latest flush in the log, or the end of a source that has none. */
+  /** Null: just before the latest flush in the log, or the end of a source that lacks it. */
   readonly moment: RestorePoint | null;
   readonly namespace: string;
 }
@@ -52,7 +59,7 @@ export async function recoverFlushedMail(
   const cluster = new LiveCluster(session);
   try {
     await cluster.discover();
-    const live = (await cluster.askShards('INFO', 'raft')).map(infoOf);
+    const live = (await cluster.askShards('INFO', 'raft', 'persistence')).map(infoOf);
     return await new MailRecovery(session, request, live).run();
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
@@ -67,6 +74,10 @@ class MailRecovery {
   readonly #live: readonly ReturnType<typeof infoOf>[];
   readonly #lines: string[] = [];
   readonly #counts = { suppressions: 0, overrides: 0 };
+  /** The source may lack writes from before the flush. */
+  #isPartial = false;
+  /** The loaded state is from after a flush that was not undone. */
+  #hasEarlierLoss = false;
 
   constructor(
     session: CliSession,
@@ -83,12 +94,14 @@ class MailRecovery {
     const store = await this.#session.store();
     const markers = new FlushMarkers(store, namespace, this.#session.db);
     const queue = new MailQueueRestore(store, namespace);
-    const moment = this.#request.moment ?? (await this.#beforeLatestFlush());
+    const erased = await markers.lostLists();
+    const moment = this.#request.moment ?? (await this.#beforeLatestFlush(erased));
+    const outdated: string[] = [];
     const restoreQueue = async (backup: Database, saved: SavedMarkers): Promise<void> => {
-      await queue.copyMessages(backup);
+      outdated.push(...(await removeOutdatedMail(store, namespace, backup)));
+      await queue.copyMessages(backup, this.#isPartial);
       const hadMail = queue.found + queue.unreported.length > 0;
-      // The report stays while the mail of an earlier flush is missing.
-      if (hadMail && !markers.wasLostIn(saved, 'queue')) await markers.clear('queue');
+      await this.#settleLoss(markers, saved, 'queue', hadMail);
     };
     // The suppressions come first, so that no mail can be released without them.
     const steps: RecoveryStep[] = [
@@ -104,11 +117,37 @@ class MailRecovery {
     }
     const lost = await markers.lostLists();
     const { restored: messages, wereHeld } = queue;
-    const lines = [...this.#lines, ...queue.lines];
-    if (lost.length > 0)
+    const lines = [...this.#lines, ...queue.lines, ...outdated];
+    if (lost.length > 0 && this.#isPartial) lines.push(...this.#partialAdvice());
+    else if (messages > 0)
+      lines.push('Delete those that the mail log shows as sent, then use "queue release".');
+    if (lost.length > 0 && (!this.#isPartial || this.#hasEarlierLoss))
       lines.push(`The source lacks some erased data. ${await this.#advice(moment)}`);
     const data = { ...this.#counts, messages, wereHeld, lost };
     return { lines, data, status: lost.length > 0 ? 1 : 0 };
+  }
+
+  /** The report stays while data of this flush or of an earlier one may be missing. */
+  async #settleLoss(
+    markers: FlushMarkers,
+    saved: SavedMarkers,
+    data: MarkedData,
+    hadEntries: boolean,
+  ): Promise<void> {
+    if (markers.wasLostIn(saved, data)) this.#hasEarlierLoss = true;
+    else if (hadEntries && !this.#isPartial) await markers.clear(data);
+  }
+
+  #partialAdvice(): string[] {
+    const member = "  a member's data directory, within an hour of the flush";
+    return [
+      "The recovery is incomplete: the source's log does not include the latest flush.",
+      'Before you release any mail, repeat the command with one of these as --from:',
+      ...(this.#live.length === 1 ? [member] : []),
+      '  scheduled backups, which catch up within backup_log_interval',
+      'Without such a source, run helios-cli smtp recover --accept-loss, delete the messages that ' +
+        'the mail log shows as sent, and use "queue release".',
+    ];
   }
 
   async #advice(moment: RestorePoint | null): Promise<string> {
@@ -119,10 +158,24 @@ class MailRecovery {
     return `To undo the flush of ${earlier.time}, repeat the command with --at ${at}.`;
   }
 
-  async #beforeLatestFlush(): Promise<RestorePoint | null> {
+  /** Null if the source lacks that flush, even if it has an earlier one. */
+  async #beforeLatestFlush(erased: readonly MarkedData[]): Promise<RestorePoint | null> {
     const flush = await this.#latestFlush(null);
-    if (flush !== null) this.#lines.push(`Undoing the flush of ${flush.time}.`);
-    return flush?.before ?? null;
+    if (flush === null || (erased.length > 0 && this.#wasFlushedAfter(Date.parse(flush.time)))) {
+      this.#isPartial = true;
+      return null;
+    }
+    this.#lines.push(`Undoing the flush of ${flush.time}.`);
+    return flush.before;
+  }
+
+  /** A member knows the flushes that it has applied since its start. */
+  #wasFlushedAfter(time: number): boolean {
+    const field = new RegExp(`\\bdb${this.#session.db}=(\\d+)`);
+    const end = this.#live.length === 1 ? time : time + SAME_FLUSH_MS;
+    return this.#live.some(
+      (info) => Number(field.exec(info.get('helios_flushed_at') ?? '')?.[1]) > end,
+    );
   }
 
   /** The last flush up to `moment`, and the point just before it. */
@@ -151,8 +204,13 @@ class MailRecovery {
     const { from, place, namespace } = this.#request;
     const { terminal, variable: env, db } = this.#session;
     const isStored = isBucket(from) || (await hasBackups(place));
+    const notePartial = (): void => {
+      this.#isPartial = true;
+    };
+    // The backups of one shard can have the flush before those of another. An --at is binding.
+    const onEarlyEnd = this.#request.moment === null ? notePartial : undefined;
     const backups = isStored
-      ? await ShardBackups.find(place, moment, this.#live, terminal.error)
+      ? await ShardBackups.find(place, moment, this.#live, terminal.error, onEarlyEnd)
       : null;
     const logger = warningLogger((line) => terminal.error(line));
     const source = {
@@ -172,6 +230,7 @@ class MailRecovery {
         { ...source, cluster: backup?.about.cluster },
         async (machine, loaded) => {
           const { slots, keyspace } = machine;
+          if (backups === null && loaded.endsEarly) notePartial();
           if (moment === null || 'time' in moment) backups?.include(slots.shardIds);
           // Before it was added, a shard was an empty cluster that served all slots.
           if (slots.map === null && keyspace.size === 0 && this.#live.length > 1) return;
@@ -200,7 +259,10 @@ class MailRecovery {
     const saved = (key: string): unknown => backup.peek(Buffer.from(key).toString('latin1'), 0);
     const { sealed, suppressions, states } = listKeys(namespace);
     const keys = [sealed, suppressions, states].filter((key) => saved(key) !== undefined);
-    const merged = await new MailListRestore(store, namespace, backup, false).run(keys);
+    const lists = new MailListRestore(store, namespace, backup, false);
+    const wasLost = MARKED_LISTS.some((list) => markers.wasLostIn(before, list));
+    this.#hasEarlierLoss ||= wasLost;
+    const merged = await lists.run(keys, this.#isPartial);
     if (merged === null) throw new CliError('recovering mail needs an administrator');
     this.#counts.suppressions = merged.suppressions;
 
@@ -212,8 +274,7 @@ class MailRecovery {
     const current = new Set((await overrides.list()).map((one) => `${one.limit} ${one.target}`));
     const missing = erased.filter((one) => !current.has(`${one.limit} ${one.target}`));
     for (const override of missing) await overrides.set(override);
-    if (erased.length > 0 && !markers.wasLostIn(before, 'overrides'))
-      await markers.clear('overrides');
+    await this.#settleLoss(markers, before, 'overrides', erased.length > 0);
     this.#counts.overrides = missing.length;
     this.#lines.push(
       'Restored:',

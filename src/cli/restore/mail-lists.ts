@@ -49,18 +49,21 @@ export class MailListRestore {
     this.#isDryRun = isDryRun;
   }
 
-  /** Merges the lists whose keys have matched. Null if the user may not read the reserved key. */
-  async run(matched: readonly string[]): Promise<MergedLists | null> {
+  /**
+   * Merges the lists whose keys have matched. Null if the user may not read the reserved key.
+   * With `isPartial`, a loss stays reported.
+   */
+  async run(matched: readonly string[], isPartial = false): Promise<MergedLists | null> {
     const { sealed, suppressions, states } = this.#keys;
     if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
       return null;
     if (matched.includes(sealed)) {
       await this.#mergeRecords();
-      await this.#noteRestored('records');
+      await this.#noteRestored('records', isPartial);
     }
     if (matched.includes(suppressions)) {
       await this.#mergeSuppressions();
-      await this.#noteRestored('suppressions');
+      await this.#noteRestored('suppressions', isPartial);
     }
     // A list that was empty has no key in the backup, and nothing of it is lost.
     for (const [list, key] of [
@@ -68,16 +71,18 @@ export class MailListRestore {
       ['suppressions', suppressions],
     ] as const) {
       const wasInUse = matched.includes(states) && this.#hashInBackup(states).has(list);
-      if (wasInUse && this.#valueInBackup(key) === undefined) await this.#noteRestored(list);
+      if (wasInUse && this.#valueInBackup(key) === undefined)
+        await this.#noteRestored(list, isPartial);
     }
     return this.#result;
   }
 
-  async #noteRestored(list: MarkedList): Promise<void> {
+  async #noteRestored(list: MarkedList, isPartial: boolean): Promise<void> {
     if (this.#isDryRun) return;
     const markers = new FlushMarkers(this.#store, this.#namespace, this.#backup.index);
     // A backup from after the flush lacks the erased entries too.
-    if (this.#hashInBackup(this.#keys.states).get(list) !== 'lost') await markers.clear(list);
+    const wasLost = this.#hashInBackup(this.#keys.states).get(list) === 'lost';
+    if (!isPartial && !wasLost) await markers.clear(list);
     await markers.mark(list);
   }
 

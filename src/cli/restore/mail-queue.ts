@@ -31,6 +31,7 @@ export class MailQueueRestore {
   readonly #namespace: string;
   readonly #jobs: JobQueue;
   readonly #bodies: BodyStore;
+  readonly #copiedBodies = new Set<string>();
   /** The messages in the backup, and those of them that are now in the queue. */
   found = 0;
   restored = 0;
@@ -53,8 +54,6 @@ export class MailQueueRestore {
       lines.push(
         `Not restored, and their failure was never reported: ${this.unreported.join(' ')}`,
       );
-    if (this.restored > 0)
-      lines.push('Delete those that the mail log shows as sent, then use "queue release".');
     return lines;
   }
 
@@ -66,10 +65,11 @@ export class MailQueueRestore {
         await this.#bodies.put(id, part, bytes, ORPHAN_TTL_MS);
       }
       await this.#bodies.keep(body, ORPHAN_TTL_MS);
+      this.#copiedBodies.add(id);
     }
   }
 
-  async copyMessages(backup: Database): Promise<void> {
+  async copyMessages(backup: Database, isPartial: boolean): Promise<void> {
     const delayed = this.#valueOf(backup, '{q}:delayed');
     const held = new Set(
       Array.from(delayed instanceof SortedSetValue ? delayed : []).flatMap(([id, dueAt]) =>
@@ -89,6 +89,9 @@ export class MailQueueRestore {
       batch = [];
     };
     for (const job of this.#savedJobs(backup, 'q')) {
+      // The backup of the bodies' shard may end earlier. A later run restores these messages.
+      const { large } = job.payload as MailPayload;
+      if (isPartial && large !== undefined && !this.#copiedBodies.has(large.id)) continue;
       if (batch.push(job) === BATCH_SIZE) await addBatch();
     }
     if (batch.length > 0) await addBatch();

@@ -30,12 +30,16 @@ export class ShardBackups {
     this.#shardIds = new Set(chosen.map(({ about }) => about.cluster));
   }
 
-  /** `live` has the INFO of each running shard. Rejects if their backups end too early. */
+  /**
+   * `live` has the INFO of each running shard. Rejects if their backups end too early, unless
+   * `onEarlyEnd` takes those backups.
+   */
   static async find(
     place: BackupTarget,
     moment: RestorePoint | null,
     live: readonly InfoFields[],
     warn: Warn,
+    onEarlyEnd: (backup: StoredBackup) => void = refuseEarlyEnd,
   ): Promise<ShardBackups> {
     const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
       live.find((info) => info.get('raft_cluster_id') === about.cluster);
@@ -55,12 +59,7 @@ export class ShardBackups {
     for (const backup of chosen) {
       // Shards are restored one by one, so a missing key must stop the restore before the first.
       requireKey(backup);
-      if (moment === null || reaches(backup, moment, infoOf(backup))) continue;
-      const { index, time } = backup.last;
-      throw new CliError(
-        `${backup.title} ends before --at, with entry ${index} of ${isoTime(time)}. ` +
-          `Nothing was restored.\n${NEWER_LOG_ADVICE}`,
-      );
+      if (moment !== null && !reaches(backup, moment, infoOf(backup))) onEarlyEnd(backup);
     }
     return new ShardBackups(all, chosen);
   }
@@ -78,6 +77,13 @@ export class ShardBackups {
     );
     return at < 0 ? undefined : this.#remaining.splice(at, 1)[0];
   }
+}
+
+function refuseEarlyEnd({ title, last }: StoredBackup): never {
+  throw new CliError(
+    `${title} ends before --at, with entry ${last.index} of ${isoTime(last.time)}. ` +
+      `Nothing was restored.\n${NEWER_LOG_ADVICE}`,
+  );
 }
 
 /** True if the backup has every write up to the restore point. An idle shard's log ends earlier. */

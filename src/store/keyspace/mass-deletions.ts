@@ -5,6 +5,8 @@ const SHARE_MIN = 0.25;
 const BYTES_MIN = 2 ** 20;
 
 export class MassDeletions {
+  /** When a command last flushed keys from each database, in Unix ms. Snapshots do not keep it. */
+  readonly flushedAt = new Map<number, number>();
   readonly #size: { readonly bytes: number };
   #peakBytes = 0;
   #largestBytes = 0;

@@ -1,7 +1,10 @@
 // Undoing a flush of the mail queue, and signing resent mail, with a real store and helios-cli.
 
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ask } from '../../harness/resp-client.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, sendOne } from './client.js';
 import { ListsRig } from './lists-rig.js';
@@ -73,6 +76,79 @@ it('smtp recover undoes two flushes in turn, and reports the loss until then', {
   expect((await rig.cli(`${recover} ${at}`)).out).toContain('1 message, on hold');
   expect(await rig.doctor()).not.toContain('erased the mail queue');
   expect((await rig.cli('queue release --all')).out).toBe('2 messages released.');
+});
+
+it('smtp recover reports a backup from before the flush, and a newer source completes it', {
+  timeout: 120_000,
+}, async () => {
+  let refused = /./;
+  const { store, rig } = await open({
+    rcpt: (to) => (refused.test(to) ? refuse(451, '4.2.1 Mailbox busy') : undefined),
+  });
+  const limits = [{ name: 'ip', of: 'connections', by: 'client', max: 100, per: '1m' }];
+  const { smtpPort, service } = await rig.node({ queue: { retry_schedule: '1h' }, limits });
+  const isIdle = async () => (await service.queue.depth()).leased === 0;
+  const submit = async (...to: string[]) => {
+    const id = queueIdOf(await sendOne(smtpPort, { to, body: largeMessage(100_000) }));
+    await eventually('it is deferred', async () =>
+      (await rig.cli(`queue show ${id}`)).out.includes('busy'),
+    );
+    return id;
+  };
+  await submit('old@b.test');
+  const sent = await submit('sent@b.test');
+  const half = await submit('sent-too@b.test', 'other@b.test');
+  await rig.smtp('suppressions add early@b.test');
+  await rig.smtp('set-limit ip 192.0.2.1 5');
+  const backups = temporaryDirectory();
+  await rig.cli(`backup --to ${backups}`);
+  refused = /^(?!sent)/;
+  await rig.cli(`queue retry ${sent} ${half}`);
+  await eventually('two are sent', async () => rig.sink.received.length === 2 && (await isIdle()));
+  await submit('new@b.test');
+  await rig.smtp('suppressions add late@b.test');
+  await ask(store.port, 'FLUSHALL');
+
+  const partly = await rig.cli(`smtp recover --from ${backups}`);
+  expect(partly.out).toMatch(/1 suppression.*3 messages.*data directory.*--accept-loss/s);
+  expect(partly.code).toBe(1);
+  expect(await rig.doctor()).toMatch(/suppression list.*rate limit overrides.*the mail queue/);
+
+  const fully = await rig.cli(`smtp recover --from ${store.dataDir}`);
+  expect(fully.out).toMatch(new RegExp(`Deleted 1 .*: ${sent}\n.*partly sent.*: ${half}\n`));
+  expect(fully.code).toBe(0);
+  expect(await rig.doctor()).not.toContain('erased');
+  refused = /^$/;
+  await rig.cli(`queue delete ${half}`);
+  expect((await rig.cli('queue release --all')).out).toBe('2 messages released.');
+  await eventually('they arrive', () => rig.sink.received.length === 4);
+  const released = rig.sink.received.slice(2).flatMap(({ to }) => to);
+  expect(released.sort()).toEqual(['new@b.test', 'old@b.test']);
+});
+
+it('smtp recover does not take an earlier flush for the one that its source lacks', {
+  timeout: 120_000,
+}, async () => {
+  const { store, rig } = await open();
+  const { smtpPort } = await rig.node({ queue: { concurrency: 0 } });
+  await sendOne(smtpPort, { to: ['first@b.test'] });
+  await ask(store.port, 'FLUSHALL');
+  expect((await rig.cli(`smtp recover --from ${store.dataDir}`)).code).toBe(0);
+  await sendOne(smtpPort, { to: ['second@b.test'] });
+  const reached = /raft_commit_index:(\d+)/.exec(String(await ask(store.port, 'INFO raft')))![1];
+  const copy = join(temporaryDirectory(), 'copy');
+  cpSync(join(store.dataDir, 'appendonlydir'), copy, { recursive: true });
+  await sendOne(smtpPort, { to: ['third@b.test'] });
+  await ask(store.port, 'FLUSHALL');
+
+  for (const at of ['', ' --at 999999']) {
+    const { code, out } = await rig.cli(`smtp recover --from ${copy}${at}`);
+    expect(out).toMatch(/2 messages, on hold.*incomplete/s);
+    expect(code).toBe(1);
+    expect(await rig.doctor()).toContain('erased the mail queue');
+  }
+  expect((await rig.cli(`smtp recover --from ${copy} --at ${reached}`)).code).toBe(0);
+  expect(await rig.doctor()).not.toContain('erased the mail queue');
 });
 
 it('a resend is signed with a key that was added after the failure', {

@@ -478,8 +478,8 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'acknowledged-mail-stays-kept',
     file: 'mail/queue/waiting-bounces.ts',
-    from: 'if (facts.bounceOf !== undefined) await',
-    to: 'if (false) await',
+    from: 'await queue.kept.release(original, id);',
+    to: '',
     scenario: 'a webhook replaces',
   },
 ];

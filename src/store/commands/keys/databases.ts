@@ -1,6 +1,7 @@
 // Commands on whole databases.
 
 import { KEY_LAYOUT_LEVEL, SCRIPT_SWAP_LEVEL } from '../../../base/feature-levels.js';
+import type { Database } from '../../keyspace/database.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import { countReads } from '../../keyspace/work.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -31,12 +32,20 @@ function checkFlushMode(args: Args): void {
   if (args.length > 2 || !FLUSH_MODES.has(args[1]!.toLowerCase())) throw SYNTAX;
 }
 
+function flush(context: CommandContext, databases: readonly Database[]): void {
+  const { keyspace, now } = context;
+  context.feeds?.beforeFlush(databases);
+  markFlushedMail(context, databases);
+  for (const { index, size } of databases) {
+    if (size > 0) keyspace.massDeletions.flushedAt.set(index, now);
+  }
+  keyspace.flush(databases);
+}
+
 function flushdb(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
   if (context.db.isImporting) throw IMPORT_IN_PROGRESS;
-  context.feeds?.beforeFlush([context.db]);
-  markFlushedMail(context, [context.db]);
-  context.keyspace.flush([context.db]);
+  flush(context, [context.db]);
   return OK;
 }
 
@@ -44,9 +53,7 @@ function flushall(context: CommandContext, args: Args): Reply {
   checkFlushMode(args);
   const { databases } = context.keyspace;
   if (databases.some(({ isImporting }) => isImporting)) throw IMPORT_IN_PROGRESS;
-  context.feeds?.beforeFlush(databases);
-  markFlushedMail(context, databases);
-  context.keyspace.flush(databases);
+  flush(context, databases);
   return OK;
 }
 

@@ -227,6 +227,7 @@ function isLoading({ readiness, group }: Server): boolean {
 export function persistenceFields(server: Server): InfoField[] {
   const disk = server.group.persistence();
   const { disk: health } = server.group.status();
+  const { flushedAt } = server.group.machine.keyspace.massDeletions;
   const running = disk.snapshotRunning ? 1 : 0;
   const outcome = disk.lastSnapshotOk ? 'ok' : 'err';
   const took = disk.lastSnapshotAt === 0 ? -1 : Math.floor(disk.lastSnapshotMs / 1000);
@@ -253,6 +254,7 @@ export function persistenceFields(server: Server): InfoField[] {
     ['aof_pending_bio_fsync', disk.pendingFsync],
     ['aof_delayed_fsync', 0],
     ['aof_fsync', disk.fsync],
+    ['helios_flushed_at', Array.from(flushedAt, ([db, time]) => `db${db}=${time}`).join(',')],
     ['helios_disk_full', health.full ? 1 : 0],
     ['helios_disk_low', server.group.isDiskLow ? 1 : 0],
     ['helios_disk_stalled', health.stalled ? 1 : 0],
