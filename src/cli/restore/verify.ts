@@ -38,7 +38,11 @@ export async function verify(
   const catalogue = await listBackups(place);
   const { backups, broken } = catalogue;
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
-  const results: VerifyResult[] = broken.map(({ folder, problem }) => {
+  // `restore` ignores an unfinished backup too. A member may be writing it right now.
+  const ignored = broken.filter(({ isComplete }) => !isComplete && backups.length > 0);
+  for (const { problem } of ignored) warn(`Skipping an unfinished backup: ${problem}`);
+  const damaged = broken.filter((backup) => !ignored.includes(backup));
+  const results: VerifyResult[] = damaged.map(({ folder, problem }) => {
     return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...EMPTY_STATS };
   });
   for (const backup of backups) {

@@ -26,7 +26,7 @@ export interface StoredBackup {
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
-  /** A log segment is missing, so the later ones cannot be used. */
+  /** A log segment is missing or empty, so the later ones cannot be used. */
   readonly hasGap?: boolean;
   /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
   readonly abandonedAfter?: number;
@@ -156,7 +156,8 @@ function contiguousSegments(
   let last = { index, term, time };
   for (const piece of found) {
     if (piece.first > last.index + 1) break;
-    if (piece.index <= last.index) continue;
+    // An empty file counts as missing, so that archiving writes its entries again.
+    if (piece.index <= last.index || piece.bytes === 0) continue;
     pieces.push(piece);
     last = { index: piece.index, term: piece.term, time: piece.time };
   }
