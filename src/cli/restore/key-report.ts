@@ -8,7 +8,7 @@ import { quoteKey } from '../import/large-values.js';
 import type { MergedLists } from './mail-lists.js';
 
 const EXPLANATIONS = {
-  created: 'missing from the cluster',
+  created: 'created',
   replaced: 'overwritten',
   kept: 'already in the cluster and kept; --replace overwrites them',
   expired: 'expired since',
@@ -16,6 +16,11 @@ const EXPLANATIONS = {
 } as const;
 
 export type KeyOutcome = keyof typeof EXPLANATIONS;
+
+const DRY_RUN_EXPLANATIONS = {
+  ...EXPLANATIONS,
+  created: 'missing from the cluster',
+} as const;
 
 const EXAMPLES_MAX = 5;
 
@@ -60,9 +65,10 @@ export class KeyRestoreReport {
     );
     const verb = dryRun ? 'Dry run: would restore' : 'Restored';
     lines.push(`${verb} ${pluralize(restored, 'key')} (${bytesText(this.#bytes)}).`);
+    const explanations = dryRun ? DRY_RUN_EXPLANATIONS : EXPLANATIONS;
     for (const [outcome, count] of Object.entries(this.#counts)) {
       if (count === 0) continue;
-      lines.push(`  ${pluralize(count, 'key')} ${EXPLANATIONS[outcome as KeyOutcome]}`);
+      lines.push(`  ${pluralize(count, 'key')} ${explanations[outcome as KeyOutcome]}`);
       lines.push(
         ...this.#examples.filter((each) => each.outcome === outcome).map(({ line }) => line),
       );
