@@ -7,13 +7,14 @@ import type { Problems } from './problem.js';
 
 /**
  * The arguments of an option: one value, an optional boolean, or all words up to the next option.
+ * `repeated` words add to those of the option's earlier occurrences, unless they are empty.
  * Secrets may start with a dash, and never appear in error messages.
  */
-export type FlagArgument = 'value' | 'boolean' | 'words' | 'secret' | 'secrets';
+export type FlagArgument = 'value' | 'boolean' | 'words' | 'repeated' | 'secret' | 'secrets';
 
 /**
- * Maps option names, without dashes, to their values. The last occurrence wins. Invalid arguments
- * are added to `problems` and skipped.
+ * Maps option names, without dashes, to their values. By default, the last occurrence wins. Invalid
+ * arguments are added to `problems` and skipped.
  */
 export function readArguments(
   argv: readonly string[],
@@ -51,6 +52,8 @@ export function readArguments(
       found.takes === 'boolean' ? booleanText(found, values, problems) : values.join(' ');
     if (values.length === 0 && found.takes !== 'boolean') {
       problems.add(`-${found.name}`, `has no value; expected -${found.name}=value`);
+    } else if (found.takes === 'repeated' && text && given.has(found.name)) {
+      given.set(found.name, `${given.get(found.name)} ${text}`);
     } else if (text !== null) given.set(found.name, text);
   }
   return given;
@@ -87,7 +90,7 @@ function takeValues(
   }
   const end = argv.findIndex((word, index) => index >= at && !isValue(word));
   const words = argv.slice(at, end < 0 ? argv.length : end);
-  return takes === 'words' ? words : words.slice(0, 1);
+  return takes === 'value' ? words.slice(0, 1) : words;
 }
 
 /** Reads up to the next known option. Unknown options may be part of the secret. */

@@ -14,6 +14,8 @@ export interface Setting<T = unknown> {
   readonly formerPath?: string;
   /** Overrides the flag name derived from `path`. */
   readonly flag?: string;
+  /** For a list of words: a repeated flag adds to the list, instead of replacing it. */
+  readonly isRepeatable?: boolean;
   /**
    * Makes the setting a parameter of CONFIG, and says what CONFIG SET does: `live` changes it,
    * `start` and `protected` refuse as Redis does (immutable, protected).

@@ -94,6 +94,7 @@ export class Sources<R extends Rows> {
     const takes = (row: Setting): FlagArgument => {
       if (row.kind.name === 'true|false') return 'boolean';
       if (row.secret === true) return row.kind.isList ? 'secrets' : 'secret';
+      if (row.isRepeatable === true) return 'repeated';
       return row.kind.isList ? 'words' : 'value';
     };
     const own = [...this.#program.byOption].map(([name, row]) => [name, takes(row)] as const);

@@ -16,6 +16,7 @@ export const backupSettings = {
     words(ageRecipient()),
     '',
     'public keys of age to which backups are encrypted; empty: no encryption',
+    { isRepeatable: true },
   ),
   backupInterval: setting(
     'atlas.backup_interval',
