@@ -4,7 +4,7 @@ import { ENCRYPTED_BACKUPS_LEVEL } from '../base/feature-levels.js';
 import type { InfoName } from '../base/info-names.js';
 import { formatDuration } from '../base/quantities.js';
 import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
-import { editAndDeploy } from './deployed-advice.js';
+import { editAndDeploy, FINALIZE } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
 export function backupFindings({ members }: StoreView): Finding[] {
@@ -24,7 +24,7 @@ function checkLastBackup({ id: member, info }: MemberView): Finding[] {
   if (info.get('backup_recipients') && level > 0 && level < ENCRYPTED_BACKUPS_LEVEL) {
     const what = `it takes no backups, because encryption needs feature level ${ENCRYPTED_BACKUPS_LEVEL}`;
     const advice = 'Finish and finalize the upgrade, or remove backup_recipients until then.';
-    const deployedAdvice = 'Run helios-cli deploy --finalize, which rules out a rollback.';
+    const deployedAdvice = `Run ${FINALIZE}, which rules out a rollback.`;
     return [{ level: 'problem', member, what, advice, deployedAdvice }];
   }
   const advice = 'The node retries automatically. Its log shows the cause.';

@@ -6,10 +6,10 @@ import { policyPrefix } from '../client/coordination/refusals.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
 import type { StoreView } from './cluster-view.js';
-import { editAndDeploy } from './deployed-advice.js';
+import { DEPLOY, editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
-const DEPLOY_AGAIN = 'Run helios-cli deploy, which reloads or restarts one node at a time.';
+const DEPLOY_AGAIN = `Run ${DEPLOY}, which reloads or restarts one node at a time.`;
 
 export function storeConfigFindings({ members }: StoreView): Finding[] {
   return members.flatMap(({ id, info }) => {
@@ -50,8 +50,7 @@ export function staleHostFindings(list: string, hosts: unknown): Finding[] {
       member: '',
       what: `${list} lists hosts that are not working members of the store: ${hosts.join(', ')}`,
       advice: 'List the current members there. A program that starts tries only the listed hosts.',
-      deployedAdvice:
-        'The lists follow hosts.yaml. Run helios-cli init update, then helios-cli deploy.',
+      deployedAdvice: `The lists follow hosts.yaml. Run helios-cli init update, then ${DEPLOY}.`,
     },
   ];
 }
@@ -99,7 +98,7 @@ function findingsOf(status: ConfigStatus): Omit<Finding, 'member'>[] {
     'the cluster overrides its configuration',
     "These values are replicated. Change them with CONFIG SET or ACL SETUSER, or correct this node's files.",
     'These values are replicated. Change them with CONFIG SET or ACL SETUSER, or correct the files ' +
-      'in the deployment directory and run helios-cli deploy.',
+      `in the deployment directory and run ${DEPLOY}.`,
   );
   return findings;
 }

@@ -3,6 +3,10 @@
 
 import type { StoreView } from './cluster-view.js';
 
+/** A plain `deploy` would also install the release of the operator's machine. */
+export const DEPLOY = 'helios-cli deploy --keep-release';
+export const FINALIZE = 'helios-cli deploy --finalize --keep-release';
+
 export interface Advised {
   readonly advice: string;
   /** Replaces `advice` in a deployed cluster. */
@@ -22,14 +26,14 @@ export function withFittingAdvice<Found extends Advised>(
 
 /** `change` completes "In the deployment directory, ...". */
 export function editAndDeploy(change: string): string {
-  return `In the deployment directory, ${change}. Then run helios-cli deploy.`;
+  return `In the deployment directory, ${change}. Then run ${DEPLOY}.`;
 }
 
 export function restartOrReplace(id: string, service: string): string {
   return (
     `Restart it: helios-cli deploy --restart ${id}. On its host, journalctl -u ${service} shows why ` +
-    `it exited. If the host is lost, run helios-cli init replace ${id}=NEW-HOST, then helios-cli deploy.`
+    `it exited. If the host is lost, run helios-cli init replace ${id}=NEW-HOST, then ${DEPLOY}.`
   );
 }
 
-export const ADD_STORE_HOST = 'Run helios-cli init add HOST, then helios-cli deploy.';
+export const ADD_STORE_HOST = `Run helios-cli init add HOST, then ${DEPLOY}.`;

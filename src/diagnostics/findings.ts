@@ -21,7 +21,9 @@ import {
 import {
   ADD_STORE_HOST,
   type Advised,
+  DEPLOY,
   editAndDeploy,
+  FINALIZE,
   restartOrReplace,
 } from './deployed-advice.js';
 import {
@@ -143,7 +145,7 @@ function joinRequest(id: string, address: string): Finding {
     member: '',
     what: `${id} asks to join. To add it: helios-cli addpeer ${id} ${address}`,
     advice: 'The node lists members of this cluster as its peers, and waits until it is added.',
-    deployedAdvice: `If hosts.yaml lists the node, helios-cli deploy adds it. Otherwise: ${ADD_STORE_HOST}`,
+    deployedAdvice: `If hosts.yaml lists the node, ${DEPLOY} adds it. Otherwise: ${ADD_STORE_HOST}`,
   };
 }
 
@@ -179,7 +181,7 @@ function checkUnreachableMembers(view: StoreView): Finding[] {
       }
       if (isStopped) {
         const advice = 'Start it again when the maintenance is over.';
-        const deployedAdvice = `When the maintenance is over, run helios-cli deploy ${id}.`;
+        const deployedAdvice = `When the maintenance is over, run ${DEPLOY} ${id}.`;
         return { level: 'warning', member: id, what: 'was stopped', advice, deployedAdvice };
       }
       if (isNew) {
@@ -194,7 +196,7 @@ function checkUnreachableMembers(view: StoreView): Finding[] {
       const advice = `Restart it. The end of its log shows why it exited.${view.leader && instead}`;
       const deployedAdvice =
         view.leader === ''
-          ? `Start it: helios-cli deploy ${id}. On its host, journalctl -u helios-atlasd shows why it exited.`
+          ? `Start it: ${DEPLOY} ${id}. On its host, journalctl -u helios-atlasd shows why it exited.`
           : restartOrReplace(id, 'helios-atlasd');
       return { level: 'problem', member: id, what, advice, deployedAdvice };
     });
@@ -680,8 +682,7 @@ function checkLevelCap({ members }: StoreView): Finding[] {
         'New features stay off until you finalize it, which rules out a rollback. Run ' +
         '"helios-cli deploy --finalize", set maxFeatureLevel=0 in Helm, or remove ' +
         'atlas.max_feature_level and reload all members.',
-      deployedAdvice:
-        'New features stay off until you run helios-cli deploy --finalize, which rules out a rollback.',
+      deployedAdvice: `New features stay off until you run ${FINALIZE}, which rules out a rollback.`,
     });
   }
   const below = capped.filter((member) => offeredBy(member) < level);

@@ -24,8 +24,9 @@ function unrestoredFindings(members: StoreView['members']): Finding[] {
         'To get that data back, follow "Restore" in docs/operate/backup.md. If it is not needed, ' +
         "move that cluster's backups out of backup_to.",
       deployedAdvice:
-        'To get that data back, run helios-cli deploy --restore: see docs/operate/backup.md. If it ' +
-        "is not needed, move that cluster's backups out of backup_to.",
+        'To get that data back, run helios-cli deploy --restore, which also completes an ' +
+        'interrupted upgrade: see docs/operate/backup.md. If the data is not needed, move that ' +
+        "cluster's backups out of backup_to.",
     },
   ];
 }

@@ -195,7 +195,7 @@ async function update(directory: DeploymentDirectory) {
 }
 
 function withNextStep(directory: DeploymentDirectory, lines: readonly string[]): string[] {
-  return [...lines, 'Run:', deployCommand(directory)];
+  return [...lines, 'Run:', `${deployCommand(directory)} --keep-release`];
 }
 
 async function renew(directory: DeploymentDirectory) {

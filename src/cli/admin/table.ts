@@ -1,5 +1,7 @@
 // Formats tables and paragraphs for the terminal.
 
+import { splitAdvice } from '../../base/advice-commands.js';
+
 /** A heading that starts with a space makes its column right-aligned. */
 export function table(heading: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [heading.map((word) => word.trim()), ...rows];
@@ -17,14 +19,23 @@ export function table(heading: readonly string[], rows: readonly (readonly strin
 
 const WRAP_COLUMNS = 80;
 
-/** Wraps text at 80 columns, indenting each line by `indent` spaces. */
+/** Wraps text at 80 columns, indenting each line by `indent` spaces. A command stays on one line. */
 export function wrapText(text: string, indent: number): string[] {
   const lines: string[] = [];
-  for (const word of text.split(' ')) {
+  for (const word of unbreakableWords(text)) {
     const line = lines.at(-1);
     if (line !== undefined && line.length + word.length < WRAP_COLUMNS)
       lines.push(`${lines.pop()} ${word}`);
     else lines.push(' '.repeat(indent) + word);
   }
   return lines;
+}
+
+function unbreakableWords(paragraph: string): string[] {
+  const words = [''];
+  for (const { text, isCommand } of splitAdvice(paragraph)) {
+    const [first, ...others] = isCommand ? [text] : text.split(' ');
+    words.push(`${words.pop()}${first}`, ...others);
+  }
+  return words;
 }

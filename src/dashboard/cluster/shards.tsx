@@ -5,6 +5,7 @@ import type {
   RunningTransfer,
   ShardSummary,
 } from '../../base/rebalance-status.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { bytes, count, shortId } from '../format.js';
@@ -61,7 +62,7 @@ export function Shards() {
   const unsharded = (
     <Empty icon="cluster" title="This cluster is not sharded">
       Every node holds all keys. To spread the keys, start a second cluster and run{' '}
-      <code>helios-cli shards add</code>.
+      <Command text="helios-cli shards add" />.
     </Empty>
   );
   return (

@@ -12,6 +12,7 @@ const PATHS = {
   good: `${CIRCLE}M8 12l3 3l5-6`,
   warning: 'M12 4l9 16H3zM12 10v4M12 17v.1',
   problem: `${CIRCLE}M9 9l6 6M15 9l-6 6`,
+  copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
   lock: 'M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3',
 } as const;
 

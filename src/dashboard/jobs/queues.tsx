@@ -2,6 +2,7 @@
 
 import { useRef } from 'preact/hooks';
 import type { Queue, QueueList } from '../../gateway/api-types.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button, SearchForm, SearchInput } from '../components/controls.js';
 import { Table, type TableColumn } from '../components/table.js';
@@ -118,8 +119,8 @@ export function Queues() {
       <Empty title="No queue matches." />
     ) : (
       <Empty icon="jobs" title="No job queues yet">
-        The first job creates its queue. Add one with <code>helios-cli jobs add</code>, the HTTP API
-        or the <code>helios-atlas/jobs</code> library.
+        The first job creates its queue. Add one with <Command text="helios-cli jobs add" />, the
+        HTTP API or the <code>helios-atlas/jobs</code> library.
       </Empty>
     );
   return (

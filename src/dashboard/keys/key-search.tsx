@@ -1,6 +1,7 @@
 // Searches keys by pattern, type and database.
 
 import type { KeySearchPage } from '../../base/inspection.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty } from '../components/card.js';
 import {
   Button,
@@ -83,8 +84,8 @@ export function NoKeys({ isFiltered, hasMore }: { isFiltered: boolean; hasMore?:
   }
   return (
     <Empty icon="keys" title="No keys yet">
-      Keys that you may read appear here. Create one with <code>helios-cli set greeting hello</code>
-      .
+      Keys that you may read appear here. Create one with{' '}
+      <Command text="helios-cli set greeting hello" />.
     </Empty>
   );
 }

@@ -1,6 +1,7 @@
 // Where queued mail is going, and which destinations are throttled or paused.
 
 import type { DestinationStatus, DomainPage, DomainSummary } from '../../mail/queue/mail-entry.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { Pager, usePages } from '../components/pager.js';
@@ -65,7 +66,7 @@ export function Destinations() {
         {isPartial && (
           <p class="quiet">
             Partial result: each page counts about {count(SCAN_SIZE)} messages. For totals, run{' '}
-            <code>helios-cli queue summary</code>.
+            <Command text="helios-cli queue summary" />.
           </p>
         )}
         <Loaded from={summary}>

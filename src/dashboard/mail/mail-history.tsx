@@ -7,6 +7,7 @@ import type {
   MessageHistory,
   RecipientOutcome,
 } from '../../mail/history/history-types.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import {
   Button,
@@ -147,7 +148,7 @@ function NoMessages({ page: { next, oldestAt } }: { page: HistoryPage }) {
   return (
     <Empty icon="mail" title="No mail history yet">
       Mail nodes record what happens to each message. To send one, run{' '}
-      <code>helios-cli smtp test</code>.
+      <Command text="helios-cli smtp test" />.
     </Empty>
   );
 }

@@ -8,6 +8,7 @@ import type {
   LoginSummary,
   Suppression,
 } from '../../mail/lists/list-types.js';
+import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button, SearchForm, SearchInput } from '../components/controls.js';
 import { confirmAction } from '../components/dialog.js';
@@ -105,7 +106,7 @@ export function Logins() {
       columns={loginColumns}
       keyOf={({ name }) => name}
     >
-      To add one, run <code>helios-cli smtp logins add NAME</code>.
+      To add one, run <Command text="helios-cli smtp logins add NAME" />.
     </SharedList>
   );
 }
@@ -122,7 +123,7 @@ function dnsCell({ dns }: CheckedDomain) {
   if (dns === null)
     return (
       <>
-        Run <code>helios-cli smtp domains check</code>.
+        Run <Command text="helios-cli smtp domains check" />.
       </>
     );
   const failed = dns.checks.filter(({ status }) => status !== 'ok');
@@ -153,7 +154,7 @@ export function Domains() {
       columns={domainColumns}
       keyOf={({ name }) => name}
     >
-      To create a DKIM key, run <code>helios-cli smtp domains add DOMAIN</code>.
+      To create a DKIM key, run <Command text="helios-cli smtp domains add DOMAIN" />.
     </SharedList>
   );
 }

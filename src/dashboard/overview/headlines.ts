@@ -61,7 +61,7 @@ export function tolerance(shard: DiagnosedShard): Figure {
   const note = `${up} of ${voters.length} voters replicate${inShard(shard)}`;
   const spare = shard.failure_tolerance;
   if (spare < 0) return { value: 'No quorum', tone: 'bad', note };
-  if (spare === 0) return { value: 'No voter can fail', tone: 'odd', note };
+  if (spare === 0) return { value: 'Next failure stops writes', tone: 'odd', note };
   return { value: `${spare} more can fail`, tone: 'good', note };
 }
 

@@ -2,6 +2,7 @@
 
 import type { Overview } from '../../gateway/api-types.js';
 import type { ClusterDiagnosis } from '../../gateway/diagnosis/diagnosis-types.js';
+import { Advice } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Icon } from '../components/icon.js';
 import { Meter } from '../components/values.js';
@@ -95,9 +96,11 @@ function Findings({ shards }: ClusterDiagnosis) {
             </small>
             <strong>
               {member && `${member}: `}
-              {what}
+              <Advice text={what} />
             </strong>
-            <p>{advice}</p>
+            <p>
+              <Advice text={advice} />
+            </p>
           </div>
         </li>
       ))}

@@ -68,7 +68,7 @@ it('shows the worst shard in each figure', () => {
     shard('c', { external: 85, external_limit: 100 }, { failure_tolerance: 0 }),
   ];
   expect(headlinesOf(shards).map(({ value, note, tone }) => [value, note, tone])).toEqual([
-    ['No voter can fail', '1 of 1 voters replicate in shard c', 'odd'],
+    ['Next failure stops writes', '1 of 1 voters replicate in shard c', 'odd'],
     ['95 B', 'of 100 B for data in shard b', 'bad'],
     ['85 B', 'of 100 B for mail and jobs in shard c', 'odd'],
     ['2 min ago', 'Overdue in shard b', 'bad'],

@@ -49,7 +49,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
     service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: `base/inspection base/rebalance-status gateway/api-types mail/history/history-types
+  dashboard: `base/advice-commands
+    base/inspection base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/lists/list-types`,
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
