@@ -74,15 +74,25 @@ export interface BackupKeySources {
   readonly variable: (name: string) => string | undefined;
   /** A deployment directory, whose key is added if it has one. */
   readonly directory?: string | undefined;
+  /** Told why the directory's key is unusable, if no other key was named. */
+  readonly warn: (problem: string) => void;
 }
 
 /** Rejects with CliError. Errors never quote a key file. */
 export async function readBackupKeys(sources: BackupKeySources): Promise<BackupKey[]> {
-  const { files, variable, directory } = sources;
+  const { files, variable, directory, warn } = sources;
   const named = files.length > 0 ? files : [variable(IDENTITY_VARIABLE) ?? ''].filter(Boolean);
   const own = directory === undefined ? [] : [join(directory, BACKUP_KEY_FILE)].filter(existsSync);
   const keys: BackupKey[] = [];
-  for (const file of new Set([...named, ...own])) keys.push(...(await readKeyFile(file)));
+  for (const file of new Set([...named, ...own])) {
+    try {
+      keys.push(...(await readKeyFile(file)));
+    } catch (error) {
+      // The directory's key may have a passphrase, and the command may not need that key.
+      if (named.includes(file) || !(error instanceof CliError)) throw error;
+      if (named.length === 0) warn(error.message);
+    }
+  }
   return keys;
 }
 

@@ -27,6 +27,7 @@ export async function withReadableBackups<T>(
     files: (given.identity ?? []) as readonly string[],
     variable: session.variable,
     directory: directory.has(STATE_FILE) ? directory.path : undefined,
+    warn: (problem) => session.terminal.error(`Warning: ${problem}`),
   });
   return withBackupSource(session, from, (place) => use(withKeys(place, keys)), onUnreachable);
 }

@@ -2,6 +2,7 @@
 // access to the directory or bucket.
 
 import { randomBytes } from 'node:crypto';
+import { reasonOf } from '../../base/errors.js';
 import { bytesText } from '../../base/quantities.js';
 import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
@@ -11,6 +12,7 @@ import { backupName } from '../../store/backup/names.js';
 import { openTarget } from '../../store/backup/open-target.js';
 import { problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
+import { clearTextWarning } from '../../store/backup/upgrade-backups.js';
 import { IDENTITY_OPTION, KEYGEN_SUBCOMMAND, parseRecipients } from './backup-keys.js';
 import { withBackupSource, withReadableBackups } from './backup-source.js';
 import { CliError } from './errors.js';
@@ -48,7 +50,8 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
     help: 'list backups',
     options: [FROM_FLAG],
     isDefault: false,
-    run: (session, _, { from }) => withBackupSource(session, String(from), showBackups),
+    run: (session, _, { from }) =>
+      withBackupSource(session, String(from), (place) => showBackups(place, session)),
   },
   {
     name: 'backup verify',
@@ -168,13 +171,23 @@ function describeBackup({ title, about, last, bytes }: StoredBackup) {
   };
 }
 
-async function showBackups(place: BackupTarget): Promise<Answer> {
+async function reportClearText(place: BackupTarget, { terminal }: CliSession): Promise<void> {
+  try {
+    for (const backup of (await place.clearTextUpgradeBackups?.()) ?? [])
+      terminal.error(clearTextWarning(backup));
+  } catch (error) {
+    terminal.error(`Cannot look for backups in clear text: ${reasonOf(error)}`);
+  }
+}
+
+async function showBackups(place: BackupTarget, session: CliSession): Promise<Answer> {
   const { backups, broken } = await listBackups(place);
   if (backups.length + broken.length === 0) throw await noBackupsError(place);
   const data = backups.map(describeBackup);
   const isMixed = new Set(data.map(({ cluster }) => cluster)).size > 1;
   const isForked = data.some(({ timeline }) => timeline !== '');
   const isEncrypted = data.some(({ recipients }) => recipients.length > 0);
+  if (isEncrypted) await reportClearText(place, session);
   const heading = [
     'BACKUP',
     'FROM',

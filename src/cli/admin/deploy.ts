@@ -26,7 +26,10 @@ export const DEPLOY_SUBCOMMAND: Subcommand = {
       flags: '--keep-release',
       help: "deploy the files with the hosts' release instead of this one",
     },
-    { flags: '--force', help: 'go on although the plan would discard data or change the release' },
+    {
+      flags: '--force',
+      help: 'go on although the plan would discard data or change the release; repeat a finished restore',
+    },
     ...DEPLOY_RESTORE_OPTIONS,
     { flags: '--uninstall', help: 'remove the services, their configuration and the package' },
     { flags: '--delete-data', help: 'with --uninstall: also delete the data' },

@@ -3,7 +3,13 @@
 import { resolve } from 'node:path';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
-import { hasBackups, olderBackupError, type StoredBackup } from '../../store/backup/catalogue.js';
+import {
+  backupsByCluster,
+  hasBackups,
+  listBackups,
+  olderBackupError,
+  type StoredBackup,
+} from '../../store/backup/catalogue.js';
 import { withKeys } from '../../store/backup/encryption.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupKey, BackupTarget } from '../../store/backup/target.js';
@@ -14,12 +20,14 @@ import { CliError } from '../admin/errors.js';
 import type { InventoryNode } from '../init/inventory.js';
 import { chooseCluster } from '../restore/choose-cluster.js';
 import { restoreData } from '../restore/restore.js';
+import { isEncrypting } from './backups.js';
 import { needsNoRestore, type RestoredShard } from './data-plan.js';
 import { summarizeData } from './data-summary.js';
 import type { DeployedShard } from './deployed-shard.js';
-import type { NodeFolder } from './node-folder.js';
+import { mailNamespacesOf, type NodeFolder } from './node-folder.js';
 import { memberIdOf } from './preflight.js';
 import { levelOf } from './release-plan.js';
+import { describePath, type SourceItem } from './restore-source.js';
 import type { DeployRun } from './run.js';
 
 export interface BackupLoaderParts {
@@ -70,16 +78,21 @@ export class BackupLoader {
   load(
     shard: DeployedShard,
     dataDir: string,
-    running: string | undefined,
+    running: { readonly cluster: string | undefined; readonly hasData: boolean },
   ): Promise<RestoredShard | null> {
     const { run, options } = this.#parts;
     const { moment, acceptsOlder } = options;
-    return this.#open(shard, async (place, from) => {
+    return this.#open(shard, async (location, from) => {
+      const place = withKeys(location, await this.#readKeys());
+      const isOwn = (backup: StoredBackup): boolean => this.#isOf(shard, backup);
       const isStored = await hasBackups(place);
       const cluster = isStored
-        ? await chooseCluster(place, moment, run.say, (backup) => this.#isOf(shard, backup))
+        ? await chooseCluster(place, moment, run.say, isOwn, mailNamespacesOf(run.folders))
         : undefined;
-      if (needsNoRestore(options, running, cluster)) return null;
+      if (needsNoRestore(options, running.cluster, cluster)) {
+        if (!running.hasData && !acceptsOlder) await refuseDamagedBackups(place);
+        return null;
+      }
       if (this.#sharesSource() && cluster === undefined)
         throw new CliError(`${from} has no backup of ${shard.name}`);
       run.say(`cluster: loading a backup for ${firstVoterOf(shard).id}`);
@@ -96,17 +109,68 @@ export class BackupLoader {
         env: (name: string) => process.env[name],
         skipEntry: [],
       };
-      const { contents, lines, isGroup, keys, last } = await restoreData(request, run.say);
+      const restored = await restoreData(request, run.say);
+      const { contents, lines, isGroup, keys, last, endsEarly } = restored;
       if (!isGroup && shard !== this.#parts.shards[0])
         throw new CliError(`${shard.name} was not part of the cluster at that time`);
       run.say(`cluster: loaded ${contents} on this machine`);
       for (const line of lines) run.say(`cluster: ${line}`);
       const loaded = (await summarizeData({ data: dataDir, raft: `${dataDir}/raft` }))!;
       this.#refuseHigherLevel(from, loaded.snapshotLevel);
-      const source =
-        cluster ?? (await summarizeData({ data: from, raft: `${from}/raft` }))?.cluster;
-      return { cluster: loaded.cluster, source: source ?? '', last, keys };
+      this.#warnOfClearText(shard, restored.recipients);
+      const item = isStored ? null : await describePath(from);
+      return {
+        cluster: loaded.cluster,
+        source: item?.kind === 'directory' ? item.cluster : (cluster ?? ''),
+        last,
+        hasReachedPoint: moment !== null && !endsEarly,
+        checksum: item?.kind === 'file' ? item.checksum : undefined,
+        keys,
+      };
     });
+  }
+
+  /** Needs no key. A source may be gone once it has been restored, so a failure is only a warning. */
+  async describeSource(shard: DeployedShard): Promise<SourceItem[]> {
+    try {
+      return await this.#open(shard, async (place, from) => {
+        if (!(await hasBackups(place)))
+          return [await describePath(from)].filter((item) => item !== null);
+        return backupsByCluster((await listBackups(place)).backups)
+          .filter((own) => own.some((backup) => this.#isOf(shard, backup)))
+          .flatMap((own) =>
+            own.filter(({ about }) => about.timeline === own.at(-1)!.about.timeline),
+          )
+          .map(({ title, about, last }) => ({
+            kind: 'backup',
+            title,
+            cluster: about.cluster,
+            last,
+          }));
+      });
+    } catch (error) {
+      this.#parts.run.warn(`cannot look for newer backups: ${reasonOf(error).split('\n')[0]}`);
+      return [];
+    }
+  }
+
+  #readKeys(): Promise<BackupKey[]> {
+    const { run, options, path } = this.#parts;
+    this.#keys ??= readBackupKeys({
+      files: options.identities,
+      variable: (name) => process.env[name],
+      directory: path,
+      warn: run.warn,
+    });
+    return this.#keys;
+  }
+
+  #warnOfClearText({ name, listed }: DeployedShard, recipients: readonly string[]): void {
+    if (recipients.length === 0 || listed.some(isEncrypting)) return;
+    this.#parts.run.warn(
+      `the backup is encrypted, but ${name} will write its backups in clear text. To encrypt ` +
+        `them, add "backup_recipients: [${recipients.join(', ')}]" to each node's etc/atlasd.yaml`,
+    );
   }
 
   #refuseHigherLevel(from: string, level: number): void {
@@ -144,10 +208,7 @@ export class BackupLoader {
     if (source === undefined && holders.every(({ backupTo }) => backupTo === ''))
       throw new CliError('no node has backup_to. Name a backup with --from');
     const outcome = await run.cluster.use(null, async (session) => {
-      const { variable } = session;
-      this.#keys ??= readBackupKeys({ files: options.identities, variable, directory: path });
-      const keys = await this.#keys;
-      const useAs = (from: string) => (place: BackupTarget) => use(withKeys(place, keys), from);
+      const useAs = (from: string) => (place: BackupTarget) => use(place, from);
       const opened =
         source === undefined
           ? withNodeBackups(session, path, holders, useAs(path), onUnreachable)
@@ -161,4 +222,10 @@ export class BackupLoader {
       ? new CliError(reasonOf(result.reason))
       : result.reason;
   }
+}
+
+/** A damaged backup may be all that is left of the cluster that an empty one has replaced. */
+async function refuseDamagedBackups(place: BackupTarget): Promise<void> {
+  const damaged = (await listBackups(place)).broken.findLast(({ isComplete }) => isComplete);
+  if (damaged !== undefined) throw olderBackupError(damaged.problem);
 }

@@ -1,16 +1,21 @@
 // The backup steps of a deployment. They run on the hosts, as the service user.
 
+import { reasonOf } from '../../base/errors.js';
 import { ENCRYPTED_BACKUPS_LEVEL } from '../../base/feature-levels.js';
 import { numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { haveSameKeys } from '../../store/backup/encryption.js';
+import { isBucket } from '../../store/backup/open-target.js';
+import { clearTextWarning } from '../../store/backup/upgrade-backups.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { readBackupKeys } from '../admin/backup-keys.js';
 import { CliError } from '../admin/errors.js';
 import { LOCAL_BACKUPS } from '../init/templates.js';
 import type { LiveNode } from './cluster-probe.js';
+import type { NodeFolder } from './node-folder.js';
 import { dataDirectoryOf } from './node-settings.js';
 import { type FileSet, SERVICE_USER } from './protocol.js';
+import { levelOf } from './release-plan.js';
 import { type DeployRun, forEachNode, type TargetNode } from './run.js';
 
 interface StoredBackupName {
@@ -112,7 +117,11 @@ export class DeployBackups {
         );
         continue;
       }
-      return this.#load(node, await this.#create(node, target));
+      // The running nodes lack the keys that this run adds. Both releases must read the backup.
+      const level = Math.min(levelOf(node.facts.version), levelOf(release.version));
+      const recipients =
+        level < ENCRYPTED_BACKUPS_LEVEL ? [] : settings.value(atlasSettings.backupRecipients);
+      return this.#load(node, await this.#create(node, target, recipients));
     }
   }
 
@@ -137,8 +146,45 @@ export class DeployBackups {
     await this.checkLocations();
   }
 
-  async #create(node: TargetNode, target: string): Promise<StoredBackupName> {
-    const args = ['--json', 'backup', 'create', `--to=${target}`];
+  /** If encryption is on, names the backups of earlier upgrades that are in clear text. */
+  async reportClearText(): Promise<void> {
+    const { warn } = this.#run;
+    const encrypting = this.#stores.filter(isEncrypting);
+    for (const { id, link, settings, backupDirectory } of encrypting) {
+      const directories = new Set([
+        backupDirectory || LOCAL_BACKUPS,
+        LOCAL_BACKUPS,
+        dataDirectoryOf(settings),
+      ]);
+      try {
+        for (const directory of directories) {
+          for (const backup of await link.call('clearTextUpgradeBackups', directory))
+            warn(`${id}: ${clearTextWarning(backup)}`);
+        }
+      } catch (error) {
+        warn(`${id}: cannot look for backups in clear text: ${reasonOf(error)}`);
+      }
+    }
+    // This machine may have no access to a bucket.
+    const readers = new Map(encrypting.map(({ backupTo, link }) => [backupTo, link]));
+    for (const [bucket, link] of [...readers].filter(([location]) => isBucket(location))) {
+      const { status, error } = await link.call(
+        'runCli',
+        ['backup', 'list', `--from=${bucket}`],
+        {},
+      );
+      for (const line of status === 0 ? error.split('\n').filter(Boolean) : []) warn(line);
+    }
+  }
+
+  /** Without `recipients`, the backup gets the keys of the running nodes. */
+  async #create(
+    node: TargetNode,
+    target: string,
+    recipients: readonly string[] = [],
+  ): Promise<StoredBackupName> {
+    const keys = recipients.map((key) => `--recipient=${key}`);
+    const args = ['--json', 'backup', 'create', `--to=${target}`, ...keys];
     return JSON.parse(await runBackupCommand(node, args, this.#run.cluster.profileFiles));
   }
 
@@ -169,17 +215,20 @@ export class DeployBackups {
     const args = ['backup', 'verify', '--metadata-only', `--from=${backup}`];
     say(`${node.id}: ${await runBackupCommand(node, args, {})}`);
     const variable = (name: string) => process.env[name];
-    const keys = await readBackupKeys({ files: [], variable, directory: this.#path });
+    // The run needs no private key. The warning below covers one that is locked or unreadable.
+    const sources = { files: [], variable, directory: this.#path, warn: () => {} };
+    const keys = await readBackupKeys(sources).catch(() => []);
     if (keys.some(({ recipient }) => recipients.includes(recipient))) return;
     warn(
       'no key here can decrypt the backups. Check yours with "helios-cli backup verify --from ' +
-        `${this.#path} --identity FILE". If it is lost, run "helios-cli backup keygen", add the ` +
-        'new public key to backup_recipients, and deploy',
+        `${this.#path} --identity FILE"; if it has a passphrase, pipe "age -d" to --identity -. ` +
+        'If it is lost, run "helios-cli backup keygen", add the new public key to ' +
+        'backup_recipients, and deploy with --keep-release',
     );
   }
 }
 
-function isEncrypting({ settings }: TargetNode): boolean {
+export function isEncrypting({ settings }: NodeFolder): boolean {
   return settings.value(atlasSettings.backupRecipients).length > 0;
 }
 

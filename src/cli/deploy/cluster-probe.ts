@@ -16,12 +16,14 @@ import type { NodeAddress } from '../admin/node-client.js';
 import type { ClientProfile } from '../admin/profile.js';
 import { CliSession } from '../admin/session.js';
 import type { Terminal } from '../admin/terminal.js';
-import type { NodeFolder } from './node-folder.js';
+import { isBookkeepingKey } from '../restore/bookkeeping-keys.js';
+import { mailNamespacesOf, type NodeFolder } from './node-folder.js';
 import type { NodeSettings } from './node-settings.js';
 import type { FileSet } from './protocol.js';
 
 const REPLY_TIMEOUT_MS = 5_000;
 const DEFAULT_PORT = 6379;
+const SCAN_COUNT = 1_000;
 
 export interface LiveNode {
   /** Empty for a mail node older than 0.6.0. */
@@ -39,6 +41,7 @@ export class ClusterProbe {
   readonly #terminal: Terminal;
   readonly #profile: ClientProfile;
   readonly #pems: PemTexts = {};
+  readonly #mailNamespaces: readonly string[];
   /** The client addresses of each store node. It has two while a deployment changes its port. */
   readonly #addresses = new Map<string, NodeAddress[]>();
   /** The store node that was last seen ready. */
@@ -47,6 +50,7 @@ export class ClusterProbe {
   constructor(terminal: Terminal, profile: ClientProfile, folders: readonly NodeFolder[]) {
     this.#terminal = terminal;
     this.#profile = profile;
+    this.#mailNamespaces = mailNamespacesOf(folders);
     const { cacert: ca, cert, key } = profile.files;
     try {
       for (const [name, file] of Object.entries({ ca, cert, key })) {
@@ -116,6 +120,25 @@ export class ClusterProbe {
     });
     this.#preferred = await Promise.any(answers).catch(() => '');
     return this.#preferred !== '';
+  }
+
+  /** True if the store node is known to have no keys but the bookkeeping of mail nodes. */
+  hasOnlyBookkeeping(node: NodeFolder, info: InfoFields): Promise<boolean> {
+    const databases = [...info].flatMap(([field]) => /^db(\d+)$/.exec(field)?.[1] ?? []);
+    return this.use(node, async (session) => {
+      const client = await session.connected();
+      for (const database of databases) {
+        await client.ask(['SELECT', database], REPLY_TIMEOUT_MS);
+        let cursor = '0';
+        do {
+          const reply = await client.ask(['SCAN', cursor, 'COUNT', SCAN_COUNT], REPLY_TIMEOUT_MS);
+          const [next, keys] = reply as [string, string[]];
+          if (!keys.every((key) => isBookkeepingKey(key, this.#mailNamespaces))) return false;
+          cursor = next;
+        } while (cursor !== '0');
+      }
+      return true;
+    }).catch(() => false);
   }
 
   /** Why the store rejects the credentials in a mail node's folder; empty if it accepts them. */

@@ -1,5 +1,5 @@
 // helios-cli deploy --restore: replaces the data of the shards with that of their backups. Every
-// host records the progress, so a repeated command continues, and never restores over later writes.
+// host records the progress, so a repeated command continues (repeat-plan.ts).
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,14 +16,18 @@ import type { RestoreRecord } from './data-protocol.js';
 import type { DeployedShard } from './deployed-shard.js';
 import { replaceData } from './host-data.js';
 import type { LeavingNodes } from './leaving-nodes.js';
+import { mailNamespacesOf } from './node-folder.js';
 import { memberIdOf } from './preflight.js';
+import { planRepeat, type RepeatPlan } from './repeat-plan.js';
 import { forEachNode, type TargetNode, waitOut } from './run.js';
+import type { SurveyedNode } from './survey.js';
 
 /** Holds the loaded data until the hosts have it. */
 const STAGING_FOLDER = 'private/restoring';
 
 export interface ClusterRestoreParts extends BackupLoaderParts {
   readonly nodes: readonly TargetNode[];
+  readonly survey: readonly SurveyedNode[];
   readonly leaving: LeavingNodes;
   /** What was done to each node. */
   readonly actions: Record<string, string>;
@@ -50,8 +54,8 @@ export function unfinishedRestoreError({ startedAt, request }: RestoreRecord): C
 export class ClusterRestore {
   /** What load() has loaded, by shard. */
   readonly loaded = new Map<number, RestoredShard>();
-  /** True if load() has found an unfinished run of the same command. */
-  isResumed = false;
+  /** The shards whose checks an interrupted run of the same command has passed. */
+  readonly resumed = new Set<number>();
   readonly #parts: ClusterRestoreParts;
   readonly #loader: BackupLoader;
   readonly #staging: string;
@@ -77,16 +81,25 @@ export class ClusterRestore {
     const repeated = latest?.request === request ? latest : null;
     const resumed = repeated?.isFinished === false ? repeated : null;
     const installed: number[] = [];
-    this.isResumed = resumed !== null;
     this.discardLoadedData();
     for (const shard of shards) {
-      if (repeated !== null && (await this.#keepsData(shard, repeated))) {
-        if (resumed?.installed.includes(shard.number)) installed.push(shard.number);
+      const plan = await this.#planRepeat(shard, repeated);
+      if (plan.step === 'keep') {
+        run.warn(plan.warning);
         continue;
       }
+      if (plan.step === 'finish') {
+        installed.push(shard.number);
+        continue;
+      }
+      if (plan.step === 'resume') this.resumed.add(shard.number);
       refuseForeignPeers(shard);
       const running = (await shard.servingMember())?.info.get('raft_cluster_id');
-      const loaded = await this.#loader.load(shard, this.#folderOf(shard), running);
+      const hasData = this.#nodesOf(shard).some(({ store }) => store?.hasData);
+      const loaded = await this.#loader.load(shard, this.#folderOf(shard), {
+        cluster: running,
+        hasData,
+      });
       if (loaded !== null) this.loaded.set(shard.number, loaded);
       else if (latest?.isFinished === false && latest.shards.includes(shard.number))
         throw unfinishedRestoreError(latest);
@@ -99,6 +112,7 @@ export class ClusterRestore {
       request,
       shards: [...installed, ...restored],
       installed,
+      origins: repeated?.origins ?? {},
       isFinished: false,
     };
   }
@@ -120,7 +134,10 @@ export class ClusterRestore {
         const isFirst = node.id === firstVoterOf(shard).id;
         return replaceData(run, node, startedAt, isFirst ? this.#folderOf(shard) : null);
       });
-      await this.#save({ installed: [...this.#record.installed, shard.number] });
+      await this.#save({
+        installed: [...this.#record.installed, shard.number],
+        origins: { ...this.#record.origins, [shard.number]: this.loaded.get(shard.number)! },
+      });
     }
     this.discardLoadedData();
   }
@@ -130,10 +147,9 @@ export class ClusterRestore {
     if (this.#record === null) return;
     const { run, leaving } = this.#parts;
     const { namespace } = mailSettings;
-    const mailNodes = [...run.folders, ...leaving.folders].filter(({ isStore }) => !isStore);
-    const namespaces = new Set(mailNodes.map(({ settings }) => settings.value(namespace)));
+    const namespaces = mailNamespacesOf([...run.folders, ...leaving.folders]);
     run.say('cluster: holding the restored mail');
-    for (const name of namespaces.size > 0 ? namespaces : [namespace.fallback]) {
+    for (const name of namespaces.length > 0 ? namespaces : [namespace.fallback]) {
       const count = await this.#holdMail(name);
       if (count === 0) continue;
       run.warn(
@@ -152,20 +168,20 @@ export class ClusterRestore {
     rmSync(this.#staging, { recursive: true, force: true });
   }
 
-  /** True if the same command has already dealt with this shard. */
-  async #keepsData(shard: DeployedShard, record: RestoreRecord): Promise<boolean> {
-    const { shards, installed, isFinished, startedAt } = record;
-    const isPending = shards.includes(shard.number) && !installed.includes(shard.number);
-    if (isPending || (await shard.isEmpty())) return false;
-    if (!isFinished) return true;
-    const what = `this restore ran at ${startedAt}, and ${shard.name} may have later writes`;
-    if ((await shard.servingMember()) === null) {
-      throw new CliError(
-        `${what}. Deploy without --restore, or choose another --at or --from to restore again`,
-      );
-    }
-    this.#parts.run.warn(`${what}, so it is not restored again`);
-    return true;
+  /** `record` is null unless the latest restore had the same command line. */
+  async #planRepeat(shard: DeployedShard, record: RestoreRecord | null): Promise<RepeatPlan> {
+    if (record === null) return { step: 'restore' };
+    const source = await this.#loader.describeSource(shard);
+    return planRepeat(this.#parts.run.options, {
+      record,
+      shard,
+      nodes: this.#nodesOf(shard),
+      source,
+    });
+  }
+
+  #nodesOf({ number }: DeployedShard): SurveyedNode[] {
+    return this.#parts.survey.filter(({ shard }) => shard === number);
   }
 
   /** Shards that are not in the inventory any more end with the restore. */

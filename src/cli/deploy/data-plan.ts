@@ -5,6 +5,7 @@
 import { shareLineage } from '../../store/backup/lineage.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import type { ClusterRestoreOptions } from '../admin/deploy-restore.js';
+import type { RestoreOrigin } from './data-protocol.js';
 import { clusterText, writeText } from './plan-text.js';
 import { type DeployOptions, isSelected, type PlanVerdict } from './run.js';
 import type { SurveyedNode } from './survey.js';
@@ -13,12 +14,7 @@ const SAFE_VOTERS_MIN = 3;
 const EMPTY_ADVICE = 'To restore, add --restore. To start without data, add --allow-empty';
 
 /** The data that a restore has loaded for a shard. */
-export interface RestoredShard {
-  /** The ID of the new cluster. */
-  readonly cluster: string;
-  /** The cluster that the data comes from; empty if it is unknown. */
-  readonly source: string;
-  readonly last: TimedIndex;
+export interface RestoredShard extends RestoreOrigin {
   readonly keys: number;
 }
 
@@ -77,7 +73,9 @@ function planRestore(options: DeployOptions, shard: ShardFacts): ShardPlan {
   const plan = { outcome: 'restored', warnings: [], objections: [] } as const;
   if (restored === 'installed') return { ...plan, cluster: mainCluster(listedIn(nodes)) };
   const { cluster } = restored;
-  if (shard.resumesRestore) return { ...plan, cluster };
+  // The first run may have ended before it stopped the old nodes, which have accepted writes since.
+  const servesData = nodes.some(({ store }) => store?.isServing && store.hasData);
+  if (shard.resumesRestore && !servesData) return { ...plan, cluster };
   const warnings = nodes
     .filter(({ found }) => found?.data?.damage)
     .map((node) => `the data of ${nameOf(node)} cannot be fully read: ${node.found!.data!.damage}`);
@@ -116,13 +114,13 @@ function hiddenWriteObjections(nodes: readonly SurveyedNode[], restored: Restore
   return [
     `the unreadable files of ${damaged.map(nameOf).join(', ')} may have newer data than the ` +
       `backup, which ends ${writeText(restored.last)}.\nTo keep that data, repair the disk or ` +
-      'put the files back, and run "helios-cli deploy" without --restore',
+      'put the files back, and run "helios-cli deploy --keep-release"',
   ];
 }
 
 /** True if the node has, or may accept at any moment, writes that the restored data lacks. */
 function hasOtherWrites(node: SurveyedNode, restored: RestoredShard): boolean {
-  if (node.store?.isServing) return node.store.keys > 0;
+  if (node.store?.isServing) return node.store.hasData;
   const last = lastWriteOf(node);
   if (last === null) return false;
   const isLater = clusterOf(node) === restored.source && last.index > restored.last.index;
@@ -147,11 +145,11 @@ function keepingAdvice(name: string, nodes: readonly SurveyedNode[], newest: Sur
   const leaving = nodes.filter(({ place, role }) => place === 'leaving' && role === 'voter');
   const listed = listedIn(nodes).filter(({ role }) => role === 'voter');
   if (holders.length > Math.max(leaving.length, listed.length) / 2)
-    return 'To keep that data, start its nodes, and run "helios-cli deploy" without --restore';
+    return 'To keep that data, start its nodes, and run "helios-cli deploy --keep-release"';
   const start = found?.service === 'stopped' ? `start helios-atlasd on ${host}, ` : '';
   return (
     `To keep that data, ${start}run "helios-cli --host ${host} recover ${id}", and then ` +
-    '"helios-cli deploy" without --restore'
+    '"helios-cli deploy --keep-release"'
   );
 }
 
@@ -292,7 +290,7 @@ function mainCluster(nodes: readonly SurveyedNode[]): string {
   return ranks[0]?.cluster ?? '';
 }
 
-function clusterOf({ found, store }: SurveyedNode): string {
+export function clusterOf({ found, store }: SurveyedNode): string {
   return store?.cluster || (found?.data?.cluster ?? '');
 }
 

@@ -15,6 +15,19 @@ export interface DataSummary {
   readonly mayHideWrites: boolean;
 }
 
+/** The cluster that a restore has created for a shard, and where its data came from. */
+export interface RestoreOrigin {
+  /** The ID of the new cluster. */
+  readonly cluster: string;
+  /** The cluster that the data comes from; empty if it is unknown. */
+  readonly source: string;
+  readonly last: TimedIndex;
+  /** The source reached --at, so its later writes were not asked for. */
+  readonly hasReachedPoint?: boolean;
+  /** Of a source that is a single file. */
+  readonly checksum?: string | undefined;
+}
+
 /** What each host remembers of the latest restore. */
 export interface RestoreRecord {
   /** The start of the restore, in ISO 8601. */
@@ -24,6 +37,8 @@ export interface RestoreRecord {
   readonly shards: readonly number[];
   /** The shards whose data is in place. Their nodes may have accepted writes since. */
   readonly installed: readonly number[];
+  /** By shard, once its data is in place. Missing if a version before 0.9.0 ran the restore. */
+  readonly origins?: Readonly<Record<number, RestoreOrigin>>;
   /** The restored mail is on hold, so mail nodes may start. */
   readonly isFinished: boolean;
 }

@@ -280,6 +280,7 @@ class DeploySteps implements DeployOperation {
     await backups.beforeUpgrade();
     if (isDryRun) {
       await this.#describe(nodes, topology, replicated);
+      await backups.reportClearText();
       return [];
     }
     await copyFallback(run, hosts);
@@ -308,6 +309,7 @@ class DeploySteps implements DeployOperation {
     }
     const [member] = stores.flatMap((node) => verified.get(node) ?? []);
     if (member !== undefined) await backups.verify(member);
+    await backups.reportClearText();
     if (verified.size > 0) await this.#reportFindings();
     return [...verified.keys()].map(({ id }) => id);
   }

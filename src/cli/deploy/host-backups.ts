@@ -21,6 +21,8 @@ export class HostBackups implements BackupTarget {
   /** Why hosts could not be read. Their backups are missing here. */
   readonly unreachable: string[] = [];
   readonly #links: HostLink[] = [];
+  /** The hosts whose whole backup directory was read. */
+  readonly #hosts: { id: string; link: HostLink; directory: string }[] = [];
   readonly #folders = new Map<string, HostFolder>();
   /** Errors by folder. Another host may still be able to read it. */
   readonly #errors = new Map<string, string>();
@@ -39,6 +41,7 @@ export class HostBackups implements BackupTarget {
         if (only === '' || name === only)
           await this.#addFolder(only ? '' : name, link, `${backupDirectory}/${name}`);
       }
+      if (only === '') this.#hosts.push({ id, link, directory: backupDirectory });
     } catch (error) {
       this.unreachable.push(`the backups of ${id} cannot be read: ${reasonOf(error)}`);
     }
@@ -57,6 +60,13 @@ export class HostBackups implements BackupTarget {
     const error = this.#errors.get(folder);
     if (found === undefined && error !== undefined) throw placeError(error);
     return found?.files ?? [];
+  }
+
+  async clearTextUpgradeBackups(): Promise<readonly string[]> {
+    const found = this.#hosts.map(async ({ id, link, directory }) =>
+      (await link.call('clearTextUpgradeBackups', directory)).map((path) => `${id}: ${path}`),
+    );
+    return (await Promise.all(found)).flat();
   }
 
   async open(name: string): Promise<FileToRead> {

@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { reasonOf } from '../../base/errors.js';
+import { mailSettings } from '../../mail/settings/settings.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
@@ -124,4 +125,9 @@ function readTree(source: string, target: string): [path: string, contents: stri
     .filter((name) => !/^\.|~$/.test(name))
     .sort()
     .flatMap((name) => readTree(join(source, name), `${target}/${name}`));
+}
+
+export function mailNamespacesOf(folders: readonly NodeFolder[]): string[] {
+  const mailNodes = folders.filter(({ isStore }) => !isStore);
+  return [...new Set(mailNodes.map(({ settings }) => settings.value(mailSettings.namespace)))];
 }

@@ -238,6 +238,8 @@ export interface HostCalls {
   /** Adds to the clusters that the node has belonged to on this host, and returns all of them. */
   noteClusters(identity: string, clusters: readonly string[]): readonly string[];
   listBackupOwners(directory: string): readonly OwnedBackup[];
+  /** The paths of the backups in `before-VERSION` folders that are not encrypted. */
+  clearTextUpgradeBackups(directory: string): readonly string[];
   /** `names` are those of listBackupOwners(). */
   deleteBackups(directory: string, names: readonly string[]): void;
   /** Gives up root, which may have no access to network storage. */

@@ -98,8 +98,12 @@ function planWithoutUpgrade(facts: ReleaseFacts, kept: string | null): ReleasePl
   const releases = installedReleases(facts);
   if (releases.length === 1 && releases[0] !== '') return planOf(keptRelease(facts), kept, own);
   const plan = planUpgrade(facts, kept);
+  if (releases.length === 0) return plan;
   // A disaster may strike during an upgrade, and the restore must not wait for its end.
-  if (releases.length === 0 || options.restore !== null) return plan;
+  if (options.restore !== null) {
+    const warning = `${mixedReleases(releases)}, so the restore installs Helios ${versionOf(own)}`;
+    return { ...plan, warnings: [warning] };
+  }
   const objection =
     `${mixedReleases(releases)}, so this run would install Helios ${versionOf(own)}.\n` +
     'Name nodes of one release, or first finish the upgrade with "helios-cli deploy" or undo it ' +
@@ -116,7 +120,7 @@ function planFinalization(facts: ReleaseFacts, kept: string | null): ReleasePlan
     .filter(({ found }) => found?.version && found.release !== release)
     .map(
       ({ id }) =>
-        `${id}: it does not run this build of Helios ${versionOf(release)}. Deploy without --finalize first`,
+        `${id}: it does not run this build of Helios ${versionOf(release)}. Deploy without --finalize first, which installs it`,
     );
   // After a rollback, "finalize" must not be taken for an upgrade without a way back.
   if (behind.length > 0) throw new CliError(behind.join('\n'));

@@ -37,6 +37,8 @@ export interface StoreFindings {
   readonly isServing: boolean;
   readonly cluster: string;
   readonly keys: number;
+  /** It has keys. For a restore, the bookkeeping of mail nodes does not count. */
+  readonly hasData: boolean;
 }
 
 export interface SurveyedNode extends Omit<InventoryNode, 'login'> {
@@ -98,7 +100,12 @@ async function askStore(
     if (status instanceof Error) return isTimeout(status) ? status.message : '';
     const { unready, info } = status;
     const cluster = info.get('raft_cluster_id') ?? '';
-    store = { isServing: unready === '', cluster, keys: keysIn(info) };
+    const isServing = unready === '';
+    const keys = keysIn(info);
+    const mayBeReplaced = isServing && context.options.restore !== null;
+    const isUnused =
+      keys === 0 || (mayBeReplaced && (await context.cluster.hasOnlyBookkeeping(folder, info)));
+    store = { isServing, cluster, keys, hasData: !isUnused };
     return '';
   });
   return store;

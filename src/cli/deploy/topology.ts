@@ -39,7 +39,7 @@ export class DeployTopology {
   #abandonsRestore = false;
 
   constructor(parts: TopologyParts) {
-    const { run, directory, nodes, leaving, rollout } = parts;
+    const { run, directory, nodes, survey, leaving, rollout } = parts;
     const all = DeployedShard.all(run, nodes, leaving.folders);
     const { restore: options } = run.options;
     const { path } = directory;
@@ -54,6 +54,7 @@ export class DeployTopology {
         options,
         path,
         nodes,
+        survey,
         leaving,
         shards: this.#shards,
         holders: [...run.folders, ...leaving.hosts.map(({ folder }) => folder)],
@@ -179,7 +180,7 @@ export class DeployTopology {
       name,
       nodes: survey.filter(({ shard }) => shard === number),
       restored: this.#restore?.loaded.get(number) ?? installed,
-      resumesRestore: this.#restore?.isResumed ?? false,
+      resumesRestore: this.#restore?.resumed.has(number) ?? false,
       hasServed: servedShards.includes(number),
       newestBackup: isHidden ? 'hidden' : (newest ?? null),
     };

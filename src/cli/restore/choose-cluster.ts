@@ -14,8 +14,10 @@ import { firstBackupTime, lastBackupTime, shareLineage } from '../../store/backu
 import type { RestorePoint } from '../../store/backup/moment.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
+import type { Keyspace } from '../../store/keyspace/keyspace.js';
 import { withRestoredData } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
+import { isBookkeepingKey } from './bookkeeping-keys.js';
 import { type Warn, warningLogger } from './messages.js';
 
 /** A larger backup is not loaded just to count its keys. */
@@ -23,7 +25,7 @@ const COUNTED_BYTES_MAX = 16 * 2 ** 20;
 
 interface ClusterChoice {
   readonly backup: StoredBackup;
-  /** Null if unknown. */
+  /** Null if unknown, and 0 if there is only the bookkeeping of mail nodes. */
   readonly keys: number | null;
 }
 
@@ -36,6 +38,7 @@ export async function chooseCluster(
   moment: RestorePoint | null,
   warn: Warn,
   matches: (backup: StoredBackup) => boolean = () => true,
+  mailNamespaces: readonly string[] = [],
 ): Promise<string | undefined> {
   const { backups } = await listBackups(place);
   const all = backupsByCluster(backups).filter((own) => own.some(matches));
@@ -47,7 +50,7 @@ export async function chooseCluster(
   if (current.length < 2) return (current[0] ?? earliest)?.[0]?.about.cluster;
   const choices: ClusterChoice[] = [];
   for (const backup of current.map((own) => backupOf(own)!))
-    choices.push({ backup, keys: await countKeys(backup, moment) });
+    choices.push({ backup, keys: await countKeys(backup, moment, mailNamespaces) });
   const filled = choices.filter(({ keys }) => keys !== 0);
   if (filled.length !== 1) throw ambiguityError(place, filled.length > 0 ? filled : choices);
   for (const { backup } of choices.filter(({ keys }) => keys === 0))
@@ -67,6 +70,7 @@ function succeeds(later: readonly StoredBackup[], earlier: readonly StoredBackup
 async function countKeys(
   backup: StoredBackup,
   moment: RestorePoint | null,
+  mailNamespaces: readonly string[],
 ): Promise<number | null> {
   if (backup.bytes > COUNTED_BYTES_MAX) return null;
   const source = {
@@ -81,12 +85,20 @@ async function countKeys(
     skipEntry: [],
   };
   try {
-    return await withRestoredData(source, async ({ keyspace }) => keyspace.size);
+    return await withRestoredData(source, async ({ keyspace }) =>
+      hasData(keyspace, mailNamespaces) ? keyspace.size : 0,
+    );
   } catch (error) {
     // A damaged backup remains a choice, whose restore reports the damage.
     if (error instanceof OperationalError) return null;
     throw error;
   }
+}
+
+function hasData({ databases }: Keyspace, mailNamespaces: readonly string[]): boolean {
+  return databases.some((database) =>
+    [...database.unorderedKeys(0)].some((key) => !isBookkeepingKey(key, mailNamespaces)),
+  );
 }
 
 function ambiguityError(place: BackupTarget, choices: readonly ClusterChoice[]): OperationalError {

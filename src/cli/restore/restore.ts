@@ -44,7 +44,13 @@ export interface RestoreRequest {
 export async function restore(request: RestoreRequest, warn: Warn): Promise<readonly string[]> {
   const { dataDir, nodeId, place, moment } = request;
   const cluster = (await hasBackups(place)) ? await chooseCluster(place, moment, warn) : undefined;
-  const { contents, lines, isGroup } = await restoreData({ ...request, cluster }, warn);
+  const { contents, lines, isGroup, recipients } = await restoreData({ ...request, cluster }, warn);
+  if (recipients.length > 0) {
+    warn(
+      'The backup is encrypted. The new cluster writes its backups in clear text unless its nodes ' +
+        `have -backup-recipients=${recipients.join()}`,
+    );
+  }
   const claim = 'This node belongs to a shard. It serves keys after "helios-cli shards claim".';
   return [
     `Restored ${contents}.`,
@@ -63,6 +69,10 @@ export interface RestoredData {
   readonly isGroup: boolean;
   readonly keys: number;
   readonly last: ReplayEnd['last'];
+  /** True if the log ends before the recovery point. */
+  readonly endsEarly: boolean;
+  /** The public keys of the backup; empty if it is in clear text. */
+  readonly recipients: readonly string[];
 }
 
 /** Rejects like restore(). */
@@ -92,6 +102,8 @@ export async function restoreData(request: RestoreRequest, warn: Warn): Promise<
       isGroup: report.isGroup,
       keys,
       last: { index, time },
+      endsEarly: report.endsEarly,
+      recipients: report.recipients ?? [],
     };
   } catch (error) {
     throw withAdvice(error, 'Nothing was restored: use another backup, or copy the files again.');

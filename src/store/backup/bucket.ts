@@ -18,6 +18,7 @@ import {
   uploadIdOf,
 } from './s3-replies.js';
 import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
+import { findClearTextUpgradeBackups } from './upgrade-backups.js';
 
 export type { Variables };
 
@@ -81,6 +82,13 @@ class Bucket implements BackupTarget {
 
   async files(folder: string): Promise<readonly StoredFile[]> {
     return (await this.#list(this.#objectKey(pathIn(folder, '')))).files;
+  }
+
+  clearTextUpgradeBackups(): Promise<readonly string[]> {
+    return findClearTextUpgradeBackups(this.title, async (folder) => {
+      const { folders, files } = await this.#list(this.#objectKey(pathIn(folder, '')));
+      return [...folders, ...files.map(({ name }) => name)];
+    });
   }
 
   async open(name: string): Promise<FileToRead> {

@@ -7,6 +7,7 @@ import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
 import { DESCRIPTION, isBackupFile, isBackupName } from './names.js';
 import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
+import { findClearTextUpgradeBackups } from './upgrade-backups.js';
 
 const TEMP_FILE_PREFIX = 'temp-';
 /** A backup can have thousands of segments, and reading a size takes a file descriptor. */
@@ -47,6 +48,12 @@ export class Directory implements BackupTarget {
       files.push(...(await Promise.all(batch)).flat());
     }
     return files;
+  }
+
+  clearTextUpgradeBackups(): Promise<readonly string[]> {
+    return findClearTextUpgradeBackups(this.title, (folder) =>
+      this.#listDirectory(this.#resolvePath(folder)),
+    );
   }
 
   /** Null if another member has just removed the file. */

@@ -32,6 +32,8 @@ export interface BackupTarget {
   /** Atomically writes a file. A chunk may be reused once the next one is requested. */
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
+  /** The paths of the backups in `before-VERSION` folders that are not encrypted. */
+  clearTextUpgradeBackups?(): Promise<readonly string[]>;
   /** Buckets only: aborts the multipart uploads of backups that began before this time (ms). */
   abortUploads?(before: number): Promise<void>;
 }

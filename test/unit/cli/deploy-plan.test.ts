@@ -106,7 +106,7 @@ const serving = (number: number, cluster = OURS, keys = 5, found: Partial<HostFi
   node(
     number,
     { service: 'running', data: dataOf(cluster, 200), ...found },
-    { store: { isServing: true, cluster, keys } },
+    { store: { isServing: true, cluster, keys, hasData: keys > 0 } },
   );
 const three = (make: (number: number) => SurveyedNode) => [1, 2, 3].map(make);
 

@@ -1,9 +1,11 @@
-// Deletes data and backups. It runs as the service user, so a wrong path harms no other program.
+// Finds and deletes old data and backups. It runs as the service user, so a wrong path harms no
+// other program.
 
 import { DESCRIPTION, isBackupName } from '../../../store/backup/names.js';
+import { findClearTextUpgradeBackups } from '../../../store/backup/upgrade-backups.js';
 import type { OwnedBackup } from '../protocol.js';
 import { asServiceUser } from './service-user.js';
-import { outputOf, runProgram } from './system.js';
+import { listDirectory, outputOf, runProgram } from './system.js';
 
 const BEFORE_UPGRADE = /^before-\d+\.\d+\.\d+/;
 
@@ -33,6 +35,12 @@ export async function listBackupOwners(directory: string): Promise<OwnedBackup[]
     backups.push({ name, cluster: /"cluster":\s*"([^"]*)"/.exec(out)?.[1] ?? '' });
   }
   return backups;
+}
+
+export function clearTextUpgradeBackups(directory: string): Promise<string[]> {
+  // After becomeServiceUser(), the agent cannot switch users again.
+  const list = process.getuid!() === 0 ? namesIn : listDirectory;
+  return findClearTextUpgradeBackups(directory, async (folder) => list(`${directory}/${folder}`));
 }
 
 export async function deleteBackups(directory: string, names: readonly string[]): Promise<void> {

@@ -19,7 +19,12 @@ import {
 } from '../protocol.js';
 import { backupFiles, backupFolders, readRange } from './backup-directory.js';
 import { dataCalls } from './data-directory.js';
-import { deleteBackups, deleteData, listBackupOwners } from './deletion.js';
+import {
+  clearTextUpgradeBackups,
+  deleteBackups,
+  deleteData,
+  listBackupOwners,
+} from './deletion.js';
 import { hostState, lock, noteClusters, saveRevision } from './host-state.js';
 import { olderFiles } from './installation.js';
 import { NodeAgent } from './node-agent.js';
@@ -52,6 +57,7 @@ const hostCalls: CallHandlers<HostCalls & DataCalls> = {
   deleteData,
   noteClusters,
   listBackupOwners,
+  clearTextUpgradeBackups,
   deleteBackups,
   async becomeServiceUser() {
     const account = await findAccount();

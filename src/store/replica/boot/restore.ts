@@ -82,6 +82,8 @@ export interface RestoreReport {
   readonly users: readonly string[];
   /** The backup that was selected. */
   readonly from: string;
+  /** The public keys of that backup, if it is encrypted. */
+  readonly recipients?: readonly string[] | undefined;
   /** Which Redis files were used, and why; null for a Helios backup. */
   readonly plain: Pick<ForeignData, 'description' | 'why'> | null;
 }
@@ -116,7 +118,7 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
 }
 
 type LoadResult = ReplayEnd &
-  Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users'> & {
+  Pick<RestoreReport, 'cutBytes' | 'libraries' | 'plain' | 'from' | 'users' | 'recipients'> & {
     /** Known only for a backup from a backup target. */
     readonly sourceCluster?: string;
   };
@@ -165,6 +167,7 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
       ...reached,
       cutBytes: 0,
       from: backup.title,
+      recipients: backup.about.recipients,
       sourceCluster: backup.about.cluster,
     };
   }
