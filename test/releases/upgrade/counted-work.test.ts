@@ -23,6 +23,7 @@ const RELEASES = [
   { release: '0.5.0', levels: [5] },
   { release: '0.6.0', levels: [6] },
   { release: '0.7.0', levels: [7] },
+  { release: '0.8.0', levels: [8] },
 ] as const;
 const CALLS_PER_COMMAND = 8;
 

@@ -38,6 +38,12 @@ it.each([
     choices: '94191ecf9dd49fadf3c223aa81582d277828553af3926edb299b8a8a06749ad3',
     events: 'c4260875358b5d58337fe0762e980867b10c9e1f4465a332074a7ae5073bcd38',
   },
+  {
+    release: '0.8.0',
+    sessions: 12066,
+    choices: '0a21b8d6418d2e16aa732b23a49783379fc09519c461318db8bb5cf1ffaba575',
+    events: 'de40e78c35d0db247bd1ac222a7ba83c6148bd3d3587a2866540ea5694f4c60c',
+  },
 ])('a replay of a $release log makes the same choices and refuses the same writes', async (log) => {
   const directory = temporaryDirectory();
   const archive = join(REPOSITORY, `test/releases/fixtures/${log.release}-replay.tgz`);

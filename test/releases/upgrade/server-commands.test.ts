@@ -39,6 +39,7 @@ describe.each([
   { release: '0.5.0', level: 5 },
   { release: '0.6.0', level: 6 },
   { release: '0.7.0', level: 7 },
+  { release: '0.8.0', level: 8 },
 ] as const)('scripts get the replies of $release', ({ release, level }) => {
   it.skipIf(!hasRelease(release))('from COMMAND, INFO and every other server command', () => {
     const run = createComparer(release, level);
