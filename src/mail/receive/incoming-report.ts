@@ -1,5 +1,5 @@
 // The part of a transaction that concerns a return domain. A report is always read, and is queued
-// only for the recipients that pass the usual checks. Other mail is queued or refused, never dropped.
+// only for the recipients that pass the usual checks. Other mail is never dropped.
 
 import type { LateBounces, ReportEnvelope } from '../reports/late-bounces.js';
 import { REPORT_BYTES_MAX } from '../reports/status-report.js';

@@ -98,6 +98,39 @@ it('reads the reports of any client, and relays nothing for it', async () => {
   expect(rig.sink.received).toHaveLength(2);
 });
 
+it('never accepts a letter for a return address beside another recipient', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  const smtp = { mynetworks: ['192.0.2.0/24'], relay_domains: ['office.test'] };
+  const client = SmtpClient.open((await rig.node({ ...RETURNS, smtp })).smtpPort);
+  onTestFinished(() => client.end());
+  await client.reply();
+  await client.say('EHLO mx.b.test');
+  const codesFor = async (...recipients: string[]): Promise<string> => {
+    await client.say('MAIL FROM:<eve@b.test>');
+    const replies: string[] = [];
+    for (const to of recipients) replies.push(await client.say(`RCPT TO:<${to}>`));
+    await client.say('DATA');
+    replies.push(await client.say('Subject: Hello\r\n\r\nHello\r\n.'));
+    return replies.map((reply) => reply.slice(0, 3)).join(' ');
+  };
+  expect(await codesFor(SENDER, 'ann@office.test', 'bob@b.test')).toBe('250 452 554 550');
+  expect(await codesFor('ann@office.test', SENDER)).toBe('250 554 250');
+  await arrival(rig, 'ann@office.test');
+  expect(rig.sink.received.map(({ to }) => to)).toEqual([['ann@office.test']]);
+});
+
+it('reads a report with a sender from a relay client, and still relays its letters', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  const { smtpPort } = await rig.node(RETURNS);
+  await sendOne(smtpPort, { from: SENDER, to: ['team@b.test'] });
+  const { text, queueId } = await arrival(rig, 'team@b.test');
+  const envelope = { from: 'postmaster@gw.test', to: [SENDER] };
+  const body = reportOn(text, 'gone@c.test');
+  expect(await sendOne(smtpPort, { ...envelope, body })).toMatch(/^250 .*report received/);
+  expect((await rig.cli(`queue show ${queueId}`)).out).toContain('forwarded to <gone@c.test>');
+  expect(await sendOne(smtpPort, envelope)).toMatch(/^250 .*queued/);
+});
+
 it('adds no token to the mail of other domains', async () => {
   const rig = await ListsRig.open(urlOf(store));
   await sendOne((await rig.node(RETURNS)).smtpPort, { from: 'ann@example.org', to: ['a@b.test'] });

@@ -65,6 +65,8 @@ export class LateReports {
   repeatRate = 0;
   /** The probability that a copy in a live mailbox causes a false or a harmless report. */
   noiseRate = 0;
+  /** The probability that a report has a sender, and that a full mailbox is behind a forwarder. */
+  oddityRate = 0;
   /** The codes with which the nodes have answered reports. */
   readonly replies: number[] = [];
 
@@ -84,9 +86,22 @@ export class LateReports {
     provider.onCopies = (copies) => this.#reportOn(copies);
   }
 
-  /** Starts to send mail from the null sender. It is retried until a node gives a final reply. */
-  send(to: string, text: string, delayMs = 0): void {
-    this.#world.spawn(this.#world.loop.sleep(delayMs).then(() => this.#deliver(to, text)));
+  /** From now on, the smarthost delivers notices to the nodes, as the return domain's MX says. */
+  routeBack(smarthost: Provider): void {
+    const { onCopies } = smarthost;
+    smarthost.onCopies = (copies) => {
+      onCopies(copies);
+      for (const copy of copies.filter(({ from, to }) => from === '' && to.endsWith('@app.test'))) {
+        copy.isRoutedBack = true;
+        this.#world.ledger.count('bounce routed back');
+        this.send(copy.to, copy.text);
+      }
+    };
+  }
+
+  /** Starts to send a report. It is retried until a node gives a final reply. */
+  send(to: string, text: string, delayMs = 0, from = ''): void {
+    this.#world.spawn(this.#world.loop.sleep(delayMs).then(() => this.#deliver(from, to, text)));
   }
 
   /** Claims that the copy has failed, with all that it contains except a valid token. */
@@ -105,13 +120,17 @@ export class LateReports {
     const claims = copies.flatMap(({ to }): ReportClaim[] => {
       const state = mailboxState(to);
       const reply = state === 'dead' ? UNKNOWN_USER : MAILBOX_FULL;
-      return state === 'live' ? [] : [{ to, action: 'failed', reply }];
+      if (state === 'live') return [];
+      const isForwarded = state === 'full' && copies.length === 1 && chance.of(this.oddityRate);
+      if (isForwarded) this.#world.ledger.count('report of a forwarder');
+      return [{ to: isForwarded ? 'full@elsewhere.test' : to, action: 'failed', reply }];
     });
     const batches = chance.of(0.5) ? [claims] : claims.map((claim) => [claim]);
     for (const batch of batches.filter(({ length }) => length > 0)) {
       const report = reportText(text, batch, chance.of(0.5));
       this.#world.ledger.count('late report');
-      this.send(from, report, chance.pick(this.delaysMs));
+      const sender = chance.of(this.oddityRate) ? 'postmaster@gateway.test' : '';
+      this.send(from, report, chance.pick(this.delaysMs), sender);
       if (!chance.of(this.repeatRate)) continue;
       this.#world.ledger.count('repeated report');
       this.send(from, report, chance.pick(this.delaysMs));
@@ -132,12 +151,12 @@ export class LateReports {
     }
   }
 
-  async #deliver(to: string, text: string): Promise<void> {
+  async #deliver(from: string, to: string, text: string): Promise<void> {
     const { loop, machines, ledger } = this.#world;
     for (let tries = 0; tries < TRIES_MAX; tries += 1) {
       if (tries > 0) await loop.sleep(RETRY_MS);
       const { run } = this.#chance.pick(machines);
-      const reply = run && (await this.#offer(run, to, text));
+      const reply = run && (await this.offer(run, from, to, text));
       if (reply === null) continue;
       loop.note('gateway', `report for ${to} at ${run!.process.name}: ${reply.code} ${reply.text}`);
       this.replies.push(reply.code);
@@ -147,21 +166,22 @@ export class LateReports {
     ledger.violations.push('report: deferred for ever');
   }
 
-  /** Null if the connection fails. */
-  async #offer(
+  /** The last reply; null if the connection fails. Without a text, it only verifies the address. */
+  async offer(
     { process, listener }: NodeRun,
+    from: string,
     to: string,
-    text: string,
+    text: string | null,
   ): Promise<DirectReply | null> {
     const { loop } = this.#world;
     const id = `report-${this.#chance.between(0, 1e9)}`;
     let client: DirectSmtpClient | null = null;
-    const steps: readonly ((smtp: DirectSmtpClient) => Promise<DirectReply>)[] = [
+    const steps: ((smtp: DirectSmtpClient) => Promise<DirectReply>)[] = [
       (smtp) => smtp.connect(),
-      (smtp) => smtp.mail(''),
+      (smtp) => smtp.mail(from),
       (smtp) => smtp.rcpt(to),
-      (smtp) => smtp.data(chunksOf(text)),
     ];
+    if (text !== null) steps.push((smtp) => smtp.data(chunksOf(text)));
     try {
       const options = { id, address: REPORTER_ADDRESS, helo: 'gateway.test' };
       client = await callNode(loop, process, async () => listener.accept(options));

@@ -44,6 +44,8 @@ export interface Copy {
   readonly isAtBackup: boolean;
   /** False if the receiver hung up instead of replying, or the sender had closed the connection. */
   isAcknowledged: boolean;
+  /** A smarthost has passed this notice back to the nodes, so nobody has read it. */
+  isRoutedBack?: boolean;
 }
 
 export type RefusalCause =

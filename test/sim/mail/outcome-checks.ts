@@ -66,7 +66,7 @@ function problemOf(
     if (!mayFail(world, one, last)) return `${last.type} although deliverable (${last.reply})`;
     if (!isReported(world, one, failed)) return 'failed without a report';
   }
-  const notices = noticesOf(world, one);
+  const notices = new Set(noticesOf(world, one).map(({ tag }) => tag));
   const failures = events.filter(({ type }) => type === 'bounced' || type === 'expired');
   return notices.size > failures.length ? 'more bounces than failures' : null;
 }
@@ -167,7 +167,8 @@ function hasSteadyPeer({ machines, ledger }: MailWorld, from: number, to: number
 /** The sender has a bounce. If that was impossible, the message is kept for an operator. */
 function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailEntry[]): boolean {
   const { ledger, view } = world;
-  if (noticesOf(world, one).size > 0) return true;
+  const notices = noticesOf(world, one);
+  if (notices.some(({ isRoutedBack }) => !isRoutedBack)) return true;
   if (isReportedByWebhook(world, one.submission, one.events)) return true;
   const hasLostBounce = view
     .history()
@@ -175,7 +176,7 @@ function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailE
       ({ from, to, type }) =>
         from === '' && to === one.submission.from && type !== 'delivered' && FINAL.includes(type),
     );
-  if (!hasLostBounce) return false;
+  if (!hasLostBounce && notices.length === 0) return false;
   const entries = one.events.map(({ entryId, queueId }) => entryId ?? queueId);
   const isKept = failed.some(({ id, kept }) => entries.includes(id) && kept?.to.includes(one.to));
   const isDismissed = ledger.actions.some(
@@ -186,14 +187,13 @@ function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailE
   return isKept || isDismissed || hadNoRoom;
 }
 
-/** The distinct bounces that have told the sender of this recipient's failure. */
-function noticesOf({ ledger }: MailWorld, { submission, to }: RecipientCase): Set<string> {
-  const notices = ledger.copies.filter(
+/** The copies of the bounces about this recipient's failure. */
+function noticesOf({ ledger }: MailWorld, { submission, to }: RecipientCase): Copy[] {
+  return ledger.copies.filter(
     (copy) =>
       copy.from === '' &&
       copy.to === submission.from &&
       copy.text.includes(`<${submission.tag}@app.test>`) &&
       copy.text.includes(`Final-Recipient: rfc822; ${to}\r\nAction: failed`),
   );
-  return new Set(notices.map(({ tag }) => tag));
 }

@@ -3,7 +3,7 @@
 import { Rng } from '../../../src/base/rng.js';
 import { Chance } from './chance.js';
 import { LateReports } from './late-reports.js';
-import { FATE, type SettingSections } from './settings.js';
+import { FATE, type SettingSections, SMARTHOST } from './settings.js';
 import type { MailWorld } from './world.js';
 
 const HALF_HOUR_MS = 1_800_000;
@@ -20,9 +20,18 @@ export function planReports(world: MailWorld, domains: readonly string[]): void 
   const reports = new LateReports(world);
   reports.repeatRate = 0.4;
   reports.noiseRate = 0.3;
+  reports.oddityRate = 0.5;
   const behind = domains.slice(0, 2);
   for (const provider of new Set(behind.map((domain) => world.nextHop(domain))))
     reports.makeGateway(provider);
+  if (world.node(1).files.config.nextHopHost !== null) {
+    reports.routeBack(world.provider(SMARTHOST));
+    // A gateway refuses no mailbox, so only its content filter causes bounces.
+    for (const atMs of [2_000, 8_000, 14_000])
+      world.spawn(
+        loop.sleep(atMs).then(() => world.submit({ to: [`user3@${behind[0]}`], isSpam: true })),
+      );
+  }
   for (let count = 0; count < 4; count += 1) {
     const domain = chance.pick(behind);
     const to = [`dead-late${count}@${domain}`, `user2@${domain}`].slice(0, chance.between(1, 2));

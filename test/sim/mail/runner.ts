@@ -11,6 +11,7 @@ import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
 import { QUEUE_SCENARIOS } from './scenarios/queue.js';
 import { REFUSAL_SCENARIOS } from './scenarios/refusals.js';
+import { RETURN_SCENARIOS } from './scenarios/returns.js';
 import type { Scenario } from './scenarios/scenario.js';
 import { SICK_NODE_SCENARIOS } from './scenarios/sick-node.js';
 import { STORE_CALL_SCENARIOS } from './scenarios/store-calls.js';
@@ -36,6 +37,7 @@ const SCENARIOS = [
   ...OPERATOR_SCENARIOS,
   ...OUTAGE_SCENARIOS,
   ...FATE_SCENARIOS,
+  ...RETURN_SCENARIOS,
   ...STORE_CALL_SCENARIOS,
 ];
 const PROGRESS_SEEDS = 25;

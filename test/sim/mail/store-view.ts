@@ -16,6 +16,7 @@ export interface HistoryEvent {
   readonly user?: string;
   readonly cause?: string;
   readonly late?: true;
+  readonly finalTo?: string;
 }
 
 const QUEUE = `${NAMESPACE}{q}:`;
