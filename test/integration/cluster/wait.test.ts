@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
+import { HAS_REDIS, HAS_REDIS_7_2, RedisServer } from '../../harness/redis-server.js';
 import { RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -51,3 +52,41 @@ test('local reads see every write after WAIT, and a paused member is not counted
   paused!.resume();
   expect(await both).toBe(2);
 }, 120_000);
+
+test.skipIf(!HAS_REDIS)(
+  'a Redis replica counts once it and all connected members have the write',
+  async () => {
+    const cluster = await Cluster.start(3, ['-raft-election-timeout=3s']);
+    onTestFinished(() => cluster.stop());
+    await cluster.ready();
+    const leader = await cluster.leader();
+    const flags = `--replicaof 127.0.0.1 ${leader.port} --appendonly yes --appendfsync always`;
+    const replica = await RedisServer.start(cluster.directory, ...flags.split(' '));
+    onTestFinished(async () => void (await replica.kill()));
+    const client = await RespClient.connect('127.0.0.1', leader.port, 30_000);
+    onTestFinished(() => client.close());
+    const call = (line: string) => client.call(line.split(' '));
+
+    for (let i = 0; i < 50; i++) {
+      await call(`SET lock ${i}`);
+      expect(await call('WAIT 3 0')).toBe(3);
+      expect(await replica.client.get('lock')).toBe(String(i));
+    }
+    expect(await call('INFO replication')).toContain('connected_slaves:3');
+    await eventually('WAIT 0 counts the replica', async () => (await call('WAIT 0 0')) === 3);
+    // Older replicas do not report what they have synced.
+    if (HAS_REDIS_7_2) expect(await call('WAITAOF 1 3 0')).toEqual([1, 3]);
+
+    for (const [paused, counted] of [
+      [replica, 2],
+      [cluster.others(leader)[0]!, 1],
+    ] as const) {
+      paused.pause();
+      await call('INCR lock');
+      expect(await call(`WAIT ${counted} 0`)).toBe(counted);
+      expect(await call('WAIT 3 300')).toBe(counted);
+      paused.resume();
+      expect(await call('WAIT 3 0')).toBe(3);
+    }
+  },
+);

@@ -68,7 +68,8 @@ function replconf(client: Client, args: Args, server: Server): ServerResult {
     const name = args[at]!.toLowerCase();
     const value = args[at + 1]!;
     if (name === 'ack') {
-      replicas.acknowledged(client, Number(value));
+      const synced = args[at + 2]?.toLowerCase() === 'fack' ? Number(args[at + 3]) : 0;
+      replicas.acknowledged(client, Number(value), synced);
       return NO_REPLY;
     }
     if (name === 'rdb-filter-only') {

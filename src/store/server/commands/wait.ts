@@ -1,5 +1,8 @@
 // WAIT and WAITAOF. An acknowledged write is already durable on a quorum. WAIT counts the other
 // members that have applied it, and WAITAOF those that have it on disk. Both can wait for more.
+//
+// This node's Redis replicas count too, but only once all connected members do. A client that waits
+// for the number of members can therefore rely on all of them.
 
 import { APPLIED_QUERY_LEVEL } from '../../../base/feature-levels.js';
 import type { Timer } from '../../../platform/clock.js';
@@ -8,6 +11,8 @@ import { NOT_INTEGER, NOT_POSITIVE } from '../../commands/errors.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import type { ReplicaStage } from '../replication/redis-replica.js';
+import { RedisReplicas } from '../replication/redis-replicas.js';
 import type { Server } from '../server.js';
 import { inScripts, refusal, rowsOf } from './row.js';
 
@@ -15,8 +20,9 @@ interface WaitCondition {
   readonly timeout: number;
   /** If true, a member counts only once its local reads see the write. */
   readonly needsApply: boolean;
+  readonly replicaStage: ReplicaStage;
   isEnough(holders: number): boolean;
-  /** `holders`: other members that have the last write of the connection. */
+  /** `holders`: other members and Redis replicas that have the last write of the connection. */
   reply(holders: number): Reply;
 }
 
@@ -35,23 +41,27 @@ function awaitReplicas(client: Client, server: Server, condition: WaitCondition)
   // A transaction cannot wait for answers, so it counts the members that have stored the write.
   if (client.inMulti) return condition.reply(members.holders(index));
   const { needsApply, timeout } = condition;
-  let holders = needsApply ? members.applied.count(index) : members.holders(index);
+  let memberCount = needsApply ? members.applied.count(index) : members.holders(index);
+  let replicaCount = 0;
+  const holders = (): number =>
+    memberCount + (replicaCount > 0 && memberCount >= members.applied.connected ? replicaCount : 0);
   // WAIT 0 only asks for the count.
   const isCount = needsApply && condition.isEnough(0);
   let isDue = isCount;
   const isDone = (): boolean =>
-    (!isCount && condition.isEnough(holders)) || (isDue && holders >= members.applied.connected);
+    (!isCount && condition.isEnough(holders())) || (isDue && holders() >= possibleHolders(server));
   // Only the leader knows which members have stored an entry.
-  if ((needsApply || group.leads) && isDone()) return condition.reply(holders);
+  if ((needsApply || group.leads) && isDone()) return condition.reply(holders());
   const timers: Timer[] = [];
   let isOver = false;
   const end = (reply?: Reply): void => {
     if (isOver) return;
     isOver = true;
     for (const timer of timers) timer.cancel();
+    stopFollowingReplicas();
     if (reply !== undefined) client.resolve(reply);
   };
-  const giveUp = (): void => end(condition.reply(holders));
+  const giveUp = (): void => end(condition.reply(holders()));
   if (isCount || (needsApply && timeout > 0 && timeout < ANSWER_MS)) {
     const becomeDue = (): void => {
       isDue = true;
@@ -59,16 +69,29 @@ function awaitReplicas(client: Client, server: Server, condition: WaitCondition)
     };
     timers.push(clock.after(timeout, becomeDue), clock.after(ANSWER_MS, giveUp));
   } else if (timeout > 0) timers.push(clock.after(timeout, giveUp));
-  client.onUnblock = (how) => end(how === 'error' ? UNBLOCKED : condition.reply(holders));
-  const onCount = (count: number): boolean => {
-    holders = count;
+  client.onUnblock = (how) => end(how === 'error' ? UNBLOCKED : condition.reply(holders()));
+  const onReplicaCount = (count: number): void => {
+    replicaCount = count;
+    if (isDone()) giveUp();
+  };
+  const onMemberCount = (count: number): boolean => {
+    memberCount = count;
     if (!isOver && isDone()) giveUp();
     if (!clients.has(client.id)) end();
     return isOver;
   };
-  if (needsApply) members.applied.follow(index, onCount);
-  else members.followHolders(index, onCount);
+  const stopFollowingReplicas = RedisReplicas.of(server).followAcknowledgements(
+    condition.replicaStage,
+    onReplicaCount,
+  );
+  if (needsApply) members.applied.follow(index, onMemberCount);
+  else members.followHolders(index, onMemberCount);
   return DEFERRED;
+}
+
+function possibleHolders({ members, replication }: Server): number {
+  const online = replication?.replicas.filter(({ state }) => state === 'online') ?? [];
+  return members.applied.connected + online.length;
 }
 
 function wait(client: Client, args: readonly string[], server: Server): ServerResult {
@@ -76,6 +99,7 @@ function wait(client: Client, args: readonly string[], server: Server): ServerRe
   return awaitReplicas(client, server, {
     timeout: milliseconds(args[2]!),
     needsApply: server.group.machine.level >= APPLIED_QUERY_LEVEL,
+    replicaStage: 'applied',
     isEnough: (holders) => holders >= wanted,
     reply: (holders) => holders,
   });
@@ -93,6 +117,7 @@ function waitAof(client: Client, args: readonly string[], server: Server): Serve
   return awaitReplicas(client, server, {
     timeout: milliseconds(args[3]!),
     needsApply: false,
+    replicaStage: 'synced',
     isEnough: (holders) => local() >= wantedLocal && holders >= wanted,
     reply: (holders) => [local(), holders],
   });

@@ -13,6 +13,9 @@ import type { ReplicaStatus } from '../server.js';
 const CHUNK_BYTES = 256 * 1024;
 const UNSENT_BYTES_MAX = 1024 * 1024;
 
+/** A replica has applied a write, or has also synced it to its AOF. */
+export type ReplicaStage = 'applied' | 'synced';
+
 export interface ReplicaOptions {
   /** REPLCONF listening-port and ip-address. */
   port: number;
@@ -32,8 +35,10 @@ export class RedisReplica implements ReplicaStatus {
   readonly options: Readonly<ReplicaOptions>;
   readonly #clock: Clock;
   state: ReplicaStatus['state'] = 'wait_bgsave';
-  /** The last stream offset that the replica acknowledged. */
+  /** The stream offset of its last acknowledgement, or the one at which it started. */
   offset = 0;
+  /** The offsets of its last acknowledgement; 0 before the first. */
+  acknowledged: Readonly<Record<ReplicaStage, number>> = { applied: 0, synced: 0 };
   /** True once the connection is closed or closing. */
   gone = false;
   /** Monotonic time of its last acknowledgement or keepalive, ms. */

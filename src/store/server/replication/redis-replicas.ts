@@ -6,7 +6,7 @@ import type { Timer } from '../../../platform/clock.js';
 import { functionsRdb } from '../../commands/keys/dump.js';
 import type { Client } from '../client.js';
 import type { Replication, Server } from '../server.js';
-import { RedisReplica, type ReplicaOptions } from './redis-replica.js';
+import { RedisReplica, type ReplicaOptions, type ReplicaStage } from './redis-replica.js';
 import { ReplicationStream } from './replication-stream.js';
 
 const byServer = new WeakMap<Server, RedisReplicas>();
@@ -20,6 +20,8 @@ export class RedisReplicas implements Replication {
   readonly #replicas = new Map<Client, RedisReplica>();
   /** REPLCONF options, which arrive before SYNC. */
   readonly #options = new WeakMap<Client, ReplicaOptions>();
+  /** Called after each acknowledgement. */
+  readonly #watchers = new Set<() => void>();
   #stream: ReplicationStream;
   /** Number of streams created, which makes their IDs unique. */
   #streamCount = 0;
@@ -81,11 +83,30 @@ export class RedisReplicas implements Replication {
   }
 
   /** REPLCONF ACK. */
-  acknowledged(client: Client, offset: number): void {
+  acknowledged(client: Client, applied: number, synced: number): void {
     const replica = this.#replicas.get(client);
     if (replica === undefined) return;
-    replica.offset = offset;
+    replica.offset = applied;
+    replica.acknowledged = { applied, synced };
     replica.heardAt = this.#server.clock.monotonic();
+    for (const watcher of this.#watchers) watcher();
+  }
+
+  /**
+   * Asks the replicas to acknowledge all writes so far. Each acknowledgement calls `run` with the
+   * number of replicas that have reached `stage`. Returns a function that stops the calls.
+   */
+  followAcknowledgements(stage: ReplicaStage, run: (replicas: number) => void): () => void {
+    this.#flush();
+    const { id, writtenOffset } = this.#stream;
+    const watcher = (): void => {
+      // The replicas of a later stream got the writes with their RDB file.
+      const needed = id === this.id ? writtenOffset : 1;
+      run(this.replicas.filter(({ acknowledged }) => acknowledged[stage] >= needed).length);
+    };
+    this.#watchers.add(watcher);
+    if (this.#replicas.size > 0) this.#stream.control('REPLCONF', 'GETACK', '*');
+    return () => this.#watchers.delete(watcher);
   }
 
   /** Turns a client into a replica. `from` is its stream position, or null for a full resync. */
@@ -208,7 +229,7 @@ export class RedisReplicas implements Replication {
       this.#lastReplicaAt = now;
       if (now - this.#pingedAt < this.#settingMs('repl-ping-replica-period')) return;
       this.#pingedAt = now;
-      this.#stream.ping();
+      this.#stream.control('PING');
     } else if (now - this.#lastReplicaAt > this.#settingMs('repl-backlog-ttl')) {
       this.#stopRecording();
     }

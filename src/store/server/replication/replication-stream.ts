@@ -30,13 +30,21 @@ export class ReplicationStream implements EffectsListener {
   #pendingText = '';
   /** The database selected; -1 for none. */
   #db = -1;
+  /** The bytes of the control commands since the last write. */
+  #trailingControlBytes = 0;
 
   constructor(id: string, deletionFor: EffectsListener['deletionFor']) {
     this.id = id;
     this.deletionFor = deletionFor;
   }
 
+  /** The end of the last write, which is as far as a replica's AOF gets. Valid after `take`. */
+  get writtenOffset(): number {
+    return this.offset - this.#trailingControlBytes;
+  }
+
   changed(commands: readonly PropagatedCommand[]): void {
+    this.#trailingControlBytes = 0;
     if (this.#pendingText === '' && this.#pendingChunks.length === 0) this.onFirst();
     if (commands.length > 1) this.#appendCommand(['MULTI']);
     for (const command of commands) {
@@ -50,10 +58,11 @@ export class ReplicationStream implements EffectsListener {
     this.onLost(why);
   }
 
-  /** Adds a keep-alive PING to the stream. */
-  ping(): void {
+  /** Adds a command that changes no data, such as a keep-alive PING. */
+  control(...args: readonly string[]): void {
     if (this.#pendingText === '' && this.#pendingChunks.length === 0) this.onFirst();
-    this.#appendCommand(['PING']);
+    this.#appendCommand(args);
+    this.#trailingControlBytes += encodeReply(args, 2).length;
   }
 
   /** Forces a SELECT before the next command, because a new replica starts here. */
