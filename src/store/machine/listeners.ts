@@ -18,7 +18,7 @@ export interface MachineEvents {
   engineStart(): void;
   /** Lua code is about to run. */
   scriptStart(): void;
-  /** Emitted once during a long script. */
+  /** Emitted once in a long script, at a command that it calls or at its end. */
   longScript(): void;
   /** Commands have used much working memory, and one is about to allocate `bytes` more. */
   memoryPressure(bytes: number): void;

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
-import { eventually } from '../../harness/waiting.js';
+import { eventually, sleep } from '../../harness/waiting.js';
 
 /** More than the kernel buffers on both sides. */
 const LARGE_BYTES = 24 * 2 ** 20;
@@ -97,4 +97,47 @@ it('a configured reliable_pops waits for its feature level, and keeps other sett
   await eventually('the setting is on', async () =>
     (await ask(port, 'CONFIG GET reliable-pops')).includes('yes'),
   );
+});
+
+it('a long script neither repeats the jobs of short-lived workers nor loses abandoned ones', async () => {
+  const cluster = await Cluster.start(3, [
+    '-reliable-pops=true',
+    '-raft-election-timeout=5s',
+    '-busy-reply-threshold=30000',
+  ]);
+  onTestFinished(() => cluster.stop());
+  await cluster.ready();
+  const { port } = await cluster.leader();
+  const admin = await RespClient.connect('127.0.0.1', port, 100_000);
+  onTestFinished(() => admin.close());
+  // `ask` disconnects right after its reply.
+  const workers = [1, 2, 3].map(() => ask(port, 'BLPOP jobs 0', 100_000));
+  await eventually('the workers wait', async () =>
+    /blocked_clients:3/.test(await ask(port, 'INFO clients')),
+  );
+
+  const script =
+    "redis.call('SET', 'k', 1) local x = 0 for i = 1, ARGV[1] + 0 do x = x + i % 7 end";
+  for (let steps = 4e6, hasStalled = false; !hasStalled; steps *= 2) {
+    await admin.call(['DEL', 'abandoned']);
+    await admin.call(['RPUSH', 'abandoned', 'job']);
+    const done = admin.call(['EVAL', script, '0', String(steps)]);
+    await sleep(200);
+    const hasGivenUp = await ask(port, 'LPOP abandoned', 1000).then(
+      () => false,
+      () => true,
+    );
+    await done;
+    const [[, , micros] = []] = (await admin.call(['SLOWLOG', 'GET', '1'])) as number[][];
+    hasStalled = hasGivenUp && micros! > 1e6;
+  }
+  await eventually(
+    'the abandoned job returns',
+    async () => (await ask(port, 'LLEN abandoned')) === '1' && (await popCounts(port)).returned > 0,
+  );
+
+  await admin.call(['RPUSH', 'jobs', 'a', 'b', 'c']);
+  await Promise.all(workers);
+  await eventually('the pops are settled', async () => (await popCounts(port)).unconfirmed === 0);
+  expect(await ask(port, 'LLEN jobs')).toBe('0');
 });

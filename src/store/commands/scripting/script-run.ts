@@ -205,6 +205,7 @@ export class ScriptRun implements ScriptCalls {
         },
       });
     } finally {
+      if (vm.fuel < this.#longRunningFuelThreshold) this.#noteLongRun();
       budget.fuel = vm.fuel;
       work.units = before + fuel + extraFuel - budget.extraFuel - budget.fuel;
       context.db = db;
@@ -255,9 +256,13 @@ export class ScriptRun implements ScriptCalls {
     return reply;
   }
 
-  #refuel(vm: LuaVm): void {
+  #noteLongRun(): void {
     if (!this.#isLongRunning) this.onLong();
     this.#isLongRunning = true;
+  }
+
+  #refuel(vm: LuaVm): void {
+    this.#noteLongRun();
     if (!this.#hasWritten) return;
     this.#hasWritten = false;
     const { budget } = this;

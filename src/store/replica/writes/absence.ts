@@ -53,7 +53,11 @@ export class Absence {
   /** When the last absence ended, and its length. */
   #endedAt = Number.NEGATIVE_INFINITY;
   #absentMs = 0;
+  /** When the last absence ended that a script does not explain. */
+  #faultEndedAt = Number.NEGATIVE_INFINITY;
   #ranLongScript = false;
+  /** The long scripts after which the event loop has not read all sockets yet. */
+  #scriptsAwaitingInput = 0;
   #reading: InputReading | null = null;
 
   constructor(parts: AbsenceParts) {
@@ -67,13 +71,24 @@ export class Absence {
 
   /** The time since the last absence ended; 0 during one. `now`: monotonic ms. */
   msSinceEnd(now: number): number {
-    const isAbsent = this.holdsWrites || now - this.#contactAt > ABSENCE_MS_MIN;
-    return isAbsent ? 0 : now - this.#endedAt;
+    return this.#isAbsent(now) ? 0 : now - this.#endedAt;
+  }
+
+  /**
+   * The time since a client could last disconnect unnoticed. A freeze or partition can delay the end
+   * of a connection. After a script, that end is in the kernel, and the next read finds it.
+   */
+  msSinceUnnoticedEnds(now: number): number {
+    const hasUnreadInput = this.#scriptsAwaitingInput > 0 && this.#isRecent(now);
+    return this.#isAbsent(now) || hasUnreadInput ? 0 : now - this.#faultEndedAt;
   }
 
   /** A long script stalls all members alike, so the cluster does not continue without this one. */
   noteLongScript(): void {
+    const { clock } = this.#parts;
     this.#ranLongScript = true;
+    this.#scriptsAwaitingInput++;
+    clock.endOfTurn(() => clock.endOfTurn(() => this.#scriptsAwaitingInput--));
   }
 
   /** Call at the beginning of each turn, before writes are given to the leader. */
@@ -100,12 +115,19 @@ export class Absence {
     if (gapMs > ABSENCE_MS_MIN && !core.isAlone) {
       this.#absentMs = Math.max(gapMs, this.#isRecent(now - gapMs) ? this.#absentMs : 0);
       this.#endedAt = now;
+      if (!this.#ranLongScript) this.#faultEndedAt = now;
       // Even a short absence needs the input: it shows which blocked clients have disconnected.
       if (core.role !== 'leader' && !this.#ranLongScript) this.#read(now, gapMs > writeTimeoutMs);
     }
     if (core.term === this.#term) return;
     this.#term = core.term;
-    if (this.#isRecent(now)) this.#read(now, true);
+    if (!this.#isRecent(now)) return;
+    this.#faultEndedAt = this.#endedAt;
+    this.#read(now, true);
+  }
+
+  #isAbsent(now: number): boolean {
+    return this.holdsWrites || now - this.#contactAt > ABSENCE_MS_MIN;
   }
 
   #isRecent(now: number): boolean {

@@ -99,10 +99,10 @@ export class PopSettler {
   #track(seq: number): void {
     if (this.#unsettled.has(seq)) return;
     this.#unsettled.add(seq);
-    const { writer, clock } = this.#server;
+    const { writer } = this.#server;
     if (writer !== null) {
-      const sinceAbsenceMs = this.#parts.writes.absence.msSinceEnd(clock.monotonic());
-      this.#newReplies.push({ seq, delivery: new ReplyDelivery(writer, sinceAbsenceMs) });
+      const { absence } = this.#parts.writes;
+      this.#newReplies.push({ seq, delivery: new ReplyDelivery(writer, absence) });
       return;
     }
     this.#returned.push(seq);
@@ -111,9 +111,8 @@ export class PopSettler {
 
   #check(replies: readonly ReplyInTransit[]): void {
     const now = this.#server.clock.monotonic();
-    const sinceAbsenceMs = this.#parts.writes.absence.msSinceEnd(now);
     for (const reply of replies) {
-      const outcome = reply.delivery.check(now, sinceAbsenceMs);
+      const outcome = reply.delivery.check(now);
       if (outcome === 'sent') this.#confirmed.push(reply.seq);
       else if (outcome === 'lost') this.#returned.push(reply.seq);
       else this.#slowReplies.push(reply);

@@ -1,9 +1,11 @@
 // Follows the reply to one pop until the kernel has accepted it, or its client is gone.
 //
-// The kernel also accepts a reply for a client that has given up. Whether it did is in doubt after
-// an absence of this node, and if the client has half-closed during a long wait. Such a reply
-// counts as sent only if the connection is still open a little later.
+// The kernel also accepts a reply for a client that has given up. A client has done so if it
+// half-closed during a long wait, or during an absence of this node. After a freeze or a partition
+// that end may still be on its way, so a reply is in doubt: it counts as sent only if the connection
+// is still open a little later.
 
+import type { Absence } from '../../replica/writes/absence.js';
 import type { Session } from './session.js';
 
 export type ReplyOutcome = 'pending' | 'sent' | 'lost';
@@ -22,6 +24,7 @@ const TIMEOUT_MS_MIN = 250;
 
 export class ReplyDelivery {
   readonly #session: Session;
+  readonly #absence: Absence;
   readonly #slot: number;
   readonly #isSuppressed: boolean;
   readonly #hasTimedOut: boolean;
@@ -33,24 +36,25 @@ export class ReplyDelivery {
   #watchUntil: number | null = null;
 
   /** Call while the session's write is being applied. */
-  constructor(session: Session, sinceAbsenceMs: number) {
+  constructor(session: Session, absence: Absence) {
     const { replyMode, replies, server, writeSlot } = session;
+    const now = server.clock.monotonic();
     this.#session = session;
+    this.#absence = absence;
     this.#slot = writeSlot;
     this.#isSuppressed =
       replyMode === 'off' || (replyMode === 'skip' && replies.firstSlot === writeSlot);
     this.#hasTimedOut =
-      session.hasEnded && server.group.now() - session.lastActiveAt > TIMEOUT_MS_MIN;
-    this.#keepsConnectionOpen = this.#isInDoubt(sinceAbsenceMs);
+      session.hasEnded &&
+      (server.group.now() - session.lastActiveAt > TIMEOUT_MS_MIN ||
+        this.#wasOpenInAbsence(absence.msSinceEnd(now)));
+    this.#keepsConnectionOpen = this.#isInDoubt(now);
     if (this.#keepsConnectionOpen) session.repliesInDoubt++;
   }
 
-  /**
-   * Call until the outcome is no longer pending. `now`: monotonic ms. `sinceAbsenceMs`: the time
-   * since this node's last absence ended.
-   */
-  check(now: number, sinceAbsenceMs: number): ReplyOutcome {
-    const outcome = this.#outcome(now, sinceAbsenceMs);
+  /** Call until the outcome is no longer pending. `now`: monotonic ms. */
+  check(now: number): ReplyOutcome {
+    const outcome = this.#outcome(now);
     if (outcome !== 'pending' && this.#keepsConnectionOpen) {
       const session = this.#session;
       if (--session.repliesInDoubt === 0 && session.closesWhenAnswered) session.needsFlush();
@@ -58,12 +62,12 @@ export class ReplyDelivery {
     return outcome;
   }
 
-  #outcome(now: number, sinceAbsenceMs: number): ReplyOutcome {
+  #outcome(now: number): ReplyOutcome {
     if (this.#isSuppressed) return 'sent';
     if (this.#hasTimedOut) return 'lost';
     if (this.#watchUntil === null) {
       const outcome = this.#progress();
-      if (outcome !== 'sent' || !this.#isInDoubt(sinceAbsenceMs)) return outcome;
+      if (outcome !== 'sent' || !this.#isInDoubt(now)) return outcome;
       this.#watchUntil = now + WATCH_MS;
     }
     if (this.#session.hasEnded) return 'lost';
@@ -83,7 +87,11 @@ export class ReplyDelivery {
     return closed && sentBytes < this.#endOffset ? 'lost' : 'pending';
   }
 
-  #isInDoubt(sinceAbsenceMs: number): boolean {
+  #isInDoubt(now: number): boolean {
+    return this.#wasOpenInAbsence(this.#absence.msSinceUnnoticedEnds(now));
+  }
+
+  #wasOpenInAbsence(sinceAbsenceMs: number): boolean {
     if (sinceAbsenceMs > DOUBT_MS) return false;
     const { server, connectedAt } = this.#session;
     return server.group.now() - connectedAt > sinceAbsenceMs - BACKLOG_MS;

@@ -90,3 +90,21 @@ test.each([
   for (let ms = 0; ms < 1000; ms++) iterate(1);
   expect(returns.length).toBe(returnCount);
 });
+
+test.each([
+  ['a freeze', { script: false, newTerm: false }, true],
+  ['a long script', { script: true, newTerm: false }, false],
+  ['a long script with a failover', { script: true, newTerm: true }, true],
+])(
+  'whether disconnects may still be unnoticed after %s',
+  (_name, { script, newTerm }, expected) => {
+    const { core, absence, iterate } = startMember();
+    if (script) absence.noteLongScript();
+    iterate(2000);
+    expect(absence.msSinceUnnoticedEnds(52_000)).toBe(0);
+    if (newTerm) core.term++;
+    for (let ms = 0; ms < 1000; ms++) iterate(1);
+    expect(absence.msSinceEnd(53_000)).toBe(1000);
+    expect(absence.msSinceUnnoticedEnds(53_000)).toBe(expected ? 1000 : Number.POSITIVE_INFINITY);
+  },
+);
