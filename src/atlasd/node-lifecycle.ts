@@ -42,6 +42,7 @@ import { followUsers } from '../store/server/acl/user-connections.js';
 import { BlockedClients } from '../store/server/blocking/blocked-clients.js';
 import { ClientTls } from '../store/server/client-tls.js';
 import { allCommands } from '../store/server/commands/registry.js';
+import { drainClients } from '../store/server/connection/drain.js';
 import { listenOnAll } from '../store/server/connection/listener.js';
 import { limitStaleness } from '../store/server/connection/local-reads.js';
 import { MovedConnection } from '../store/server/connection/moved-connection.js';
@@ -420,7 +421,7 @@ export class NodeLifecycle {
     // Without a load balancer, only a closed port makes the disconnected clients go elsewhere.
     if (!isBehindBalancer) closePorts();
     if (!clusterEnabled) await this.#maintenance?.moveClients();
-    await Promise.all([this.#member.drain(), this.#backups?.stop()]);
+    await Promise.all([this.#drain(), this.#backups?.stop()]);
     await this.#popSettler?.finish();
     if (isBehindBalancer) closePorts();
     this.#loadingServer?.close();
@@ -429,6 +430,13 @@ export class NodeLifecycle {
     await waitUntil(this.#options.platform.clock, LINGER_MS_MAX, () => clientsGone);
     await this.#close();
     this.#options.logger.info('Stopped');
+  }
+
+  async #drain(): Promise<void> {
+    const { clock } = this.#options.platform;
+    const startedAt = clock.monotonic();
+    if (this.#server !== null) await drainClients(this.#server);
+    await this.#member.drain(clock.monotonic() - startedAt);
   }
 
   /** Stops immediately and prepares the directories for the restart, as `order` specifies. */

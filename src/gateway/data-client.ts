@@ -80,6 +80,7 @@ class InProcessConnection implements Connection {
   readonly remote: string;
   /** A placeholder, because parsers of CLIENT LIST expect an address. */
   readonly local = '127.0.0.1:0';
+  readonly isInProcess = true;
   readonly pendingBytes = 0;
   readonly #clock: Clock;
   readonly #onReply: (bytes: Buffer) => void;

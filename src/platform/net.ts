@@ -11,6 +11,8 @@ export interface Connection {
   /** `address:port` of the other side, with IPv6 addresses in brackets. */
   readonly remote: string;
   readonly local: string;
+  /** True if the other side is a part of this process, such as the HTTP API. */
+  readonly isInProcess?: boolean;
   /** Bytes written but not yet taken by the kernel. */
   readonly pendingBytes: number;
   /** Bytes of the current write that are still unsent. Exact even after a partial write. */

@@ -295,9 +295,12 @@ export class GroupMember {
     await waitUntil(clock, ACCEPTED_WRITES_MS_MAX, isDone);
   }
 
-  /** Refuses new writes and waits until the accepted writes are answered. */
-  async drain(): Promise<void> {
-    await this.#group?.drain(DRAIN_MS_MAX);
+  /**
+   * Refuses new writes and waits until the accepted writes are answered. `spentMs`: the part of the
+   * time limit that the caller has already used.
+   */
+  async drain(spentMs: number): Promise<void> {
+    await this.#group?.drain(DRAIN_MS_MAX - spentMs);
   }
 
   /** Stops the group, with a final snapshot if `save`. Call after drain(). */

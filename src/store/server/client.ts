@@ -77,6 +77,10 @@ export interface Client {
   /** Set by CLIENT CAPA REDIRECT. */
   followsRedirects: boolean;
   readOnlyMode: boolean;
+  /** This node's role when the client sent READONLY; null without READONLY, or after READWRITE. */
+  readOnlySentTo: 'leader' | 'follower' | null;
+  /** True once the client has used a key or published a message. */
+  hasSentRoutedCommand: boolean;
   replyMode: 'on' | 'off' | 'skip';
   /** True in MONITOR mode. */
   monitoring: boolean;

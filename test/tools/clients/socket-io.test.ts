@@ -1,16 +1,17 @@
 // Three servers of socket.io, each at another node of a cluster, with each adapter for Redis:
 // rooms, broadcasts, acknowledgements and requests between the servers, while the leader is killed
-// and comes back.
+// and comes back. In Cluster mode, the servers must also count each other correctly.
 
 import { createAdapter, createShardedAdapter } from '@socket.io/redis-adapter';
 import { createAdapter as createStreamsAdapter } from '@socket.io/redis-streams-adapter';
 import { Redis } from 'ioredis';
-import { createClient, ErrorReply } from 'redis';
+import { createClient, createCluster, ErrorReply } from 'redis';
 import { Server } from 'socket.io';
 import { io, type Socket } from 'socket.io-client';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import { freePort } from '../../harness/ports.js';
+import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
 type Adapter = Parameters<Server['adapter']>[0] & object;
@@ -149,3 +150,43 @@ it.each(Object.keys(ADAPTERS))(
     await expectConnected(sites);
   },
 );
+
+async function ioredisCluster(port: number) {
+  const client = new Redis.Cluster([{ host: '127.0.0.1', port }], { shardedSubscribers: true });
+  client.on('error', () => {});
+  cleanups.push(() => client.disconnect());
+  await client.ping();
+  return client;
+}
+
+async function nodeRedisCluster(port: number) {
+  const client = createCluster({ rootNodes: [{ socket: { host: '127.0.0.1', port } }] });
+  client.on('error', () => {});
+  await client.connect();
+  cleanups.push(() => client.close());
+  return client;
+}
+
+it.each([
+  ['redis-adapter with ioredis in Cluster mode', createAdapter, ioredisCluster],
+  ['sharded redis-adapter with ioredis in Cluster mode', createShardedAdapter, ioredisCluster],
+  ['redis-adapter with node-redis in Cluster mode', createAdapter, nodeRedisCluster],
+  ['sharded redis-adapter with node-redis in Cluster mode', createShardedAdapter, nodeRedisCluster],
+  ['redis-adapter with standalone ioredis', createAdapter, ioredis],
+  ['redis-adapter with standalone node-redis', createAdapter, nodeRedis],
+])('with cluster_enabled, %s works before and after a transfer', async (_, create, connect) => {
+  const store = await Cluster.start(3, ['-cluster-enabled=yes']);
+  cleanups.push(() => store.stop());
+  await store.ready();
+  const sites: Site[] = [];
+  for (const [i, port] of store.ports.entries()) {
+    const adapter = create(await connect(port), await connect(port));
+    sites.push(await openSite(adapter, i % 2 === 0 ? 'even' : 'odd'));
+  }
+  await expectConnected(sites);
+
+  const leader = await store.leader();
+  await ask(leader.port, 'FAILOVER');
+  expect(await store.leader()).not.toBe(leader);
+  await expectConnected(sites);
+});

@@ -16,6 +16,7 @@ import { Undecided } from '../../machine/sharding/slot-guard.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
+import type { GatedCommand } from '../instruments/gates.js';
 import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
@@ -29,6 +30,7 @@ import {
 } from './wait-queues.js';
 
 const KEYS_PER_TURN_MAX = 1000;
+const ANY_POP: GatedCommand = { name: '', isPop: true, usesData: true };
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
@@ -127,7 +129,7 @@ export class BlockedClients {
   /** False while writes are refused or paused. */
   get #canWrite(): boolean {
     const { group, gates } = this.#server;
-    return group.refusal() === null && gates.holding({ name: '', isPop: true }, true) === null;
+    return group.refusal() === null && gates.holding(ANY_POP, true) === null;
   }
 
   /** Starts attempts for as many waiters as the key can serve, in FIFO order. */

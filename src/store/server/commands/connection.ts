@@ -179,6 +179,7 @@ function* resetIncrementally(client: Client, server: Server): Generator<void, Re
   client.noTouch = false;
   client.followsRedirects = false;
   client.readOnlyMode = server.settings.values.readLevel === 'local';
+  client.readOnlySentTo = null;
   stopMonitoring(client, server);
   Tracking.of(server).stop(client);
   MaintenanceNotifications.of(server).forget(client);
@@ -192,7 +193,9 @@ function quit(client: Client): ServerResult {
 }
 
 function readOnlyMode(on: boolean): Serve {
-  return (client) => {
+  return (client, _args, { group }) => {
+    const role = group.leads ? 'leader' : 'follower';
+    client.readOnlySentTo = on ? role : null;
     client.readOnlyMode = on;
     return OK;
   };

@@ -8,6 +8,7 @@ import { type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type Serve, type ServerCommand, type ServerResult } from '../command.js';
 import { LongWork } from '../long-work.js';
+import { reportsSubscribersTo } from '../pubsub/counting-member.js';
 import { PubSub, type SubscriptionKind } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 import { refusal, rowsOf } from './row.js';
@@ -104,8 +105,15 @@ function listNames(kind: SubscriptionKind): Serve {
 }
 
 function countSubscribers(kind: SubscriptionKind): Serve {
-  return (_client, args, server) =>
-    args.slice(2).flatMap((name) => [name, PubSub.of(server).countOf(kind, name)]);
+  return (client, args, server) => {
+    const pubsub = PubSub.of(server);
+    const reports = reportsSubscribersTo(client, server);
+    return args.slice(2).flatMap((name) => [name, reports ? pubsub.countOf(kind, name) : 0]);
+  };
+}
+
+function countPatterns(client: Client, _args: readonly string[], server: Server): Reply {
+  return reportsSubscribersTo(client, server) ? PubSub.of(server).namesOf('patterns').size : 0;
 }
 
 const row = rowsOf('pubsub');
@@ -147,16 +155,10 @@ export const pubsubCommands: readonly ServerCommand[] = [
     differs: NOT_IN_SCRIPTS,
     docs: ['2.8.0', 'O(N), N channels', 'Lists the channels with subscribers at any member.'],
   }),
-  row(
-    'pubsub|numpat',
-    2,
-    QUERY_FLAGS,
-    (_client, _args, server) => PubSub.of(server).namesOf('patterns').size,
-    {
-      differs: NOT_IN_SCRIPTS,
-      docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
-    },
-  ),
+  row('pubsub|numpat', 2, QUERY_FLAGS, countPatterns, {
+    differs: NOT_IN_SCRIPTS,
+    docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
+  }),
   row('pubsub|numsub', -2, QUERY_FLAGS, countSubscribers('channels'), {
     differs: NOT_IN_SCRIPTS,
     docs: ['2.8.0', 'O(N), N channels', 'Counts the subscribers of channels at all members.'],

@@ -50,6 +50,10 @@ export class CommandEntry {
   /** True if MONITOR shows the command. */
   readonly isShown: boolean;
   readonly whileSubscribed: boolean;
+  /** True for data commands, EXEC and WATCH. */
+  readonly usesData: boolean;
+  /** True if a Cluster client sends the command to one primary, unless it has sent READONLY. */
+  readonly isRouted: boolean;
   /** True if the command can run before the data is loaded. */
   readonly whileLoading: boolean;
   /** True if the command can run before the Raft group has started. */
@@ -93,9 +97,10 @@ export class CommandEntry {
     this.isShown = !has('admin');
     this.whileSubscribed = server?.whileSubscribed === true;
     this.times = command.times;
-    const needsData = this.data !== null || this.route === 'exec' || this.route === 'watch';
+    this.usesData = this.data !== null || this.route === 'exec' || this.route === 'watch';
+    this.isRouted = this.usesData && (command.keys.length > 0 || has('pubsub'));
     const isFree = this.whileSubscribed || (has('loading') && !has('pubsub'));
-    this.whileLoading = !needsData && isFree && server?.throughLog !== true;
+    this.whileLoading = !this.usesData && isFree && server?.throughLog !== true;
     this.withoutGroup = server?.withoutGroup === true;
     this.level = command.level;
     const isSingle = ({ place }: KeySpecification): boolean =>

@@ -98,6 +98,7 @@ export function dispatch(server: SessionServer, session: Session): void {
   const gate = server.gates.areOpen ? null : holdingGate(server, session, entry!, request);
   if (gate !== null) {
     session.backpressure.waitAt(gate);
+    if (gate === 'drain') session.leave();
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
@@ -127,6 +128,7 @@ function routeCommand(
   if ((isLong || server.slices.over) && !admitToSlice(server, session, entry)) return;
   session.lastCommand = entry.name;
   session.commandsProcessed++;
+  if (entry.isRouted) session.hasSentRoutedCommand = true;
   const { tracking } = session;
   session.observer = tracking === null ? null : tracking.observerFor(entry.name);
   const { onCommand } = server;
@@ -220,7 +222,7 @@ function refusalOf(
     const unsafe = refusalDuringUpgrade(group, session, entry, request, session.multi.transaction);
     if (unsafe !== null) return unsafe;
   }
-  if (quarantine !== null && usesData(entry)) return quarantine;
+  if (quarantine !== null && entry.usesData) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
   const noSpace = refusalForDiskSpace(group, session.multi.transaction, entry, request);
   if (noSpace !== null) return noSpace;
@@ -261,10 +263,6 @@ function levelTooLow({ name, level }: CommandEntry, present: number): ErrorReply
     `ERR '${name}' ${REPLY_PHRASES.featureLevel} ${level}, and the cluster has ${present}: ` +
       'it can be used once all members are upgraded',
   );
-}
-
-function usesData(entry: CommandEntry): boolean {
-  return entry.data !== null || entry.route === 'exec' || entry.route === 'watch';
 }
 
 function deniedWithoutMemory(session: Session, entry: CommandEntry): boolean {
@@ -349,7 +347,7 @@ function holdingGate(
     entry.route === 'exec'
       ? session.multi.transaction?.someMayWrite(writes) === true
       : entry.mayWrite && (!entry.runsScript || writes(request.arguments()));
-  return gates.holding(entry, mayWrite);
+  return gates.holding(entry, mayWrite, session);
 }
 
 function queueInTransaction(

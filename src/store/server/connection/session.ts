@@ -33,6 +33,9 @@ import type { WatchTable } from './watches.js';
 
 /** How long a closing connection may take to accept its remaining output. */
 const LINGER_MS = 5000;
+/** A full TLS record has this size, and a full socket read a multiple of it. */
+const FULL_READ_BYTES = 16 * 1024;
+
 /** What connections share; resp-server.ts implements it. */
 export interface SessionServer extends Server {
   readonly table: CommandTable;
@@ -87,6 +90,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   noTouch = false;
   followsRedirects = false;
   readOnlyMode: boolean;
+  readOnlySentTo: Client['readOnlySentTo'] = null;
+  hasSentRoutedCommand = false;
   replyMode: 'on' | 'off' | 'skip' = 'on';
   monitoring = false;
   isReplica = false;
@@ -126,6 +131,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
   #isHalfClosed = false;
+  /** `commandsProcessed` when the current pipeline arrived. */
+  #pipelineStart = 0;
+  /** If true, the client's last write to the socket probably continues in the next read. */
+  #wasLastReadFull = false;
   /** Null unless the connection was open when this node returned from an absence. */
   #departure: Departure | null = null;
   #lingerTimer: Timer | null = null;
@@ -208,6 +217,20 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     return this.#isHalfClosed && this.decoder.waiting === 0;
   }
 
+  /** True while commands wait to be dispatched, or the rest of a pipeline or MULTI is expected. */
+  get hasUnfinishedInput(): boolean {
+    const hasCommands = this.decoder.buffered > 0 || this.backpressure.postponed;
+    return hasCommands || this.#wasLastReadFull || this.inMulti;
+  }
+
+  get continuesPipeline(): boolean {
+    return this.commandsProcessed > this.#pipelineStart;
+  }
+
+  get isInProcess(): boolean {
+    return this.connection.isInProcess === true;
+  }
+
   get hasEnded(): boolean {
     return this.#isHalfClosed || this.closed || this.hasLeft;
   }
@@ -254,6 +277,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   #onData(chunk: Buffer): void {
     if (this.closed) return;
+    if (!this.hasUnfinishedInput) this.#pipelineStart = this.commandsProcessed;
     this.decoder.feed(chunk);
     this.#scheduleInput(chunk.length);
   }
@@ -275,6 +299,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const { stats, arrivals, slices } = this.server;
     stats.bytesIn += bytes;
     this.receivedBytes += bytes;
+    this.#wasLastReadFull = bytes % FULL_READ_BYTES === 0;
     if (this.#departure?.delaysInput(this.decoder.buffered)) return;
     arrivals.add(this, this.decoder.buffered);
     if (this.decoder.reserved <= LONG_INPUT_BYTES) return;
@@ -437,7 +462,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closed) return;
     this.lastActiveAt = this.server.executor.now;
     this.#output.flush();
-    if (!this.closesWhenAnswered || this.#hasPendingReplies || this.decoder.buffered > 0) return;
+    if (!this.closesWhenAnswered || !this.#isAnswered) return;
     if (this.repliesInDoubt > 0) return;
     this.closesWhenAnswered = false;
     this.close('soon');
@@ -462,6 +487,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
       db,
       loadWaitStartedAt,
       readOnlyMode,
+      readOnlySentTo: previous.readOnlySentTo,
     });
   }
 
@@ -469,6 +495,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   leave(): void {
     this.closesWhenAnswered = true;
     this.server.needsFlush(this);
+  }
+
+  /** True if every command that this node will take from the connection has its reply. */
+  get #isAnswered(): boolean {
+    if (this.backpressure.gate === 'drain') return this.replies.length === 0;
+    return !this.#hasPendingReplies && !this.hasUnfinishedInput;
   }
 
   get #hasPendingReplies(): boolean {
@@ -508,6 +540,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const isFinished = when === 'quit' && this.outputBytes + this.decoder.buffered === 0;
     if (when !== 'now' && !isFinished) {
       this.connection.end();
+      if (this.#intake.paused) this.connection.resume();
       this.#lingerTimer = this.server.clock.after(LINGER_MS, () => this.connection.destroy());
     } else {
       this.connection.destroy();

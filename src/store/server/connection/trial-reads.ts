@@ -6,7 +6,7 @@
 import { isNoOpWrite } from '../../commands/no-op-writes.js';
 import type { PendingRead } from '../../replica/group.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
-import { ErrorReply, type Reply } from '../../resp/reply.js';
+import type { ErrorReply, Reply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { CLIENT_LEFT } from './departure.js';
 import { HOLD } from './hold.js';
@@ -14,10 +14,6 @@ import type { Proposal } from './proposal.js';
 import type { ScriptForecast } from './script-forecast.js';
 import type { Session } from './session.js';
 import { SLOW_CLIENT_MICROS } from './time-slices.js';
-
-const POPS_STOPPED = new ErrorReply(
-  'CLUSTERDOWN This node is shutting down and pops nothing more; the command was not executed',
-);
 
 /** Returns false if the caller has to propose the write. */
 export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean {
@@ -106,10 +102,10 @@ class TrialRead implements PendingRead {
   }
 
   #refusal(): ErrorReply | null {
-    const { session, entry } = this.#proposal;
-    const { group, returns, gates } = session.server;
+    const { session } = this.#proposal;
+    const { group, returns } = session.server;
     if (session.hasEnded && returns !== this.#returnsAtArrival) return CLIENT_LEFT;
-    return entry.isPop && gates.find('shutdown') ? POPS_STOPPED : group.refusal();
+    return group.refusal();
   }
 
   /** Returns undefined if the command needs the log. */

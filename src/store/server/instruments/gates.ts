@@ -13,6 +13,8 @@ export type GateName =
   | 'staleness'
   /** No pop may start; see SHUTDOWN_GATE. */
   | 'shutdown'
+  /** The node is stopping, and closes the connection instead (connection/drain.ts). */
+  | 'drain'
   /** CLIENT PAUSE (pause.ts). */
   | 'pause'
   /** Writes outrun eviction or a snapshot (eviction/write-backpressure.ts). */
@@ -22,6 +24,13 @@ export interface GatedCommand {
   /** Lower case; a subcommand is `parent|child`. */
   readonly name: string;
   readonly isPop: boolean;
+  readonly usesData: boolean;
+}
+
+export interface GatedClient {
+  /** True if the command belongs to a pipeline or transaction that has already begun. */
+  readonly continuesPipeline: boolean;
+  readonly isInProcess: boolean;
 }
 
 /** A gate that holds some kinds of commands on all connections. */
@@ -29,17 +38,17 @@ export interface Gate {
   readonly name: GateName;
   /** When the gate opens by itself, in monotonic ms. The gate may extend it. */
   readonly until: number;
-  holds(command: GatedCommand, mayWrite: boolean): boolean;
+  holds(command: GatedCommand, mayWrite: boolean, client?: GatedClient): boolean;
 }
 
 /**
  * A load balancer cuts a node's connections soon after its port closes, and a popped element is
- * lost if its reply is cut.
+ * lost if its reply is cut. A begun pipeline finishes, because clients do not resend a part of one.
  */
 export const SHUTDOWN_GATE: Gate = {
   name: 'shutdown',
   until: Number.POSITIVE_INFINITY,
-  holds: ({ isPop }) => isPop,
+  holds: ({ isPop }, _mayWrite, client) => isPop && !client?.continuesPipeline,
 };
 
 export interface GateEvents {
@@ -69,9 +78,10 @@ export class Gates {
   }
 
   /** The first closed gate that holds this command; null if there is none. */
-  holding(command: GatedCommand, mayWrite: boolean): GateName | null {
+  holding(command: GatedCommand, mayWrite: boolean, client?: GatedClient): GateName | null {
     for (const gate of this.#closed) {
-      if (gate.holds(command, mayWrite) && this.#clock.monotonic() < gate.until) return gate.name;
+      const holds = gate.holds(command, mayWrite, client);
+      if (holds && this.#clock.monotonic() < gate.until) return gate.name;
     }
     return null;
   }

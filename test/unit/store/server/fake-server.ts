@@ -107,6 +107,8 @@ export class FakeClient implements Client {
   noTouch = false;
   followsRedirects = false;
   readOnlyMode = false;
+  readOnlySentTo = null;
+  hasSentRoutedCommand = false;
   replyMode: 'on' | 'off' | 'skip' = 'on';
   monitoring = false;
   isReplica = false;

@@ -159,7 +159,7 @@ test.each([
   expect(group.writes).toHaveLength(writes);
 });
 
-test('a wrongly predicted pop is refused once the node has begun to stop', async () => {
+test('a wrongly predicted pop is answered although the node has begun to stop', async () => {
   const { group, server } = node;
   group.automatic = false;
   group.foreign('RPUSH', 'k', 'a');
@@ -168,8 +168,8 @@ test('a wrongly predicted pop is refused once the node has begun to stop', async
   server.gates.close(SHUTDOWN_GATE);
   group.applyNext();
   group.admitReads();
-  expect(group.writes).toEqual([]);
-  expect(String(await popped)).toMatch(/shutting down.*not executed/);
+  group.step();
+  expect(await popped).toBe('a');
 });
 
 test('scripts and functions that only read or poll use no entry', async () => {
