@@ -9,7 +9,7 @@ import type { JobStore } from '../client/jobs/store.js';
 import { clockOf } from '../client/jobs/store.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
 import { BROKEN_RESOLVER } from '../mail/deliver/dns/resolver-health.js';
-import { NODE_FAULT, ROUTE_FAULT } from '../mail/deliver/node-health.js';
+import { NODE_FAULT, ROUTE_FAULT } from '../mail/deliver/handover/node-health.js';
 import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
 import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../mail/limits/limits.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';

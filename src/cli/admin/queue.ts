@@ -288,6 +288,7 @@ function detailLines(found: MailDetails, now: number): string[] {
     ...to.map((address, at) => [at === 0 ? 'Recipients' : '', `<${address}>`]),
     ['Attempts', String(attempts)],
     ...(reason === '' ? [] : [['Last reply', reason]]),
+    ...(found.handover === undefined ? [] : [['Handover', found.handover]]),
     ...failures.map((one, at) => [at === 0 ? 'Returned' : '', `<${one.to}>: ${one.reason}`]),
     ...(found.kept === undefined ? [] : [['Kept', keptText(found)]]),
   ];

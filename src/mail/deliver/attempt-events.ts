@@ -14,7 +14,11 @@ import type { ServerSession } from './smtp/sending.js';
 /** The last session in which each recipient was offered. */
 export type RecipientSessions = Map<
   string,
-  ServerSession & { readonly tokenHash?: string | undefined }
+  ServerSession & {
+    readonly tokenHash?: string | undefined;
+    /** This session or an earlier one was with a host that is not a backup MX. */
+    readonly hadPreferredHost: boolean;
+  }
 >;
 
 const GIST_LENGTH_MAX = 100;

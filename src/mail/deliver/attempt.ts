@@ -144,8 +144,13 @@ export class DeliveryAttempt {
         this.#tokenField = token?.field;
         for (const recipient of offered) {
           // A recipient that is offered again keeps its place among the others.
-          const { startedAt } = this.sessions.get(recipient) ?? session;
-          this.sessions.set(recipient, { ...session, startedAt, tokenHash: token?.hash });
+          const earlier = this.sessions.get(recipient);
+          this.sessions.set(recipient, {
+            ...session,
+            startedAt: (earlier ?? session).startedAt,
+            tokenHash: token?.hash,
+            hadPreferredHost: !session.isBackup || earlier?.hadPreferredHost === true,
+          });
         }
       },
     };

@@ -17,11 +17,11 @@ import { type LoggedAttempt, logAttempt } from '../telemetry/mail-log.js';
 import { type AttemptParts, type AttemptResult, DeliveryAttempt } from './attempt.js';
 import { attemptEvents, deferralDigest, mentionsReason } from './attempt-events.js';
 import type { Dispatcher } from './dispatcher.js';
+import { handoverFacts } from './handover/peer-handover.js';
 import { keepFailed, type LastCopyParts, noteDroppedBounce, settleKept } from './last-copy.js';
-import { type MailboxVerdict, mailboxVerdicts } from './mailbox-verdicts.js';
+import { type AttemptVerdicts, mailboxVerdicts } from './mailbox-verdicts.js';
 import { type NoticeParts, noticeFor } from './notices.js';
 import { type DeliveryOutcome, type OutcomeSettings, outcomeOf } from './outcome.js';
-import { handoverFacts } from './peer-handover.js';
 import { noVerdict } from './refusal.js';
 import type { Routing } from './routing/routing.js';
 import type { Deferral, Scheduler } from './scheduling/scheduler.js';
@@ -42,7 +42,7 @@ export interface DeliveryOptions extends OutcomeSettings, NoticeParts {
   readonly dropsBounceTo: LastCopyParts['dropsBounceTo'];
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
-  readonly onVerdicts: (facts: MessageFacts, verdicts: readonly MailboxVerdict[]) => void;
+  readonly onVerdicts: (facts: MessageFacts, verdicts: AttemptVerdicts) => void;
   readonly log: Logger;
   readonly random: () => number;
 }
@@ -256,7 +256,11 @@ export class Delivery {
     if (deferred.length > 0) {
       const waiting = deferred.map((one) => one.to);
       const recorded = history.isEnabled && { lastDeferral: deferralDigest(deferred) };
-      const rest = { ...handoverFacts(factsFor(facts, waiting), deferred), progress, ...recorded };
+      const rest = {
+        ...handoverFacts(job, factsFor(facts, waiting), deferred),
+        progress,
+        ...recorded,
+      };
       return queue.retry(
         job,
         isLate ? { ...rest, isDelayTold: true } : rest,

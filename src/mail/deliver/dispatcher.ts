@@ -2,8 +2,10 @@
 // recipients that are still deferred to the route's fallback smarthost.
 
 import type { Job } from '../../client/jobs/job.js';
-import type { NodeHealth } from './node-health.js';
-import type { PeerHandover } from './peer-handover.js';
+import type { Clock } from '../../platform/clock.js';
+import type { DeliveryTarget, NodeHealth } from './handover/node-health.js';
+import type { PeerHandover } from './handover/peer-handover.js';
+import type { TrackRecord } from './handover/track-record.js';
 import { hasVerdict, isRejected } from './refusal.js';
 import { isBlockedSession } from './reply-causes.js';
 import type { Destination } from './routing/routing.js';
@@ -30,6 +32,8 @@ interface DispatcherParts {
   readonly nextHops: NextHops;
   readonly health: NodeHealth;
   readonly handover: PeerHandover;
+  readonly record: TrackRecord;
+  readonly clock: Clock;
 }
 
 export class Dispatcher {
@@ -37,12 +41,16 @@ export class Dispatcher {
   readonly #nextHops: NextHops;
   readonly #health: NodeHealth;
   readonly #handover: PeerHandover;
+  readonly #record: TrackRecord;
+  readonly #clock: Clock;
 
-  constructor({ scheduler, nextHops, health, handover }: DispatcherParts) {
+  constructor({ scheduler, nextHops, health, handover, record, clock }: DispatcherParts) {
     this.#scheduler = scheduler;
     this.#nextHops = nextHops;
     this.#health = health;
     this.#handover = handover;
+    this.#record = record;
+    this.#clock = clock;
   }
 
   async send(
@@ -50,19 +58,22 @@ export class Dispatcher {
     request: DeliveryRequest,
     content: MessageContent,
   ): Promise<RouteResult | Deferral> {
-    const handover = await this.#handover.before(request);
+    const handover = await this.#handover.before(request, this.#targetOf(request.to, content));
     if (handover !== null) return handover;
     const sent = await this.#sendWithFallback(request, content);
     if (sent.is === 'wait') return sent;
     const result = await this.#handover.after({
       job,
-      to: sent.to,
-      from: content.from,
+      target: this.#targetOf(sent.to, content),
       result: sent.result,
       isLastAttempt: request.isLastAttempt,
       isSubstitute: sent.to !== request.to || sent.isFromBackupMx,
     });
     return { ...sent, result };
+  }
+
+  #targetOf(to: Destination, { from }: MessageContent): DeliveryTarget {
+    return { to, ...this.#record.standingsOf(to, from) };
   }
 
   async #sendWithFallback(
@@ -108,22 +119,19 @@ export class Dispatcher {
         if (permit !== null) await this.#scheduler.finish(permit);
         throw error;
       }
-      this.#noteFailure(request, error);
-      const mayBeOurFault = error instanceof LookupError || (permit === null && error.code === 0);
+      this.#noteFailure(request.job, this.#targetOf(to, content), error);
+      const mayBeOurFault =
+        error instanceof LookupError || (permit === null && !hasVerdict(error.kind));
       handover = mayBeOurFault ? await this.#scheduler.handOver(request, error) : null;
       result = { ...refusedBy(recipients, error), server: error.server || to.name };
     }
-    if (to.host !== null && !to.host.isLmtp) {
-      const refused = result.refused.map((refusal) => ({ ...refusal, isFromSmarthost: true }));
-      result = { ...result, refused };
-    }
+    const details = {
+      isFromSmarthost: to.host !== null && !to.host.isLmtp,
+      endedAt: this.#clock.now(),
+    };
+    result = { ...result, refused: result.refused.map((one) => ({ ...one, ...details })) };
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
     const isFromBackupMx = permit?.slot.channel.connection?.at.isBackup === true;
-    const throttle = this.#handover.lastingThrottle(to, content.from, result);
-    if (throttle !== undefined && permit?.slot.channel.feedback.signal === 'answered') {
-      const { reason, stage } = throttle;
-      permit.slot.channel.feedback = { signal: 'throttled', reason, stage };
-    }
     const wait = permit === null ? null : await this.#scheduler.finish(permit);
     if (handover !== null) return handover;
     const isUntouched =
@@ -138,7 +146,7 @@ export class Dispatcher {
     content: MessageContent,
     { slot: { channel }, limits }: Permit,
   ): Promise<SentTo> {
-    const stopWatching = this.#health.watchConnection(to);
+    const stopWatching = this.#health.watchConnection(this.#targetOf(to, content));
     const onTransaction: OutgoingMessage['onTransaction'] = (offered, session) => {
       stopWatching(false);
       content.onTransaction?.(offered, { ...session, destination: limits.name });
@@ -150,11 +158,17 @@ export class Dispatcher {
     }
   }
 
-  #noteFailure({ job, to }: DeliveryRequest, error: SendError): void {
+  #noteFailure(job: Job | null, target: DeliveryTarget, error: SendError): void {
     const { signal, message: reason } = error;
     const isBlocked =
       signal === 'unreachable' || (signal === 'refused' && isBlockedSession(reason));
-    if (job !== null && (isBlocked || error instanceof LookupError))
-      this.#health.noteFailure(job.id, { to, kind: 'connection', reason: oneLine(reason) });
+    if (job === null || !(isBlocked || error instanceof LookupError)) return;
+    const at = this.#clock.monotonic();
+    this.#health.suspicions.set(job.id, {
+      ...target,
+      kind: 'connection',
+      reason: oneLine(reason),
+      at,
+    });
   }
 }

@@ -13,22 +13,35 @@ export interface MailboxVerdict {
   readonly source: string;
   /** The permanent refusal of this recipient; undefined after a delivery. */
   readonly refusal: string | undefined;
+  /** When a refusal's transaction ended. Undefined if it has accepted a later recipient. */
+  readonly endedAt: number | undefined;
+  /** A backup MX may have an outdated list of mailboxes, or none. */
+  readonly isBackup: boolean;
 }
 
-/** A backup MX may have an outdated list of mailboxes, or none, so its replies do not count. */
+export interface AttemptVerdicts {
+  /** In the order of the recipients. */
+  readonly mailboxes: readonly MailboxVerdict[];
+  /** The recipients that were offered to a preferred host, whatever it said. */
+  readonly answered: readonly string[];
+}
+
 export function mailboxVerdicts(
   { delivered, failed }: DeliveryOutcome,
   sessions: RecipientSessions,
   source: string,
-): MailboxVerdict[] {
-  return [...sessions].flatMap(
-    ([to, { startedAt: at, destination = '', isBackup, recipients }]) => {
-      const failure = failed.find((one) => one.to === to);
-      const { is, stage = 'mail' } = failure ?? {};
-      const isOwnReply = stage === 'rcpt' || (stage !== 'mail' && recipients === 1);
-      const counts =
-        failure === undefined ? delivered.includes(to) : is === 'rejected' && isOwnReply;
-      return counts && !isBackup ? { to, at, destination, source, refusal: failure?.reason } : [];
-    },
-  );
+): AttemptVerdicts {
+  const offered = [...sessions];
+  const lastDelivery = offered.findLastIndex(([to]) => delivered.includes(to));
+  const mailboxes = offered.flatMap(([to, session], index) => {
+    const { startedAt: at, destination = '', isBackup, recipients } = session;
+    const failure = failed.find((one) => one.to === to);
+    const { is, stage = 'mail', reason: refusal } = failure ?? {};
+    const isOwnReply = stage === 'rcpt' || (stage !== 'mail' && recipients === 1);
+    const counts = failure === undefined ? delivered.includes(to) : is === 'rejected' && isOwnReply;
+    const endedAt = index > lastDelivery ? failure?.endedAt : undefined;
+    return counts ? { to, at, destination, source, refusal, endedAt, isBackup } : [];
+  });
+  const answered = offered.filter(([, one]) => one.hadPreferredHost).map(([to]) => to);
+  return { mailboxes, answered };
 }

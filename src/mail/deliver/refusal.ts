@@ -16,7 +16,8 @@ export type RefusalKind =
       readonly code: 0;
       readonly source: string;
       /** The node is known to be sick, so its try does not count. */
-      readonly isSick: boolean;
+      readonly wasSick: boolean;
+      readonly rule: string;
     }
   | { readonly is: NoVerdict; readonly code: 0 };
 
@@ -39,6 +40,10 @@ export interface RefusalDetails extends Omit<RecipientFailure, 'code'> {
   readonly stage?: TransactionStage | undefined;
   /** A configured SMTP host refused, not an MX host or a mailbox server. */
   readonly isFromSmarthost?: boolean;
+  /** DNS says that the domain or its mail server does not exist. */
+  readonly isDeniedByDns?: boolean;
+  /** When the conversation with the servers ended, as Unix time in ms. */
+  readonly endedAt?: number;
   /** The node that should make the next attempt. */
   readonly owner?: MessageFacts['owner'];
 }
@@ -49,9 +54,10 @@ export function noVerdict(is: NoVerdict): RefusalKind {
   return { is, code: 0 };
 }
 
-/** `code` is a 4xx or 5xx reply code, or 0 if there was no reply. */
+export const UNANSWERED = noVerdict('unanswered');
+
+/** `code` is a 4xx or 5xx reply code. */
 export function kindOfReply(code: number): RefusalKind {
-  if (code === 0) return noVerdict('unanswered');
   assert(code >= 400, 'a refusal has a negative reply code');
   return { is: code >= 500 ? 'rejected' : 'deferred', code };
 }

@@ -2,7 +2,7 @@
 // The answer only sets the urgency of a report: the mail is kept either way (last-copy.ts).
 
 import { enhancedCode } from '../smtp-reply.js';
-import type { RecipientRefusal } from './refusal.js';
+import { hasVerdict, type RecipientRefusal } from './refusal.js';
 import { causeOf } from './reply-causes.js';
 
 /** No server of the domain took a connection, as is usual for a mistyped domain that is parked. */
@@ -15,7 +15,8 @@ const ADDRESS_CODES = [501, 504, 556];
 export function isResendFutile(refusal: RecipientRefusal): boolean {
   const { is, code, reason, stage, isFromSmarthost = false } = refusal;
   if (is === 'store fault' || is === 'untried') return false;
-  if (code === 0) return !isFromSmarthost && UNREACHABLE.test(reason) && !QUOTED_REPLY.test(reason);
+  if (!hasVerdict(refusal))
+    return !isFromSmarthost && UNREACHABLE.test(reason) && !QUOTED_REPLY.test(reason);
   const status = enhancedCode(code, reason);
   // This node's own verdict: the address is malformed, or its domain takes no mail.
   if (stage === undefined && status.startsWith('5.1.')) return !isFromSmarthost || code === 553;

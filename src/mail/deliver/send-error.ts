@@ -1,27 +1,28 @@
 // Why a message could not be sent.
 
 import type { Signal } from './feedback.js';
+import type { RefusalKind } from './refusal.js';
 import type { TransactionStage } from './reply-causes.js';
 
 /** The message failed for all its recipients of one destination. */
 export class SendError extends Error {
   override readonly name = 'SendError';
-  /** The reply code, or its equivalent; 0 if there was no reply. From 500 it is permanent. */
-  readonly code: number;
+  /** The server's verdict, this node's equivalent, or none. */
+  readonly kind: RefusalKind;
   /** The server that failed; empty if none was reached. */
   readonly server: string;
   readonly signal: Signal;
   readonly stage: TransactionStage | undefined;
 
   constructor(
-    code: number,
+    kind: RefusalKind,
     reason: string,
     server = '',
     signal: Signal = 'none',
     stage?: TransactionStage,
   ) {
     super(reason);
-    this.code = code;
+    this.kind = kind;
     this.server = server;
     this.signal = signal;
     this.stage = stage;

@@ -14,16 +14,15 @@ import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import type { LegacyMigration } from '../queue/legacy/migration.js';
-import { DeferredMail } from './deferred-mail.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
 import { Dispatcher } from './dispatcher.js';
-import { NodeHealth } from './node-health.js';
-import { PeerHandover } from './peer-handover.js';
+import { NodeHealth } from './handover/node-health.js';
+import { PeerHandover } from './handover/peer-handover.js';
+import { TrackRecord } from './handover/track-record.js';
 import type { LimitSettings } from './routing/destination-limits.js';
-import { Scheduler } from './scheduling/scheduler.js';
+import { HANDOVER_MS, Scheduler } from './scheduling/scheduler.js';
 import { SLOT_LEASE_MS, SlotStore } from './scheduling/slot-store.js';
 import { startUnblocker } from './scheduling/unblocker.js';
-import { TrackRecord } from './track-record.js';
 
 export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;
@@ -47,7 +46,7 @@ export class DeliveryWorker {
   readonly #delivery: Delivery;
   readonly #health: NodeHealth;
   readonly #record: TrackRecord;
-  readonly #deferred: DeferredMail;
+  readonly #handover: PeerHandover;
   #peers = { nodes: Promise.resolve<readonly DeliveringNode[]>([]), until: 0 };
   #worker: JobWorker | null = null;
   #timers: readonly Timer[] = [];
@@ -79,33 +78,32 @@ export class DeliveryWorker {
       canConnect: (to) => nextHops.canConnect(to),
     });
     const record = new TrackRecord(clock);
-    const deferred = new DeferredMail({
-      clock,
+    const handover = new PeerHandover({
       health,
-      peers: async () => (await peers()).filter((peer) => peer.source !== source),
+      record,
+      source,
+      peers,
+      clock,
+      log,
+      retryScheduleMs,
       hurry: (ids) => options.queue.jobs.admin.hurry(ids),
     });
-    const parts = { health, record, deferred, source, peers, clock, retryScheduleMs };
-    const handover = new PeerHandover(parts);
-    const dispatcher = new Dispatcher({ scheduler: this.#scheduler, nextHops, health, handover });
+    const scheduler = this.#scheduler;
+    const dispatcher = new Dispatcher({ scheduler, nextHops, health, handover, record, clock });
     this.#health = health;
     this.#record = record;
-    this.#deferred = deferred;
+    this.#handover = handover;
     this.#delivery = new Delivery(options, this.#scheduler, dispatcher);
   }
 
+  /** A stopped worker makes no probes, so its findings could never end. */
   get problems(): readonly string[] {
-    return this.#health.problems;
+    return this.#timers.length === 0 ? [] : this.#health.problems;
   }
 
   /** What the other nodes read in the heartbeat (DeliveringNode). */
   get facts(): object {
-    return {
-      source: this.#options.source,
-      rescued: this.#health.secondTries('rescued'),
-      confirmed: this.#health.secondTries('confirmed'),
-      accepted_at: this.#record.accepted,
-    };
+    return { source: this.#options.source, ...this.#record.heartbeat };
   }
 
   #slotStore(store: StoreCalls): SlotStore {
@@ -145,6 +143,7 @@ export class DeliveryWorker {
     const slots = this.#slotStore(this.#options.calls.advisory);
     this.#timers = [
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
+      clock.every(HANDOVER_MS, () => void this.#handover.check()),
       startUnblocker(slots, clock, (error) => onError(error, null)),
     ];
     // A restart or reload may have fixed the cause of a pause, such as a password.
@@ -179,8 +178,7 @@ export class DeliveryWorker {
    */
   async stop(drainMs: number): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
-    this.#health.close();
-    this.#deferred.close();
+    this.#timers = [];
     void this.#delivery.holdLeases();
     void this.#scheduler.close();
     await Promise.all([this.#worker?.stop(drainMs), this.#options.takeover.stop()]);

@@ -8,7 +8,8 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf } from '../address/domains.js';
-import type { MailboxVerdict } from '../deliver/mailbox-verdicts.js';
+import type { AttemptVerdicts } from '../deliver/mailbox-verdicts.js';
+import { refusalsOf } from '../queue/handover-format.js';
 import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { Suppression } from './list-types.js';
@@ -35,6 +36,7 @@ const PENDING_MAX = 250;
 export class SuppressionGuard {
   readonly #parts: SuppressionGuardParts;
   readonly #pending: MailboxOutcome[] = [];
+  readonly #answeredDomains = new Set<string>();
   #lookupProblem = '';
   #addProblem = { text: '', at: 0 };
 
@@ -76,15 +78,17 @@ export class SuppressionGuard {
     return this.flush();
   }
 
-  /** Takes the verdicts of one attempt, in the order of its recipients. Never rejects. */
-  async observe(facts: MessageFacts, verdicts: readonly MailboxVerdict[]): Promise<void> {
-    for (const [index, { to: address, source, destination, ...verdict }] of verdicts.entries()) {
+  /** Never rejects. */
+  async observe(facts: MessageFacts, { mailboxes, answered }: AttemptVerdicts): Promise<void> {
+    for (const to of answered) this.#answeredDomains.add(domainOf(to));
+    for (const [index, { to: address, destination, refusal, ...verdict }] of mailboxes.entries()) {
       const destinations = [...new Set([destination, domainOf(address)])];
-      const outcome = { address, at: verdict.at + index / 1_000, source, destinations };
-      if (verdict.refusal !== undefined) this.#noteRefusal(facts, verdict.refusal, outcome);
-      else this.#pending.push({ ...outcome, overruled: facts.refusedFrom });
+      const outcome = { ...verdict, address, at: verdict.at + index / 1_000, destinations };
+      const overruled = refusalsOf(facts, address).map(({ source }) => source);
+      if (refusal !== undefined) this.#noteRefusal(facts, refusal, outcome);
+      else this.#pending.push({ ...outcome, overruled });
     }
-    const isUrgent = verdicts.some(({ refusal }) => refusal !== undefined);
+    const isUrgent = mailboxes.some(({ refusal }) => refusal !== undefined);
     if (isUrgent || this.#pending.length >= PENDING_MAX) await this.flush();
   }
 
@@ -103,10 +107,12 @@ export class SuppressionGuard {
   async flush(): Promise<void> {
     const { list, learned, clock, log } = this.#parts;
     const outcomes = this.#pending.splice(0);
-    if (outcomes.length === 0) return;
+    const answered = [...this.#answeredDomains];
+    this.#answeredDomains.clear();
+    if (outcomes.length + answered.length === 0) return;
     const to = outcomes.flatMap(({ suppression }) => suppression?.address ?? []);
     try {
-      const weighed = await (to.length > 0 ? learned : list).weigh(outcomes);
+      const weighed = await (to.length > 0 ? learned : list).weigh(outcomes, answered);
       const { suppressed, doubted, withdrawn, isFull } = weighed;
       if (suppressed.length > 0) log.info('Recipients suppressed', { to: suppressed });
       if (doubted.length > 0) log.info('Refusal in doubt; not suppressed', { to: doubted });

@@ -35,6 +35,9 @@ export interface MailboxOutcome {
   readonly address: string;
   /** Unix time in ms. Its fraction orders the recipients of one transaction. */
   readonly at: number;
+  /** A refusal came between `at` and this time. */
+  readonly endedAt?: number | undefined;
+  readonly isBackup?: boolean;
   /** Identifies the addresses of the node that asked. Empty for a late bounce. */
   readonly source: string;
   /** A delivery counts at all of these, and a refusal at the first. */
@@ -123,10 +126,21 @@ export class SuppressionStore {
     return { added, isFull: false, madePermanent };
   }
 
-  /** Adds the suppressions that no other outcome contradicts, and withdraws those that one does. */
-  async weigh(outcomes: readonly MailboxOutcome[]): Promise<WeighedOutcomes> {
+  /**
+   * Adds the suppressions that no other outcome contradicts, and withdraws those that one does.
+   * `answered` are the domains whose preferred MX hosts have answered.
+   */
+  async weigh(
+    outcomes: readonly MailboxOutcome[],
+    answered: readonly string[] = [],
+  ): Promise<WeighedOutcomes> {
     const { delivered, doubted, runPrefix } = this.#keys;
-    const batch = { runPrefix, max: SUPPRESSIONS_MAX, outcomes: outcomes.map(encodeOutcome) };
+    const batch = {
+      runPrefix,
+      max: SUPPRESSIONS_MAX,
+      answered,
+      outcomes: outcomes.map(encodeOutcome),
+    };
     // A truncated reply may end in half a surrogate pair, which cjson refuses.
     const text = JSON.stringify(batch, (_, value: unknown) =>
       typeof value === 'string' ? value.replace(/\p{Cs}/gu, '?') : value,

@@ -41,7 +41,7 @@ export interface DeliveringNode {
   readonly rescued: readonly string[];
   /** The jobs for which it has lately been refused like another node before. Since 0.8.0. */
   readonly confirmed: readonly string[];
-  /** Where its first attempts succeed (deliver/track-record.ts). Since 0.8.0. */
+  /** Where its first attempts succeed (deliver/handover/track-record.ts). Since 0.8.0. */
   readonly accepted: readonly string[];
 }
 

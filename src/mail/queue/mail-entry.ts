@@ -30,6 +30,8 @@ export interface MailDetails extends MailEntry {
   /** The node that accepted it. */
   readonly node: string;
   readonly failures: readonly { readonly to: string; readonly reason: string }[];
+  /** The rule by which the message last went to another node. */
+  readonly handover?: string;
   /** The header of the message; empty if its body is gone. */
   readonly header: string;
 }

@@ -17,6 +17,7 @@ import { headerOf } from '../message/message-head.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { baseEvent } from './entry-events.js';
+import { handoverOf } from './handover-format.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LegacyQueue } from './legacy/legacy-queue.js';
 import type {
@@ -162,8 +163,10 @@ export class QueueControl {
       first === undefined || first.done === true ? '' : headerOf(first.value).toString('utf8');
     const { failures = [] } = content ?? {};
     const [entry] = await this.#entriesOf([job], [content], this.#clock.now());
+    const { rule } = handoverOf({ reason: job.reason, payload: content });
     return {
       ...entry!,
+      ...(rule && { handover: rule }),
       client,
       helo,
       user,

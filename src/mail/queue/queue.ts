@@ -69,6 +69,14 @@ export interface MessageFacts extends ReceivedMessage {
   readonly refusedFrom?: readonly string[];
   /** Those of them that were known to be sick. */
   readonly sickSources?: readonly string[];
+  /** The same for each recipient (handover-format.ts). Since 0.9.0. */
+  readonly refusals?: readonly {
+    readonly to: string;
+    readonly source: string;
+    readonly wasSick: boolean;
+  }[];
+  /** The rule by which the message last went to another node. */
+  readonly handoverRule?: string;
   /** A server has deferred the previous attempt, so its domain exists. */
   readonly wasReached?: boolean;
   /** The source that retries the message, and its first temporary refusal, in Unix ms. */

@@ -148,6 +148,8 @@ export function freshFacts(
     lastDeferral,
     refusedFrom,
     sickSources,
+    refusals,
+    handoverRule,
     owner,
     wasReached,
     ...lasting

@@ -122,7 +122,8 @@ export class RecipientVerification {
     } catch (error) {
       const reason = reasonOf(error);
       // The address is malformed, or DNS says that its domain takes no mail.
-      if (error instanceof SendError && error.code >= 500) return { is: 'unknown', reason };
+      if (error instanceof SendError && error.kind.is === 'rejected')
+        return { is: 'unknown', reason };
       this.#unresponsive.set(to.name, { reason, until: clock.monotonic() + COOLDOWN_MS });
       log.warn('Recipient verification unavailable', { nextHop: to.name, reason });
       return { is: 'unsure', reason };

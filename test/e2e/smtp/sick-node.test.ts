@@ -56,8 +56,7 @@ it('a node that is blocklisted steps aside until it is cured', { timeout: 120_00
   );
   await rig.logged('sent', sent);
 
-  const failures = () =>
-    rig.events('deferred').length + rig.events('Delivery left to other nodes').length;
+  const failures = () => rig.events('deferred').length;
   const before = failures();
   for (let count = 0; count < 15; count += 1) await send();
   await rig.logged('sent', sent);

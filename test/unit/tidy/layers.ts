@@ -134,6 +134,7 @@ const MAIL_PARTS = [
   /^deliver\/dns\//,
   /^deliver\/smtp\//,
   /^deliver\/scheduling\//,
+  /^deliver\/handover\//,
   /^deliver\/[\w-]+\.ts/,
   /^recipients\//,
   /^lists\//,

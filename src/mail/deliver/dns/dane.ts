@@ -4,6 +4,7 @@
 import { createHash, type X509Certificate } from 'node:crypto';
 import type { RecordType, TlsaData } from 'dns-packet';
 import { reasonOf } from '../../../base/errors.js';
+import { UNANSWERED } from '../refusal.js';
 import { SendError } from '../send-error.js';
 import type { MxHost } from './mx-lookup.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
@@ -42,7 +43,7 @@ export class Dane {
     );
     if (!(names.length > 0 ? names : [domain]).some((name) => isSameHost(name, server.name))) {
       const text = `4.7.0 ${server.name} is not in the signed MX records of ${domain}`;
-      throw new SendError(0, text, server.name);
+      throw new SendError(UNANSWERED, text, server.name);
     }
     for (const baseDomain of await this.#baseDomainsOf(server)) {
       const answer = await this.#query(`_${server.port}._tcp.${baseDomain}`, 'TLSA', server);
@@ -68,7 +69,7 @@ export class Dane {
     try {
       return await this.#dns.ask(name, type);
     } catch (error) {
-      throw new SendError(0, `4.4.3 ${type} of ${name}: ${reasonOf(error)}`, at.name);
+      throw new SendError(UNANSWERED, `4.4.3 ${type} of ${name}: ${reasonOf(error)}`, at.name);
     }
   }
 }

@@ -10,6 +10,7 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import type { DnsResolver } from '../../../platform/dns.js';
 import { canonicalIp } from '../../address/ip-address.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
+import { kindOfReply, UNANSWERED } from '../refusal.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { Destination } from '../routing/routing.js';
 import { LookupError, SendError } from '../send-error.js';
@@ -82,7 +83,8 @@ export class MxLookup {
     if (host !== null) return this.#resolveHost(host.host, host.port, family);
     const literal = /^\[(?:ipv6:)?(.+)\]$/.exec(domain)?.[1];
     if (literal !== undefined) return this.#serversForLiteral(literal);
-    if (domain === '') throw new SendError(550, '5.1.2 the address has no valid domain');
+    if (domain === '')
+      throw new SendError(kindOfReply(550), '5.1.2 the address has no valid domain');
     return this.#exchangersOf(domain, family);
   }
 
@@ -122,13 +124,14 @@ export class MxLookup {
         port,
       }));
     } catch (error) {
-      throw new SendError(0, `${name}:${port}: ${reasonOf(error)}`, '', 'unreachable');
+      throw new SendError(UNANSWERED, `${name}:${port}: ${reasonOf(error)}`, '', 'unreachable');
     }
   }
 
   #serversForLiteral(address: string): MxHost[] {
     const { port } = this.#options;
-    if (isIP(address) === 0) throw new SendError(550, '5.1.2 the address has no valid domain');
+    if (isIP(address) === 0)
+      throw new SendError(kindOfReply(550), '5.1.2 the address has no valid domain');
     if (this.#isOwnServer(address, [address])) throw loopError(address);
     return [{ name: address, address, port }];
   }
@@ -179,10 +182,11 @@ export class MxLookup {
       if (NO_RECORD_CODES.includes(code)) this.#options.health?.reset();
       else this.#options.health?.noteFailure(domain, code);
       if (code === 'ENODATA') return [{ exchange: domain, priority: 0 }];
-      if (code === 'ENOTFOUND') throw new LookupError(550, `5.1.2 domain ${domain} does not exist`);
-      throw new LookupError(0, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
+      if (code === 'ENOTFOUND')
+        throw new LookupError(kindOfReply(550), `5.1.2 domain ${domain} does not exist`);
+      throw new LookupError(UNANSWERED, `4.4.3 MX of ${domain}: ${reasonOf(error)}`);
     }
-    throw new SendError(556, `5.1.10 ${domain} accepts no mail (null MX)`);
+    throw new SendError(kindOfReply(556), `5.1.10 ${domain} accepts no mail (null MX)`);
   }
 
   /** IPv4 addresses come first, because receivers filter IPv6 senders more strictly. */
@@ -196,9 +200,9 @@ export class MxLookup {
     if (found.length > 0) return found;
     for (const one of [four, six]) {
       if (one.status === 'fulfilled' || NO_RECORD_CODES.includes(one.reason.code)) continue;
-      throw new LookupError(0, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
+      throw new LookupError(UNANSWERED, `4.4.3 address of ${name}: ${reasonOf(one.reason)}`);
     }
-    throw new LookupError(550, `5.4.4 the mail server ${name} has no address`);
+    throw new LookupError(kindOfReply(550), `5.4.4 the mail server ${name} has no address`);
   }
 
   #isOwnServer(name: string, addresses: readonly string[]): boolean {
@@ -220,15 +224,18 @@ function firstOfBothVersions<T extends { readonly address: string }>(
 }
 
 function findTemporary(errors: readonly { readonly error: SendError }[]): SendError | undefined {
-  return errors.find(({ error }) => error.code === 0)?.error;
+  return errors.find(({ error }) => error.kind.is === 'unanswered')?.error;
 }
 
 function ipFamilyError(name: string, family: number): SendError {
   const reason = `4.4.4 ${name} has no IPv${family} address to match the source address`;
-  return new SendError(0, reason, '', 'unreachable');
+  return new SendError(UNANSWERED, reason, '', 'unreachable');
 }
 
 function loopError(domain: string): SendError {
   const right = 'add a route for it to next_hop.routes';
-  return new SendError(554, `5.4.6 mail for ${domain} loops back to this server; ${right}`);
+  return new SendError(
+    kindOfReply(554),
+    `5.4.6 mail for ${domain} loops back to this server; ${right}`,
+  );
 }

@@ -4,6 +4,7 @@
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
+import { UNANSWERED } from '../refusal.js';
 import { SendError } from '../send-error.js';
 import { type Dane, matchesTlsa } from './dane.js';
 import { type MtaSts, policyAllowsHost } from './mta-sts.js';
@@ -58,7 +59,7 @@ export class PublishedTls {
     const unlisted = `the MTA-STS policy of ${domain} does not list this server`;
     const isEnforced = policy?.mode === 'enforce';
     if (isEnforced && !isKnown) {
-      throw new SendError(0, `4.7.0 ${server.name}: ${unlisted}`, server.name);
+      throw new SendError(UNANSWERED, `4.7.0 ${server.name}: ${unlisted}`, server.name);
     }
     const isRequired = tlsa !== null || isEnforced;
     const problemOf = (tls: TLSSocket | null): string | null => {

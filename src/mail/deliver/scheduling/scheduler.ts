@@ -20,16 +20,22 @@ import type { Hashing } from '../../../platform/hashing.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
 import { type DeliveringNode, GROUP_PREFIX } from '../../queue/destination-status.js';
 import type { GroupHints } from '../../queue/group-hints.js';
+import {
+  handoverOf,
+  handoverReason,
+  isHandedOver,
+  type StoredHandover,
+} from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../feedback.js';
+import { UNANSWERED } from '../refusal.js';
 import { concerns, isBlockedSession } from '../reply-causes.js';
 import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError } from '../send-error.js';
 import { oneLine } from '../smtp/sending.js';
-import { handoverReason, isHandedOver } from './handover.js';
 import { isReservedGroup, unreservedGroup } from './reservation.js';
 import { PauseScopes, type ScopedRoute } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
@@ -82,6 +88,16 @@ export interface Permit extends DeliveryPlan {
   readonly slot: DeliverySlot;
 }
 
+export interface NodeHandover {
+  /** Its name in docs/reference/delivery.md. */
+  readonly rule: string;
+  readonly mark?: StoredHandover['mark'];
+  /** True if the decision has yet to be logged. */
+  readonly isNew?: boolean;
+  /** How long the obstacle lasts. Undefined after a failure. */
+  readonly pauseMs?: number;
+}
+
 /** Why a delivery cannot start now. */
 export interface Deferral {
   readonly is: 'wait';
@@ -93,7 +109,7 @@ export interface Deferral {
   /** Set if the message is to be parked; see PausedReply. */
   readonly parking?: readonly string[];
   /** Set if other nodes should take the message, because this node failed or is paused. */
-  readonly handover?: 'failed' | { readonly pauseMs: number };
+  readonly handover?: NodeHandover;
   /** Set if the message is reserved for another node: how long this node avoids its group. */
   readonly avoidMs?: number;
   /** How long the worker then leases no other message. */
@@ -112,7 +128,8 @@ const FIRST_PAUSE_MS = 10_000;
 const FIRST_LOGIN_PAUSE_MS = 60_000;
 const POSTPONE_MS_MIN = 1_000;
 /** After a failure, other nodes get this long to take the message before this node tries again. */
-const HANDOVER_MS = 1_000;
+export const HANDOVER_MS = 1_000;
+export const HANDOVER_EVENT = 'Delivery left to other nodes';
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
@@ -195,13 +212,15 @@ export class Scheduler {
   }
 
   /** After a failed DNS lookup, another node's resolver gets one try. Null if there is none. */
-  async handOver({ job }: DeliveryRequest, { code, message }: SendError): Promise<Deferral | null> {
+  async handOver({ job }: DeliveryRequest, { kind, message }: SendError): Promise<Deferral | null> {
     if (job === null || isHandedOver(job, this.#options.nodeId)) return null;
     // A node that handed the job over for another reason has not confirmed a permanent failure.
-    if (isHandedOver(job) && (code === 0 || job.reason.includes(message))) return null;
-    if ((await this.#readPeers()).length === 0) return null;
     const reason = oneLine(message);
-    return { is: 'wait', group: job.group, pauseMs: 0, reason, handover: 'failed' };
+    if (isHandedOver(job) && (kind.is === 'unanswered' || handoverOf(job).cause === reason))
+      return null;
+    if ((await this.#readPeers()).length === 0) return null;
+    const handover = { rule: 'second-lookup', isNew: true };
+    return { is: 'wait', group: job.group, pauseMs: 0, reason, handover };
   }
 
   /** The time until a pause is checked again. */
@@ -214,18 +233,14 @@ export class Scheduler {
    * `delayMs`. False if its lease is lost.
    */
   async requeue(job: Job, wait: Deferral, delayMs: number): Promise<boolean> {
-    const { store, avoided, log, nodeId } = this.#options;
+    const { store, avoided } = this.#options;
     const { id, token, payload } = job;
     const { handover, parking, avoidMs } = wait;
     const group = avoidMs === undefined ? unreservedGroup(wait.group) : wait.group;
     if (avoidMs !== undefined) avoided.add(group, avoidMs);
-    else if (handover === 'failed') {
-      avoided.add(group, HANDOVER_MS);
-      log.info('Delivery left to other nodes', { id, reason: wait.reason });
-    } else if (handover !== undefined) {
-      // Avoid the group only until the pause ends, since other nodes may await this node's probe.
-      avoided.extend(group, handover.pauseMs);
-    }
+    // Avoid the group only until the pause ends, since other nodes may await this node's probe.
+    else if (handover?.pauseMs !== undefined) avoided.extend(group, handover.pauseMs);
+    else if (handover !== undefined) avoided.add(group, HANDOVER_MS);
     const ms = this.postponementMs(wait);
     const pauseReason = wait.pauseMs > 0 ? wait.reason : '';
     const isRequeued = await store.requeue({
@@ -233,11 +248,22 @@ export class Scheduler {
       group,
       lane: senderLane((payload as MailPayload).facts),
       delayMs,
-      reason: handover === undefined ? pauseReason : handoverReason(job, nodeId, wait.reason),
+      reason: handover === undefined ? pauseReason : this.#noteHandover(job, handover, wait.reason),
       parking: parking === undefined ? undefined : { names: parking, ms },
     });
     if (parking !== undefined) this.#unparker.runWithin(ms);
     return isRequeued;
+  }
+
+  /**
+   * Returns the job's new reason, which lists this node. Nodes with different routes or logins do
+   * not see each other's pauses, and would otherwise pass the message back and forth.
+   */
+  #noteHandover(job: Job, { rule, mark, isNew }: NodeHandover, reason: string): string {
+    const { log, nodeId } = this.#options;
+    const { leftBy } = handoverOf(job);
+    if (isNew && !leftBy.includes(nodeId)) log.info(HANDOVER_EVENT, { id: job.id, rule, reason });
+    return handoverReason({ leftBy: [...leftBy, nodeId], rule, mark, cause: oneLine(reason) });
   }
 
   /** Ends all pauses, and starts to release their mail. */
@@ -282,7 +308,8 @@ export class Scheduler {
     const peerPauses = peers.flatMap((peer) => pausedNodes?.[peer] ?? []);
     const mayDeliver = (peer: string): boolean =>
       pausedNodes?.[peer] === undefined && !isHandedOver(job, peer);
-    if (peers.some(mayDeliver)) return { ...wait, handover: { pauseMs: ms } };
+    if (peers.some(mayDeliver))
+      return { ...wait, handover: { rule: 'paused', isNew: true, pauseMs: ms } };
     return { ...wait, pauseMs: Math.max(1, Math.min(ms, ...peerPauses)), parking };
   }
 
@@ -294,7 +321,7 @@ export class Scheduler {
     const reply = await this.#reportFeedback(permit, hadSession, untried);
     if (reply?.hasHealthyPeer && mayHandOver) {
       const reason = oneLine(slot.channel.feedback.reason);
-      return { ...waitAtLimit(limits.name), reason, handover: 'failed' };
+      return { ...waitAtLimit(limits.name), reason, handover: { rule: 'no-session', isNew: true } };
     }
     return reply?.isOverLimit || slot.channel.isAborted ? waitAtLimit(limits.name) : null;
   }
@@ -341,7 +368,7 @@ export class Scheduler {
       this.#pool.release(slot);
       if (error instanceof StoreUnavailableError) throw error;
       throw new SendError(
-        0,
+        UNANSWERED,
         oneLine(`4.3.0 the store refused a delivery slot: ${reasonOf(error)}`),
       );
     }

@@ -1,8 +1,8 @@
 // Collects the replies of a destination's servers during one delivery attempt. Recipients that one
 // server defers stay open, so that the next server can be tried.
 
-import { isRejected, kindOfReply, noVerdict } from '../refusal.js';
-import { SendError } from '../send-error.js';
+import { hasVerdict, isRejected, noVerdict } from '../refusal.js';
+import { LookupError, SendError } from '../send-error.js';
 import { allRefused, type SendResult } from './sending.js';
 
 export interface SentTo extends SendResult {
@@ -68,9 +68,9 @@ export class RecipientResults {
 
   /** Fails all open recipients. `mayHaveIt`: the server may have accepted the message. */
   fail(error: SendError, mayHaveIt: boolean): void {
-    this.#isStopped = mayHaveIt || error.code >= 500;
+    this.#isStopped = mayHaveIt || isRejected(error.kind);
     // Keep an earlier SMTP reply, which is more informative than a connection error.
-    if (error.code !== 0 || mayHaveIt || this.isEmpty) this.#lastDeferral = error;
+    if (hasVerdict(error.kind) || mayHaveIt || this.isEmpty) this.#lastDeferral = error;
   }
 
   /** Throws SendError if a single error applies to all recipients. */
@@ -83,14 +83,13 @@ export class RecipientResults {
   }
 }
 
-export function refusedBy(
-  to: readonly string[],
-  { code, message, server, stage }: SendError,
-): SentTo {
-  const result = allRefused(to, kindOfReply(code), message);
+export function refusedBy(to: readonly string[], error: SendError): SentTo {
+  const { kind, message, server, stage } = error;
+  const denial = error instanceof LookupError && isRejected(kind) && { isDeniedByDns: true };
+  const result = allRefused(to, kind, message);
   return {
     ...result,
-    refused: result.refused.map((refusal) => ({ ...refusal, server, stage })),
+    refused: result.refused.map((refusal) => ({ ...refusal, server, stage, ...denial })),
     server,
   };
 }

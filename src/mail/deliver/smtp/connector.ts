@@ -22,6 +22,7 @@ import {
   type TlsRequirement,
 } from '../dns/published-tls.js';
 import type { Signal } from '../feedback.js';
+import { hasVerdict, kindOfReply, UNANSWERED } from '../refusal.js';
 import { type SmarthostLogin, withoutSecret } from '../routing/logins.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { OAuthTokens } from '../routing/oauth.js';
@@ -30,7 +31,7 @@ import { SendError, STOPPING_REASON } from '../send-error.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import { isPositive, requirePositive, UnexpectedReplyError } from './replies.js';
 import { loginWithPassword, loginWithToken } from './sasl.js';
-import { codeOf, errorTextOf, oneLine } from './sending.js';
+import { errorTextOf, kindOfError, oneLine } from './sending.js';
 import { HangUpError, SmtpClient } from './smtp-client.js';
 
 export interface NextHopSettings {
@@ -99,7 +100,7 @@ export class DeliveryConnector {
       if (!(error instanceof TlsFailedError)) throw error;
       const server = formatMxHost(at);
       const deferral = (hint: string, signal: Signal): SendError =>
-        new SendError(0, `${server}: ${error.message}${hint}`, server, signal);
+        new SendError(UNANSWERED, `${server}: ${error.message}${hint}`, server, signal);
       if (!isTlsOptional(to, demand) || clientCertificate !== null) {
         throw deferral(demand.hint || ' (TLS failed, and this delivery requires it)', 'failed');
       }
@@ -133,7 +134,7 @@ export class DeliveryConnector {
   async #openSession(to: Destination, at: MxHost, demand: TlsRequirement): Promise<SmtpClient> {
     const server = formatMxHost(at);
     const secret = to.login === null ? '' : await this.#secretOf(to.login);
-    if (this.#isClosed) throw new SendError(0, STOPPING_REASON);
+    if (this.#isClosed) throw new SendError(UNANSWERED, STOPPING_REASON);
     const { clock, dial } = this.#deps.platform;
     const isLmtp = to.host?.isLmtp === true;
     const smtp = new SmtpClient(dial(targetOf(to, at)), isLmtp, this.#settings.limits, clock);
@@ -142,7 +143,8 @@ export class DeliveryConnector {
       await this.#negotiate(smtp, to, at, demand);
       this.#rejectMailLoop(to, smtp, server);
       const problem = demand.problemOf(smtp.tlsSocket);
-      if (problem !== null) throw new SendError(0, `${server}: ${problem}`, server, 'failed');
+      if (problem !== null)
+        throw new SendError(UNANSWERED, `${server}: ${problem}`, server, 'failed');
       logOutboundTls(this.#deps.log, server, smtp.tlsSocket, demand.hasTlsa);
       if (to.login !== null) await this.#login(to.login, secret, smtp, server);
       return smtp;
@@ -153,9 +155,9 @@ export class DeliveryConnector {
       const reason = `${server}: ${errorTextOf(error)}`;
       if ((error as NodeJS.ErrnoException).syscall === 'bind') {
         const hint = `this machine cannot use the source address ${sourceOf(to, at)}`;
-        throw new SendError(0, `${reason} (${hint})`, '', 'unreachable');
+        throw new SendError(UNANSWERED, `${reason} (${hint})`, '', 'unreachable');
       }
-      throw new SendError(0, reason + demand.hint, server, failureSignal(error));
+      throw new SendError(UNANSWERED, reason + demand.hint, server, failureSignal(error));
     } finally {
       this.#connectingClients.delete(smtp);
     }
@@ -192,7 +194,7 @@ export class DeliveryConnector {
       return oauth === undefined ? password : await this.#deps.tokens.get(oauth, this.#settings.ca);
     } catch (error) {
       const reason = oneLine(`4.7.0 no OAuth token for ${user}: ${reasonOf(error)}`);
-      throw new SendError(0, reason, '', 'token');
+      throw new SendError(UNANSWERED, reason, '', 'token');
     }
   }
 
@@ -205,7 +207,7 @@ export class DeliveryConnector {
     // An attacker on the path can strip opportunistic TLS.
     if (smtp.tlsSocket === null && login.tls !== 'none') {
       const reason = `${server}: no TLS; refusing to send the password in plaintext`;
-      throw new SendError(0, reason, server, 'failed');
+      throw new SendError(UNANSWERED, reason, server, 'failed');
     }
     const { user, oauth } = login;
     try {
@@ -215,14 +217,23 @@ export class DeliveryConnector {
       const isRefused = error instanceof UnexpectedReplyError && !BUSY_AT_LOGIN.test(error.message);
       if (isRefused && oauth !== undefined) this.#deps.tokens.discard(oauth, secret);
       const text = oneLine(withoutSecret(reasonOf(error), user, secret));
-      throw new SendError(0, `${server}: ${text}`, server, isRefused ? 'login' : 'refused');
+      throw new SendError(
+        UNANSWERED,
+        `${server}: ${text}`,
+        server,
+        isRefused ? 'login' : 'refused',
+      );
     }
   }
 
   /** Detects a mail loop by the EHLO name, since an MX address may be our own load balancer. */
   #rejectMailLoop({ host, domain }: Destination, smtp: SmtpClient, server: string): void {
     if (host !== null || !this.#deps.servers.isOurName(smtp.serverName)) return;
-    throw new SendError(554, `5.4.6 mail for ${domain} loops back to this server`, server);
+    throw new SendError(
+      kindOfReply(554),
+      `5.4.6 mail for ${domain} loops back to this server`,
+      server,
+    );
   }
 
   #tlsOptionsOf(to: Destination, at: MxHost, demand: TlsRequirement): ConnectionOptions {
@@ -282,5 +293,6 @@ async function sendHello(smtp: SmtpClient, name: string): Promise<void> {
 
 function failureSignal(error: unknown): Signal {
   const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
-  return codeOf(error) !== 0 || error instanceof HangUpError || isReset ? 'refused' : 'unreachable';
+  const hasReplied = hasVerdict(kindOfError(error));
+  return hasReplied || error instanceof HangUpError || isReset ? 'refused' : 'unreachable';
 }

@@ -9,6 +9,7 @@ import { asciiDomain, isAscii } from '../../address/domains.js';
 import { tlsDetailsOf } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
 import { type Feedback, isLoginFailure, NO_FEEDBACK, type Signal } from '../feedback.js';
+import { hasVerdict, kindOfReply, UNANSWERED } from '../refusal.js';
 import { isThrottling } from '../reply-causes.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { SendError, STOPPING_REASON } from '../send-error.js';
@@ -17,8 +18,8 @@ import type { Channel, OpenConnection } from './channel.js';
 import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
 import { requirePositive } from './replies.js';
 import {
-  codeOf,
   errorTextOf,
+  kindOfError,
   MailTransaction,
   type OutgoingMessage,
   oneLine,
@@ -71,7 +72,7 @@ export class NextHops {
     const asked: MxHost[] = [];
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
-    if (this.#closed) throw new SendError(0, STOPPING_REASON);
+    if (this.#closed) throw new SendError(UNANSWERED, STOPPING_REASON);
     const mayReuse = message.isRetry || !channel.connection?.isDowngraded;
     const kept = mayReuse && channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
     if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
@@ -81,16 +82,17 @@ export class NextHops {
       while (answers.open.length > 0 && asked.length < SERVERS_TRIED_MAX) {
         if (takeNextHost([...left], asked) === null) break;
         await channel.disconnect();
-        if (channel.isAborted) throw new SendError(0, SLOT_LOST);
+        if (channel.isAborted) throw new SendError(UNANSWERED, SLOT_LOST);
         const opened = await this.#connectToAny(to, left, asked, message.isRetry);
         channel.connection = opened;
-        if (channel.isAborted) throw new SendError(0, SLOT_LOST);
+        if (channel.isAborted) throw new SendError(UNANSWERED, SLOT_LOST);
         asked.push(opened.at);
         await this.#transact(opened, attempt);
       }
     } catch (error) {
       if (!(error instanceof SendError) && answers.isEmpty) throw error;
-      const failure = error instanceof SendError ? error : new SendError(0, errorTextOf(error));
+      const failure =
+        error instanceof SendError ? error : new SendError(UNANSWERED, errorTextOf(error));
       if (asked.length === 0) {
         answers.fail(failure, false);
         if (!this.#closed) channel.feedback = { signal: failure.signal, reason: failure.message };
@@ -110,7 +112,7 @@ export class NextHops {
     const address = asciiDomain(recipient);
     this.#busyClients.add(smtp);
     try {
-      if (/[\r\n<>]/.test(address)) throw new SendError(553, '5.1.3 no address');
+      if (/[\r\n<>]/.test(address)) throw new SendError(kindOfReply(553), '5.1.3 no address');
       requirePositive(
         await smtp.ask(`MAIL FROM:<${sender}>${isAscii(address) ? '' : ' SMTPUTF8'}`),
       );
@@ -120,7 +122,7 @@ export class NextHops {
     } catch (error) {
       smtp.close();
       if (error instanceof SendError) throw error;
-      throw new SendError(0, `${server}: ${errorTextOf(error)}`, server);
+      throw new SendError(UNANSWERED, `${server}: ${errorTextOf(error)}`, server);
     } finally {
       this.#busyClients.delete(smtp);
     }
@@ -191,15 +193,16 @@ export class NextHops {
       if (channel.isInDoubt) answers.stop();
       return unconfirmed.length === 0;
     } catch (error) {
-      const code = codeOf(error);
+      const kind = kindOfError(error);
+      const isUnanswered = kind.is === 'unanswered';
       if (isReused && !sending.dataStarted && !this.#closed) return false;
-      const reason = code === 0 ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
-      channel.isInDoubt = code === 0 && sending.dataStarted && !channel.isAborted;
-      const reply = { code, reason, stage: sending.stage };
-      const signal = code === 0 ? 'failed' : isThrottling(reply) ? 'throttled' : 'answered';
+      const reason = isUnanswered ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
+      channel.isInDoubt = isUnanswered && sending.dataStarted && !channel.isAborted;
+      const reply = { ...kind, reason, stage: sending.stage };
+      const signal = isUnanswered ? 'failed' : isThrottling(reply) ? 'throttled' : 'answered';
       const isOurFault = this.#closed || channel.isAborted || error instanceof UnreadableBodyError;
       channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason, stage: sending.stage };
-      answers.fail(new SendError(code, reason, server, 'none', sending.stage), channel.isInDoubt);
+      answers.fail(new SendError(kind, reason, server, 'none', sending.stage), channel.isInDoubt);
       return true;
     } finally {
       open.needsReset = !sending.dataStarted;
@@ -209,7 +212,7 @@ export class NextHops {
 
   /**
    * Connects to a server of `left`, and removes the servers that it has tried. A failure of all
-   * servers says nothing about the message, so its code is 0.
+   * servers says nothing about the message, so it has no verdict.
    */
   async #connectToAny(
     to: Destination,
@@ -219,15 +222,15 @@ export class NextHops {
   ): Promise<OpenConnection> {
     const failures: SendError[] = [];
     for (let at = takeNextHost(left, asked); at !== null; at = takeNextHost(left, asked)) {
-      if (this.#closed) throw new SendError(0, STOPPING_REASON);
+      if (this.#closed) throw new SendError(UNANSWERED, STOPPING_REASON);
       try {
         const session = await this.#connector.connect(to, at, isRetry);
         return { ...session, at, key: connectionKey(to), transactions: 0, needsReset: false };
       } catch (error) {
         if (!(error instanceof SendError)) throw error;
         // A loop back to this node. Less preferred servers would also relay the message back.
-        if (error.code !== 0 && failures.length === 0) throw error;
-        if (error.code !== 0) break;
+        if (hasVerdict(error.kind) && failures.length === 0) throw error;
+        if (hasVerdict(error.kind)) break;
         failures.push(error);
         // The host's other addresses would refuse the same credentials.
         if (isLoginFailure(error.signal)) break;
@@ -235,7 +238,7 @@ export class NextHops {
     }
     const text = failures.map(({ message }) => message).join('; ');
     const signal = SIGNAL_PRIORITY.find((each) => failures.some((error) => error.signal === each));
-    throw new SendError(0, text, failures.at(-1)?.server, signal);
+    throw new SendError(UNANSWERED, text, failures.at(-1)?.server, signal);
   }
 }
 

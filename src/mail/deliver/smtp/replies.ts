@@ -1,6 +1,9 @@
 // Splits a server's output into SMTP replies (RFC 5321, 4.2).
 
 import { isUtf8 } from 'node:buffer';
+import { kindOfReply, type RefusalKind, UNANSWERED } from '../refusal.js';
+
+const REPLY_CODE = /^\d{3}(?!\d)/;
 
 export interface ServerReply {
   /** 0 if the text does not begin with a reply code. */
@@ -12,12 +15,14 @@ export interface ServerReply {
 /** The server sent a reply that ends the session or the transaction. */
 export class UnexpectedReplyError extends Error {
   override readonly name = 'UnexpectedReplyError';
-  /** The 4xx or 5xx code; 0 if the reply violates the protocol. */
-  readonly code: number;
+  /** `unanswered` if the reply violates the protocol. */
+  readonly kind: RefusalKind;
 
   constructor(reply: ServerReply) {
-    super(reply.code === 0 ? `no SMTP reply: ${reply.text}` : reply.text);
-    this.code = isRefusal(reply) ? reply.code : 0;
+    super(
+      REPLY_CODE.test(reply.text) || isRefusal(reply) ? reply.text : `no SMTP reply: ${reply.text}`,
+    );
+    this.kind = isRefusal(reply) ? kindOfReply(reply.code) : UNANSWERED;
   }
 }
 
@@ -80,7 +85,7 @@ export class ReplyBuffer {
     this.#completeBytes -= raw.length;
     const bytes = Buffer.from(raw, 'latin1');
     const text = isUtf8(bytes) ? bytes.toString() : raw;
-    return { code: Number(/^\d{3}(?!\d)/.exec(text)?.[0] ?? 0), text };
+    return { code: Number(REPLY_CODE.exec(text)?.[0] ?? 0), text };
   }
 
   #finishReply(lastLine: string): void {

@@ -12,7 +12,7 @@ import {
 } from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
-import { kindOfReply, type RecipientRefusal, type RefusalKind } from '../refusal.js';
+import { kindOfReply, type RecipientRefusal, type RefusalKind, UNANSWERED } from '../refusal.js';
 import type { TransactionStage } from '../reply-causes.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import {
@@ -122,8 +122,8 @@ export class MailTransaction {
     try {
       if (offered.length > 0 && (await this.#sendEnvelope(offered))) await this.#sendData();
     } catch (error) {
-      const code = codeOf(error);
-      if (code === 0 || code === CLOSING || this.dataStarted) this.#smtp.close();
+      const { is, code } = kindOfError(error);
+      if (is === 'unanswered' || code === CLOSING || this.dataStarted) this.#smtp.close();
       this.#failUnanswered(offered, error);
     } finally {
       this.#smtp.isUnanswered = false;
@@ -240,7 +240,7 @@ export class MailTransaction {
       : unanswered.length === offered.length;
     const isTooNested = error instanceof MimeNestingError;
     if (isForAll && !isTooNested) throw error;
-    const kind = kindOfReply(isTooNested ? 554 : codeOf(error));
+    const kind = isTooNested ? kindOfReply(554) : kindOfError(error);
     const reason = isTooNested ? `5.6.5 ${error.message}` : errorTextOf(error);
     for (const to of unanswered) this.#refusals.set(to, { to, ...kind, reason, stage: this.stage });
   }
@@ -288,9 +288,8 @@ function needsUtf8(address: string): boolean {
   return !isAscii(asciiDomain(address));
 }
 
-/** The 4xx or 5xx reply code of an error, or 0 if it has none. */
-export function codeOf(error: unknown): number {
-  return error instanceof UnexpectedReplyError ? error.code : 0;
+export function kindOfError(error: unknown): RefusalKind {
+  return error instanceof UnexpectedReplyError ? error.kind : UNANSWERED;
 }
 
 /** The server's reply if there was one, otherwise what happened to the connection. */

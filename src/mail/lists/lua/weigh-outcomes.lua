@@ -9,8 +9,6 @@
 local DELIVERED, DOUBTED = KEYS[3], KEYS[4]
 local RUN_LENGTH, REFUSALS_MAX, ADDRESSES_MAX = 5, 20, 20000
 local DAY_MS, DOUBT_TTL_MS = 86400000, 30 * 86400000
--- Transactions overlap, so a run may have begun shortly before the last delivery.
-local OVERLAP_MS = 60000
 local batch = cjson.decode(ARGV[1])
 local suppressed, doubted, withdrawn, isFull = {}, {}, {}, 0
 local records, changed = {}, {}
@@ -78,7 +76,9 @@ local function withdrawRun(record, latest, source)
   end
   if length < RUN_LENGTH then return false end
   for _, refusal in ipairs(record.refusals) do
-    if isAlike(refusal) and refusal.at > since - OVERLAP_MS then doubt(refusal, latest.at) end
+    -- A transaction that overlapped the last delivery may have been refused after it.
+    local isInRun = math.max(refusal.at, refusal.endedAt or 0) > since
+    if isAlike(refusal) and isInRun then doubt(refusal, latest.at) end
   end
   return true
 end
@@ -104,6 +104,7 @@ local function noteRefusal(outcome)
   end
 
   local latest = { name = outcome.name, gist = outcome.gist, source = source, at = at }
+  latest.endedAt = outcome.endedAt
   local refusals = { latest }
   for _, refusal in ipairs(record.refusals) do
     if refusal.name == latest.name then
@@ -126,10 +127,35 @@ local function noteRefusal(outcome)
   end
 end
 
+-- This member of DOUBTED tells since when only backup MX hosts have answered for a domain.
+local function silenceOf(domain) return digestOf(domain) .. '@' end
+
+-- A backup's refusal counts if it is repeated a day later, within one such silence.
+local function noteBackup(outcome)
+  local own, silence = digestOf(outcome.name) .. '-', silenceOf(string.match(outcome.name, '^%S*'))
+  if not outcome.member then return redis.call('ZREM', DOUBTED, own) end
+  redis.call('ZADD', DOUBTED, 'NX', score(outcome.at), silence)
+  local silentAt = tonumber(redis.call('ZSCORE', DOUBTED, silence))
+  local doubtedAt = tonumber(redis.call('ZSCORE', DOUBTED, own) or 0)
+  if doubtedAt < silentAt then
+    redis.call('ZADD', DOUBTED, score(math.max(outcome.at, silentAt)), own)
+  elseif outcome.at - doubtedAt >= DAY_MS then
+    return suppress(outcome.member)
+  end
+  doubted[#doubted + 1] = outcome.name
+end
+
 deleteExpired()
+for _, domain in ipairs(batch.answered) do redis.call('ZREM', DOUBTED, silenceOf(domain)) end
 local latestAt = 0
 for _, outcome in ipairs(batch.outcomes) do
-  if outcome.member then noteRefusal(outcome) else noteDelivery(outcome) end
+  if outcome.isBackup then
+    noteBackup(outcome)
+  elseif outcome.member then
+    noteRefusal(outcome)
+  else
+    noteDelivery(outcome)
+  end
   latestAt = math.max(latestAt, outcome.at)
 end
 -- In the order of the batch, because that of pairs() may differ between stores.

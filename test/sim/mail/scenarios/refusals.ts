@@ -5,7 +5,14 @@ import type { Refusal, RefusalCause } from '../ledger.js';
 import type { Provider } from '../provider.js';
 import type { Wording } from '../wording.js';
 import type { MailWorld } from '../world.js';
-import { historyOf, mailboxesOf, NO_RETRY, type Scenario, timesLogged } from './scenario.js';
+import {
+  handoverRules,
+  historyOf,
+  mailboxesOf,
+  NO_RETRY,
+  type Scenario,
+  timesLogged,
+} from './scenario.js';
 
 const SENDER = 'news@app.test';
 
@@ -162,6 +169,7 @@ async function loneMessage(world: MailWorld, minutes: number): Promise<void> {
   await world.advance('3s');
   await world.skip(`${minutes}m`);
   await world.settle('1m');
+  assert.deepEqual(handoverRules(world), ['trial-by-age']);
   assert.deepEqual(mailboxesOf(world), ['ann@b.test']);
 }
 
@@ -191,7 +199,7 @@ async function throttledAtMail(world: MailWorld): Promise<void> {
   world.heal();
 }
 
-async function refusedRetries(world: MailWorld, cause: RefusalCause, isPaused: boolean) {
+async function refusedRetries(world: MailWorld, cause: RefusalCause): Promise<void> {
   const provider = providerWith(world, cause === 'quota' ? 'meaningless' : 'postfix');
   if (cause === 'quota') provider.quota = 0;
   else provider.greylistMs = 20 * 60_000;
@@ -200,12 +208,82 @@ async function refusedRetries(world: MailWorld, cause: RefusalCause, isPaused: b
   assert.equal(timesLogged(world, 'Delivery paused'), 0);
   await world.skip('18m');
   await world.advance('8s');
-  assert.equal(timesLogged(world, 'Delivery paused') > 0, isPaused);
+  assert.equal(timesLogged(world, 'Delivery paused'), 0);
   const retried = world.ledger.refusals.filter(({ at }) => at > 60_000).map(({ to }) => to);
-  // Five retries establish the throttling, and five more failures pause its scope.
-  assert.equal(new Set(retried).size, isPaused ? 10 : 30);
+  assert.equal(new Set(retried).size, 30);
   world.heal();
   await world.skip('18m');
+}
+
+/** The first node has no verdict for ann, who then travels with a dead address to a listed node. */
+async function fellowTraveller(world: MailWorld): Promise<void> {
+  const provider = providerWith(world, 'meaningless');
+  const judge = provider.judgeRecipient.bind(provider);
+  let first = '';
+  provider.judgeRecipient = (caller, ...rest) => {
+    first ||= caller.process;
+    return judge({ ...caller, isListed: caller.process !== first }, ...rest);
+  };
+  provider.delayMs = (step) =>
+    step === 'DATA' && timesLogged(world, 'deferred') === 0 ? Infinity : 0;
+  world.submit({ to: ['dead@b.test', 'ann@b.test'] });
+  await world.settle('1m');
+  assert(world.ledger.refusals.some(({ to }) => to === 'ann@b.test'));
+  assert.deepEqual(mailboxesOf(world).sort(), ['ann@b.test', SENDER]);
+}
+
+/** Each node rejects one recipient, and defers the other. */
+async function opposedRecipients(world: MailWorld): Promise<void> {
+  const provider = providerWith(world, 'postfix');
+  provider.judgeRecipient = ({ process }, _host, _from, to) =>
+    (process === 'mx1#1') === (to === 'ann@b.test') ? 'listed' : 'quota';
+  world.submit({ to: ['ann@b.test', 'bob@b.test'] });
+  await world.advance('8s');
+  assert(world.ledger.refusals.length <= 16, 'the message goes back and forth');
+  provider.judgeRecipient = () => null;
+  await world.settle('1m');
+  assert.deepEqual(mailboxesOf(world).sort(), ['ann@b.test', 'bob@b.test']);
+}
+
+/** Lets mx1 make the first attempt, and waits until its connection has closed. */
+async function sendFromFirst(world: MailWorld, to: string): Promise<void> {
+  world.node(2).freeze();
+  world.submit({ to: [to], node: 1 });
+  await world.until('mx1 has tried', () => historyOf(world, to).length > 1);
+  world.node(2).thaw();
+  await world.advance('7s');
+}
+
+/** mx1 is refused for each `x` of the pattern, and accepted for each `-`. */
+async function rescues(world: MailWorld, wording: Wording, pattern: string): Promise<void> {
+  providerWith(world, wording);
+  for (const [at, sign] of [...pattern].entries()) {
+    assert.deepEqual(await world.doctor(), []);
+    if (sign === 'x') world.node(1).blocklist();
+    else world.node(1).cure();
+    await sendFromFirst(world, `user${at}@b.test`);
+  }
+  assert.match((await world.doctor()).join(), /SMTP node mx1: delivery fails for b.test/);
+}
+
+async function trialOnEvidence(world: MailWorld): Promise<void> {
+  providerWith(world, 'meaningless');
+  world.node(1).freeze();
+  world.submit({ to: ['ann@b.test'], node: 2 });
+  await world.settle('1m');
+  world.node(1).thaw();
+  const rules: unknown[][] = [];
+  for (const to of addresses(4, 'busy')) {
+    await sendFromFirst(world, to);
+    rules.push(handoverRules(world));
+  }
+  // The peer is refused too, so the next trial has to wait.
+  assert.deepEqual(rules, [[], [], ['trial-on-evidence'], ['trial-on-evidence']]);
+  const { id } = (await world.finish(world.operator.list(['deferred'])))[2]!;
+  const shown = await world.finish(world.operator.queue.show(id));
+  assert.deepEqual([shown?.attempts, shown?.handover], [2, 'trial-on-evidence']);
+  assert.deepEqual(await world.doctor(), []);
+  await world.skip('70m');
 }
 
 const SLOW_RETRY = { retry_schedule: '16m,...', max_age: '2h', destination_concurrency: 1 };
@@ -227,6 +305,31 @@ export const REFUSAL_SCENARIOS: readonly Scenario[] = [
     options: { settings: { queue: NO_RETRY } },
     story: (world: MailWorld) => sickNode(world, wording, 'no reverse DNS', domains),
   })),
+  {
+    name: 'a recipient that travelled with another keeps its second try',
+    options: { nodes: 2 },
+    story: fellowTraveller,
+  },
+  {
+    name: 'recipients that need different nodes neither bounce nor loop',
+    options: { nodes: 2 },
+    story: opposedRecipients,
+  },
+  {
+    name: 'a node is sick after three rescues without a delivery between them',
+    options: { nodes: 2 },
+    story: (world) => rescues(world, 'meaningless', 'xx-xxx'),
+  },
+  {
+    name: 'a node is sick after one rescue if the reply blames its address',
+    options: { nodes: 2 },
+    story: (world) => rescues(world, 'postfix', 'x'),
+  },
+  {
+    name: 'the third deferral in a row gets a trial',
+    options: { nodes: 2, settings: { queue: NO_RETRY } },
+    story: trialOnEvidence,
+  },
   { name: 'the try of a node that is known to be sick does not count', story: twoSickNodes },
   {
     name: 'second tries stop for an hour after five confirmed refusals',
@@ -273,13 +376,13 @@ export const REFUSAL_SCENARIOS: readonly Scenario[] = [
     story: throttledAtMail,
   },
   {
-    name: 'retries that are refused for 15 minutes pause their destination',
+    name: 'retries that are refused for 15 minutes follow their schedule',
     options: { nodes: 1, settings: { queue: SLOW_RETRY } },
-    story: (world) => refusedRetries(world, 'quota', true),
+    story: (world) => refusedRetries(world, 'quota'),
   },
   {
     name: 'long greylisting pauses nothing',
     options: { nodes: 1, settings: { queue: SLOW_RETRY } },
-    story: (world) => refusedRetries(world, 'greylisted', false),
+    story: (world) => refusedRetries(world, 'greylisted'),
   },
 ];

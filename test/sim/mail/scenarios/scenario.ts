@@ -26,3 +26,8 @@ export function timesLogged({ machines }: MailWorld, ...events: readonly string[
   return machines.flatMap(({ logged }) => logged).filter(({ event }) => events.includes(event))
     .length;
 }
+
+/** The rule that the log names for each handover. */
+export function handoverRules({ machines }: MailWorld): unknown[] {
+  return machines.flatMap(({ logged }) => logged).flatMap(({ fields }) => fields.rule ?? []);
+}

@@ -4,7 +4,14 @@ import assert from 'node:assert/strict';
 import type { MailMachine } from '../machine.js';
 import { SMARTHOST } from '../settings.js';
 import type { MailWorld } from '../world.js';
-import { historyOf, mailboxesOf, NO_RETRY, type Scenario, timesLogged } from './scenario.js';
+import {
+  handoverRules,
+  historyOf,
+  mailboxesOf,
+  NO_RETRY,
+  type Scenario,
+  timesLogged,
+} from './scenario.js';
 
 const SICKNESSES: Readonly<Record<string, (machine: MailMachine) => void>> = {
   blocklisted: (machine) => machine.blocklist(),
@@ -28,7 +35,9 @@ async function stepsAside(world: MailWorld, sickness: string): Promise<void> {
     }
     await world.settle('1m');
   };
-  const failures = (): number => timesLogged(world, 'deferred', 'Delivery left to other nodes');
+  const failures = (): number =>
+    timesLogged(world, 'deferred') +
+    handoverRules(world).filter((rule) => rule !== 'sick-node').length;
 
   SICKNESSES[sickness]!(sick);
   await sendUntil('doctor names the node', (findings) =>

@@ -83,6 +83,73 @@ async function staleBackup(world: MailWorld): Promise<void> {
   assert.deepEqual(mailboxesOf(world), ['news@app.test', 'news@app.test']);
 }
 
+async function runAfterDeadAddresses(world: MailWorld): Promise<void> {
+  world.provider('b.test');
+  const listOf = (name: string): string[] => [
+    `dead-${name}@b.test`,
+    `${name}@b.test`,
+    ...addresses(5, `dead-run-${name}`),
+    `last-${name}@b.test`,
+  ];
+  assert.deepEqual(await sendTo(world, listOf('ann')), ['dead-ann@b.test']);
+  world.submit({ to: listOf('bob') });
+  assert.deepEqual(await sendTo(world, []), ['dead-ann@b.test', 'dead-bob@b.test']);
+}
+
+/** Resolves with the suppression list. Replies take random times, so transactions overtake others. */
+async function mailing(world: MailWorld, list: readonly string[]): Promise<string[]> {
+  const provider = world.provider('b.test');
+  let connections = 0;
+  provider.delayMs = (step) => {
+    connections = Math.max(connections, provider.connections.size);
+    return step === 'RCPT' || step === 'dot' ? world.chance.between(20, 400) : 0;
+  };
+  for (const to of list) {
+    world.submit({ to: [to] });
+    await world.advance(10);
+  }
+  const suppressed = await sendTo(world, []);
+  assert.equal(connections, 10);
+  return suppressed;
+}
+
+async function oldList(world: MailWorld): Promise<void> {
+  const list = addresses(120, '').map((to) => (world.chance.of(0.3) ? 'dead' : 'live') + to);
+  const dead = list.filter((to) => to.startsWith('dead'));
+  const suppressed = await mailing(world, list);
+  // Refusals look like a run while the deliveries between them are still in progress.
+  assert(suppressed.length >= 0.7 * dead.length, `${suppressed.length} of ${dead.length}`);
+  const missed = dead.filter((to) => !suppressed.includes(to));
+  await world.skip('25h');
+  assert.deepEqual((await sendTo(world, missed)).sort(), dead.sort());
+}
+
+async function limitInMailing(world: MailWorld): Promise<void> {
+  Object.assign(world.provider('b.test'), { wording: 'misleading', quota: 25, quotaMs: 3_600_000 });
+  assert.deepEqual(await mailing(world, addresses(50, 'user')), []);
+}
+
+async function silentPrimary(world: MailWorld): Promise<void> {
+  world.provider('b.test', [10, 20]).hosts[0]!.state = 'down';
+  for (let round = 0; round < 2; round += 1) {
+    assert.deepEqual(await sendTo(world, ['ann@b.test', 'dead@b.test']), []);
+    await world.skip('13h');
+  }
+  assert.deepEqual(await sendTo(world, ['dead@b.test', 'dead-new@b.test']), ['dead@b.test']);
+}
+
+async function twoOutagesOfPrimary(world: MailWorld): Promise<void> {
+  await staleBackup(world);
+  const primary = world.provider('b.test').hosts[0]!;
+  await world.skip('25h');
+  primary.state = 'up';
+  await sendTo(world, ['full@b.test']);
+  primary.state = 'down';
+  assert.deepEqual(await sendTo(world, addresses(2, 'user')), []);
+}
+
+const TEN_CONNECTIONS = { queue: { concurrency: 10, destination_concurrency: 10 } };
+
 export const SUPPRESSION_SCENARIOS: readonly Scenario[] = [
   { name: 'a dead mailbox costs one attempt, and is suppressed at once', story: clearRefusal },
   { name: 'an hourly limit with 5.1.1 leaves nobody suppressed', story: hourlyLimit },
@@ -90,6 +157,33 @@ export const SUPPRESSION_SCENARIOS: readonly Scenario[] = [
     name: 'a listed node that is told 5.1.1 leaves nobody suppressed',
     options: { nodes: 2 },
     story: misledSickNode,
+  },
+  {
+    name: 'a run withdraws only its own suppressions',
+    options: { nodes: 1 },
+    story: runAfterDeadAddresses,
+  },
+  ...[1, 3].flatMap((nodes) => [
+    {
+      name: `an old list over ten connections (${nodes} nodes) loses its dead addresses`,
+      options: { nodes, settings: TEN_CONNECTIONS },
+      story: oldList,
+    },
+    {
+      name: `a limit with 5.1.1 over ten connections (${nodes} nodes) suppresses nobody`,
+      options: { nodes, settings: TEN_CONNECTIONS },
+      story: limitInMailing,
+    },
+  ]),
+  {
+    name: 'a backup MX suppresses after a day without the primary',
+    options: { nodes: 1 },
+    story: silentPrimary,
+  },
+  {
+    name: 'an answer of the primary renews the doubt about a backup MX',
+    options: { nodes: 1 },
+    story: twoOutagesOfPrimary,
   },
   { name: 'doubt ends after a delivery, or after a day', options: { nodes: 1 }, story: doubtEnds },
   { name: 'a stale backup MX suppresses nobody', options: { nodes: 1 }, story: staleBackup },

@@ -1,7 +1,7 @@
 // Which failures an operator can cure with a resend.
 
 import { expect, it } from 'vitest';
-import { kindOfReply } from '../../../../src/mail/deliver/refusal.js';
+import { kindOfReply, UNANSWERED } from '../../../../src/mail/deliver/refusal.js';
 import type { TransactionStage } from '../../../../src/mail/deliver/reply-causes.js';
 import { isResendFutile } from '../../../../src/mail/deliver/resend-prospect.js';
 
@@ -38,7 +38,7 @@ it.each<Row>([
   const hops = ['mx', 'smarthost'].filter((hop) =>
     isResendFutile({
       to: 'a@b.test',
-      ...kindOfReply(code),
+      ...(code === 0 ? UNANSWERED : kindOfReply(code)),
       reason,
       stage,
       isFromSmarthost: hop === 'smarthost',

@@ -32,7 +32,9 @@ describe('MX lookup', () => {
   };
   const lookupError = async (domain: string, ownPort = 0): Promise<string> => {
     const error = await find(domain, Math.random, ownPort).catch((reason: unknown) => reason);
-    return error instanceof SendError ? `${error.code} ${error.message}` : `none: ${String(error)}`;
+    return error instanceof SendError
+      ? `${error.kind.code} ${error.message}`
+      : `none: ${String(error)}`;
   };
 
   it('orders hosts by preference, IPv4 first', async () => {
@@ -175,7 +177,10 @@ describe('MX lookup', () => {
     const servers = new MxLookup({ ...own, dns: [address], timeoutMs: 200, port: 25 });
     const destination = new Routing(SETTINGS).destinationOf('a@x.test');
     const error = await servers.find(destination).catch((reason: unknown) => reason);
-    expect(error).toMatchObject({ code: 0, message: expect.stringMatching(/^4\.4\.3 MX of x/) });
+    expect(error).toMatchObject({
+      kind: { is: 'unanswered' },
+      message: expect.stringMatching(/^4\.4\.3 MX of x/),
+    });
     dns = await DnsServer.start({});
   });
 });

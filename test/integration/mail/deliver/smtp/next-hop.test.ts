@@ -189,7 +189,7 @@ async function sendError(hop: HopOptions): Promise<{ code: number; text: string 
     .send(message('b@x.test'))
     .catch((reason: unknown) => reason);
   if (!(error instanceof SendError)) throw new Error(`no SendError: ${String(error)}`);
-  return { code: error.code, text: error.message };
+  return { code: error.kind.code, text: error.message };
 }
 
 describe('a delivery error', () => {
@@ -224,7 +224,7 @@ describe('a delivery error', () => {
   it('reports that required TLS is not offered', async () => {
     const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
     expect(await sendError({ port, tls: 'required' })).toMatchObject({
-      code: 0,
+      kind: { is: 'unanswered' },
       text: expect.stringMatching(/502 5\.5\.1 no \(TLS failed, and this delivery requires it\)$/),
     });
   });
@@ -392,7 +392,7 @@ describe('a second server', () => {
       ['one', { MAIL: '451 4.3.0 later' }],
       ['two', { '': 'close' }],
     ]);
-    await expect(send()).rejects.toMatchObject({ code: 451, message: '451 4.3.0 later' });
+    await expect(send()).rejects.toMatchObject({ kind: { code: 451 }, message: '451 4.3.0 later' });
   });
 });
 
@@ -493,7 +493,7 @@ describe('TLS', () => {
   ])('never falls back to plaintext with %s', async (_, hop) => {
     const port = await serve({ ...OFFER, STARTTLS: '454 4.7.0 not now' });
     await expect(nextHop({ ...FALLBACK, ...hop, port }).send(RETRY)).rejects.toMatchObject({
-      code: 0,
+      kind: { is: 'unanswered' },
     });
   });
 
@@ -514,7 +514,7 @@ describe('TLS', () => {
       });
       const hop = { ...withCa(), port, tls };
       expect(await replyOf({ ...hop, settings: { clientCertificate } })).toMatch(/encrypted/);
-      await expect(replyOf(hop)).rejects.toMatchObject({ code: 0 });
+      await expect(replyOf(hop)).rejects.toMatchObject({ kind: { is: 'unanswered' } });
     },
   );
 
@@ -619,7 +619,7 @@ describe('a message', () => {
     }
     const hop = nextHop({ port: (server.address() as AddressInfo).port, timeoutMs: 5_000 });
     await expect(hop.send({ ...message('b@x.test'), isAscii: true, body })).rejects.toMatchObject({
-      code: 552,
+      kind: { code: 552 },
     });
   });
 

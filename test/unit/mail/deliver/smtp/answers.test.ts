@@ -1,7 +1,7 @@
 // Merges the replies of several servers for one message.
 
 import { expect, it } from 'vitest';
-import { kindOfReply } from '../../../../../src/mail/deliver/refusal.js';
+import { kindOfReply, UNANSWERED } from '../../../../../src/mail/deliver/refusal.js';
 import { SendError } from '../../../../../src/mail/deliver/send-error.js';
 import { RecipientResults } from '../../../../../src/mail/deliver/smtp/answers.js';
 
@@ -25,7 +25,7 @@ it('a server failure affects only the recipients that were still pending', () =>
   const answers = new RecipientResults(['a', 'b']);
   const first = { accepted: ['a'], refused: [refusal('b', 450)], reply: '250 one' };
   answers.add({ ...first, notifies: false, server: 'one' });
-  answers.fail(new SendError(0, 'no answer', 'two'), true);
+  answers.fail(new SendError(UNANSWERED, 'no answer', 'two'), true);
   expect(answers.open).toEqual([]);
   expect(answers.result()).toEqual({
     accepted: ['a'],

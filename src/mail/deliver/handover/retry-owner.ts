@@ -1,28 +1,25 @@
 // Leaves a retry to the node that made the previous attempt. A greylisting server accepts a message
 // only if it returns from the same address.
 
-import type { Job } from '../../client/jobs/job.js';
-import type { Clock } from '../../platform/clock.js';
-import type { DeliveringNode } from '../queue/destination-status.js';
-import type { MailPayload } from '../queue/queue.js';
+import type { Job } from '../../../client/jobs/job.js';
+import type { Clock } from '../../../platform/clock.js';
+import type { DeliveringNode } from '../../queue/destination-status.js';
+import { isHandedOver } from '../../queue/handover-format.js';
+import type { MailPayload } from '../../queue/queue.js';
+import { isReservedGroup, reservedGroup } from '../scheduling/reservation.js';
+import { type Deferral, HANDOVER_MS } from '../scheduling/scheduler.js';
 import { BoundedMap } from './bounded-map.js';
-import { isHandedOver } from './scheduling/handover.js';
-import { isReservedGroup, reservedGroup } from './scheduling/reservation.js';
-import type { Deferral } from './scheduling/scheduler.js';
+import { OWNERSHIP_MS } from './next-step.js';
 
-/** No greylisting lasts longer, so any node may then retry. */
-export const OWNERSHIP_MS = 3_600_000;
 /** The time that a busy or hung owner has to lease its retry. */
 const PATIENCE_MS = 30_000;
-const AVOID_MS = 1_000;
-const WAITS_MAX = 5_000;
 
 export class RetryOwner {
   readonly #source: string;
   readonly #clock: Clock;
   readonly #peers: () => Promise<readonly DeliveringNode[]>;
   /** When this node first left each attempt to its owner. */
-  readonly #leftAt = new BoundedMap<number>(WAITS_MAX);
+  readonly #leftAt = new BoundedMap<number>();
 
   constructor(source: string, clock: Clock, peers: () => Promise<readonly DeliveringNode[]>) {
     this.#source = source;
@@ -42,6 +39,6 @@ export class RetryOwner {
     this.#leftAt.set(attempt, leftAt);
     if (now - leftAt > PATIENCE_MS && isReservedGroup(job.group)) return null;
     const group = reservedGroup(job.group, owner.source);
-    return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: AVOID_MS };
+    return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: HANDOVER_MS };
   }
 }

@@ -1,9 +1,11 @@
 // A map that forgets its least recently set entry when it is full.
 
+const SIZE_MAX = 5_000;
+
 export class BoundedMap<Value> extends Map<string, Value> {
   readonly #sizeMax: number;
 
-  constructor(sizeMax: number) {
+  constructor(sizeMax = SIZE_MAX) {
     super();
     this.#sizeMax = sizeMax;
   }

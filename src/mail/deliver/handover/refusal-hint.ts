@@ -1,9 +1,9 @@
 // What a reply suggests about the node that got it. A hint only sets how soon a peer is asked:
-// the outcome there decides (peer-handover.ts).
+// the outcome there decides (next-step.ts).
 
-import { enhancedCode } from '../smtp-reply.js';
-import type { RecipientRefusal } from './refusal.js';
-import { causeOf, concerns } from './reply-causes.js';
+import { enhancedCode } from '../../smtp-reply.js';
+import type { RecipientRefusal } from '../refusal.js';
+import { causeOf, concerns, isThrottling } from '../reply-causes.js';
 
 export type RefusalHint =
   /** The reply blames this node's address. */
@@ -35,4 +35,8 @@ export function hintOf(refusal: RecipientRefusal): RefusalHint {
     case 'other':
       return 'unexplained';
   }
+}
+
+export function mayBeGreylisting(refusal: RecipientRefusal): boolean {
+  return refusal.is === 'deferred' && !isThrottling(refusal);
 }

@@ -1,0 +1,291 @@
+// Carries out the decisions of next-step.ts, so that a sick node does no more harm than a dead one.
+// Once no peer is left to try, the node handles the message itself, as a single node does.
+
+import type { Job } from '../../../client/jobs/job.js';
+import type { Logger } from '../../../observe/logger.js';
+import type { DeliveringNode } from '../../queue/destination-status.js';
+import { handoverOf, isHandedOver, refusalsOf, withRefusals } from '../../queue/handover-format.js';
+import type { MailPayload, MessageFacts } from '../../queue/queue.js';
+import { isLastRetry } from '../../queue/retry.js';
+import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../refusal.js';
+import { causeOf, concerns } from '../reply-causes.js';
+import {
+  type Deferral,
+  type DeliveryRequest,
+  HANDOVER_EVENT,
+  HANDOVER_MS,
+  type NodeHandover,
+} from '../scheduling/scheduler.js';
+import type { SentTo } from '../smtp/answers.js';
+import { DeferredMail, type DeferredMailOptions } from './deferred-mail.js';
+import { type AttemptRecord, type NextStep, nextStep, OWNERSHIP_MS } from './next-step.js';
+import type { DeliveryTarget, NodeFailure, NodeHealth } from './node-health.js';
+import { hintOf, mayBeGreylisting } from './refusal-hint.js';
+import { RetryOwner } from './retry-owner.js';
+import type { TrackRecord } from './track-record.js';
+
+interface HandoverParts extends DeferredMailOptions {
+  readonly health: NodeHealth;
+  readonly record: TrackRecord;
+  /** Identifies the addresses from which this node sends. */
+  readonly source: string;
+  readonly log: Logger;
+  readonly retryScheduleMs: readonly number[];
+}
+
+/** A transaction that has ended. */
+export interface HandoverCase {
+  readonly job: Job;
+  readonly target: DeliveryTarget;
+  readonly result: SentTo;
+  readonly isLastAttempt: boolean;
+  /** A fallback smarthost or a backup MX has replied, whose verdict may differ from the usual. */
+  readonly isSubstitute: boolean;
+}
+
+export class PeerHandover {
+  readonly #parts: HandoverParts;
+  readonly #owner: RetryOwner;
+  readonly #deferred = new DeferredMail();
+
+  constructor(parts: HandoverParts) {
+    this.#parts = parts;
+    this.#owner = new RetryOwner(parts.source, parts.clock, parts.peers);
+  }
+
+  /** Call once per second. Never rejects. */
+  async check(): Promise<void> {
+    await Promise.all([this.#parts.health.check(), this.#deferred.check(this.#parts)]);
+  }
+
+  /** Null if this node should try the delivery. */
+  async before(
+    { job, isLastAttempt }: DeliveryRequest,
+    target: DeliveryTarget,
+  ): Promise<Deferral | null> {
+    // A message must expire even if no other node ever takes it.
+    if (job === null || (isLastAttempt && isHandedOver(job))) return null;
+    const reserved = await this.#owner.waitFor(job);
+    if (reserved !== null) return reserved;
+    const { refusedFrom = [], handoverRule = 'second-try' } = factsOf(job);
+    const wasRefused = refusedFrom.includes(this.#parts.source);
+    const wait = wasRefused
+      ? leave(job, "the server has refused this node's address", { rule: handoverRule })
+      : this.#obstacle(job, target);
+    const mayDeliver = ({ id, source }: DeliveringNode): boolean =>
+      !refusedFrom.includes(source) && (wasRefused || !isHandedOver(job, id));
+    return wait !== null && (await this.#parts.peers()).some(mayDeliver) ? wait : null;
+  }
+
+  #obstacle(job: Job, target: DeliveryTarget): Deferral | null {
+    const { health } = this.#parts;
+    const watched = this.#deferred.get(job.id);
+    this.#deferred.delete(job.id);
+    if (watched?.rule !== undefined) {
+      const { rule, failure } = watched;
+      return leave(job, failure.reason, { rule, mark: rule === 'sick-node' ? undefined : 'trial' });
+    }
+    const failure = health.suspicions.get(job.id);
+    // Busy peers may take a while to lease a message that this node has handed over.
+    if (failure && isHandedOver(job) && !failure.destination.wasHealthySince(failure.at)) {
+      const { rule = 'sick-node', mark } = handoverOf(job);
+      return leave(job, failure.reason, { rule, mark: mark === 'trial' ? mark : undefined });
+    }
+    const obstacle = health.obstacle(target);
+    const mark = failure ? undefined : 'untried';
+    return (
+      obstacle &&
+      leave(job, obstacle.reason, { rule: 'sick-node', mark, isNew: true }, obstacle.isWide)
+    );
+  }
+
+  /** Learns from a result, and marks in its refusals which node tries next. */
+  async after(ended: HandoverCase): Promise<SentTo> {
+    const { job, target, result, isSubstitute } = ended;
+    const { health, record, clock } = this.#parts;
+    if (result.accepted.length > 0) this.#noteDelivery(ended);
+    // A mailbox server does not judge addresses.
+    const judged = result.refused.filter((one) => one.isDeniedByDns || isReply(one));
+    if (judged.length === 0 || target.to.host?.isLmtp) return result;
+    const at = clock.monotonic();
+    const isTelling = result.accepted.length === 0 && !isSubstitute;
+    if (isTelling) this.#noteRefusals(ended, judged.filter(isReply));
+    const peers = await this.#parts.peers();
+    const recordOf = this.#recorder(ended, peers);
+    const view = record.viewOf(target, peers, this.#parts.source);
+    const steps = new Map(judged.map((one) => [one, nextStep(recordOf(one), view)]));
+    const refused = result.refused.map((one) => {
+      const next = steps.get(one);
+      return next === undefined ? one : this.#marked(job, one, recordOf(one), next);
+    });
+    const isConfirmed = judged.some(
+      (one) => steps.get(one)?.rule === 'confirmed' && hintOf(one) !== 'explained',
+    );
+    if (isConfirmed && result.accepted.length === 0) {
+      target.sender.noteConfirmation(at);
+      record.confirmed.set(job.id, at);
+    }
+    const passed = result.refused.filter((_, index) => refused[index]!.is === 'for a peer');
+    if (passed[0] !== undefined) {
+      const failure = failureOf(target, passed[0], at);
+      this.#noteDeparture(job.id, failure, steps.get(passed[0])!);
+      // If the replies differ, a peer may deliver one of the other recipients, which proves nothing.
+      if (isTelling && passed.length === refused.length) health.suspicions.set(job.id, failure);
+    } else if (isTelling && peers.length > 0) {
+      const deferred = judged.filter((one) => !isRejected(one) && hintOf(one) !== 'greylisting');
+      const watched = deferred.find((one) => hintOf(one) !== 'explained') ?? deferred[0];
+      if (watched) this.#watch(job.id, failureOf(target, watched, at), recordOf(watched));
+    }
+    return { ...result, refused };
+  }
+
+  #recorder(
+    { job, result, isLastAttempt, isSubstitute }: HandoverCase,
+    peers: readonly DeliveringNode[],
+  ): (refusal: RecipientRefusal) => AttemptRecord {
+    const { source, clock, retryScheduleMs } = this.#parts;
+    const facts = factsOf(job);
+    const { owner, progress, wasReached = false } = facts;
+    const { leftBy, mark } = handoverOf(job);
+    const deferredMs = owner === undefined ? 0 : clock.now() - owner.since;
+    const isOwner = owner?.source === source;
+    const isDue = clock.now() >= (progress?.dueAt ?? 0);
+    const mayTravel =
+      mark !== 'trial' && peers.some((peer) => peer.source !== source && !leftBy.includes(peer.id));
+    const hasWaitingCompanion = result.refused.some(
+      (one) => mayBeGreylisting(one) && !concerns('full mailbox', one.reason),
+    );
+    return (refusal) => ({
+      source,
+      reply: refusal.isDeniedByDns
+        ? 'no such domain'
+        : isRejected(refusal)
+          ? 'permanent'
+          : 'temporary',
+      hint: hintOf(refusal),
+      isAfterData: refusal.stage === 'message',
+      earlier: refusalsOf(facts, refusal.to),
+      deferredMs,
+      isOwner,
+      isLastTry: isLastAttempt || (isDue && isLastRetry(retryScheduleMs, job.tries + 1, progress)),
+      isComparable:
+        !isSubstitute && result.accepted.length === 0 && (isRejected(refusal) || mayTravel),
+      hasWaitingCompanion,
+      wasReached: wasReached || (owner !== undefined && !isOwner && deferredMs < OWNERSHIP_MS),
+    });
+  }
+
+  #marked(
+    job: Job,
+    refusal: RecipientRefusal,
+    recipient: AttemptRecord,
+    { step, rule }: NextStep,
+  ): RecipientRefusal {
+    const { source, isOwner, isLastTry, deferredMs } = recipient;
+    if (step === 'bounce') return refusal;
+    // A recipient with retries left leaves through DeferredMail instead.
+    if (step === 'try a peer' && (isRejected(refusal) || isLastTry))
+      return { ...refusal, is: 'for a peer', code: 0, source, wasSick: rule === 'sick-node', rule };
+    if (isRejected(refusal)) return { ...refusal, ...noVerdict('doubted') };
+    if (!mayBeGreylisting(refusal)) return refusal;
+    // The owner's greylisting period began first, so a failed trial does not take its place.
+    const keepsOwner = isOwner || handoverOf(job).mark === 'trial' || deferredMs >= OWNERSHIP_MS;
+    const owner = (keepsOwner && factsOf(job).owner) || { source, since: this.#parts.clock.now() };
+    return { ...refusal, owner };
+  }
+
+  #watch(id: string, failure: NodeFailure, recipient: AttemptRecord): void {
+    const { health, record, source } = this.#parts;
+    const decide = (peers: readonly DeliveringNode[]): NextStep => {
+      const next = nextStep(recipient, record.viewOf(failure, peers, source));
+      if (next.step === 'try a peer') {
+        this.#noteDeparture(id, failure, next);
+        health.suspicions.set(id, failure);
+      }
+      return next;
+    };
+    if (!recipient.isLastTry) this.#deferred.set(id, { failure, decide });
+  }
+
+  #noteDeparture(
+    id: string,
+    { destination, route, reason }: NodeFailure,
+    { rule }: NextStep,
+  ): void {
+    const { log, clock } = this.#parts;
+    log.info(HANDOVER_EVENT, { id, rule, reason });
+    if (rule !== 'trial-on-evidence' && rule !== 'trial-by-age') return;
+    destination.noteTrial(clock.monotonic());
+    if (rule === 'trial-on-evidence' && route.state !== 'healthy')
+      route.noteTrial(clock.monotonic());
+  }
+
+  #noteDelivery({ job, target, result, isSubstitute }: HandoverCase): void {
+    const { health, record, clock } = this.#parts;
+    health.noteSuccess(target);
+    for (const { digest } of job.tries === 0
+      ? [target.sender, target.destination, target.route]
+      : [])
+      record.accepted.set(digest, clock.monotonic());
+    const facts = factsOf(job);
+    // A trial of a message that has no owner reaches this node directly, ahead of its schedule.
+    const isEarly = facts.owner === undefined && clock.now() < (facts.progress?.dueAt ?? 0);
+    const wasRefused = result.accepted.some((to) => refusalsOf(facts, to).length > 0);
+    const hadFailed =
+      wasRefused || isEarly || (isHandedOver(job) && handoverOf(job).mark !== 'untried');
+    if (hadFailed && !isSubstitute) record.rescued.set(job.id, clock.monotonic());
+  }
+
+  #noteRefusals({ job, target }: HandoverCase, replies: readonly RecipientRefusal[]): void {
+    const isFirstTry = job.tries === 0 || isHandedOver(job) || replies.some(isRejected);
+    const endsSuccess = isFirstTry && replies.some((one) => !causeOf(one).endsWith('mailbox'));
+    const refusal = replies.find((one) => hintOf(one) !== 'greylisting');
+    for (const standing of [target.sender, target.destination, target.route]) {
+      if (endsSuccess) this.#parts.record.accepted.delete(standing.digest);
+      if (refusal !== undefined) standing.noteRefusal(refusal.to);
+    }
+  }
+}
+
+function factsOf({ payload }: Job): MessageFacts {
+  return (payload as MailPayload).facts;
+}
+
+/** Without a stage, a verdict is this node's own. */
+function isReply(refusal: RecipientRefusal): boolean {
+  return hasVerdict(refusal) && refusal.stage !== undefined;
+}
+
+function failureOf(target: DeliveryTarget, refusal: RecipientRefusal, at: number): NodeFailure {
+  const kind = hintOf(refusal) === 'node' ? 'blamed address' : 'refusal';
+  return { ...target, kind, reason: refusal.reason, at };
+}
+
+function leave({ group }: Job, reason: string, why: NodeHandover, isWide = false): Deferral {
+  // Avoiding one group would not keep the node from cycling through the whole backlog.
+  const restMs = isWide || group === '' ? HANDOVER_MS : 0;
+  const handover = { ...why, pauseMs: HANDOVER_MS };
+  return { is: 'wait', group, pauseMs: 0, reason, handover, restMs };
+}
+
+/** The facts that tell the next attempt what this one has decided. */
+export function handoverFacts(
+  job: Job,
+  { wasReached: _, owner: lastOwner, ...facts }: MessageFacts,
+  deferred: readonly RecipientRefusal[],
+): MessageFacts {
+  const waiting = deferred.map((one) => ({
+    to: one.to,
+    passed: one.is === 'for a peer' ? one : undefined,
+    needsPeer: one.is === 'for a peer' || one.is === 'doubted',
+  }));
+  const passed = deferred.find((one) => one.is === 'for a peer');
+  const handoverRule = passed?.rule ?? handoverOf(job).rule;
+  const owner = deferred.some(hasVerdict) ? deferred.find((one) => one.owner)?.owner : lastOwner;
+  return {
+    ...withRefusals(facts, waiting),
+    ...(deferred.some(isReply) && { wasReached: true }),
+    ...(handoverRule && { handoverRule }),
+    ...(owner && !passed && { owner }),
+  };
+}

@@ -1,0 +1,74 @@
+// Keeps this node's standings, and compares them with the outcomes in its peers' heartbeats.
+
+import type { Clock } from '../../../platform/clock.js';
+import { domainOf } from '../../address/domains.js';
+import type { DeliveringNode } from '../../queue/destination-status.js';
+import { connectionKey, type Destination } from '../routing/routing.js';
+import { BoundedMap } from './bounded-map.js';
+import type { DestinationView } from './next-step.js';
+import { Standing } from './standing.js';
+
+/** `sender` is the sender's domain at the destination. A route is a smarthost, or all MX hosts. */
+export type Standings = Readonly<Record<'sender' | 'destination' | 'route', Standing>>;
+
+/** For this long, another node's outcome for the same message says something about this node. */
+export const COMPARABLE_MS = 30_000;
+const ACCEPTANCE_TTL_MS = 600_000;
+const REPORTS_MAX = 40;
+
+export class TrackRecord {
+  /** When each entry of these lists of DeliveringNode was added. */
+  readonly accepted = new BoundedMap<number>(REPORTS_MAX);
+  readonly rescued = new BoundedMap<number>(REPORTS_MAX);
+  readonly confirmed = new BoundedMap<number>(REPORTS_MAX);
+  readonly #standings = new BoundedMap<Standing>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get heartbeat(): object {
+    const recent = (times: Map<string, number>, ms: number): string[] =>
+      [...times].filter(([, at]) => this.#clock.monotonic() - at < ms).map(([name]) => name);
+    return {
+      rescued: recent(this.rescued, COMPARABLE_MS),
+      confirmed: recent(this.confirmed, COMPARABLE_MS),
+      accepted_at: recent(this.accepted, ACCEPTANCE_TTL_MS),
+    };
+  }
+
+  standingsOf(to: Destination, from: string): Standings {
+    return {
+      sender: this.#standing(`${to.name} from ${domainOf(from)}`, ''),
+      destination: this.#standing(to.name, connectionKey(to)),
+      route: this.#standing(`via ${to.host === null ? 'mx' : to.name}`, `${to.sourceAddresses}`),
+    };
+  }
+
+  viewOf(standings: Standings, peers: readonly DeliveringNode[], source: string): DestinationView {
+    const { sender, destination, route } = standings;
+    const now = this.#clock.monotonic();
+    const isAccepted = ({ digest }: Standing): boolean =>
+      peers.some((peer) => peer.source !== source && peer.accepted.includes(digest));
+    const standsOut = (one: Standing): boolean =>
+      one.state === 'refused' ? isAccepted(one) : one.state !== 'healthy';
+    return {
+      standing: route.state === 'sick' ? 'sick' : destination.state,
+      peers: peers.map((peer) => peer.source),
+      standsOut:
+        standsOut(sender) ||
+        standsOut(destination) ||
+        (standsOut(route) && route.trialAt(now) === 'due'),
+      trial: destination.trialAt(now),
+      isRefusedEverywhere: sender.isConfirmed(now) && !isAccepted(sender),
+    };
+  }
+
+  #standing(name: string, variant: string): Standing {
+    const key = `${name} ${variant}`;
+    const standing = this.#standings.get(key) ?? new Standing(name);
+    this.#standings.set(key, standing);
+    return standing;
+  }
+}
