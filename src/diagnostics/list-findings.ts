@@ -5,9 +5,9 @@ import { isWrongTypeError } from '../base/error-replies.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
+import { listKeys } from '../mail/list-keys.js';
 import { describeLoss, FLUSH_ADVICE, FlushMarkers } from '../mail/lists/flush-markers.js';
 import { checksSuppressions, listFactsOf, secretIdsOf } from '../mail/lists/followers.js';
-import { listKeys } from '../mail/lists/list-keys.js';
 import type { Finding } from './findings.js';
 
 const NAMES_SHOWN = 5;

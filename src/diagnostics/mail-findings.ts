@@ -14,7 +14,7 @@ import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
 import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../mail/limits/limits.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
 import { KeptMail } from '../mail/queue/kept-mail.js';
-import { LegacyQueue } from '../mail/queue/legacy/legacy-queue.js';
+import { LegacyQueue } from '../mail/queue/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { editAndDeploy, restartOrReplace } from './deployed-advice.js';
 import type { Finding } from './findings.js';

@@ -7,13 +7,13 @@ import { pluralize } from '../../base/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
 import { mailKeys } from '../../mail/keys.js';
 import { OverrideStore, parseOverride } from '../../mail/limits/override-store.js';
+import { listKeys } from '../../mail/list-keys.js';
 import {
   FlushMarkers,
   MARKED_LISTS,
   type MarkedData,
   type SavedMarkers,
 } from '../../mail/lists/flush-markers.js';
-import { listKeys } from '../../mail/lists/list-keys.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';

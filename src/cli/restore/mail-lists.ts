@@ -5,8 +5,9 @@ import { pluralize } from '../../base/quantities.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { escapeControls } from '../../base/visible-text.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { decodeSuppression } from '../../mail/address/suppression-entry.js';
+import { type ListKeys, listKeys } from '../../mail/list-keys.js';
 import { FlushMarkers, type MarkedList } from '../../mail/lists/flush-markers.js';
-import { type ListKeys, listKeys } from '../../mail/lists/list-keys.js';
 import { recoverFromNodes } from '../../mail/lists/recovery.js';
 import {
   LIST_KINDS,
@@ -16,7 +17,7 @@ import {
   tombstoneField,
   writeRecord,
 } from '../../mail/lists/sealed-store.js';
-import { decodeSuppression, SuppressionStore } from '../../mail/lists/suppression-store.js';
+import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { systemClock } from '../../platform/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { HashValue } from '../../store/keyspace/hash.js';

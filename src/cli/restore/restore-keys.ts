@@ -7,7 +7,7 @@ import { globMatches } from '../../base/glob.js';
 import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
-import { listKeys } from '../../mail/lists/list-keys.js';
+import { listKeys } from '../../mail/list-keys.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';

@@ -7,7 +7,7 @@ import type {
   ListPage,
   LoginSummary,
   Suppression,
-} from '../../mail/lists/list-types.js';
+} from '../../mail/list-types.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button, SearchForm, SearchInput } from '../components/controls.js';

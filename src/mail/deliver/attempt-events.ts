@@ -8,7 +8,7 @@ import type { QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { eventCause } from './event-cause.js';
 import type { DeliveryOutcome } from './outcome.js';
-import { isRejected, type RecipientRefusal, type RefusalDetails } from './refusal.js';
+import { isRejected, type RecipientRefusal, type RefusalDetails } from './replies/refusal.js';
 import type { ServerSession } from './smtp/sending.js';
 
 /** The last session in which each recipient was offered. */

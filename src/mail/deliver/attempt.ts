@@ -15,11 +15,11 @@ import type { MailQueue, QueuedMessage } from '../queue/queue.js';
 import { crashesBefore } from '../queue/retry.js';
 import type { RecipientSessions } from './attempt-events.js';
 import type { Dispatcher } from './dispatcher.js';
-import { hasVerdict, kindOfReply, noVerdict, type RefusalKind } from './refusal.js';
+import { hasVerdict, kindOfReply, noVerdict, type RefusalKind } from './replies/refusal.js';
+import { STOPPING_REASON } from './replies/send-error.js';
 import { resigned } from './resigning.js';
 import { connectionKey, type Destination, type Routing } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Scheduler } from './scheduling/scheduler.js';
-import { STOPPING_REASON } from './send-error.js';
 import { mergeResults, type SentTo } from './smtp/answers.js';
 import { allRefused, type OutgoingMessage } from './smtp/sending.js';
 

@@ -7,8 +7,8 @@ import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
 import { enhancedCode } from '../smtp-reply.js';
-import type { RefusalDetails } from './refusal.js';
-import { causeOf } from './reply-causes.js';
+import type { RefusalDetails } from './replies/refusal.js';
+import { causeOf } from './replies/reply-causes.js';
 import { isSocketPath } from './routing/next-hop-name.js';
 
 export interface RecipientNotice extends RefusalDetails {

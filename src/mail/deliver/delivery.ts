@@ -22,7 +22,7 @@ import { keepFailed, type LastCopyParts, noteDroppedBounce, settleKept } from '.
 import { type AttemptVerdicts, mailboxVerdicts } from './mailbox-verdicts.js';
 import { type NoticeParts, noticeFor } from './notices.js';
 import { type DeliveryOutcome, type OutcomeSettings, outcomeOf } from './outcome.js';
-import { noVerdict } from './refusal.js';
+import { noVerdict } from './replies/refusal.js';
 import type { Routing } from './routing/routing.js';
 import type { Deferral, Scheduler } from './scheduling/scheduler.js';
 import type { SentTo } from './smtp/answers.js';

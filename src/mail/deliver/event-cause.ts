@@ -3,7 +3,7 @@
 
 import type { MailEventCause } from '../history/history-types.js';
 import { enhancedCode } from '../smtp-reply.js';
-import { causeOf, concerns, type RefusingReply, wordingOf } from './reply-causes.js';
+import { causeOf, concerns, type RefusingReply, wordingOf } from './replies/reply-causes.js';
 
 interface ExplainedReply extends RefusingReply {
   readonly to: string;

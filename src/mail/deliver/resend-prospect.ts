@@ -2,8 +2,8 @@
 // The answer only sets the urgency of a report: the mail is kept either way (last-copy.ts).
 
 import { enhancedCode } from '../smtp-reply.js';
-import { hasVerdict, type RecipientRefusal } from './refusal.js';
-import { causeOf } from './reply-causes.js';
+import { hasVerdict, type RecipientRefusal } from './replies/refusal.js';
+import { causeOf } from './replies/reply-causes.js';
 
 /** No server of the domain took a connection, as is usual for a mistyped domain that is parked. */
 const UNREACHABLE = /\b(?:ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH)\b|\btime(?:d )?out\b/i;

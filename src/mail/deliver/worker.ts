@@ -13,7 +13,7 @@ import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
-import type { LegacyMigration } from '../queue/legacy/migration.js';
+import type { LegacyMigration } from '../queue/legacy-migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
 import { Dispatcher } from './dispatcher.js';
 import { NodeHealth } from './handover/node-health.js';

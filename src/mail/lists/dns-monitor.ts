@@ -7,10 +7,10 @@ import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import type { DnsReport } from '../list-types.js';
 import { dkimRecord } from './dns-records.js';
 import { DomainChecker, sendingNodes } from './domain-checker.js';
 import { type DomainRecord, keyInState } from './domain-record.js';
-import type { DnsReport } from './list-types.js';
 import type { DomainMonitor, MonitorInput } from './shared-lists.js';
 import { isDnsFault, ListSummaries } from './summaries.js';
 

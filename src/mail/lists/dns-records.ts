@@ -3,7 +3,7 @@
 import { createPublicKey } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import { type Dns, type DnsResolver, systemDns } from '../../platform/dns.js';
-import type { DnsCheck, PublicDkimKey } from './list-types.js';
+import type { DnsCheck, PublicDkimKey } from '../list-types.js';
 
 export type RecordVerdict = Pick<DnsCheck, 'status' | 'detail'> & { readonly publish?: string };
 

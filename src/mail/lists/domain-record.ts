@@ -2,7 +2,7 @@
 
 import { createPublicKey, generateKeyPair, type KeyObject, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
-import type { DkimKeySummary, PublicDkimKey, SendingDomain } from './list-types.js';
+import type { DkimKeySummary, PublicDkimKey, SendingDomain } from '../list-types.js';
 
 export interface DomainKey extends DkimKeySummary {
   /** PEM; empty once the key is retired. */

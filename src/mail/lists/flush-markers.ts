@@ -9,7 +9,7 @@ import { lossMarkerName, markerScript } from '../../base/marker-scripts.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { type Script, script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { type ListKeys, listKeys } from './list-keys.js';
+import { type ListKeys, listKeys } from '../list-keys.js';
 
 export const MARKED_LISTS = ['records', 'suppressions'] as const;
 /** `records` are the logins and domains, which share one key. */

@@ -1,7 +1,7 @@
 // Tells from the heartbeats which mail nodes follow the shared lists.
 
 import type { ClusterNode } from '../../client/coordination/view.js';
-import type { ListFacts } from './list-types.js';
+import type { ListFacts } from '../list-types.js';
 
 /** The prefix of the problems that nodes report about the lists. `doctor` matches this text. */
 export const LIST_PROBLEM = 'shared lists';

@@ -6,10 +6,10 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { DnsResolver } from '../../platform/dns.js';
+import type { DkimKeySummary } from '../list-types.js';
 import { checkDkim } from './dns-records.js';
 import { keyInState, withActiveKey } from './domain-record.js';
 import type { ListCache } from './list-cache.js';
-import type { DkimKeySummary } from './list-types.js';
 import type { SealedStore } from './sealed-store.js';
 
 /** A key is looked up again after a tenth of its age, within these bounds. */

@@ -2,7 +2,7 @@
 // safe, and thousands of clients can log in at once.
 
 import { createHash, randomBytes } from 'node:crypto';
-import type { LoginSummary } from './list-types.js';
+import type { LoginSummary } from '../list-types.js';
 
 export interface LoginRecord {
   readonly name: string;

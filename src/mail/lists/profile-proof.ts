@@ -1,7 +1,7 @@
 // Authenticates a node's sending profile with `lists.secret`. Any store user can write
 // a heartbeat, and the DNS check must not tell the operator to publish a foreign key or address.
 
-import type { ListFacts } from './list-types.js';
+import type { ListFacts } from '../list-types.js';
 import type { Sealer } from './sealing.js';
 import { PROFILE_TTL_MS } from './sending-profile.js';
 

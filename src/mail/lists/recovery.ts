@@ -8,8 +8,8 @@ import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import { listKeys } from '../list-keys.js';
 import { listFactsOf } from './followers.js';
-import { listKeys } from './list-keys.js';
 
 /** A flush also erases the node registry. Within this time, every node has registered again. */
 const REGISTRATION_MS = 2_500;

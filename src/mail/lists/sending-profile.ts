@@ -8,10 +8,10 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { canonicalIp } from '../address/ip-address.js';
 import { type Destination, Routing, type RoutingSettings } from '../deliver/routing/routing.js';
+import { listKeys } from '../list-keys.js';
+import type { PublicDkimKey } from '../list-types.js';
 import type { DkimKey } from '../message/dkim.js';
 import { publicPartOf } from './domain-record.js';
-import { listKeys } from './list-keys.js';
-import type { PublicDkimKey } from './list-types.js';
 
 export interface SendingAddress {
   /** Empty if the node does not know its public address. */

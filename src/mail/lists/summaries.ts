@@ -3,8 +3,8 @@
 
 import { z } from 'zod';
 import type { JobStore } from '../../client/jobs/store.js';
-import { type ListKeys, listKeys } from './list-keys.js';
-import type { CheckedDomain, DnsCheck, DnsReport, ListPage, LoginSummary } from './list-types.js';
+import { type ListKeys, listKeys } from '../list-keys.js';
+import type { CheckedDomain, DnsCheck, DnsReport, ListPage, LoginSummary } from '../list-types.js';
 
 export interface SummaryQuery {
   /** A part of the name. */

@@ -9,10 +9,10 @@ import type { Clock } from '../../platform/clock.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf } from '../address/domains.js';
 import type { AttemptVerdicts } from '../deliver/mailbox-verdicts.js';
+import type { Suppression } from '../list-types.js';
 import { refusalsOf } from '../queue/handover-format.js';
 import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
-import type { Suppression } from './list-types.js';
 import type { MailboxOutcome, SuppressionStore } from './suppression-store.js';
 import { isUnknownUser } from './unknown-user.js';
 

@@ -1,14 +1,20 @@
 // The suppression list in the store: a sorted set in lexical order, so that an address, a domain
-// and a page are each one range. A member has these tab-separated fields:
-//
-//   <domain> <local part>, expiry in ms (empty: never), time added, source, reason
+// and a page are each one range.
 
 import { createHash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { domainOf, parseDomainEntry } from '../address/domains.js';
-import { type ListKeys, listKeys } from './list-keys.js';
-import type { ListPage, Suppression } from './list-types.js';
+import { parseDomainEntry } from '../address/domains.js';
+import {
+  addressOf,
+  addressRange,
+  decodeSuppression,
+  encodeSuppression,
+  findSuppression,
+  nameOf,
+} from '../address/suppression-entry.js';
+import { type ListKeys, listKeys } from '../list-keys.js';
+import type { ListPage, Suppression } from '../list-types.js';
 import * as lua from './lua/texts.js';
 
 export interface SuppressionFilter {
@@ -19,7 +25,6 @@ export interface SuppressionFilter {
   readonly until?: number | undefined;
 }
 
-export const SUPPRESSION_SOURCES = ['bounce', 'manual', 'import'] as const;
 /** Bounces have a lower limit, so that they cannot fill the store without an operator. */
 export const SUPPRESSIONS_MAX = { all: 2_000_000, bounces: 100_000 };
 
@@ -56,7 +61,6 @@ export interface WeighedOutcomes {
   readonly isFull: boolean;
 }
 
-const REASON_LENGTH_MAX = 200;
 const ENTRIES_PER_WRITE = 250;
 const ENTRIES_PER_READ = 500;
 const WRITE_TIMEOUT_MS = 10_000;
@@ -82,9 +86,8 @@ export class SuppressionStore {
     this.#now = now;
   }
 
-  async get(address: string): Promise<Suppression | null> {
-    const [member] = await this.#range(...addressRange(address), 1);
-    return member === undefined ? null : this.#matching(member, {});
+  get(address: string): Promise<Suppression | null> {
+    return findSuppression(this.#store, this.#entries, address, this.#now());
   }
 
   async count(): Promise<number> {
@@ -104,7 +107,7 @@ export class SuppressionStore {
     max: SuppressionCapacity = SUPPRESSIONS_MAX,
     onProgress?: (done: number) => void,
   ): Promise<{ added: number; isFull: boolean; madePermanent: number }> {
-    const sorted = entries.map(encode).sort();
+    const sorted = entries.map(encodeSuppression).sort();
     let added = 0;
     let madePermanent = 0;
     for (let from = 0; from < sorted.length; from += ENTRIES_PER_WRITE) {
@@ -229,16 +232,6 @@ export class SuppressionStore {
   }
 }
 
-function nameOf(address: string): string {
-  const local = address.slice(0, address.lastIndexOf('@')).normalize('NFC').toLowerCase();
-  return `${domainOf(address)} ${local.replace(/^"([\w.+-]+)"$/, '$1')}`;
-}
-
-function addressOf(name: string): string {
-  const space = name.indexOf(' ');
-  return `${name.slice(space + 1)}@${name.slice(0, space)}`;
-}
-
 function encodeOutcome({ address, suppression, overruled = [], ...rest }: MailboxOutcome): object {
   const outcome = { ...rest, name: nameOf(address) };
   if (suppression === undefined) {
@@ -247,17 +240,12 @@ function encodeOutcome({ address, suppression, overruled = [], ...rest }: Mailbo
   // Replies are alike if they differ only in addresses, IDs and numbers.
   const words = suppression.reason.split(' ').filter((word) => !/[\d@]/.test(word));
   const gist = createHash('sha1').update(words.join()).digest('base64url').slice(0, 8);
-  return { ...outcome, gist, member: encode(suppression), addedAt: suppression.addedAt };
+  return { ...outcome, gist, member: encodeSuppression(suppression), addedAt: suppression.addedAt };
 }
 
 function withoutRepeats(sorted: readonly string[]): string[] {
   const names = sorted.map((member) => member.slice(0, member.indexOf('\t')));
   return sorted.filter((_, at) => names[at] !== names[at - 1]);
-}
-
-function addressRange(address: string): [from: string, to: string] {
-  const name = nameOf(address);
-  return [`[${name}\t`, `(${name}\n`];
 }
 
 function rangeOf(find: string | undefined): [from: string, to: string] {
@@ -269,30 +257,4 @@ function rangeOf(find: string | undefined): [from: string, to: string] {
   if (text.includes('@')) return addressRange(text);
   const domain = parseDomainEntry(text) ?? text;
   return [`[${domain} `, `(${domain}!`];
-}
-
-export function storedReason(reason: string): string {
-  return reason
-    .replace(/[\s\p{Cc}]+/gu, ' ')
-    .trim()
-    .slice(0, REASON_LENGTH_MAX);
-}
-
-function encode({ address, expiresAt, addedAt, source, reason }: Suppression): string {
-  return [nameOf(address), expiresAt ?? '', addedAt, source, storedReason(reason)].join('\t');
-}
-
-export function decodeSuppression(member: string): Suppression {
-  const [name = '', expiresAt = '', addedAt, source, reason = ''] = member.split('\t');
-  return {
-    address: addressOf(name),
-    source: SUPPRESSION_SOURCES.find((known) => known === source) ?? 'manual',
-    addedAt: timeOf(addedAt),
-    expiresAt: expiresAt === '' ? null : timeOf(expiresAt),
-    reason,
-  };
-}
-
-function timeOf(text: string | undefined): number {
-  return new Date(Number(text)).getTime() || 0;
 }

@@ -41,7 +41,7 @@ import { externalAddresses, type MailPlatform } from '../platform.js';
 import { QueueCapacity } from '../queue/capacity.js';
 import { GROUP_PREFIX } from '../queue/destination-status.js';
 import { KeptMail } from '../queue/kept-mail.js';
-import { LegacyMigration } from '../queue/legacy/migration.js';
+import { LegacyMigration } from '../queue/legacy-migration.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
 import { cancelBounces } from '../queue/waiting-bounces.js';

@@ -19,7 +19,7 @@ import { restrictedDestinations, resumeDestinations } from './destination-status
 import { baseEvent } from './entry-events.js';
 import { handoverOf } from './handover-format.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
-import { LegacyQueue } from './legacy/legacy-queue.js';
+import { LegacyQueue } from './legacy-queue.js';
 import type {
   DestinationStatus,
   DomainSummary,

@@ -3,19 +3,19 @@
 
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { listKeys } from '../lists/list-keys.js';
-import { SuppressionStore, storedReason } from '../lists/suppression-store.js';
+import { findSuppression, storedReason } from '../address/suppression-entry.js';
+import { type ListKeys, listKeys } from '../list-keys.js';
 import type { MailPayload } from './queue.js';
 
 export class ResendAdmission {
   readonly #store: JobStore;
-  readonly #loginsKey: string;
-  readonly #suppressions: SuppressionStore;
+  readonly #keys: ListKeys;
+  readonly #clock: Clock;
 
   constructor(store: JobStore, namespace: string, clock: Clock) {
     this.#store = store;
-    this.#loginsKey = listKeys(namespace).login;
-    this.#suppressions = new SuppressionStore(store, namespace, () => clock.now());
+    this.#keys = listKeys(namespace);
+    this.#clock = clock;
   }
 
   /**
@@ -30,7 +30,11 @@ export class ResendAdmission {
     if (await this.#isDisabled(facts.user)) {
       return new Map(recipients.map((to) => [to, `the login ${facts.user} is disabled`]));
     }
-    const entries = await Promise.all(recipients.map((to) => this.#suppressions.get(to)));
+    const entries = await Promise.all(
+      recipients.map((to) =>
+        findSuppression(this.#store, this.#keys.suppressions, to, this.#clock.now()),
+      ),
+    );
     const refusals = new Map<string, string>();
     for (const [at, to] of recipients.entries()) {
       const entry = entries[at];
@@ -49,7 +53,7 @@ export class ResendAdmission {
     if (user === '') return false;
     const summary = await this.#store.command(
       'hget',
-      this.#loginsKey,
+      this.#keys.login,
       user.normalize().toLowerCase(),
     );
     return summary !== null && JSON.parse(String(summary)).state === 'disabled';

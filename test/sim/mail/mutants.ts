@@ -120,7 +120,7 @@ const REVERTED_FIXES: readonly MailMutant[] = [
   },
   {
     name: 'dead-mailbox-at-microsoft-is-missed',
-    file: 'mail/deliver/reply-causes.ts',
+    file: 'mail/deliver/replies/reply-causes.ts',
     from: 'text: /recipient address rejected: access denied/,',
     to: 'text: /^$/,',
     scenario: 'only dead mailboxes',
@@ -201,7 +201,7 @@ const OUTCOME_RULES: readonly MailMutant[] = [
   },
   {
     name: 'throttling-at-mail-needs-a-hint',
-    file: 'mail/deliver/reply-causes.ts',
+    file: 'mail/deliver/replies/reply-causes.ts',
     from: "stage === 'mail' || causeOf",
     to: 'causeOf',
     scenario: 'narrowest scope',

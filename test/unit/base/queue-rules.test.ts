@@ -9,7 +9,7 @@ import { QueueKeys } from '../../../src/client/jobs/keys.js';
 import { queueScript, REFUSE_IF_FULL } from '../../../src/client/jobs/lua.js';
 import { historyKeys } from '../../../src/mail/history/streams.js';
 import { mailKeys } from '../../../src/mail/keys.js';
-import { listKeys } from '../../../src/mail/lists/list-keys.js';
+import { listKeys } from '../../../src/mail/list-keys.js';
 import { HashValue } from '../../../src/store/keyspace/hash.js';
 import { Keyspace } from '../../../src/store/keyspace/keyspace.js';
 import { ProtectedKeys } from '../../../src/store/server/eviction/protected-keys.js';

@@ -47,11 +47,11 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries
     mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
-    service ${SHARED}`,
+    mail/address/suppression-entry service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/advice-commands
     base/inspection base/rebalance-status gateway/api-types mail/history/history-types
-    mail/queue/mail-entry mail/lists/list-types`,
+    mail/queue/mail-entry mail/list-types`,
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
@@ -119,17 +119,16 @@ const SERVER_PARTS = [
 
 /** The parts of mail/, from the bottom up. */
 const MAIL_PARTS = [
-  /^(?:lua\/|(?:keys|list-file|platform|smtp-reply)\.ts)/,
+  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
   /^history\//,
-  /^lists\/(?:lua\/|(?:list-keys|list-types|suppression-store)\.ts)/,
   /^queue\//,
   /^telemetry\//,
   /^limits\//,
   /^access\//,
   /^filter\//,
-  /^deliver\/(?:feedback|refusal|reply-causes|send-error)\.ts/,
+  /^deliver\/replies\//,
   /^deliver\/routing\//,
   /^deliver\/dns\//,
   /^deliver\/smtp\//,

@@ -110,6 +110,17 @@ describe('imports', () => {
     expect(importViolations(files, pointsUpward)).toEqual([]);
   });
 
+  it('cannot run both ways between folders of mail/, because no folder has two parts', () => {
+    const partsByFolder = new Map<string, Set<number>>();
+    for (const { path } of src) {
+      const [, file = '', folder] = /^src\/mail\/((.+)\/.+)/.exec(path) ?? [];
+      if (folder === undefined) continue;
+      const part = PARTS['src/mail/'].findIndex((pattern) => pattern.test(file));
+      partsByFolder.set(folder, (partsByFolder.get(folder) ?? new Set<number>()).add(part));
+    }
+    expect([...partsByFolder].filter(([, parts]) => parts.size > 1)).toEqual([]);
+  });
+
   it('are written with their .js suffix', () => {
     const wrong = (specifier: string): boolean =>
       specifier.startsWith('.') && !/\.(?:js|mjs|json)$/.test(specifier);

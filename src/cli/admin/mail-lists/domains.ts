@@ -10,6 +10,7 @@ import { asciiText } from '../../../base/text-encoding.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../../mail/address/domains.js';
 import { registeredDomain } from '../../../mail/address/registered-domain.js';
+import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/list-types.js';
 import { spfValue } from '../../../mail/lists/address-checks.js';
 import {
   checkDkim,
@@ -34,7 +35,6 @@ import {
 } from '../../../mail/lists/domain-record.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { activateKey } from '../../../mail/lists/key-activation.js';
-import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/lists/list-types.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
 import { EXPECTED_DKIM_KEY, parseSigningKey } from '../../../mail/settings/key-files.js';
 import { mailSettings } from '../../../mail/settings/settings.js';

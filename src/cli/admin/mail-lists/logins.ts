@@ -5,7 +5,7 @@ import { pluralize } from '../../../base/quantities.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { foldCase } from '../../../mail/access/auth.js';
 import { senderKind } from '../../../mail/access/sender-rules.js';
-import type { LoginSummary } from '../../../mail/lists/list-types.js';
+import type { LoginSummary } from '../../../mail/list-types.js';
 import {
   generatePassword,
   type LoginRecord,

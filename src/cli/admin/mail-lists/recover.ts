@@ -2,8 +2,8 @@
 // restores flushed mail data from a backup, or accepts the loss.
 
 import { actionText } from '../../../base/audit-text.js';
+import { listKeys } from '../../../mail/list-keys.js';
 import { describeLoss, FLUSH_ADVICE } from '../../../mail/lists/flush-markers.js';
-import { listKeys } from '../../../mail/lists/list-keys.js';
 import { recoverFromNodes } from '../../../mail/lists/recovery.js';
 import { systemClock } from '../../../platform/clock.js';
 import type { RestorePoint } from '../../../store/backup/moment.js';

@@ -1,8 +1,8 @@
 // Interprets the fields beside the address in a row of a suppression file: reason, source, times
 // and scope. Field names are in lower case without punctuation.
 
-import type { Suppression } from '../../../mail/lists/list-types.js';
-import { SUPPRESSION_SOURCES } from '../../../mail/lists/suppression-store.js';
+import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
+import type { Suppression } from '../../../mail/list-types.js';
 
 export type SuppressionDetails = Pick<Suppression, 'reason'> &
   Partial<Pick<Suppression, 'source' | 'addedAt' | 'expiresAt'>>;

@@ -5,7 +5,7 @@ import { CsvError, parse } from 'csv-parse/sync';
 import { decodeTextLossily, REPLACEMENT_CHARACTER } from '../../../base/text-encoding.js';
 import { parseAddress } from '../../../mail/address/mailbox.js';
 import type { LineWarning } from '../../../mail/list-file.js';
-import type { Suppression } from '../../../mail/lists/list-types.js';
+import type { Suppression } from '../../../mail/list-types.js';
 import { CliError } from '../errors.js';
 import {
   findField,

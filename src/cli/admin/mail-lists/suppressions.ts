@@ -8,12 +8,12 @@ import { reasonOf } from '../../../base/errors.js';
 import { countText, pluralize } from '../../../base/quantities.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { parseAddress } from '../../../mail/address/mailbox.js';
+import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import { parseQueryTime } from '../../../mail/history/query.js';
 import { formatWarnings } from '../../../mail/list-file.js';
+import type { Suppression } from '../../../mail/list-types.js';
 import { checksSuppressions } from '../../../mail/lists/followers.js';
-import type { Suppression } from '../../../mail/lists/list-types.js';
 import {
-  SUPPRESSION_SOURCES,
   SUPPRESSIONS_MAX,
   type SuppressionFilter,
   SuppressionStore,

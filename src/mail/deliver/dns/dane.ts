@@ -4,8 +4,8 @@
 import { createHash, type X509Certificate } from 'node:crypto';
 import type { RecordType, TlsaData } from 'dns-packet';
 import { reasonOf } from '../../../base/errors.js';
-import { UNANSWERED } from '../refusal.js';
-import { SendError } from '../send-error.js';
+import { UNANSWERED } from '../replies/refusal.js';
+import { SendError } from '../replies/send-error.js';
 import type { MxHost } from './mx-lookup.js';
 import type { SecureAnswer, SecureDns } from './secure-dns.js';
 

@@ -10,10 +10,10 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import type { DnsResolver } from '../../../platform/dns.js';
 import { canonicalIp } from '../../address/ip-address.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
-import { kindOfReply, UNANSWERED } from '../refusal.js';
+import { kindOfReply, UNANSWERED } from '../replies/refusal.js';
+import { LookupError, SendError } from '../replies/send-error.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { Destination } from '../routing/routing.js';
-import { LookupError, SendError } from '../send-error.js';
 import type { ResolverHealth } from './resolver-health.js';
 
 export interface MxHost {

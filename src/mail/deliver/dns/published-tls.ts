@@ -4,8 +4,8 @@
 import type { TLSSocket } from 'node:tls';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
-import { UNANSWERED } from '../refusal.js';
-import { SendError } from '../send-error.js';
+import { UNANSWERED } from '../replies/refusal.js';
+import { SendError } from '../replies/send-error.js';
 import { type Dane, matchesTlsa } from './dane.js';
 import { type MtaSts, policyAllowsHost } from './mta-sts.js';
 import type { MxHost } from './mx-lookup.js';

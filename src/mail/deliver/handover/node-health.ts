@@ -9,7 +9,7 @@ import type { Clock } from '../../../platform/clock.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import type { Destination } from '../routing/routing.js';
 import { BoundedMap } from './bounded-map.js';
-import { MEMORY_MS, RUN_LENGTH, type Standing } from './standing.js';
+import { MEMORY_MS, type NodeStanding, RUN_LENGTH } from './standing.js';
 import type { Standings } from './track-record.js';
 
 /** The beginnings of the problems that `doctor` shows. A route fault concerns one domain. */
@@ -59,7 +59,7 @@ export class NodeHealth {
   readonly suspicions = new BoundedMap<NodeFailure>();
   readonly #options: NodeHealthOptions;
   /** One for each sick destination or route. */
-  readonly #faults = new Map<Standing, Fault>();
+  readonly #faults = new Map<NodeStanding, Fault>();
   readonly #connecting = new Set<DeliveryTarget & { readonly since: number; until: number }>();
 
   constructor(options: NodeHealthOptions) {
@@ -137,7 +137,7 @@ export class NodeHealth {
     return this.#faults.get(route) ?? this.#faults.get(destination);
   }
 
-  #cure(standing: Standing): void {
+  #cure(standing: NodeStanding): void {
     standing.becomeHealthy(this.#now);
     this.#faults.delete(standing);
   }

@@ -7,8 +7,8 @@ import type { DeliveringNode } from '../../queue/destination-status.js';
 import { handoverOf, isHandedOver, refusalsOf, withRefusals } from '../../queue/handover-format.js';
 import type { MailPayload, MessageFacts } from '../../queue/queue.js';
 import { isLastRetry } from '../../queue/retry.js';
-import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../refusal.js';
-import { causeOf, concerns } from '../reply-causes.js';
+import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../replies/refusal.js';
+import { causeOf, concerns } from '../replies/reply-causes.js';
 import {
   type Deferral,
   type DeliveryRequest,
@@ -129,7 +129,7 @@ export class PeerHandover {
     if (passed[0] !== undefined) {
       const failure = failureOf(target, passed[0], at);
       this.#noteDeparture(job.id, failure, steps.get(passed[0])!);
-      // If the replies differ, a peer may deliver one of the other recipients, which proves nothing.
+      // If the replies differ, a peer may deliver another recipient, which proves nothing.
       if (isTelling && passed.length === refused.length) health.suspicions.set(job.id, failure);
     } else if (isTelling && peers.length > 0) {
       const deferred = judged.filter((one) => !isRejected(one) && hintOf(one) !== 'greylisting');

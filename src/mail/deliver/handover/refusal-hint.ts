@@ -2,8 +2,8 @@
 // the outcome there decides (next-step.ts).
 
 import { enhancedCode } from '../../smtp-reply.js';
-import type { RecipientRefusal } from '../refusal.js';
-import { causeOf, concerns, isThrottling } from '../reply-causes.js';
+import type { RecipientRefusal } from '../replies/refusal.js';
+import { causeOf, concerns, isThrottling } from '../replies/reply-causes.js';
 
 export type RefusalHint =
   /** The reply blames this node's address. */

@@ -17,7 +17,7 @@ const CONFIRMATIONS_MAX = 5;
 /** A peer's heartbeat reports the result of a trial within this time. */
 const TRIAL_MS = 10_000;
 
-export class Standing {
+export class NodeStanding {
   /** The name of the place in heartbeats, which is equal on all nodes. */
   readonly digest: string;
   #state: StandingState = 'healthy';

@@ -6,10 +6,10 @@ import type { DeliveringNode } from '../../queue/destination-status.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { BoundedMap } from './bounded-map.js';
 import type { DestinationView } from './next-step.js';
-import { Standing } from './standing.js';
+import { NodeStanding } from './standing.js';
 
 /** `sender` is the sender's domain at the destination. A route is a smarthost, or all MX hosts. */
-export type Standings = Readonly<Record<'sender' | 'destination' | 'route', Standing>>;
+export type Standings = Readonly<Record<'sender' | 'destination' | 'route', NodeStanding>>;
 
 /** For this long, another node's outcome for the same message says something about this node. */
 export const COMPARABLE_MS = 30_000;
@@ -21,7 +21,7 @@ export class TrackRecord {
   readonly accepted = new BoundedMap<number>(REPORTS_MAX);
   readonly rescued = new BoundedMap<number>(REPORTS_MAX);
   readonly confirmed = new BoundedMap<number>(REPORTS_MAX);
-  readonly #standings = new BoundedMap<Standing>();
+  readonly #standings = new BoundedMap<NodeStanding>();
   readonly #clock: Clock;
 
   constructor(clock: Clock) {
@@ -49,9 +49,9 @@ export class TrackRecord {
   viewOf(standings: Standings, peers: readonly DeliveringNode[], source: string): DestinationView {
     const { sender, destination, route } = standings;
     const now = this.#clock.monotonic();
-    const isAccepted = ({ digest }: Standing): boolean =>
+    const isAccepted = ({ digest }: NodeStanding): boolean =>
       peers.some((peer) => peer.source !== source && peer.accepted.includes(digest));
-    const standsOut = (one: Standing): boolean =>
+    const standsOut = (one: NodeStanding): boolean =>
       one.state === 'refused' ? isAccepted(one) : one.state !== 'healthy';
     return {
       standing: route.state === 'sick' ? 'sick' : destination.state,
@@ -65,9 +65,9 @@ export class TrackRecord {
     };
   }
 
-  #standing(name: string, variant: string): Standing {
+  #standing(name: string, variant: string): NodeStanding {
     const key = `${name} ${variant}`;
-    const standing = this.#standings.get(key) ?? new Standing(name);
+    const standing = this.#standings.get(key) ?? new NodeStanding(name);
     this.#standings.set(key, standing);
     return standing;
   }

@@ -29,12 +29,12 @@ import {
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
-import { isLoginFailure, NO_FEEDBACK } from '../feedback.js';
-import { UNANSWERED } from '../refusal.js';
-import { concerns, isBlockedSession } from '../reply-causes.js';
+import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
+import { UNANSWERED } from '../replies/refusal.js';
+import { concerns, isBlockedSession } from '../replies/reply-causes.js';
+import { SendError } from '../replies/send-error.js';
 import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
-import { SendError } from '../send-error.js';
 import { oneLine } from '../smtp/sending.js';
 import { isReservedGroup, unreservedGroup } from './reservation.js';
 import { PauseScopes, type ScopedRoute } from './scopes.js';

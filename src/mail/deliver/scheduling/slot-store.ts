@@ -25,7 +25,7 @@ import {
   resumeDestinations,
   schedulerKey,
 } from '../../queue/destination-status.js';
-import type { Signal } from '../feedback.js';
+import type { Signal } from '../replies/feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
 import type { FailureScopes, ScopedRoute } from './scopes.js';

@@ -1,8 +1,8 @@
 // Collects the replies of a destination's servers during one delivery attempt. Recipients that one
 // server defers stay open, so that the next server can be tried.
 
-import { hasVerdict, isRejected, noVerdict } from '../refusal.js';
-import { LookupError, SendError } from '../send-error.js';
+import { hasVerdict, isRejected, noVerdict } from '../replies/refusal.js';
+import { LookupError, SendError } from '../replies/send-error.js';
 import { allRefused, type SendResult } from './sending.js';
 
 export interface SentTo extends SendResult {

@@ -2,7 +2,7 @@
 // open between messages, which saves a greeting, a TLS handshake and a login.
 
 import type { MxHost } from '../dns/mx-lookup.js';
-import { type Feedback, NO_FEEDBACK } from '../feedback.js';
+import { type Feedback, NO_FEEDBACK } from '../replies/feedback.js';
 import type { SmtpClient } from './smtp-client.js';
 
 export interface OpenConnection {

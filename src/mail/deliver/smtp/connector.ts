@@ -21,13 +21,13 @@ import {
   type PublishedTls,
   type TlsRequirement,
 } from '../dns/published-tls.js';
-import type { Signal } from '../feedback.js';
-import { hasVerdict, kindOfReply, UNANSWERED } from '../refusal.js';
+import type { Signal } from '../replies/feedback.js';
+import { hasVerdict, kindOfReply, UNANSWERED } from '../replies/refusal.js';
+import { SendError, STOPPING_REASON } from '../replies/send-error.js';
 import { type SmarthostLogin, withoutSecret } from '../routing/logins.js';
 import { isSocketPath } from '../routing/next-hop-name.js';
 import type { OAuthTokens } from '../routing/oauth.js';
 import type { Destination } from '../routing/routing.js';
-import { SendError, STOPPING_REASON } from '../send-error.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import { isPositive, requirePositive, UnexpectedReplyError } from './replies.js';
 import { loginWithPassword, loginWithToken } from './sasl.js';

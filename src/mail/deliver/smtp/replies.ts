@@ -1,7 +1,7 @@
 // Splits a server's output into SMTP replies (RFC 5321, 4.2).
 
 import { isUtf8 } from 'node:buffer';
-import { kindOfReply, type RefusalKind, UNANSWERED } from '../refusal.js';
+import { kindOfReply, type RefusalKind, UNANSWERED } from '../replies/refusal.js';
 
 const REPLY_CODE = /^\d{3}(?!\d)/;
 

@@ -1,4 +1,4 @@
---- Shared prelude of the scripts that add suppressions. suppression-store.ts describes a member.
+--- Shared prelude of the scripts that add suppressions. suppression-entry.ts describes a member.
 local entries, expiries = KEYS[1], KEYS[2]
 local function memberOf(name)
   return redis.call('ZRANGEBYLEX', entries, '[' .. name .. '\t', '(' .. name .. '\n')[1]

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { AssertionError } from '../../../../src/base/assert.js';
 import { type DeliveryOutcome, outcomeOf } from '../../../../src/mail/deliver/outcome.js';
-import { kindOfReply } from '../../../../src/mail/deliver/refusal.js';
+import { kindOfReply } from '../../../../src/mail/deliver/replies/refusal.js';
 import { allRefused } from '../../../../src/mail/deliver/smtp/sending.js';
 import { factsFor, type MessageFacts } from '../../../../src/mail/queue/queue.js';
 import { crashesBefore } from '../../../../src/mail/queue/retry.js';

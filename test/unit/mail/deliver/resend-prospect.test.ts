@@ -1,8 +1,8 @@
 // Which failures an operator can cure with a resend.
 
 import { expect, it } from 'vitest';
-import { kindOfReply, UNANSWERED } from '../../../../src/mail/deliver/refusal.js';
-import type { TransactionStage } from '../../../../src/mail/deliver/reply-causes.js';
+import { kindOfReply, UNANSWERED } from '../../../../src/mail/deliver/replies/refusal.js';
+import type { TransactionStage } from '../../../../src/mail/deliver/replies/reply-causes.js';
 import { isResendFutile } from '../../../../src/mail/deliver/resend-prospect.js';
 
 type Row = [code: number, reason: string, stage: TransactionStage | undefined, futileAt: string];

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
+import { SendError } from '../../../../../src/mail/deliver/replies/send-error.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
-import { SendError } from '../../../../../src/mail/deliver/send-error.js';
 import { DnsServer } from '../../../../harness/dns-server.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
 

@@ -1,7 +1,7 @@
 // Which route, fallback and limits a message gets, and which replies count as throttling.
 
 import { expect, it } from 'vitest';
-import { causeOf } from '../../../../../src/mail/deliver/reply-causes.js';
+import { causeOf } from '../../../../../src/mail/deliver/replies/reply-causes.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
 

@@ -1,8 +1,8 @@
 // Merges the replies of several servers for one message.
 
 import { expect, it } from 'vitest';
-import { kindOfReply, UNANSWERED } from '../../../../../src/mail/deliver/refusal.js';
-import { SendError } from '../../../../../src/mail/deliver/send-error.js';
+import { kindOfReply, UNANSWERED } from '../../../../../src/mail/deliver/replies/refusal.js';
+import { SendError } from '../../../../../src/mail/deliver/replies/send-error.js';
 import { RecipientResults } from '../../../../../src/mail/deliver/smtp/answers.js';
 
 const refusal = (to: string, code: number) => ({ to, ...kindOfReply(code), reason: `${code} no` });

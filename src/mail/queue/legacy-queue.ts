@@ -15,11 +15,11 @@
 //
 // An id that appears only in `attempts` has an expired lease.
 
-import { HELD_UNTIL } from '../../../client/jobs/lua.js';
-import type { JobOutline, JobState } from '../../../client/jobs/queue-view.js';
-import { type JobStore, storeTime } from '../../../client/jobs/store.js';
-import type { MailPayload, MessageFacts, RecipientFailure } from '../queue.js';
-import { dropMessage } from './scripts.js';
+import { HELD_UNTIL } from '../../client/jobs/lua.js';
+import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
+import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { dropMessage } from './legacy-scripts.js';
+import type { MailPayload, MessageFacts, RecipientFailure } from './queue.js';
 
 export interface LegacyMessage
   extends Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'> {

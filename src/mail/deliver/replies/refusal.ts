@@ -1,8 +1,8 @@
 // Why an attempt did not deliver a message to one recipient. Decisions read `is`. The `code` is for
 // the log, the history and stored failures, whose formats use 0 for "no reply".
 
-import { assert } from '../../base/assert.js';
-import type { MessageFacts, RecipientFailure } from '../queue/queue.js';
+import { assert } from '../../../base/assert.js';
+import type { MessageFacts, RecipientFailure } from '../../queue/queue.js';
 import type { TransactionStage } from './reply-causes.js';
 
 export type RefusalKind =

@@ -1,16 +1,18 @@
 // Migrates mail from the 0.1.0 queue, even while 0.1.0 nodes are running. A lock lets one node
 // migrate at a time. Each message moves atomically, so it is always in exactly one queue.
 
-import { reasonOf } from '../../../base/errors.js';
-import { StoreUnavailableError } from '../../../client/connection/store.js';
-import { writeEvenIfFull } from '../../../client/jobs/full-store.js';
-import { PARTS_MAX, prepare } from '../../../client/jobs/job.js';
-import { QueueKeys } from '../../../client/jobs/keys.js';
-import type { JobStore } from '../../../client/jobs/store.js';
-import { entropyOf } from '../../../client/jobs/store.js';
-import type { Logger } from '../../../observe/logger.js';
-import type { Clock, Timer } from '../../../platform/clock.js';
-import { settledWithin } from '../../../platform/deadline.js';
+import { reasonOf } from '../../base/errors.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
+import { writeEvenIfFull } from '../../client/jobs/full-store.js';
+import { PARTS_MAX, prepare } from '../../client/jobs/job.js';
+import { QueueKeys } from '../../client/jobs/keys.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { entropyOf } from '../../client/jobs/store.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Clock, Timer } from '../../platform/clock.js';
+import { settledWithin } from '../../platform/deadline.js';
+import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
+import { prolongMigration, takeOver } from './legacy-scripts.js';
 import {
   JOBS_MAX,
   type MailJob,
@@ -18,9 +20,7 @@ import {
   PART_BYTES,
   RECIPIENTS_MAX,
   type RecipientFailure,
-} from '../queue.js';
-import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
-import { prolongMigration, takeOver } from './scripts.js';
+} from './queue.js';
 
 export interface LegacyMigrationOptions {
   readonly store: JobStore;

@@ -1,18 +1,18 @@
 // Migration of 0.1.0 mail, with a real store whose connection can fail at any step.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { StoreUnavailableError } from '../../../../../src/client/connection/store.js';
-import { JobQueue } from '../../../../../src/client/jobs/queue.js';
-import type { JobStore } from '../../../../../src/client/jobs/store.js';
-import { BodyStore } from '../../../../../src/mail/queue/bodies.js';
-import { LegacyMigration } from '../../../../../src/mail/queue/legacy/migration.js';
-import type { MailEntry } from '../../../../../src/mail/queue/mail-entry.js';
-import { MAIL_STATES, QueueControl } from '../../../../../src/mail/queue/queue-control.js';
-import { systemClock } from '../../../../../src/platform/clock.js';
-import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
-import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../../../harness/released-mail.js';
-import { eventually } from '../../../../harness/waiting.js';
-import { SERVERS, type TestServer, type TestStore } from '../../../client/jobs/test-store.js';
+import { StoreUnavailableError } from '../../../../src/client/connection/store.js';
+import { JobQueue } from '../../../../src/client/jobs/queue.js';
+import type { JobStore } from '../../../../src/client/jobs/store.js';
+import { BodyStore } from '../../../../src/mail/queue/bodies.js';
+import { LegacyMigration } from '../../../../src/mail/queue/legacy-migration.js';
+import type { MailEntry } from '../../../../src/mail/queue/mail-entry.js';
+import { MAIL_STATES, QueueControl } from '../../../../src/mail/queue/queue-control.js';
+import { systemClock } from '../../../../src/platform/clock.js';
+import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
+import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../../harness/released-mail.js';
+import { eventually } from '../../../harness/waiting.js';
+import { SERVERS, type TestServer, type TestStore } from '../../client/jobs/test-store.js';
 
 const NAMESPACE = 'helios:mail:';
 const Q = `${NAMESPACE}{q}:`;

@@ -1,7 +1,7 @@
 // The scripts that change the mail queue of version 0.1.0. legacy-queue.ts describes its keys.
 
-import { FIRST_KEY, queueScript, script } from '../../../client/jobs/lua.js';
-import * as lua from '../../lua/texts.js';
+import { FIRST_KEY, queueScript, script } from '../../client/jobs/lua.js';
+import * as lua from '../lua/texts.js';
 
 /** For how long a node of 0.1.0 may repeat a commit whose reply was lost. */
 const REPEATED_MS = 600_000;

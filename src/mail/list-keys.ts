@@ -2,7 +2,7 @@
 // shard and are never evicted.
 
 export interface ListKeys {
-  /** Hash: the encrypted records and their change log (lua/put-record.lua). A reserved key. */
+  /** Hash: the encrypted records and their change log (lists/lua/put-record.lua). A reserved key. */
   readonly sealed: string;
   /** Hashes: name -> summary in clear. Nodes never read them. */
   readonly login: string;
@@ -20,7 +20,7 @@ export interface ListKeys {
   /** Sorted sets: digest of an address -> its last delivery, or when a refusal was doubted. */
   readonly delivered: string;
   readonly doubted: string;
-  /** With a destination, a string: its latest unknown mailboxes (lua/weigh-outcomes.lua). */
+  /** With a destination, a string: its latest unknown mailboxes (lists/lua/weigh-outcomes.lua). */
   readonly runPrefix: string;
   /** String: what the DNS check needs to know of a node (sending-profile.ts). */
   profile(digest: string): string;

@@ -3,7 +3,7 @@
 // A cause is only a hint. Outcomes can correct it (peer-handover.ts, lists/suppression-guard.ts),
 // and failed mail is kept whatever its reply said (last-copy.ts).
 
-import { enhancedCode } from '../smtp-reply.js';
+import { enhancedCode } from '../../smtp-reply.js';
 
 /** The step of a transaction. `data` is the DATA command, and `message` its content. */
 export type TransactionStage = 'mail' | 'rcpt' | 'data' | 'message';

@@ -1,7 +1,7 @@
 // What refusals are about. The causes are model-labelled, and the providers' texts are shortened.
 
 import { expect, it } from 'vitest';
-import { causeOf } from '../../../../src/mail/deliver/reply-causes.js';
+import { causeOf } from '../../../../../src/mail/deliver/replies/reply-causes.js';
 
 it.each([
   // Gmail
