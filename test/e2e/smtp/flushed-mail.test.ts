@@ -1,8 +1,10 @@
 // Undoing a flush of the mail queue, and signing resent mail, with a real store and helios-cli.
 
 import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { TEMP_FILE_PREFIX } from '../../../.js';
+import { startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -149,6 +151,48 @@ it('smtp recover does not take an earlier flush for the one that its source lack
   }
   expect((await rig.cli(`smtp recover --from ${copy} --at ${reached}`)).code).toBe(0);
   expect(await rig.doctor()).not.toContain('erased the mail queue');
+});
+
+it("smtp recover restores no message without its body if one shard's backups lag", {
+  timeout: 120_000,
+}, async () => {
+  const directory = temporaryDirectory();
+  const start = async (name: string) => {
+    const flags = [`-backup-to=${directory}/${name}-backups`, '-backup-log-interval=50ms'];
+    const shard = await startAlone(join(directory, name), flags);
+    onTestFinished(() => shard.kill());
+    await shard.prints('Backup completed');
+    return shard;
+  };
+  const [bodies, queue] = await Promise.all([start('bodies'), start('queue')]);
+  const rig = await ListsRig.open(urlOf(bodies));
+  await rig.cli(`groups add 127.0.0.1:${queue.port}`);
+  await rig.cli('groups even');
+  const source = join(directory, 'source');
+  /** Copies a shard's backups once they have a command that affects the key `{bodies}mark`. */
+  const copyAfter = async (name: string, command: string): Promise<void> => {
+    const from = `${directory}/${name}-backups`;
+    await eventually(`${from} has ${command}`, async () =>
+      (await rig.cli(`log {bodies}mark --from ${from}`)).out.includes(command),
+    );
+    cpSync(from, source, {
+      recursive: true,
+      filter: (path) => !basename(path).startsWith(TEMP_FILE_PREFIX),
+    });
+  };
+  await ask(bodies.port, 'INCR {bodies}mark');
+  await copyAfter('bodies', 'INCR');
+  const { smtpPort } = await rig.node({ queue: { concurrency: 0 } });
+  await sendOne(smtpPort, { to: ['small@b.test'] });
+  await sendOne(smtpPort, { to: ['large@b.test'], body: largeMessage(100_000) });
+  for (const { port } of [bodies, queue]) await ask(port, 'FLUSHALL');
+  await copyAfter('queue', 'FLUSHALL');
+
+  const partly = await rig.cli(`smtp recover --from ${source}`);
+  expect(partly.out + partly.error).toMatch(/1 message, on hold.*incomplete/s);
+  expect(partly.code).toBe(1);
+  await copyAfter('bodies', 'FLUSHALL');
+  expect(await rig.smtp(`recover --from ${source}`)).toMatchObject({ messages: 2, lost: [] });
 });
 
 it('a resend is signed with a key that was added after the failure', {
