@@ -14,6 +14,8 @@ import { SmtpNode } from './node/node.js';
 import { systemMailPlatform } from './platform.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { ServerOptions } from './receive/adapter/callbacks.js';
+import { watchCustomServers } from './receive/adapter/custom-servers.js';
+import { hidesAuth } from './receive/adapter/protocol.js';
 import type { ListedSession } from './receive/sessions.js';
 import { mailConfigFrom } from './settings/config.js';
 import { readFiles } from './settings/key-files.js';
@@ -49,6 +51,7 @@ export class SharedMail {
     if (config.smtpPorts.length > 0) {
       log.warn('smtp.ports has no effect: a custom SMTP server listens on smtp.port');
     }
+    if (hidesAuth(config)) watchCustomServers();
     this.#hasHttp = origins.metricsPort.source !== 'default';
     this.#node = new SmtpNode({
       config,

@@ -9,7 +9,8 @@ import type { InboundSession } from '../inbound-session.js';
 import type { ProxiedClient } from '../proxied-session.js';
 import type { Reception } from '../reception.js';
 import { loggedClient } from '../refusal-log.js';
-import { hideUnusableAuth, protocolOptions } from './protocol.js';
+import { findCustomSession } from './custom-servers.js';
+import { hidesAuth, hideUnusableAuth, protocolOptions } from './protocol.js';
 import { ServerLink } from './server-link.js';
 
 /** Options for smtp-server, with every callback except onSecure. */
@@ -110,12 +111,14 @@ export class SmtpCallbacks {
     const session = this.#trackById(state);
     const refusal = await session.connect();
     if (refusal !== null || session.proxied?.client.isCheck) return refusal;
-    const server = caller ?? this.customServer;
+    if (!hidesAuth(reception.options.config)) return null;
+    const found = findCustomSession(state.id);
+    const server = found?.server ?? caller ?? this.customServer;
     // Without the server's list of disabled commands, a session's list might enable one of them.
     if (server === null) return null;
     const hasLogins = (): boolean =>
       reception.hasCustomServer || !reception.options.lists.logins.isEmpty;
-    hideUnusableAuth(reception.options, server, state, hasLogins);
+    hideUnusableAuth(reception.options, server, found?.session ?? state, hasLogins);
     return null;
   }
 

@@ -40,29 +40,50 @@ export function protocolOptions(
   };
 }
 
+/** True if the commands that a session is offered depend on its state and on its server. */
+export function hidesAuth({ authUsers, listSecrets, authInsecure }: MailConfig): boolean {
+  return listSecrets.length > 0 || (authUsers.length > 0 && !authInsecure);
+}
+
 /**
  * Hides AUTH until STARTTLS, because some clients would send their password in plaintext, and while
  * there are no logins, because some clients log in whenever it is offered.
  */
 export function hideUnusableAuth(
   { config, tls }: Pick<ReceptionOptions, 'config' | 'tls'>,
-  server: Pick<SMTPServer, 'options'>,
+  server: SMTPServer,
   session: SMTPServerSession,
   hasLogins: () => boolean,
 ): void {
-  const { authUsers, listSecrets, authInsecure } = config;
-  if (listSecrets.length === 0 && (authUsers.length === 0 || authInsecure)) return;
-  // A session's list replaces the server's list. A program may have given its server a certificate
-  // without removing STARTTLS from the list that protocolOptions() made.
-  const enablesTls = tls === null && hasCertificate(server.options);
-  const others = (server.options.disabledCommands ?? []).filter(
-    (command) => !(enablesTls && command === 'STARTTLS'),
-  );
+  // A session's list replaces the server's list.
+  let others = server.options.disabledCommands ?? [];
+  if (tls === null) {
+    // A program may have given its server a certificate without changing the list that
+    // protocolOptions() made, or the reverse.
+    others = others.filter((command) => command !== 'STARTTLS');
+    if (hasCertificate(server)) removeSampleKey(server);
+    else others.push('STARTTLS');
+  }
   const disabled = (): string[] =>
-    (session.secure || authInsecure) && hasLogins() ? others : [...others, 'AUTH'];
-  Object.defineProperty(session, 'disabledCommands', { get: disabled });
+    (session.secure || config.authInsecure) && hasLogins() ? others : [...others, 'AUTH'];
+  Object.defineProperty(session, 'disabledCommands', { get: disabled, configurable: true });
 }
 
-function hasCertificate({ key, pfx, sniOptions, SNICallback }: SMTPServerOptions): boolean {
-  return Boolean(key ?? pfx ?? sniOptions ?? SNICallback);
+function sniNames({ sniOptions }: SMTPServerOptions): string[] {
+  return sniOptions instanceof Map ? [...sniOptions.keys()] : Object.keys(sniOptions ?? {});
+}
+
+function hasCertificate({ options }: SMTPServer): boolean {
+  return Boolean(options.key || options.pfx || options.SNICallback) || sniNames(options).length > 0;
+}
+
+/** Without `key`, smtp-server uses its sample key for clients that no other certificate fits. */
+function removeSampleKey(server: SMTPServer): void {
+  if (!Object.hasOwn(server.options, 'key')) {
+    server.updateSecureContext({ key: undefined, cert: undefined });
+  }
+  const { options } = server;
+  if (options.key || options.pfx || sniNames(options).includes('*')) return;
+  const [, firstNamed] = server.secureContext.values();
+  if (firstNamed !== undefined) server.secureContext.set('*', firstNamed);
 }
