@@ -5,6 +5,9 @@
 // esbuild drops that condition if it is given others, and cannot put our CommonJS into an ESM
 // bundle. It then resolves an export as Vitest does, to NAME.mjs. That file leaves the choice to
 // whoever loads it: `#library/NAME` is the CommonJS build under conditions that only Node sets.
+//
+// A file tracer such as @vercel/nft has the same conditions as esbuild, but must find the files
+// that Node will load. NAME.traced.mjs names the CommonJS build in a function that nothing calls.
 
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, posix, relative } from 'node:path';
@@ -53,7 +56,12 @@ for (const { module, default: commonJs } of libraries) {
   const chosen = `'#library/${name}'`;
   writeFileSync(
     join(DIRECTORY, `${name}.mjs`),
-    `import * as all from ${chosen};\nexport * from ${chosen};\nexport default all;\n`,
+    `import * as all from ${chosen};\nexport * from ${chosen};\nexport default all;\n` +
+      `import './${name}.traced.mjs';\n`,
+  );
+  writeFileSync(
+    join(DIRECTORY, `${name}.traced.mjs`),
+    `export const neverCalled = () => import('./${name}.cjs');\n`,
   );
   writeFileSync(
     join(DIRECTORY, `${name}.modules.mjs`),
