@@ -1,6 +1,6 @@
-// Decides when a worker may start a suspect: a job whose lease has expired twice in a row, and
-// which may be what crashes its workers. A crash costs every leased job an attempt, so the worker
-// takes a suspect in these steps:
+// Decides when a worker may start a suspect: a job whose lease keeps expiring (lua/expiries.lua),
+// and which may be what crashes its workers. A crash costs every leased job an attempt, so the
+// worker takes a suspect in these steps:
 //
 //   1. It takes no jobs until its attempts have ended or have run for ALONE_MS.
 //   2. It leases the suspect, and takes no jobs until the suspect has ended or run for ALONE_MS.

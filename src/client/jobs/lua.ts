@@ -9,7 +9,9 @@ import { KEY_NAMES } from './keys.js';
 /** The failure reason of an attempt whose worker died. */
 export const LEASE_EXPIRED = 'the lease expired';
 
-/** The stored reason after two expiries in a row, which make a job a suspect (isolation.ts). */
+/** The stored reason after several expiries in a row, before their count (lua/expiries.lua). */
+const EXPIRED_COUNT = `${LEASE_EXPIRED}\\t${DETAILS_PREFIX}expired leases in a row: `;
+/** The stored reason of a suspect (isolation.ts). */
 const EXPIRED_AGAIN = `${LEASE_EXPIRED}\\t${DETAILS_PREFIX}so did the lease of the previous attempt`;
 
 /** The due time of a held job in ms: never. Short enough for Lua to print every digit. */
@@ -52,8 +54,9 @@ const QUEUE_SUBSTITUTIONS = {
   JOB_ARGS: 6,
   READ_STEP: 'GETEX',
   LEASE_EXPIRED: `'${LEASE_EXPIRED}'`,
+  EXPIRED_COUNT: `'${EXPIRED_COUNT}'`,
   EXPIRED_AGAIN: `'${EXPIRED_AGAIN}'`,
-  /** How long a suspect is delayed while other jobs pass it (lua/suspects.lua). */
+  /** How long a suspect is parked while other jobs pass it (lua/suspects.lua). */
   PARK_MS: 5_000,
   HELD_UNTIL,
   /** The count of unfinished children of a parent that can never run (lua/links.lua). */

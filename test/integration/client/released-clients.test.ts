@@ -23,7 +23,7 @@ describe.each(SERVERS)('on %s', (_, start) => {
     await server.store.setTime(START);
   });
 
-  for (const version of ['0.6.0', '0.7.0'] as const) {
+  for (const version of ['0.6.0', '0.7.0', '0.8.0'] as const) {
     describe.skipIf(!hasRelease(version))(`beside ${version}`, () => {
       async function members(): Promise<[coordination.Cluster, coordination.Cluster]> {
         const require = createRequire(join(releaseDirectory(version), 'package.json'));
@@ -53,6 +53,57 @@ describe.each(SERVERS)('on %s', (_, start) => {
         expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
       });
 
+      if (version === '0.8.0') {
+        it('waiters of both versions are served in order', async () => {
+          const [current, released] = await members();
+          const lock = await current.locks.acquire('x', 60_000);
+          const [key] = await server.store.redis.keys('*:lock:x');
+          const order: number[] = [];
+          const all: Promise<unknown>[] = [];
+          for (const [at, { locks }] of [current, released, current, current, released].entries()) {
+            all.push(locks.hold('x', () => order.push(at)));
+            await eventually(
+              'it waits',
+              async () => (await server.store.redis.zcard(`${key}:~waiters`)) > at,
+            );
+          }
+          await lock!.release();
+          await Promise.all(all);
+          expect(order).toEqual([0, 1, 2, 3, 4]);
+        });
+      }
+
+      it('workers of both versions finish the jobs whose leases kept expiring', async () => {
+        const released: typeof jobs = await import(jobsLibraryOf(releaseDirectory(version)));
+        const queue = new jobs.JobQueue<number>(server.store, 'q');
+        const old = new released.JobQueue<number>(server.store, 'q');
+        await old.enqueueAll(
+          ['', '', 'g', 'g', 'h'].map((group, payload) => ({ group, payload, attempts: 6 })),
+        );
+        let now = START;
+        for (const each of [queue, queue, old, old]) {
+          expect(await each.lease({ max: 9 })).toHaveLength(5);
+          now += 120_000;
+          await server.store.setTime(now);
+        }
+        const done: number[] = [];
+        const run = ({ payload }: jobs.Job<number>): number => done.push(payload);
+        const options = { concurrency: 5, leaseMs: 3_600_000 };
+        const workers = [
+          new jobs.JobWorker(queue, run, options),
+          new released.JobWorker(old, run, options),
+        ];
+        await eventually('all jobs have run', async () => {
+          now += 1_000;
+          await server.store.setTime(now);
+          await server.store.redis.zadd('helios:jobs:{q}:wake', 0, 1);
+          return done.length >= 5;
+        });
+        await Promise.all(workers.map((worker) => worker.stop()));
+        for (const each of [queue, old]) each.close();
+        expect(done.toSorted()).toEqual([0, 1, 2, 3, 4]);
+      });
+
       it('leadership passes in both directions', async () => {
         const [current, released] = await members();
         onTestFinished(async () => void (await Promise.all([current.leave(), released.leave()])));
@@ -70,7 +121,7 @@ describe.each(SERVERS)('on %s', (_, start) => {
       it('a released worker runs the jobs that would run alone', async () => {
         const released: typeof jobs = await import(jobsLibraryOf(releaseDirectory(version)));
         const queue = new jobs.JobQueue(server.store, 'q');
-        await queue.enqueueAll([{ payload: 1 }, { payload: 2 }]);
+        await queue.enqueueAll([1, 2].map((payload) => ({ payload, attempts: 3 })));
         let leased: jobs.Job[] = [];
         for (let round = 1; round <= 3; round += 1) {
           await server.store.setTime(START + round * 120_000);

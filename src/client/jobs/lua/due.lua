@@ -7,11 +7,12 @@ local function expire(id)
   local token = job and tokenOf(id, job)
   if token then
     leave(id, job)
-    -- Mail has no suspects. A dead job that was retried still has its reason, but no tries.
-    local isSuspect = not avoided and job.tries > 0
-      and (job.reason == LEASE_EXPIRED or job.reason == EXPIRED_AGAIN)
+    -- Mail has no suspects.
+    local expiries = avoided and 1 or expiriesOf(job) + 1
     job.token, job.tries = token, job.tries + 1
-    job.reason = isSuspect and EXPIRED_AGAIN or LEASE_EXPIRED
+    local isSuspect = isSuspectAfter(expiries, job)
+    job.reason = expiries > 1 and EXPIRED_COUNT .. expiries or LEASE_EXPIRED
+    if isSuspect then job.reason = EXPIRED_AGAIN end
     giveBack(id, job, 0, true)
     call('HINCRBY', COUNTS, 'expired', 1)
     if isSuspect and job.place == 'w' and not hasSuspects then

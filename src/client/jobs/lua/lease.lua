@@ -11,7 +11,7 @@
 ---   once, watcher  a caller that takes suspects like any job; only `once` stops watching the queue
 ---   worker         a worker that would make room for a suspect. The lease stops if one is parked
 ---   idle           a worker that has made room. If a suspect is parked, it gets only that job
----   passing        a worker that cannot take a suspect now. It gets the jobs behind the suspects
+---   passing        a worker that cannot take a suspect now. It gets the jobs that may pass them
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
@@ -19,7 +19,7 @@
 --- If the worker `keepsWatching` and no job is left for it, that time also follows the token.
 --- The word `suspect` takes the place of the time if the lease has stopped for one, and the
 --- word `alone` if the leased job is one.
---- include step clock state following limits
+--- include step clock state following limits expiries
 --- role: drains
 local max, leaseMs, caller = tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local keepsWatching = caller ~= 'once'
@@ -87,6 +87,7 @@ local function take(group, found, count, isAlone)
     last = 1
     while digitOf(last + 1) == digit do last = last + 1 end
   end
+  local isBlocked = false
   for i = 1, last do
     local id = sub(found[i], at + 16)
     if bytesLeft then
@@ -99,6 +100,11 @@ local function take(group, found, count, isAlone)
     end
     if suspects and suspects.park(id) then
       isSuspectNext = caller ~= 'passing'
+      if group ~= '' then
+        isBlocked, last = true, i - 1
+        call('ZREM', TURNS, group)
+        break
+      end
     else
       give(id)
     end
@@ -110,7 +116,7 @@ local function take(group, found, count, isAlone)
     call('ZREMRANGEBYLEX', READY, '[' .. found[1], '[' .. found[last])
   end
   if lanes then lanes.forgetEmptied(group, found, last) end
-  local following = digitOf(last + 1)
+  local following = not isBlocked and digitOf(last + 1)
   if not following then
     call('ZREM', TURNS, group)
   elseif following ~= digit or not isAlone then
@@ -125,12 +131,12 @@ local leased = (whole or not wasBusy) and call('ZCARD', TOKENS)
 local want, again = room('', whole, leased, max)
 if want < 1 then hold('', again) end
 if suspects and caller ~= 'passing' and want >= 1 then
-  local id, group = suspects.first()
+  local id, job = suspects.first()
   isSuspectNext, isSuspectTaken = id and caller == 'worker', id and caller == 'idle'
   if isSuspectTaken then
-    suspects.unpark(id)
+    suspects.unpark(id, job)
     give(id)
-    charge(group, 1)
+    charge(job.group, 1)
   end
 end
 local share = want > 1 and math.max(1, math.floor(want / math.max(1, call('ZCARD', TURNS)))) or 1

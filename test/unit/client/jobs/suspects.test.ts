@@ -46,7 +46,8 @@ async function expire(times: number, max = 9): Promise<void> {
 
 it.each([
   [1, ['a', 'ab', 'abc', 'abcd']],
-  [2, ['c', 'cd', 'a', 'b']],
+  [3, ['a', 'ab', 'abc', 'abcd']],
+  [4, ['c', 'cd', 'a', 'b']],
 ])('after %i expired leases, jobs start as %j', async (times, expected) => {
   await add('ab');
   await expire(times);
@@ -61,7 +62,7 @@ it.each([
 
 it('a job that has failed for other reasons keeps its company', async () => {
   await add('a');
-  await expire(2);
+  await expire(4);
   await queue.nack((await queue.lease())[0]!, { reason: 'busy', delayMs: 0 });
   await add('b');
   startWorker();
@@ -69,12 +70,30 @@ it('a job that has failed for other reasons keeps its company', async () => {
   expect(company).toEqual(['a', 'ab']);
 });
 
-it('one failure and one expiry make no suspect', async () => {
+it.each([
+  [1, 2, ['a', 'ab']],
+  [2, 4, ['a', 'b']],
+  [2, 5, ['a', 'ab']],
+  [3, 5, ['a', 'b']],
+  [5, 20, ['a', 'b']],
+])(
+  'after %i expired leases in %i attempts, jobs start as %j',
+  async (times, attempts, expected) => {
+    await queue.enqueueAll([...'ab'].map((id) => ({ id, payload: 100, attempts })));
+    await expire(times);
+    startWorker();
+    await clock.advance(1_000);
+    expect(company).toEqual(expected);
+  },
+);
+
+it('another failure restarts the count of expiries', async () => {
   await add('ab');
+  await expire(3);
   for (const job of await queue.lease({ max: 2 })) {
     await queue.nack(job, { reason: 'busy', delayMs: 0 });
   }
-  await expire(1);
+  await expire(3);
   startWorker();
   await clock.advance(1_000);
   expect(company).toEqual(['a', 'ab']);
@@ -82,14 +101,14 @@ it('one failure and one expiry make no suspect', async () => {
 
 it('a suspect has the same reason as any job whose lease has expired', async () => {
   await add('a');
-  await expire(2);
-  expect(await queue.lease()).toMatchObject([{ tries: 2, reason: 'the lease expired' }]);
+  await expire(4);
+  expect(await queue.lease()).toMatchObject([{ tries: 4, reason: 'the lease expired' }]);
 });
 
 /** Makes `s` a suspect while the worker runs the day-long job `l`. */
 async function addSuspectBesideLongJob(): Promise<void> {
   await add('s');
-  await expire(1);
+  await expire(3);
   await queue.lease({ leaseMs: 1_000 });
   await add('l', 1_440 * MINUTE);
   startWorker();
@@ -105,7 +124,7 @@ it('a long job delays neither a suspect nor the jobs behind it for long', async 
 
 it('long suspects start five minutes apart, and new jobs pass them', async () => {
   await add('stu', 1_440 * MINUTE);
-  await expire(2);
+  await expire(4);
   startWorker();
   for (const id of 'abc') {
     await add(id);
@@ -120,7 +139,7 @@ it('long suspects start five minutes apart, and new jobs pass them', async () =>
 
 it('short suspects and a backlog of urgent jobs take turns', async () => {
   await add('stuvwxyz', 1_000);
-  await expire(2);
+  await expire(4);
   startWorker(2);
   await clock.advance(10);
   const urgent = Array.from({ length: 99 }, (_, at) => ({
@@ -137,7 +156,7 @@ it('short suspects and a backlog of urgent jobs take turns', async () => {
 
 it('an idle worker takes the suspect that a busy one passes', async () => {
   await add('st', MINUTE);
-  await expire(2);
+  await expire(4);
   startWorker();
   await clock.advance(3_000);
   startWorker();
@@ -147,26 +166,60 @@ it('an idle worker takes the suspect that a busy one passes', async () => {
 
 it('the next suspect starts as soon as a long one has ended', async () => {
   await add('st', 3_000);
-  await expire(2);
+  await expire(4);
   startWorker();
   await clock.advance(3_100);
   expect(company).toEqual(['s', 't']);
 });
 
-it('a suspect keeps the limit of its group, and gets its next free slot', async () => {
+it('a group waits behind its suspects, while other jobs pass them', async () => {
   await queue.enqueue({ id: 's', payload: 10_000 });
   await queue.enqueueAll([...'tu'].map((id) => ({ id, payload: 100, group: 'g' })));
-  await expire(2);
+  await expire(4);
   await queue.admin.limit('groups', { concurrency: 1 });
   await queue.enqueueAll([...'abc'].map((id) => ({ id, payload: 20_000, group: 'g' })));
   startWorker();
-  await clock.advance(45_000);
-  expect(company).toEqual(['s', 'sa', 't', 'b', 'u', 'c']);
+  await clock.advance(3_000);
+  await queue.enqueue({ id: 'x', payload: 100, group: 'other' });
+  await clock.advance(1_000);
+  await add('y');
+  await clock.advance(60_000);
+  expect(company).toEqual(['s', 'sx', 'sy', 't', 'u', 'a', 'b', 'c']);
 });
+
+it.each([2, 4])('groups keep their order after %i expired leases', async (times) => {
+  await queue.admin.limit('groups', { concurrency: 1 });
+  const idsOf = (group: string): string[] => [1, 2, 3].map((turn) => group + turn);
+  for (const group of 'abc') {
+    await queue.enqueueAll(idsOf(group).map((id) => ({ id, group, payload: 200 })));
+  }
+  await expire(times);
+  startWorker();
+  await clock.advance(3_000);
+  for (const group of 'abc') {
+    expect([...starts.keys()].filter((id) => id.startsWith(group))).toEqual(idsOf(group));
+  }
+});
+
+it.each(['cancel', 'hold'] as const)(
+  'a group goes on after %s() of its suspect',
+  async (method) => {
+    await add('s', MINUTE);
+    await queue.enqueue({ id: 't', payload: 100, group: 'g' });
+    await expire(4);
+    await queue.enqueue({ id: 'a', payload: 100, group: 'g' });
+    startWorker();
+    await clock.advance(3_000);
+    expect(company).toEqual(['s']);
+    await queue.admin[method](['t']);
+    await clock.advance(2 * MINUTE);
+    expect(company).toEqual(['s', 'sa']);
+  },
+);
 
 it('a parked suspect can be held, and lease() still reaches one', async () => {
   await add('stu', MINUTE);
-  await expire(2);
+  await expire(4);
   const worker = startWorker();
   await clock.advance(3_000);
   await queue.admin.hold(['t']);
