@@ -124,23 +124,6 @@ export function unknownOptionCheck<T extends object>(
   };
 }
 
-/** Throws an error with `code` unless `given` is a plain object with no options but `names`. */
-export function checkDeletionOptions<T extends object>(
-  code: string,
-  call: string,
-  given: T,
-  names: readonly (keyof T & string)[],
-): void {
-  const isPlain = Object.prototype.toString.call(given) === '[object Object]';
-  const unknown = Object.entries(isPlain ? given : {}).find(
-    ([name, value]) => value !== undefined && !(names as readonly string[]).includes(name),
-  );
-  if (isPlain && unknown === undefined) return;
-  const what = unknown === undefined ? kindOf(given) : `the option ${formatValue(unknown[0])}`;
-  const text = `${call} got ${what}; expected ${objectWith(names)}. Nothing was deleted`;
-  throw new OperationalError(code, text);
-}
-
 /** The warning shows only the kind of `given`, so that it is emitted once. */
 export function warnOfArgument(call: string, given: unknown, expected: string): void {
   warnOnce(`${call} got ${kindOf(given)}; expected ${expected}`);
@@ -170,21 +153,21 @@ function objectWith(names: readonly string[]): string {
   return `{ ${names.join(', ')} }`;
 }
 
-function kindOf(value: unknown): string {
+export function kindOf(value: unknown): string {
   if (value == null) return String(value);
   if (Array.isArray(value)) return 'an array';
   if (types.isDate(value)) return 'a Date';
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
 }
 
-function warnOfUnknownOption(
+export function warnOfUnknownOption(
   call: string,
   name: string,
   known: readonly string[],
   meaning?: string,
 ): void {
   const likely = meaning === undefined ? didYouMean(name, known) : ` (did you mean "${meaning}"?)`;
-  const hint = likely === '' ? ` (expected ${known.join(', ')})` : likely;
+  const hint = likely === '' ? ` (expected ${known.join(', ') || 'none'})` : likely;
   warnOnce(`${call} has no option ${formatValue(name)}${hint}; it has no effect`);
 }
 

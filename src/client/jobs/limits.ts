@@ -1,6 +1,7 @@
 // A queue's limits, and their fields in its settings (lua/limits.lua).
 
-import { unknownOptionCheck, warnOnce } from '../../base/options.js';
+import { numberIn, unknownOptionCheck, warnOnce } from '../../base/options.js';
+import { closestName, wordsOf } from '../../base/suggest.js';
 import { integer, invalidJobError } from './job.js';
 
 export interface Limits {
@@ -21,6 +22,19 @@ const FIELDS = new Map([
   ['groups', 'limit: group'],
   ['enqueue', 'limit: enqueue'],
 ]);
+
+const LIMIT_WORDS = [
+  'concurrency',
+  'parallel',
+  'workers',
+  'rate',
+  'capacity',
+  'per',
+  'max',
+  'limit',
+  'limiter',
+  'duration',
+];
 
 const NAMED_SCOPES_MAX = 10;
 /** The unknown scopes that warnings have named. */
@@ -49,15 +63,27 @@ export function limitField(scope: Scope, call: string): string | null {
   return null;
 }
 
-/** Warns and returns null if `limits` has only mistakes, which must not lift current limits. */
+/** True if a value without a valid limit looks like an attempt to set one. */
+function meansLimit(given: unknown): boolean {
+  const isAmount = (value: unknown): boolean =>
+    typeof value === 'object' || !Number.isNaN(numberIn(value));
+  if (typeof given !== 'object') return given !== false;
+  const fields = Object.entries(given ?? {}).filter(([, value]) => value != null);
+  const amounts = fields.filter(([, value]) => isAmount(value));
+  if (amounts.length > 0 && amounts.length === fields.length) return true;
+  // Beside a label, as in { name: 'unlimited', price: 90 }, only the names tell.
+  return fields.some(([name, value]) =>
+    wordsOf(name).some((word) =>
+      isAmount(value) ? closestName(word, LIMIT_WORDS) !== null : LIMIT_WORDS.includes(word),
+    ),
+  );
+}
+
+/** Warns and returns null if `limits` has only misspelt limits, which must not lift current ones. */
 export function encodeLimits(limits: Limits): string | null {
   const { concurrency, rate } = limits;
   warnOfUnknownLimits(limits, 'limit(scope, limits)');
-  if (concurrency === undefined && rate === undefined) {
-    const isEmpty =
-      typeof limits === 'object' && Object.values(limits).every((each) => each == null);
-    return isEmpty ? '- - -' : null;
-  }
+  if (concurrency === undefined && rate === undefined) return meansLimit(limits) ? null : '- - -';
   if (concurrency !== undefined) integer('concurrency', concurrency, 0, 1e9);
   if (rate === undefined) return `${concurrency ?? '-'} - -`;
   warnOfUnknownRate(rate, 'limit(scope, { rate })');

@@ -1,6 +1,7 @@
 // Queue administration: bulk job changes, the dead-letter queue, limits and pausing.
 
-import { checkDeletionOptions, numberIn, warnOfArgument } from '../../base/options.js';
+import { numberIn, warnOfArgument } from '../../base/options.js';
+import { checkDeletionOptions } from './deletion-options.js';
 import { checkIdentifier, invalidJobError } from './job.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import type { QueueKeys } from './keys.js';
@@ -42,11 +43,15 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 
   /** Removes jobs in any state, including leased. Returns whether each job existed. */
+  remove(ids: readonly string[]): Promise<boolean[]>;
+  remove(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   remove(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'wld', options);
   }
 
   /** Removes jobs that wait for a worker: ready, delayed and held ones. */
+  cancel(ids: readonly string[]): Promise<boolean[]>;
+  cancel(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   cancel(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'w', options);
   }
@@ -83,11 +88,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   /** Removes all current jobs. */
   removeAll(): Promise<void>;
   async removeAll(filter?: unknown): Promise<void> {
-    if (filter !== undefined) {
-      throw invalidJobError(
-        'removeAll() deletes every job and takes no filter. Nothing was deleted',
-      );
-    }
+    checkDeletionOptions('removeAll()', filter, [], 'everything');
     return forEachJobBatch(this.store, this.keys, (ids) => this.remove(ids));
   }
 
@@ -140,6 +141,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 
   /** Removes jobs that are dead. */
+  purge(ids: readonly string[]): Promise<boolean[]>;
+  purge(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   purge(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'd', options);
   }
@@ -148,7 +151,8 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   async purgeDead(options: PurgeOptions = {}): Promise<number> {
     // An age of 0 means all dead jobs, however it is read.
     if ((options as unknown) !== 0) {
-      checkDeletionOptions('E_JOB', 'purgeDead(options)', options, ['olderThanMs', 'withChildren']);
+      const reach = options?.olderThanMs === undefined ? 'everything' : 'a selection';
+      checkDeletionOptions('purgeDead(options)', options, ['olderThanMs', 'withChildren'], reach);
     }
     const { olderThanMs = 0, withChildren = false } = options;
     const ageMs = Math.ceil(numberIn(olderThanMs));
@@ -198,9 +202,9 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
     if (typeof ids === 'string') throw invalidJobError('ids must be an array, such as [id]');
-    // Array.map() passes an index here.
-    if (options != null && typeof options !== 'number') {
-      checkDeletionOptions('E_JOB', 'the deletion', options, ['withChildren']);
+    // Set.forEach() passes the id twice.
+    if ((options as unknown) !== ids[0]) {
+      checkDeletionOptions('the deletion', options, ['withChildren'], 'named jobs');
     }
     const args = [places, options?.withChildren === false ? '0' : '1'];
     // A batch may remove the jobs of another batch, as descendants.

@@ -6,7 +6,6 @@ import {
   aFunction,
   anObject,
   aString,
-  checkDeletionOptions,
   checkOptions,
   numberFrom,
   type OptionKinds,
@@ -16,6 +15,7 @@ import {
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { argsOf, change, type JobChanges } from './change.js';
+import { checkDeletionOptions } from './deletion-options.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
 import { type BatchTiming, perTurnTiming, type QueueTiming } from './group-commit.js';
@@ -346,6 +346,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * Deletes a waiting job, and its descendants that nothing else needs. Returns false if the job is
    * running, completed or dead.
    */
+  cancel(id: string): Promise<boolean>;
+  cancel(id: string, options?: RemoveOptions): Promise<boolean>;
   async cancel(id: string, options: RemoveOptions = {}): Promise<boolean> {
     return (await this.admin.cancel([id], options))[0]!;
   }
@@ -477,7 +479,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * queue has jobs. The next enqueue recreates the queue.
    */
   async delete(options: { onlyEmpty?: boolean | undefined } = {}): Promise<boolean> {
-    checkDeletionOptions('E_JOB', 'delete(options)', options, ['onlyEmpty']);
+    const reach = options?.onlyEmpty ? 'a selection' : 'everything';
+    checkDeletionOptions('delete(options)', options, ['onlyEmpty'], reach);
     const { onlyEmpty = false } = options;
     for (let attempt = 0; attempt < DELETE_ATTEMPTS_MAX; attempt += 1) {
       if (!onlyEmpty) await this.admin.removeAll();
