@@ -300,17 +300,22 @@ export class Store implements JobStore {
   openWaiter(): Waiter {
     let open: BlockingConnection | null = null;
     let isClosed = false;
+    let onLost: (() => void) | undefined;
     const opened = async (): Promise<Waiter> => {
       if (isClosed) throw new StoreUnavailableError('E_STORE_DOWN', 'the connection is closed');
       if (open === null || this.#isOutdated(open)) {
         open?.waiter.close();
         open = this.#openBlockingConnection();
+        if (onLost !== undefined) open.waiter.onLost?.(onLost);
         await waitForReady(open.client, this.clock, this.#options.commandTimeoutMs);
       }
       return open.waiter;
     };
     return {
       ask: (...words) => this.#withClusterFallback(async () => (await opened()).ask!(...words)),
+      onLost: (listener) => {
+        onLost = listener;
+      },
       pop: (...words) => this.#withClusterFallback(async () => (await opened()).pop(...words)),
       close: () => {
         isClosed = true;

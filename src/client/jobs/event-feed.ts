@@ -3,7 +3,7 @@
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import type { QueueKeys } from './keys.js';
-import { type JobStore, pollIntervalMs, type Waiter } from './store.js';
+import { type JobStore, pollIntervalMs, storeTime, type Waiter } from './store.js';
 
 export interface StoredEvent {
   readonly event: string;
@@ -30,6 +30,11 @@ export class EventFeed {
   #isClosed = false;
   /** The id of the last entry that was read; null before the first call. */
   #lastId: string | null = null;
+  /** When that entry was read, in monotonic ms. */
+  #lastReadAt = 0;
+  /** True after a timeout or a lost connection, when the stream may be a different one. */
+  #isInDoubt = false;
+  #abortRead: (error: Error) => void = () => {};
 
   constructor(store: JobStore, keys: QueueKeys, clock: Clock) {
     this.#store = store;
@@ -39,7 +44,9 @@ export class EventFeed {
 
   /** Records the current end of the stream. next() returns the events after it. */
   async start(): Promise<void> {
-    this.#lastId ??= await this.#readNewestId();
+    if (this.#lastId !== null) return;
+    const newest = await this.#newestIdUpTo('+');
+    if (this.#lastId === null) this.#advanceTo(newest);
   }
 
   /**
@@ -49,11 +56,13 @@ export class EventFeed {
   async next(): Promise<readonly StoredEvent[]> {
     try {
       await this.start();
+      if (this.#isInDoubt && !this.#isClosed) await this.#rewindIfRecreated();
       const entries = await this.#readEntries(pollIntervalMs(this.#store));
-      this.#lastId = entries.at(-1)?.[0] ?? this.#lastId;
-      if (entries.length === 0) await this.#rewindIfRecreated();
+      if (entries.length > 0) this.#advanceTo(entries.at(-1)![0]);
+      else this.#isInDoubt = true;
       return entries.map(parseEvent);
     } catch {
+      this.#isInDoubt = true;
       if (!this.#isClosed) await pause(this.#clock, RETRY_DELAY_MS);
       return [];
     }
@@ -65,9 +74,27 @@ export class EventFeed {
     this.#waiter?.close();
   }
 
+  #advanceTo(id: string): void {
+    this.#lastId = id;
+    this.#lastReadAt = this.#clock.monotonic();
+  }
+
+  /** A lost connection is replaced, because its client would repeat the read with the old id. */
+  #openWaiter(): Waiter {
+    const waiter = this.#store.openWaiter();
+    waiter.onLost?.(() => {
+      if (this.#waiter !== waiter) return;
+      this.#waiter = null;
+      this.#isInDoubt = true;
+      this.#abortRead(new Error('the connection was closed'));
+      if (!this.#isClosed) waiter.close();
+    });
+    return waiter;
+  }
+
   async #readEntries(ms: number): Promise<readonly RawEvent[]> {
     if (this.#isClosed) return [];
-    this.#waiter ??= this.#store.openWaiter();
+    this.#waiter ??= this.#openWaiter();
     const last = this.#lastId ?? STREAM_START;
     if (this.#waiter.ask === undefined) {
       await pause(this.#clock, Math.min(ms, RETRY_DELAY_MS));
@@ -75,19 +102,32 @@ export class EventFeed {
       return (await this.#store.command(...range)) as readonly RawEvent[];
     }
     const read = ['xread', 'COUNT', READ_COUNT, 'BLOCK', ms, 'STREAMS', this.#key, last] as const;
-    const reply = (await this.#waiter.ask(ms, ...read)) as ReadReply;
+    const asked = this.#waiter.ask(ms, ...read) as Promise<ReadReply>;
+    const reply = await new Promise<ReadReply>((resolve, reject) => {
+      this.#abortRead = reject;
+      asked.then(resolve, reject);
+    });
     if (reply === null) return [];
     return (Array.isArray(reply) ? reply[0]?.[1] : Object.values(reply)[0]) ?? [];
   }
 
-  /** Rewinds if the stream was deleted and recreated with lower ids. */
+  /**
+   * A stream that was recreated under an earlier clock has new events with lower ids. A stream that
+   * was restored has old events there, so this rewinds only to the time of the last read.
+   */
   async #rewindIfRecreated(): Promise<void> {
-    const newest = await this.#readNewestId();
-    if (isBefore(newest, this.#lastId ?? STREAM_START)) this.#lastId = newest;
+    let id = await this.#newestIdUpTo(this.#lastId ?? STREAM_START);
+    if (id !== this.#lastId && id !== STREAM_START) {
+      const now = await storeTime(this.#store);
+      const readAt = Math.max(0, Math.floor(now - (this.#clock.monotonic() - this.#lastReadAt)));
+      if (readAt < Number.parseInt(id, 10)) id = await this.#newestIdUpTo(String(readAt));
+    }
+    this.#lastId = id;
+    this.#isInDoubt = false;
   }
 
-  async #readNewestId(): Promise<string> {
-    const range = ['xrevrange', this.#key, '+', '-', 'COUNT', 1] as const;
+  async #newestIdUpTo(end: string): Promise<string> {
+    const range = ['xrevrange', this.#key, end, '-', 'COUNT', 1] as const;
     const entries = (await this.#store.command(...range)) as readonly RawEvent[];
     return entries[0]?.[0] ?? STREAM_START;
   }
@@ -96,10 +136,4 @@ export class EventFeed {
 function parseEvent([at, fields]: RawEvent): StoredEvent {
   const [, event = '', , id = '', kind, text = ''] = fields;
   return { event, id, text: kind === 'large' ? null : text, at: Number.parseInt(at, 10) };
-}
-
-function isBefore(one: string, other: string): boolean {
-  const [ms = 0, seq = 0] = one.split('-').map(Number);
-  const [otherMs = 0, otherSeq = 0] = other.split('-').map(Number);
-  return ms < otherMs || (ms === otherMs && seq < otherSeq);
 }

@@ -9,6 +9,7 @@ import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import { decodeResult } from './results.js';
 import type { JobStore } from './store.js';
+import { SUBSCRIPTION_TTL_MS, subscribers } from './subscribers.js';
 
 const EVENT_NAMES = [
   'added',
@@ -39,8 +40,7 @@ export interface JobEvent<Result = unknown> {
 
 type EventMap<Result> = { [Name in JobEventName]: [JobEvent<Result>] };
 
-const RENEW_INTERVAL_MS = 10_000;
-const SUBSCRIPTION_TTL_MS = 3 * RENEW_INTERVAL_MS;
+const RENEW_INTERVAL_MS = SUBSCRIPTION_TTL_MS / 3;
 
 export interface ReadOptions {
   /** Stops the iteration. */
@@ -119,6 +119,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
       RENEW_INTERVAL_MS,
       () => void this.#renewSubscription().catch(() => {}),
     );
+    subscribers.add(stop);
     try {
       await started;
       while (!stop.aborted) {
@@ -128,6 +129,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
         }
       }
     } finally {
+      subscribers.delete(stop);
       timer.cancel();
       stop.removeEventListener('abort', close);
       feed.close();

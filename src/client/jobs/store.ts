@@ -82,6 +82,8 @@ export interface Waiter {
   ask?(ms: number, name: string, ...args: readonly StoreValue[]): Promise<unknown>;
   /** Pops a member of a sorted set, blocking for up to `ms`. Returns false on timeout. */
   pop(key: string, ms: number): Promise<boolean>;
+  /** Calls `listener` when the connection is lost. */
+  onLost?(listener: () => void): void;
   close(): void;
 }
 
@@ -183,6 +185,8 @@ export function createWaiter(client: RedisClient, clock: Clock): Waiter {
   return {
     ask,
     pop: async (key, ms) => (await ask(ms, 'bzpopmin', key, ms / 1_000)) !== null,
+    // RedisClient does not demand this event, so other clients may never emit it.
+    onLost: (listener) => void client.on('close' as 'error', listener),
     close: () => client.disconnect(),
   };
 }

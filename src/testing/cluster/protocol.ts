@@ -30,7 +30,8 @@ export interface SupervisorCalls {
   allMail(): Promise<EncodedMail[]>;
   refuseNextMail(reply: string): Promise<void>;
   advance(ms: number): Promise<void>;
-  reset(): Promise<void>;
+  /** `hasSubscribers`: the test's own process listens to job events. */
+  reset(hasSubscribers: boolean): Promise<void>;
   stop(): Promise<void>;
 }
 

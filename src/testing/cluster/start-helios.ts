@@ -10,6 +10,7 @@ import {
   numberFrom,
   type OptionKinds,
 } from '../../base/options.js';
+import { hasSubscribers } from '../../client/jobs/subscribers.js';
 import { packagePath } from '../../platform/process.js';
 import type {
   HeliosCluster,
@@ -142,7 +143,7 @@ function controlsOf(
       );
       await link.call('advance', Math.ceil(ms));
     },
-    reset: () => link.call('reset'),
+    reset: () => link.call('reset', hasSubscribers()),
     stop: () => link.stop(),
     [Symbol.asyncDispose]: () => link.stop(),
   };

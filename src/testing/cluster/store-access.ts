@@ -48,13 +48,17 @@ export function runDueWork(login: StoreLogin): Promise<void> {
   return withClient(login, async (send) => {
     // Keys expire by the time of the latest log entry, so the step needs a write.
     await send('DEL', UNUSED_KEY);
-    const keyspace = String(await send('INFO', 'keyspace'));
-    for (const [, database] of keyspace.matchAll(/^db(\d+):/gm)) {
-      await send('SELECT', database!);
+    for (const database of await databasesInUse(send)) {
+      await send('SELECT', database);
       const counts = (await send('KEYS', `*${HASH_TAG_END}${COUNTS_KEY}`)) as readonly Buffer[];
       await Promise.all(counts.map((key) => wakeWorkers(send, key)));
     }
   });
+}
+
+export async function databasesInUse(send: NodeCommand): Promise<string[]> {
+  const keyspace = String(await send('INFO', 'keyspace'));
+  return [...keyspace.matchAll(/^db(\d+):/gm)].map(([, database]) => database!);
 }
 
 async function wakeWorkers(send: NodeCommand, countsKey: Buffer): Promise<void> {

@@ -11,6 +11,12 @@ import { isListening, probeSmtp, probeStore } from '../../cli/probe.js';
 import { ReplyError } from '../../gateway/resp-pipeline.js';
 import type { HeliosOptions, MailQuery } from './api.js';
 import { writeOffset } from './clock-offset.js';
+import {
+  type EventSubscription,
+  hasStreamReader,
+  readSubscriptions,
+  writeSubscriptions,
+} from './event-subscriptions.js';
 import type { Inbox } from './inbox.js';
 import { type InitialState, readInitialState, restoreInitialState } from './initial-state.js';
 import { findLeader, LeaderProxy } from './leader-proxy.js';
@@ -59,6 +65,8 @@ export class Supervisor implements SupervisorCalls {
   #initialState: InitialState | null = null;
   #resetsFully = false;
   #clockOffsetMs = 0;
+  /** The clock steps that the cluster has missed for lack of a quorum. */
+  #missedStepMs = 0;
   /** Settles after all requested changes to processes, which must not interleave. */
   #lastChange: Promise<unknown> = Promise.resolve();
   #isStopped = false;
@@ -109,7 +117,7 @@ export class Supervisor implements SupervisorCalls {
     });
     await this.#waitForStore();
     const isBack = fault === 'resume' || fault === 'restart';
-    if (isBack && this.#clockOffsetMs > 0) await this.#applyClockStep();
+    if (isBack && this.#clockOffsetMs > 0) await this.#stepClock(0);
   }
 
   nextMail(query: MailQuery): Promise<EncodedMail> {
@@ -133,21 +141,50 @@ export class Supervisor implements SupervisorCalls {
     if (this.#clockOffsetMs + ms > OFFSET_MS_MAX) {
       throw new OperationalError(ERROR_CODE, 'the clock can advance by at most 100 years in total');
     }
-    this.#setClockOffset(this.#clockOffsetMs + ms);
-    await this.#applyClockStep();
+    await this.#stepClock(ms);
   }
 
   /** Without a quorum, the step takes effect once a node is restarted or resumed. */
-  async #applyClockStep(): Promise<void> {
-    if (this.#hasQuorum) await runDueWork(this.#login).catch(ignoreRefusal);
+  async #stepClock(ms: number): Promise<void> {
+    if (!this.#hasQuorum) {
+      this.#setClockOffset(this.#clockOffsetMs + ms);
+      this.#missedStepMs += ms;
+      return;
+    }
+    const subscriptions = await this.#readSubscriptions();
+    await writeSubscriptions(this.#login, subscriptions, ms).catch(ignoreRefusal);
+    this.#setClockOffset(this.#clockOffsetMs + ms);
+    this.#missedStepMs = 0;
+    // A subscriber may just have renewed its subscription by the old time.
+    await writeSubscriptions(this.#login, subscriptions, 0).catch(ignoreRefusal);
+    await runDueWork(this.#login).catch(ignoreRefusal);
   }
 
-  async reset(): Promise<void> {
+  async reset(hasSubscribers: boolean): Promise<void> {
+    // A reset must also repair a cluster that cannot answer.
+    const subscriptions = await this.#subscriptionsInUse(hasSubscribers).catch(() => []);
     // Cluster time never goes back.
     const isRestored = this.#clockOffsetMs === 0 && (await this.#restore());
     if (!isRestored) await this.#rebuild();
+    await writeSubscriptions(this.#login, subscriptions, 0).catch(ignoreRefusal);
     this.#smtpFiles.clear();
     this.#inbox?.clear();
+  }
+
+  /** A subscription outlives its subscriber, and must then leave no key after a reset. */
+  async #subscriptionsInUse(hasSubscribers: boolean): Promise<EventSubscription[]> {
+    if (!hasSubscribers) {
+      if (!this.#hasQuorum) return [];
+      // The application may run in another process.
+      const running = this.#nodeLogins.filter((_, at) => this.#storeNodes[at]!.isRunning);
+      if (!(await Promise.all(running.map(hasStreamReader))).includes(true)) return [];
+    }
+    if (!this.#hasQuorum) await this.#runAllNodes();
+    return this.#readSubscriptions();
+  }
+
+  async #readSubscriptions(): Promise<EventSubscription[]> {
+    return (await readSubscriptions(this.#login, this.#missedStepMs).catch(ignoreRefusal)) ?? [];
   }
 
   /** Resets the running cluster. Returns false if the store refuses one of the commands. */
@@ -179,6 +216,7 @@ export class Supervisor implements SupervisorCalls {
     await this.#changeProcesses(async () => {
       await Promise.all([...this.#mailNodes, ...this.#storeNodes].map((node) => node.erase()));
       this.#setClockOffset(0);
+      this.#missedStepMs = 0;
     });
     await this.#runAllNodes();
     this.#initialState = await this.#readInitialState();

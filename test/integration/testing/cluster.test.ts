@@ -17,7 +17,8 @@ import {
   vi,
 } from 'vitest';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
-import { JobQueue, JobWorker } from '../../../src/client/jobs/jobs.js';
+import { JobQueue, JobWorker, RedisJobStore } from '../../../src/client/jobs/jobs.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import { type HeliosCluster, startHelios } from '../../../src/testing/cluster/exports.js';
 import { run } from '../../harness/programs.js';
 import { ask, fieldsOf } from '../../harness/resp-client.js';
@@ -107,6 +108,41 @@ describe('a single node', () => {
     }
     await helios.reset();
     expect([await hoursAhead(redis), await redis.dbsize()]).toEqual([0, 0]);
+  });
+
+  it('keeps job events coming after a clock step and after a reset', async () => {
+    await using helios = await startHelios();
+    const redis = connect(helios.url);
+    // A renewal of the subscription would hide its loss.
+    const queue = new JobQueue(new RedisJobStore(redis), 'q', {
+      clock: { ...systemClock, every: () => ({ cancel() {} }) },
+    });
+    const added: string[] = [];
+    queue.events.on('added', ({ id }) => added.push(id));
+    await queue.events.ready();
+    const steps = {
+      flush: () => helios.reset(),
+      advance: () => helios.advance(HOUR_MS),
+      'advance-while-down': async () => {
+        await helios.nodes[0]!.kill();
+        await helios.advance(HOUR_MS);
+        await helios.nodes[0]!.restart();
+      },
+      rebuild: () => helios.reset(),
+    };
+    for (const [id, step] of Object.entries(steps)) {
+      await step();
+      await queue.enqueue({ id, payload: 0 });
+      await eventually(`the event after the ${id}`, () => added.includes(id));
+    }
+    expect(added).toEqual(Object.keys(steps));
+    queue.close();
+    await eventually(
+      'the listener has left',
+      async () => !String(await redis.client('LIST')).includes('xread'),
+    );
+    await helios.reset();
+    expect(await redis.dbsize()).toBe(0);
   });
 
   it('restores its password, and rebuilds if that is the only way', async () => {
