@@ -12,7 +12,7 @@ import { sendOne } from './smtp/client.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './smtp/node.js';
 
 it.skipIf(!HAS_BROWSER)(
-  'turns red while the only mail node is frozen',
+  'turns red while the only mail node is frozen, and copies the suggested command',
   async () => {
     const directory = temporaryDirectory();
     onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -38,6 +38,11 @@ it.skipIf(!HAS_BROWSER)(
 
     mail.kill('SIGSTOP');
     await queue.getByText('0 of 1 node in service').waitFor();
+    await page.context().grantPermissions(['clipboard-read']);
+    await page.getByRole('button', { name: 'Copy helios-cli smtp remove smtp-1' }).click();
+    expect(await page.evaluate('navigator.clipboard.readText()')).toBe(
+      'helios-cli smtp remove smtp-1',
+    );
     await navigate(page, 'Keys');
     await page.locator('#summary.bad', { hasText: /The only node answers\. \d problem/ }).waitFor();
   },

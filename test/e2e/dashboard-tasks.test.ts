@@ -147,7 +147,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
         .getByRole('article', { name: 'node-3' })
         .getByText('No link to node-1 and node-2')
         .waitFor();
-      await page.getByText('Next failure stops writes').waitFor();
+      await page.getByText('Next failure stops writes', { exact: true }).waitFor();
       const finding = page
         .getByRole('listitem')
         .filter({ hasText: 'node-3: answers clients, but' });

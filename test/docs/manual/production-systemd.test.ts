@@ -145,8 +145,11 @@ function testRestores(): void {
   it('restores a point in time from encrypted backups', async () => {
     const output = await site.run('helios-cli backup keygen helios-deploy/private/backup.key');
     await site.setOnStores({ backup_recipients: `[${/age1\w+/.exec(output)![0]}]` });
-    await site.deploy(0);
-    await site.until('helios-cli backup list --from helios-deploy', /age1/);
+    const clearText = /before-\S+ is in clear text/;
+    expect(await site.deploy(0)).toMatch(clearText);
+    expect(await site.until('helios-cli backup list --from helios-deploy', /age1/)).toMatch(
+      clearText,
+    );
     await site.run('helios-cli set order right');
     const at = new Date().toISOString();
     await site.run('helios-cli set order mistaken');
@@ -155,6 +158,7 @@ function testRestores(): void {
     await site.run('mv helios-deploy/private/backup.key helios-deploy/node-1/etc/');
     expect(await site.deploy(1)).toContain('would put a private key of the backups on the host');
     await site.run('mv helios-deploy/node-1/etc/backup.key .');
+    await site.run('echo age-encryption.org/v1 >helios-deploy/private/backup.key');
     expect(await site.deploy(1, `--restore --at ${at}`)).toContain('--identity');
     expect(await site.deploy(0, `--restore --at ${at} --identity backup.key`)).toMatch(
       /--at sets writes aside.*verified Helios/s,

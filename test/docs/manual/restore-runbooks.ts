@@ -48,7 +48,7 @@ export function testRestoreRunbooks(
     const failures = await site.underLoad(async () => {
       const value = await loseKey(site, 'helios-cli del user:1');
       expect(await site.runSection(PAGE, 'Restore keys')).toMatch(
-        /would restore 1 key.*Restored 1 key/s,
+        /would restore 1 key.*1 key missing.*Restored 1 key.*1 key created/s,
       );
       expect(await site.run('helios-cli get user:1')).toContain(value);
     });

@@ -58,7 +58,10 @@ async function copyOfBackup(): Promise<string> {
 
 beforeAll(async () => {
   [first, second, unrelated] = [await keygen(), await keygen(), await keygen()];
-  node = await startAlone(newPath(), [`-backup-recipients=${first.recipient},${second.recipient}`]);
+  node = await startAlone(newPath(), [
+    `-backup-recipients=${first.recipient}`,
+    `-backup-recipients=${second.recipient}`,
+  ]);
   await ask(node.port, `SET early ${SECRET}`);
   // Several chunks of the cipher and of the thread's buffers.
   await at(node, 'set', 'large', randomBytes(600_000).toString('base64'));
@@ -171,6 +174,30 @@ it('encrypts to --recipient in a bucket, with a multipart upload', async () => {
   expect((await cli(verify, store.env)).out).toContain('is intact: 1 keys');
 });
 
+it('a restore says how to keep encrypting', async () => {
+  const { error } = await restore(backup, '--identity', first.file);
+  expect(error).toContain(`-backup-recipients=${first.recipient},${second.recipient}`);
+});
+
+it.each(['directory', 'bucket'])(
+  'names the clear text of upgrades in an encrypted %s',
+  async (kind) => {
+    const store = await ObjectStore.start();
+    const plain = await startAlone(newPath());
+    onTestFinished(async () => void (await Promise.all([store.stop(), plain.kill()])));
+    const to = kind === 'bucket' ? 's3://bucket/helios' : newPath();
+    const backUp = (folder: string, ...flags: string[]) =>
+      cli(['-p', String(plain.port), 'backup', '--to', to + folder, ...flags], store.env);
+    const warnings = async () => (await cli(['backup', 'list', '--from', to], store.env)).error;
+    await backUp('/before-0.8.0');
+    await backUp('/before-0.9.0', '--recipient', first.recipient);
+    await backUp('');
+    expect(await warnings()).toBe('');
+    await backUp('', '--recipient', first.recipient);
+    expect(await warnings()).toMatch(new RegExp(`^${to}/before-0.8.0/\\S+ is in clear text.*$`));
+  },
+);
+
 describe('a key file', () => {
   const restoreWith = (contents: string | Buffer) => {
     const file = newPath();
@@ -210,7 +237,7 @@ describe('a key file', () => {
     expect((await run('sh', ['-c', line])).output).toMatch(/^\S+ is intact: 3 keys .*\n$/);
   });
 
-  it.skipIf(!hasPrograms('openssl'))('is found in a deployment directory', async () => {
+  it.skipIf(!hasPrograms('openssl'))('is found in a deployment, unless locked', async () => {
     const store = await ObjectStore.start();
     onTestFinished(() => store.stop());
     const to = 's3://bucket/helios';
@@ -220,6 +247,12 @@ describe('a key file', () => {
     writeFileSync(`${deployment}/private/backup.key`, readFileSync(first.file));
     const verified = await cli(['backup', 'verify', '--from', deployment], store.env);
     expect(verified.out).toContain('is intact');
+
+    writeFileSync(`${deployment}/private/backup.key`, 'age-encryption.org/v1\n-> scrypt salt 18\n');
+    const verify = (...flags: string[]) =>
+      cli(['backup', 'verify', '--from', deployment, ...flags], store.env);
+    expect(await verify('--identity', first.file)).toMatchObject({ code: 0, error: '' });
+    expect(await verify()).toMatchObject({ code: 1, error: expect.stringContaining('age -d') });
   });
 });
 

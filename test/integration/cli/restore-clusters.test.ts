@@ -46,13 +46,14 @@ it('reports an empty cluster beside them, whose backups a restore skips', async 
   const [lost] = JSON.parse((await cli(['--json', 'backup', 'list', `--from=${backups}`])).out);
   await start('empty');
   await doctorReports(node.port, 1, /PROBLEM this cluster started empty, but an earlier/);
+  await archive('helios:mail:{cluster}:clock');
   const { out, error } = await restore('first');
   expect(out).toContain('Restored 7 keys');
   expect(error).toMatch(/Skipping .* has no keys/);
 
   await archive('other');
   await doctorReports(node.port, 0, /WARNING this cluster started empty/);
-  expect((await restore('second')).error).toMatch(/2 clusters.*: 7 keys, .*: 1 key, /s);
+  expect((await restore('second')).error).toMatch(/2 clusters.*: 7 keys, .*: 2 keys, /s);
 
   renameSync(lost.backup, `${directory}/elsewhere`);
   await doctorReports(node.port, 0, /^(?!.*started empty)/);

@@ -242,6 +242,11 @@ describe('a restore', () => {
 
   it.each<[string, SurveyedNode[], Partial<ShardFacts>]>([
     ['a cluster that was started empty', three((number) => serving(number, OTHER, 0)), {}],
+    [
+      'the bookkeeping of mail nodes',
+      [{ ...serving(1), store: { isServing: true, cluster: OTHER, keys: 12, hasData: false } }],
+      {},
+    ],
     ['a damaged snapshot', [node(1, { data: { ...dataOf(OURS, 100), damage: 'x' } })], {}],
     [
       'an unreadable log beside an intact quorum',

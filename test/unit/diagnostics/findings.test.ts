@@ -51,10 +51,15 @@ describe('advice', () => {
     ['init renew', member('b', { tls_client_certificate0: expiring })],
     ['deploy --restore', member('b', { backup_unrestored: '/backups/old' })],
     ['deploy --rollback', member('b', { helios_version: '0.7.0' })],
-    ['deploy', member('b', { config_needs_restart: 'atlas.listen' })],
+    [
+      'deploy --keep-release b',
+      { ...member('b', {}), info: null, isConnected: false, isStopped: true },
+    ],
+    ['deploy --keep-release', member('b', { config_needs_restart: 'atlas.listen' })],
   ])('names "helios-cli %s" only in a deployed cluster', (command, second) => {
     expect(adviceFor(1, second)).toContain(`helios-cli ${command}`);
     expect(adviceFor(0, second)).not.toMatch(/helios-cli (?:init|deploy)/);
+    expect(adviceFor(1, second)).not.toMatch(/(?<!upgrade with )helios-cli deploy(?! --)/);
   });
 
   it('is given once for a client that is connected to all members', () => {

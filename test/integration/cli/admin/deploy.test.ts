@@ -7,12 +7,24 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { readProfile } from '../../../../src/cli/admin/profile.js';
 import { summarizeData } from '../../../../src/cli/deploy/data-summary.js';
 import { findMismatch } from '../../../../src/cli/deploy/named-cluster.js';
+import { describePath, newerDataIn } from '../../../../src/cli/deploy/restore-source.js';
 import { startAlone } from '../../../harness/daemon.js';
 import { ask, raftInfo } from '../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
+
+it('notices that the file of an earlier restore has other contents', async () => {
+  const file = join(directory, 'dump.rdb');
+  const write = async (contents: string) => {
+    writeFileSync(file, contents);
+    return (await describePath(file))!;
+  };
+  const origin = { cluster: 'a', source: '', last: { index: 0, time: 0 }, ...(await write('old')) };
+  expect(newerDataIn([await write('old')], origin)).toBe('');
+  expect(newerDataIn([await write('new')], origin)).toBe(`${file} has changed`);
+});
 
 it('reads the cluster and the last write of a running, crashed or damaged node', async () => {
   const data = join(directory, 'data');

@@ -23,6 +23,8 @@ let restores = 0;
 
 beforeEach(async () => {
   directory = temporaryDirectory();
+  // Runs last, when no node writes backups any more.
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   target = new Directory(disk, join(directory, 'backups'));
   isReadOnly = false;
   const makeDirectory = async (path: string): Promise<void> => {
@@ -36,10 +38,7 @@ beforeEach(async () => {
   }));
   node = group.nodes[0]!;
 });
-afterEach(async () => {
-  await group.stop();
-  rmSync(directory, { recursive: true });
-});
+afterEach(() => group.stop());
 
 /** Writes a key, and waits until it is archived. */
 async function archive(key: string): Promise<StoredBackup> {
@@ -69,6 +68,10 @@ const LOSSES: Readonly<Record<string, (backup: StoredBackup) => void>> = {
   'backup.json': ({ title }) => rmSync(`${title}/backup.json`),
   'a part of the snapshot': ({ title }) => truncateSync(`${title}/snapshot.rdb`, 10),
   'a segment in the middle': ({ title, pieces }) => rmSync(`${title}/${pieces.at(-2)!.name}`),
+  'the contents of a segment': ({ title, pieces }) =>
+    truncateSync(`${title}/${pieces.at(-2)!.name}`),
+  'the contents of the last segment': ({ title, pieces }) =>
+    truncateSync(`${title}/${pieces.at(-1)!.name}`),
   'the last segment': ({ title, pieces }) => rmSync(`${title}/${pieces.at(-1)!.name}`),
 };
 
@@ -83,6 +86,17 @@ it.each(Object.keys(LOSSES))(
     );
   },
 );
+
+it('takes a new backup when a log file shrinks', async () => {
+  const { title, pieces } = await grownBackup();
+  const { name, bytes } = pieces.at(-1)!;
+  // The repair of another file proves that the member has seen this one.
+  LOSSES['the last segment']!(await archive('d'));
+  await eventually('a check', async () => logged('A backup has lost files') === 1);
+  truncateSync(`${title}/${name}`, bytes - 1);
+  await eventually('a restore', async () => (await restore()).out.includes('Restored 4 keys'));
+  expect(logged('Backups cannot be restored')).toBe(1);
+});
 
 it('takes one backup and reports nothing while no file is lost', async () => {
   for (const key of 'abcdefgh') await archive(key);
