@@ -3,7 +3,6 @@
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { TEMP_FILE_PREFIX } from '../../../.js';
 import { startAlone } from '../../harness/daemon.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -177,7 +176,7 @@ it("smtp recover restores no message without its body if one shard's backups lag
     );
     cpSync(from, source, {
       recursive: true,
-      filter: (path) => !basename(path).startsWith(TEMP_FILE_PREFIX),
+      filter: (path) => !basename(path).startsWith('temp-'),
     });
   };
   await ask(bodies.port, 'INCR {bodies}mark');
