@@ -5,7 +5,7 @@
 //   <ns>sessions           zset id -> expiry in ms
 // <ns>{cluster}:...      cluster membership (client/coordination)
 //   <ns>{cluster}:oauth:<id>  string, an encrypted OAuth refresh token
-//   <ns>{cluster}:lists:...   logins, sending domains and suppressions (lists/list-keys.ts)
+//   <ns>{cluster}:lists:...   logins, sending domains and suppressions (list-keys.ts)
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
