@@ -37,20 +37,10 @@ interface DispatcherParts {
 }
 
 export class Dispatcher {
-  readonly #scheduler: Scheduler;
-  readonly #nextHops: NextHops;
-  readonly #health: NodeHealth;
-  readonly #handover: PeerHandover;
-  readonly #record: TrackRecord;
-  readonly #clock: Clock;
+  readonly #parts: DispatcherParts;
 
-  constructor({ scheduler, nextHops, health, handover, record, clock }: DispatcherParts) {
-    this.#scheduler = scheduler;
-    this.#nextHops = nextHops;
-    this.#health = health;
-    this.#handover = handover;
-    this.#record = record;
-    this.#clock = clock;
+  constructor(parts: DispatcherParts) {
+    this.#parts = parts;
   }
 
   async send(
@@ -58,11 +48,14 @@ export class Dispatcher {
     request: DeliveryRequest,
     content: MessageContent,
   ): Promise<RouteResult | Deferral> {
-    const handover = await this.#handover.before(request, this.#targetOf(request.to, content));
+    const handover = await this.#parts.handover.before(
+      request,
+      this.#targetOf(request.to, content),
+    );
     if (handover !== null) return handover;
     const sent = await this.#sendWithFallback(request, content);
     if (sent.is === 'wait') return sent;
-    const result = await this.#handover.after({
+    const result = await this.#parts.handover.after({
       job,
       target: this.#targetOf(sent.to, content),
       result: sent.result,
@@ -73,7 +66,7 @@ export class Dispatcher {
   }
 
   #targetOf(to: Destination, { from }: MessageContent): DeliveryTarget {
-    return { to, ...this.#record.standingsOf(to, from) };
+    return { to, ...this.#parts.record.standingsOf(to, from) };
   }
 
   async #sendWithFallback(
@@ -84,14 +77,14 @@ export class Dispatcher {
     const { fallback } = request.to;
     if (fallback === undefined) return first;
     if (first.is === 'wait') {
-      if (first.pauseMs === 0 || (await this.#nextHops.demandsTls(request.to))) return first;
+      if (first.pauseMs === 0 || (await this.#parts.nextHops.demandsTls(request.to))) return first;
       const second = await this.#sendWithPermit({ ...request, to: fallback }, content);
       return second.is === 'wait' && second.pauseMs > first.pauseMs ? first : second;
     }
     const { refused } = first.result;
     const recipients = refused.filter((one) => !isRejected(one)).map(({ to }) => to);
     if (recipients.length === 0 || first.isInDoubt) return first;
-    if (await this.#nextHops.demandsTls(request.to)) return first;
+    if (await this.#parts.nextHops.demandsTls(request.to)) return first;
     // The first result has to be recorded even if the store is unavailable for a second permit.
     const next = { ...request, to: fallback, recipients, job: null };
     const second = await this.#sendWithPermit(next, content).catch(() => null);
@@ -105,34 +98,35 @@ export class Dispatcher {
     request: DeliveryRequest,
     content: MessageContent,
   ): Promise<RouteResult | Deferral> {
+    const { scheduler, clock } = this.#parts;
     const { to, recipients } = request;
     let permit: Permit | null = null;
     let handover: Deferral | null = null;
     let result: SentTo;
     try {
-      const admitted = await this.#scheduler.admit(request, content.from);
+      const admitted = await scheduler.admit(request, content.from);
       if (admitted.is === 'wait') return admitted;
       permit = admitted;
       result = await this.#transmit(request, content, permit);
     } catch (error) {
       if (!(error instanceof SendError)) {
-        if (permit !== null) await this.#scheduler.finish(permit);
+        if (permit !== null) await scheduler.finish(permit);
         throw error;
       }
       this.#noteFailure(request.job, this.#targetOf(to, content), error);
       const mayBeOurFault =
         error instanceof LookupError || (permit === null && !hasVerdict(error.kind));
-      handover = mayBeOurFault ? await this.#scheduler.handOver(request, error) : null;
+      handover = mayBeOurFault ? await scheduler.handOver(request, error) : null;
       result = { ...refusedBy(recipients, error), server: error.server || to.name };
     }
     const details = {
       isFromSmarthost: to.host !== null && !to.host.isLmtp,
-      endedAt: this.#clock.now(),
+      endedAt: clock.now(),
     };
     result = { ...result, refused: result.refused.map((one) => ({ ...one, ...details })) };
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
     const isFromBackupMx = permit?.slot.channel.connection?.at.isBackup === true;
-    const wait = permit === null ? null : await this.#scheduler.finish(permit);
+    const wait = permit === null ? null : await scheduler.finish(permit);
     if (handover !== null) return handover;
     const isUntouched =
       !isInDoubt && result.accepted.length === 0 && !result.refused.some(hasVerdict);
@@ -146,29 +140,26 @@ export class Dispatcher {
     content: MessageContent,
     { slot: { channel }, limits }: Permit,
   ): Promise<SentTo> {
-    const stopWatching = this.#health.watchConnection(this.#targetOf(to, content));
+    const { health, nextHops } = this.#parts;
+    const stopWatching = health.watchConnection(this.#targetOf(to, content));
     const onTransaction: OutgoingMessage['onTransaction'] = (offered, session) => {
       stopWatching(false);
       content.onTransaction?.(offered, { ...session, destination: limits.name });
     };
     try {
-      return await this.#nextHops.send(to, { ...content, to: recipients, onTransaction }, channel);
+      return await nextHops.send(to, { ...content, to: recipients, onTransaction }, channel);
     } finally {
       stopWatching(true);
     }
   }
 
   #noteFailure(job: Job | null, target: DeliveryTarget, error: SendError): void {
+    const { clock, health } = this.#parts;
     const { signal, message: reason } = error;
     const isBlocked =
       signal === 'unreachable' || (signal === 'refused' && isBlockedSession(reason));
     if (job === null || !(isBlocked || error instanceof LookupError)) return;
-    const at = this.#clock.monotonic();
-    this.#health.suspicions.set(job.id, {
-      ...target,
-      kind: 'connection',
-      reason: oneLine(reason),
-      at,
-    });
+    const at = clock.monotonic();
+    health.suspicions.set(job.id, { ...target, kind: 'connection', reason: oneLine(reason), at });
   }
 }

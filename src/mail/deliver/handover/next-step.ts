@@ -48,25 +48,20 @@ export const GREYLISTING_MS = 900_000;
 export const OWNERSHIP_MS = 3_600_000;
 
 export function nextStep(recipient: AttemptRecord, view: DestinationView): NextStep {
-  const tried = [recipient, ...recipient.earlier].map(({ source }) => source);
-  const hasPeer = view.peers.some((source) => !tried.includes(source));
   switch (recipient.reply) {
     case 'permanent':
-      return afterRejection(recipient, view, hasPeer);
+      return afterRejection(recipient, view);
     case 'temporary':
-      return afterDeferral(recipient, view, hasPeer);
+      return afterDeferral(recipient, view);
     case 'no such domain':
       if (recipient.wasReached) return { step: 'retry here', rule: 'known-domain' };
       return { step: 'bounce', rule: 'final' };
   }
 }
 
-function afterRejection(
-  recipient: AttemptRecord,
-  view: DestinationView,
-  hasPeer: boolean,
-): NextStep {
+function afterRejection(recipient: AttemptRecord, view: DestinationView): NextStep {
   const { source, earlier, hint, isLastTry } = recipient;
+  const hasPeer = hasUntriedPeer(recipient, view);
   const isSick = view.standing === 'sick';
   // The node that delivered this mail before may only be restarting.
   if (isSick && view.peers.length === 0) return { step: 'retry here', rule: 'await-peer' };
@@ -91,14 +86,10 @@ function afterRejection(
   return { step: 'bounce', rule: 'final' };
 }
 
-function afterDeferral(
-  recipient: AttemptRecord,
-  view: DestinationView,
-  hasPeer: boolean,
-): NextStep {
+function afterDeferral(recipient: AttemptRecord, view: DestinationView): NextStep {
   const { hint, deferredMs, isComparable, isOwner, isLastTry, earlier } = recipient;
   if (hint === 'greylisting') return { step: 'retry here', rule: 'greylisting' };
-  if (!hasPeer) return { step: 'retry here', rule: 'schedule' };
+  if (!hasUntriedPeer(recipient, view)) return { step: 'retry here', rule: 'schedule' };
   if (isComparable && view.standing === 'sick') return { step: 'try a peer', rule: 'sick-node' };
   const mayTry = isComparable && view.trial === 'due';
   if (mayTry && (hint === 'node' || view.standsOut))
@@ -108,4 +99,9 @@ function afterDeferral(
   if (hint !== 'explained' && ((mayTry && isOld) || expiresUntried))
     return { step: 'try a peer', rule: 'trial-by-age' };
   return { step: 'retry here', rule: 'schedule' };
+}
+
+function hasUntriedPeer(recipient: AttemptRecord, { peers }: DestinationView): boolean {
+  const tried = [recipient, ...recipient.earlier].map(({ source }) => source);
+  return peers.some((source) => !tried.includes(source));
 }

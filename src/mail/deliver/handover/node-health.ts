@@ -10,7 +10,7 @@ import type { DeliveringNode } from '../../queue/destination-status.js';
 import type { Destination } from '../routing/routing.js';
 import { BoundedMap } from './bounded-map.js';
 import { MEMORY_MS, type NodeStanding, RUN_LENGTH } from './standing.js';
-import type { Standings } from './track-record.js';
+import { allOf, type Standings } from './track-record.js';
 
 /** The beginnings of the problems that `doctor` shows. A route fault concerns one domain. */
 export const NODE_FAULT = 'cannot deliver';
@@ -102,11 +102,11 @@ export class NodeHealth {
   }
 
   noteSuccess(target: DeliveryTarget): void {
-    const { to, sender, destination, route } = target;
+    const { to, route } = target;
     if (this.#faultAt(target))
       this.#options.log.info('This node delivers again', { destination: to.name });
     if (route.state === 'sick') this.suspicions.clear();
-    for (const standing of [sender, destination, route]) this.#cure(standing);
+    for (const standing of allOf(target)) this.#cure(standing);
   }
 
   /** Call once per second. Reads the peers' verdicts, and starts the probes that are due. */

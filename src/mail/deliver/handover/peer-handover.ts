@@ -9,6 +9,7 @@ import type { MailPayload, MessageFacts } from '../../queue/queue.js';
 import { isLastRetry } from '../../queue/retry.js';
 import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../replies/refusal.js';
 import { causeOf, concerns } from '../replies/reply-causes.js';
+import { isReservedGroup, reservedGroup } from '../scheduling/reservation.js';
 import {
   type Deferral,
   type DeliveryRequest,
@@ -17,12 +18,12 @@ import {
   type NodeHandover,
 } from '../scheduling/scheduler.js';
 import type { SentTo } from '../smtp/answers.js';
+import { BoundedMap } from './bounded-map.js';
 import { DeferredMail, type DeferredMailOptions } from './deferred-mail.js';
 import { type AttemptRecord, type NextStep, nextStep, OWNERSHIP_MS } from './next-step.js';
 import type { DeliveryTarget, NodeFailure, NodeHealth } from './node-health.js';
 import { hintOf, mayBeGreylisting } from './refusal-hint.js';
-import { RetryOwner } from './retry-owner.js';
-import type { TrackRecord } from './track-record.js';
+import { allOf, type TrackRecord } from './track-record.js';
 
 interface HandoverParts extends DeferredMailOptions {
   readonly health: NodeHealth;
@@ -43,14 +44,19 @@ export interface HandoverCase {
   readonly isSubstitute: boolean;
 }
 
+type Decision = NextStep & { refusal: RecipientRefusal; recipient: AttemptRecord };
+
+/** The time that a busy or hung owner has to lease its retry. */
+const PATIENCE_MS = 30_000;
+
 export class PeerHandover {
   readonly #parts: HandoverParts;
-  readonly #owner: RetryOwner;
+  /** When this node first left each attempt to its owner. */
+  readonly #leftAt = new BoundedMap<number>();
   readonly #deferred = new DeferredMail();
 
   constructor(parts: HandoverParts) {
     this.#parts = parts;
-    this.#owner = new RetryOwner(parts.source, parts.clock, parts.peers);
   }
 
   /** Call once per second. Never rejects. */
@@ -65,7 +71,7 @@ export class PeerHandover {
   ): Promise<Deferral | null> {
     // A message must expire even if no other node ever takes it.
     if (job === null || (isLastAttempt && isHandedOver(job))) return null;
-    const reserved = await this.#owner.waitFor(job);
+    const reserved = await this.#waitForOwner(job);
     if (reserved !== null) return reserved;
     const { refusedFrom = [], handoverRule = 'second-try' } = factsOf(job);
     const wasRefused = refusedFrom.includes(this.#parts.source);
@@ -75,6 +81,21 @@ export class PeerHandover {
     const mayDeliver = ({ id, source }: DeliveringNode): boolean =>
       !refusedFrom.includes(source) && (wasRefused || !isHandedOver(job, id));
     return wait !== null && (await this.#parts.peers()).some(mayDeliver) ? wait : null;
+  }
+
+  /** A greylisting server accepts a message only if it returns from the same address. */
+  async #waitForOwner(job: Job): Promise<Deferral | null> {
+    const { source, clock, peers } = this.#parts;
+    const { owner } = factsOf(job);
+    if (owner === undefined || owner.source === source || isHandedOver(job)) return null;
+    if (clock.now() - owner.since >= OWNERSHIP_MS) return null;
+    if (!(await peers()).some((peer) => peer.source === owner.source)) return null;
+    const attempt = `${job.id} ${job.tries}`;
+    const leftAt = this.#leftAt.get(attempt) ?? clock.monotonic();
+    this.#leftAt.set(attempt, leftAt);
+    if (clock.monotonic() - leftAt > PATIENCE_MS && isReservedGroup(job.group)) return null;
+    const group = reservedGroup(job.group, owner.source);
+    return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: HANDOVER_MS };
   }
 
   #obstacle(job: Job, target: DeliveryTarget): Deferral | null {
@@ -87,16 +108,14 @@ export class PeerHandover {
     }
     const failure = health.suspicions.get(job.id);
     // Busy peers may take a while to lease a message that this node has handed over.
-    if (failure && isHandedOver(job) && !failure.destination.wasHealthySince(failure.at)) {
+    if (failure && isHandedOver(job) && !failure.sender.wasHealthySince(failure.at)) {
       const { rule = 'sick-node', mark } = handoverOf(job);
       return leave(job, failure.reason, { rule, mark: mark === 'trial' ? mark : undefined });
     }
     const obstacle = health.obstacle(target);
+    if (obstacle === null) return null;
     const mark = failure ? undefined : 'untried';
-    return (
-      obstacle &&
-      leave(job, obstacle.reason, { rule: 'sick-node', mark, isNew: true }, obstacle.isWide)
-    );
+    return leave(job, obstacle.reason, { rule: 'sick-node', mark, isNew: true }, obstacle.isWide);
   }
 
   /** Learns from a result, and marks in its refusals which node tries next. */
@@ -105,45 +124,35 @@ export class PeerHandover {
     const { health, record, clock } = this.#parts;
     if (result.accepted.length > 0) this.#noteDelivery(ended);
     // A mailbox server does not judge addresses.
-    const judged = result.refused.filter((one) => one.isDeniedByDns || isReply(one));
-    if (judged.length === 0 || target.to.host?.isLmtp) return result;
+    if (!result.refused.some(isJudged) || target.to.host?.isLmtp) return result;
     const at = clock.monotonic();
     const isTelling = result.accepted.length === 0 && !isSubstitute;
-    if (isTelling) this.#noteRefusals(ended, judged.filter(isReply));
-    const peers = await this.#parts.peers();
-    const recordOf = this.#recorder(ended, peers);
-    const view = record.viewOf(target, peers, this.#parts.source);
-    const steps = new Map(judged.map((one) => [one, nextStep(recordOf(one), view)]));
-    const refused = result.refused.map((one) => {
-      const next = steps.get(one);
-      return next === undefined ? one : this.#marked(job, one, recordOf(one), next);
-    });
-    const isConfirmed = judged.some(
-      (one) => steps.get(one)?.rule === 'confirmed' && hintOf(one) !== 'explained',
-    );
-    if (isConfirmed && result.accepted.length === 0) {
+    if (isTelling) this.#noteRefusals(ended, result.refused.filter(isReply));
+    const decisions = this.#decide(ended, await this.#parts.peers());
+    const suspect = decisions.filter(({ recipient }) => recipient.hint !== 'explained');
+    if (result.accepted.length === 0 && suspect.some(({ rule }) => rule === 'confirmed')) {
       target.sender.noteConfirmation(at);
       record.confirmed.set(job.id, at);
     }
-    const passed = result.refused.filter((_, index) => refused[index]!.is === 'for a peer');
-    if (passed[0] !== undefined) {
-      const failure = failureOf(target, passed[0], at);
-      this.#noteDeparture(job.id, failure, steps.get(passed[0])!);
+    const passed = decisions.filter(leavesAtOnce);
+    const leading = passed[0] ?? [...suspect, ...decisions].find(mayLeaveLater);
+    if (leading !== undefined) {
+      const kind = leading.recipient.hint === 'node' ? 'blamed address' : 'refusal';
+      const failure = { ...target, kind, reason: leading.refusal.reason, at } as const;
+      if (passed.length > 0) this.#noteDeparture(job.id, failure, leading);
+      else this.#watch(job.id, failure, leading.recipient);
       // If the replies differ, a peer may deliver another recipient, which proves nothing.
-      if (isTelling && passed.length === refused.length) health.suspicions.set(job.id, failure);
-    } else if (isTelling && peers.length > 0) {
-      const deferred = judged.filter((one) => !isRejected(one) && hintOf(one) !== 'greylisting');
-      const watched = deferred.find((one) => hintOf(one) !== 'explained') ?? deferred[0];
-      if (watched) this.#watch(job.id, failureOf(target, watched, at), recordOf(watched));
+      if (isTelling && passed.length === result.refused.length)
+        health.suspicions.set(job.id, failure);
     }
-    return { ...result, refused };
+    const marked = new Map(decisions.map((one) => [one.refusal, this.#marked(job, one)]));
+    return { ...result, refused: result.refused.map((one) => marked.get(one) ?? one) };
   }
 
-  #recorder(
-    { job, result, isLastAttempt, isSubstitute }: HandoverCase,
-    peers: readonly DeliveringNode[],
-  ): (refusal: RecipientRefusal) => AttemptRecord {
-    const { source, clock, retryScheduleMs } = this.#parts;
+  #decide(ended: HandoverCase, peers: readonly DeliveringNode[]): Decision[] {
+    const { job, target, result, isLastAttempt, isSubstitute } = ended;
+    const { source, record, clock, retryScheduleMs } = this.#parts;
+    const view = record.viewOf(target, peers, source);
     const facts = factsOf(job);
     const { owner, progress, wasReached = false } = facts;
     const { leftBy, mark } = handoverOf(job);
@@ -155,36 +164,32 @@ export class PeerHandover {
     const hasWaitingCompanion = result.refused.some(
       (one) => mayBeGreylisting(one) && !concerns('full mailbox', one.reason),
     );
-    return (refusal) => ({
-      source,
-      reply: refusal.isDeniedByDns
-        ? 'no such domain'
-        : isRejected(refusal)
-          ? 'permanent'
-          : 'temporary',
-      hint: hintOf(refusal),
-      isAfterData: refusal.stage === 'message',
-      earlier: refusalsOf(facts, refusal.to),
-      deferredMs,
-      isOwner,
-      isLastTry: isLastAttempt || (isDue && isLastRetry(retryScheduleMs, job.tries + 1, progress)),
-      isComparable:
-        !isSubstitute && result.accepted.length === 0 && (isRejected(refusal) || mayTravel),
-      hasWaitingCompanion,
-      wasReached: wasReached || (owner !== undefined && !isOwner && deferredMs < OWNERSHIP_MS),
+    return result.refused.filter(isJudged).map((refusal) => {
+      const reply = isRejected(refusal) ? 'permanent' : 'temporary';
+      const recipient: AttemptRecord = {
+        source,
+        reply: refusal.isDeniedByDns ? 'no such domain' : reply,
+        hint: hintOf(refusal),
+        isAfterData: refusal.stage === 'message',
+        earlier: refusalsOf(facts, refusal.to),
+        deferredMs,
+        isOwner,
+        isLastTry:
+          isLastAttempt || (isDue && isLastRetry(retryScheduleMs, job.tries + 1, progress)),
+        isComparable:
+          !isSubstitute && result.accepted.length === 0 && (isRejected(refusal) || mayTravel),
+        hasWaitingCompanion,
+        wasReached: wasReached || (owner !== undefined && !isOwner && deferredMs < OWNERSHIP_MS),
+      };
+      return { refusal, recipient, ...nextStep(recipient, view) };
     });
   }
 
-  #marked(
-    job: Job,
-    refusal: RecipientRefusal,
-    recipient: AttemptRecord,
-    { step, rule }: NextStep,
-  ): RecipientRefusal {
-    const { source, isOwner, isLastTry, deferredMs } = recipient;
+  #marked(job: Job, decision: Decision): RecipientRefusal {
+    const { refusal, recipient, step, rule } = decision;
+    const { source, isOwner, deferredMs } = recipient;
     if (step === 'bounce') return refusal;
-    // A recipient with retries left leaves through DeferredMail instead.
-    if (step === 'try a peer' && (isRejected(refusal) || isLastTry))
+    if (leavesAtOnce(decision))
       return { ...refusal, is: 'for a peer', code: 0, source, wasSick: rule === 'sick-node', rule };
     if (isRejected(refusal)) return { ...refusal, ...noVerdict('doubted') };
     if (!mayBeGreylisting(refusal)) return refusal;
@@ -204,14 +209,11 @@ export class PeerHandover {
       }
       return next;
     };
-    if (!recipient.isLastTry) this.#deferred.set(id, { failure, decide });
+    this.#deferred.set(id, { failure, decide });
   }
 
-  #noteDeparture(
-    id: string,
-    { destination, route, reason }: NodeFailure,
-    { rule }: NextStep,
-  ): void {
+  #noteDeparture(id: string, failure: NodeFailure, { rule }: NextStep): void {
+    const { destination, route, reason } = failure;
     const { log, clock } = this.#parts;
     log.info(HANDOVER_EVENT, { id, rule, reason });
     if (rule !== 'trial-on-evidence' && rule !== 'trial-by-age') return;
@@ -223,10 +225,9 @@ export class PeerHandover {
   #noteDelivery({ job, target, result, isSubstitute }: HandoverCase): void {
     const { health, record, clock } = this.#parts;
     health.noteSuccess(target);
-    for (const { digest } of job.tries === 0
-      ? [target.sender, target.destination, target.route]
-      : [])
-      record.accepted.set(digest, clock.monotonic());
+    if (job.tries === 0) {
+      for (const { digest } of allOf(target)) record.accepted.set(digest, clock.monotonic());
+    }
     const facts = factsOf(job);
     // A trial of a message that has no owner reaches this node directly, ahead of its schedule.
     const isEarly = facts.owner === undefined && clock.now() < (facts.progress?.dueAt ?? 0);
@@ -240,7 +241,7 @@ export class PeerHandover {
     const isFirstTry = job.tries === 0 || isHandedOver(job) || replies.some(isRejected);
     const endsSuccess = isFirstTry && replies.some((one) => !causeOf(one).endsWith('mailbox'));
     const refusal = replies.find((one) => hintOf(one) !== 'greylisting');
-    for (const standing of [target.sender, target.destination, target.route]) {
+    for (const standing of allOf(target)) {
       if (endsSuccess) this.#parts.record.accepted.delete(standing.digest);
       if (refusal !== undefined) standing.noteRefusal(refusal.to);
     }
@@ -256,9 +257,17 @@ function isReply(refusal: RecipientRefusal): boolean {
   return hasVerdict(refusal) && refusal.stage !== undefined;
 }
 
-function failureOf(target: DeliveryTarget, refusal: RecipientRefusal, at: number): NodeFailure {
-  const kind = hintOf(refusal) === 'node' ? 'blamed address' : 'refusal';
-  return { ...target, kind, reason: refusal.reason, at };
+function isJudged(refusal: RecipientRefusal): boolean {
+  return refusal.isDeniedByDns || isReply(refusal);
+}
+
+/** A recipient with retries left leaves through DeferredMail instead. */
+function leavesAtOnce({ step, recipient }: Decision): boolean {
+  return step === 'try a peer' && (recipient.reply === 'permanent' || recipient.isLastTry);
+}
+
+function mayLeaveLater({ recipient: { reply, hint, isComparable, isLastTry } }: Decision): boolean {
+  return reply === 'temporary' && hint !== 'greylisting' && isComparable && !isLastTry;
 }
 
 function leave({ group }: Job, reason: string, why: NodeHandover, isWide = false): Deferral {

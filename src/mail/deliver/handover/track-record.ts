@@ -16,6 +16,10 @@ export const COMPARABLE_MS = 30_000;
 const ACCEPTANCE_TTL_MS = 600_000;
 const REPORTS_MAX = 40;
 
+export function allOf({ sender, destination, route }: Standings): NodeStanding[] {
+  return [sender, destination, route];
+}
+
 export class TrackRecord {
   /** When each entry of these lists of DeliveringNode was added. */
   readonly accepted = new BoundedMap<number>(REPORTS_MAX);
