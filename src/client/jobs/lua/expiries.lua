@@ -1,6 +1,6 @@
 --- Counts the leases of a job that have expired in a row. The count is part of the job's reason, so
---- any other failure resets it. A suspect (suspects.lua) has the reason EXPIRED_AGAIN instead, which
---- 0.8.0 also isolates, and writes after any two expiries.
+--- any other failure resets it. A suspect (suspects.lua) has the reason EXPIRED_AGAIN instead,
+--- which 0.8.0 also isolates, and writes after any two expiries.
 local function expiriesOf(job)
   -- A dead job that was retried still has its reason, but no tries.
   if job.tries == 0 or job.reason == EXPIRED_AGAIN then return job.tries end
