@@ -8,7 +8,7 @@ import { terminalOn } from '../../../../src/cli/admin/program.js';
 import { ClusterProbe, type LiveNode } from '../../../../src/cli/deploy/cluster-probe.js';
 import type { NodeFolder } from '../../../../src/cli/deploy/node-folder.js';
 import { NodeSettings } from '../../../../src/cli/deploy/node-settings.js';
-import { listKeys } from '../../../../src/mail/lists/list-keys.js';
+import { listKeys } from '../../../../src/mail/list-keys.js';
 import { sendOne } from '../../../e2e/smtp/client.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from '../../../e2e/smtp/node.js';
 import { startAlone } from '../../../harness/daemon.js';
