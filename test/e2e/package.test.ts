@@ -211,6 +211,53 @@ it.each(['production', 'development', 'worker'])(
   },
 );
 
+it.each(['production', 'development'])(
+  'gives one copy to import and require() in a bundler with the condition %s',
+  async (condition) => {
+    const input = join(directory, `${condition}.cjs`);
+    writeFileSync(
+      input,
+      "module.exports = [require('helios-atlas/jobs'), import('helios-atlas/jobs')];",
+    );
+    const { output } = await build({
+      input,
+      platform: 'node',
+      resolve: { conditionNames: [condition, 'node'] },
+      output: { codeSplitting: false },
+      write: false,
+    });
+    expect(output[0].code.match(/JobQueue\S* = class|class JobQueue/g)).toHaveLength(1);
+  },
+);
+
+it.each([[[]], [['production']]])(
+  'shows the files that Node loads to a file tracer with the further conditions %j',
+  async (conditions) => {
+    const input = join(directory, 'traced.mjs');
+    writeFileSync(
+      input,
+      `import { JobQueue } from 'helios-atlas/jobs';
+    import { Cluster } from 'helios-atlas/cluster';
+    console.log(JobQueue.name, Cluster.name);`,
+    );
+    const traced = [join(directory, 'node_modules/helios-atlas/package.json')];
+    await build({
+      input,
+      platform: 'node',
+      external: ['croner'],
+      resolve: { conditionNames: [...conditions, 'node', 'import'], symlinks: false },
+      plugins: [{ name: 'trace', load: (file) => void traced.push(file) }],
+      write: false,
+    });
+    const deployed = temporaryDirectory();
+    for (const file of traced.filter((each) => each.startsWith(directory)))
+      cpSync(file, file.replace(directory, deployed));
+    symlinkSync(join(REPOSITORY, 'node_modules/croner'), join(deployed, 'node_modules/croner'));
+    const run = promisify(execFile)(process.execPath, ['traced.mjs'], { cwd: deployed });
+    expect((await run).stdout).toBe('JobQueue Cluster\n');
+  },
+);
+
 it('gives one copy to require() and to a test runner that resolves imports itself', async () => {
   const program = `
     import { JobQueue } from './node_modules/helios-atlas/dist/library/jobs.mjs';
