@@ -157,3 +157,17 @@ it('the client-side cache never keeps an old value', async () => {
   await expectAll('3', cluster.daemons);
   for (const { cache } of readers) expect(cache.stats().hitCount).toBeGreaterThan(0);
 });
+
+it('a subscriber receives messages again after a planned restart', async () => {
+  await findLeader();
+  const node = followers[0]!;
+  const messages: string[] = [];
+  await (await connect(node)).subscribe('restarts', (message) => messages.push(message));
+  await node.end('SIGTERM');
+  await node.start();
+  const publisher = await connect(leader);
+  await eventually('a message arrives', async () => {
+    await publisher.publish('restarts', 'back');
+    return messages.length > 0;
+  });
+});

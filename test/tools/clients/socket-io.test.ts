@@ -154,7 +154,11 @@ it.each(Object.keys(ADAPTERS))(
 async function ioredisCluster(port: number) {
   const client = new Redis.Cluster([{ host: '127.0.0.1', port }], { shardedSubscribers: true });
   client.on('error', () => {});
-  cleanups.push(() => client.disconnect());
+  cleanups.push(async () => {
+    // The adapter does not wait for its own UNSUBSCRIBE, which a disconnect would reject.
+    await client.unsubscribe('none');
+    client.disconnect();
+  });
   await client.ping();
   return client;
 }

@@ -61,6 +61,11 @@ export class MaintenanceNotifications {
     this.#sequence++;
     let next = 0;
     for (const [client, wantsAddress] of this.#clients) {
+      // node-redis renews its subscriptions after a disconnect, but not after a redirection.
+      if (client.subscribed && client.libName.startsWith('node-redis')) {
+        this.forget(client);
+        continue;
+      }
       const others = topology.seenBy(client).members.filter(isOther);
       const place = wantsAddress ? formatEndpoint(others[next++ % others.length]!) : null;
       this.#send(client, 'MOVING', MOVE_SECONDS, place);

@@ -41,6 +41,16 @@ it('a client with the endpoint type "none" gets a MOVING notification without an
   expect(await client.answer(/_\r\n$/)).toMatch(/MOVING\r\n:1\r\n:2\r\n_\r\n$/);
 });
 
+it.each([
+  ['node-redis', false],
+  ['redis-py', true],
+])('whether a subscriber of %s is redirected', async (library, isRedirected) => {
+  client.lines(`CLIENT SETINFO LIB-NAME ${library}`, `${ON.join(' ')} none`, 'SUBSCRIBE news');
+  await client.answer(/:1\r\n$/);
+  void MaintenanceNotifications.of(server.server).moveClients();
+  expect((await client.lines('PING').answer(/PONG/)).includes('MOVING')).toBe(isRedirected);
+});
+
 it('disconnects clients without notifications after answering their pending commands', async () => {
   const moved = MaintenanceNotifications.of(server.server).moveClients();
   client.send(resp('SET', 'a', '1') + resp('ECHO', 'one') + resp('ECHO', 'two'));
