@@ -108,6 +108,8 @@ export interface OperatorAction {
 export class Ledger {
   readonly submissions: Submission[] = [];
   readonly copies: Copy[] = [];
+  /** The enqueues that the network has held up. */
+  readonly lateEnqueues: { readonly process: string; readonly at: number }[] = [];
   readonly refusals: Refusal[] = [];
   readonly disturbances: Disturbance[] = [];
   readonly actions: OperatorAction[] = [];

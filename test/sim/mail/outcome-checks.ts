@@ -74,6 +74,11 @@ function problemOf(
 function mayBeQueued({ ledger }: MailWorld, submission: Submission): boolean {
   const { result, reply, process, startedAt, endedAt } = submission;
   if (result === 'accepted' || result === 'in doubt') return true;
+  if (reply.startsWith('452 4.3.1')) {
+    return ledger.lateEnqueues.some(
+      (one) => one.process === process && one.at >= startedAt && one.at <= endedAt,
+    );
+  }
   const hasWaited = reply.startsWith('451') && endedAt - startedAt >= UNKNOWN_COMMIT_MS;
   const kinds = ['outage', 'partition', 'freeze'] as const;
   return hasWaited && ledger.wasDisturbed(process, kinds, startedAt, endedAt);

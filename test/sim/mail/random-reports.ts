@@ -46,7 +46,10 @@ export async function outlastWaitingBounces(world: MailWorld): Promise<void> {
   if (!hasWaiting || !ledger.wasDisturbed(null, ['flush', 'full store'])) return;
   for (const deadline = loop.now + HALF_HOUR_MS; loop.now < deadline; await world.advance('2s')) {
     const queued = await world.finish(operator.list(['incoming', 'active', 'deferred']));
-    const isBusy = queued.some(({ at, receivedAt }) => (at ?? 0) < receivedAt + HALF_HOUR_MS);
+    // Parked mail is listed with a late time too, but it has a reason.
+    const isBusy = queued.some(
+      ({ at, receivedAt, reason }) => reason !== '' || (at ?? 0) < receivedAt + HALF_HOUR_MS,
+    );
     if (isBusy || world.hasBusyActors) continue;
     if (queued.length === 0) return;
     await world.skip('1h');

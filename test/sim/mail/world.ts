@@ -310,6 +310,8 @@ export class MailWorld {
     link.faultOf = (words) => {
       const fault = this.faultOf(link.describe(words), link.name);
       if (fault !== null) this.ledger.count(fault);
+      if (fault === 'late request' && link.describe(words).startsWith('jobs_enqueue'))
+        this.ledger.lateEnqueues.push({ process: link.name, at: this.loop.now });
       return fault;
     };
     this.tuneLink(link);
