@@ -74,7 +74,7 @@ function afterRejection(recipient: AttemptRecord, view: DestinationView): NextSt
   if (!isSick && earlier.some(({ wasSick }) => !wasSick))
     return { step: 'bounce', rule: 'confirmed' };
   if (hasPeer && hint !== 'explained' && !view.isRefusedEverywhere) {
-    if (recipient.hasWaitingCompanion && recipient.deferredMs < GREYLISTING_MS && !isLastTry)
+    if (recipient.hasWaitingCompanion && recipient.deferredMs < OWNERSHIP_MS && !isLastTry)
       return { step: 'retry here', rule: 'greylisting' };
     return { step: 'try a peer', rule: 'second-try' };
   }
