@@ -14,7 +14,7 @@ import { SmtpNode } from './node/node.js';
 import { systemMailPlatform } from './platform.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { ServerOptions } from './receive/adapter/callbacks.js';
-import { watchCustomServers } from './receive/adapter/custom-servers.js';
+import { ON_GREETING, watchCustomServers } from './receive/adapter/custom-servers.js';
 import { hidesAuth } from './receive/adapter/protocol.js';
 import type { ListedSession } from './receive/sessions.js';
 import { mailConfigFrom } from './settings/config.js';
@@ -67,12 +67,15 @@ export class SharedMail {
    */
   get serverOptions(): ServerOptions {
     this.#node.service.reception.hasCustomServer = true;
-    return {
-      ...this.#node.callbacks.optionsFor('relay'),
+    const { callbacks } = this.#node;
+    const options = {
+      ...callbacks.optionsFor('relay'),
+      [ON_GREETING]: (id: string) => callbacks.noteGreeting(id),
       // Unlike MailServer, a plain SMTPServer would prepend a second enhanced status code.
       lenientAddressParsing: true,
       hideENHANCEDSTATUSCODES: true,
     };
+    return options;
   }
 
   /**

@@ -222,6 +222,7 @@ describe('a server that wraps onConnect and listens by itself', () => {
 
   it.each<[string, SMTPServerOptions, string | null]>([
     ['key', pair, 'own.test'],
+    ['key, even without our onConnect', { ...pair, onConnect: (_, done) => done() }, 'own.test'],
     ['sniOptions', { sniOptions: { 'own.test': pair } }, 'own.test'],
     ['SNICallback', { SNICallback: (_, done) => done(null, createSecureContext(pair)) }, null],
   ])('offers STARTTLS with only the certificate of its %s', async (_, own, withoutName) => {

@@ -10,7 +10,7 @@ import type { ProxiedClient } from '../proxied-session.js';
 import type { Reception } from '../reception.js';
 import { loggedClient } from '../refusal-log.js';
 import { findCustomSession } from './custom-servers.js';
-import { hidesAuth, hideUnusableAuth, protocolOptions } from './protocol.js';
+import { hasCertificate, hidesAuth, hideUnusableAuth, protocolOptions } from './protocol.js';
 import { ServerLink } from './server-link.js';
 
 /** Options for smtp-server, with every callback except onSecure. */
@@ -104,6 +104,18 @@ export class SmtpCallbacks {
     // The proxy logs the handshake of a proxied client.
     if (proxied !== null) return;
     logInboundTls(this.#reception.options.log, loggedClient(link), tlsDetailsOf(socket));
+  }
+
+  /** Offers STARTTLS on a server with a certificate whose own onConnect has not called ours. */
+  noteGreeting(id: string): void {
+    const { options } = this.#reception;
+    if (this.#connected.has(id) || options.tls !== null || !hidesAuth(options.config)) return;
+    const found = findCustomSession(id);
+    if (found === null || !hasCertificate(found.server)) return;
+    const { server, session } = found;
+    // The program has decided by itself what this session may do.
+    if (server.options.allowInsecureAuth || 'disabledCommands' in session) return;
+    hideUnusableAuth(options, server, session, () => true);
   }
 
   async #connect(state: SMTPServerSession, caller: SMTPServer | null): Promise<SmtpReply | null> {

@@ -12,6 +12,9 @@ export interface ServedSession {
   readonly session: SMTPServerSession;
 }
 
+/** A server option: a callback for each greeting, which runs even if onConnect was replaced. */
+export const ON_GREETING = Symbol('onGreeting');
+
 const PROPERTY = 'secureContext';
 const servers = new Set<WeakRef<SMTPServer>>();
 let isWatching = false;
@@ -28,9 +31,17 @@ export function watchCustomServers(): void {
       earlier?.call(this, value);
       const ordinary = { value, writable: true, enumerable: true, configurable: true };
       Object.defineProperty(this, PROPERTY, ordinary);
-      if ('onMailFrom' in this) servers.add(new WeakRef(this as SMTPServer));
+      if ('onMailFrom' in this) register(this as SMTPServer);
     },
   });
+}
+
+function register(server: SMTPServer): void {
+  servers.add(new WeakRef(server));
+  const options = server.options as { [ON_GREETING]?: (id: string) => void } | undefined;
+  const onGreeting = options?.[ON_GREETING];
+  if (onGreeting === undefined) return;
+  (server as EventEmitter).on('connect', ({ id }: { id: string }) => onGreeting(id));
 }
 
 export function findCustomSession(id: string): ServedSession | null {

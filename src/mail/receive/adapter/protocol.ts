@@ -73,7 +73,7 @@ function sniNames({ sniOptions }: SMTPServerOptions): string[] {
   return sniOptions instanceof Map ? [...sniOptions.keys()] : Object.keys(sniOptions ?? {});
 }
 
-function hasCertificate({ options }: SMTPServer): boolean {
+export function hasCertificate({ options }: SMTPServer): boolean {
   return Boolean(options.key || options.pfx || options.SNICallback) || sniNames(options).length > 0;
 }
 
