@@ -17,7 +17,7 @@ const FILTER_WORDS = [
   /^(?:child|children|descendants|cascade|recursive)$/,
 ];
 /** These describe a deletion of named jobs, but could select jobs in any other deletion. */
-const JOB_FIELDS = /^(?:ids?|reasons?|error)$/;
+const JOB_FIELDS = /^(?:id|reason|error|tag|tenant|account|customer|user)(?:Id)?s?$/;
 /** The only options that a deletion of everything ignores. */
 const HARMLESS = /^(?:force|confirm|signal|timeout(?:Ms)?|log|logger|verbose|comment|note)$/;
 /** A state, an age or a dry run in place of the options. */

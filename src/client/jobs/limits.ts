@@ -83,7 +83,12 @@ function meansLimit(given: unknown): boolean {
 export function encodeLimits(limits: Limits): string | null {
   const { concurrency, rate } = limits;
   warnOfUnknownLimits(limits, 'limit(scope, limits)');
-  if (concurrency === undefined && rate === undefined) return meansLimit(limits) ? null : '- - -';
+  if (concurrency === undefined && rate === undefined) {
+    if (meansLimit(limits)) return null;
+    const hasOtherFields = Object.values(limits).some((each) => each != null);
+    if (hasOtherFields) warnOnce('limit(scope, limits) got no limit, so it lifts the old limits');
+    return '- - -';
+  }
   if (concurrency !== undefined) integer('concurrency', concurrency, 0, 1e9);
   if (rate === undefined) return `${concurrency ?? '-'} - -`;
   warnOfUnknownRate(rate, 'limit(scope, { rate })');

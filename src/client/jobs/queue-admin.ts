@@ -24,6 +24,8 @@ export interface PurgeOptions {
   readonly withChildren?: boolean | undefined;
 }
 
+/** The job states that each method deletes: w waiting, l leased, d dead. */
+const DELETED_PLACES = { remove: 'wld', cancel: 'w', purge: 'd' } as const;
 const JOBS_PER_BATCH = 500;
 const DEAD_JOBS_PER_PAGE = 4 * JOBS_PER_BATCH;
 
@@ -46,14 +48,14 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   remove(ids: readonly string[]): Promise<boolean[]>;
   remove(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   remove(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
-    return this.#remove(ids, 'wld', options);
+    return this.#remove(ids, 'remove', options);
   }
 
   /** Removes jobs that wait for a worker: ready, delayed and held ones. */
   cancel(ids: readonly string[]): Promise<boolean[]>;
   cancel(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   cancel(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
-    return this.#remove(ids, 'w', options);
+    return this.#remove(ids, 'cancel', options);
   }
 
   /**
@@ -128,7 +130,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   /** Like the method named `change`, but writes journal entries. Not part of the public API. */
   [JOURNAL](change: 'hold' | 'release' | 'remove', jobs: readonly Journaled[]): Promise<boolean[]> {
     const ids = jobs.map(({ id }) => checkIdentifier('id', id));
-    if (change === 'remove') return this.#remove(ids, 'wld', {}, jobs);
+    if (change === 'remove') return this.#remove(ids, 'remove', {}, jobs);
     if (change === 'hold') return this.#steps.each(hold, ids, [], jobs);
     return this.#steps.each(retry, ['h', ...ids], [], jobs);
   }
@@ -144,7 +146,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   purge(ids: readonly string[]): Promise<boolean[]>;
   purge(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   purge(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
-    return this.#remove(ids, 'd', options);
+    return this.#remove(ids, 'purge', options);
   }
 
   /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
@@ -194,19 +196,18 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return text === null ? null : decodeLimits(String(text));
   }
 
-  /** `places` selects job states by letter: w waiting, l leased, d dead. */
   async #remove(
     ids: readonly string[],
-    places: string,
+    method: keyof typeof DELETED_PLACES,
     options: RemoveOptions,
     jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
     if (typeof ids === 'string') throw invalidJobError('ids must be an array, such as [id]');
     // Set.forEach() passes the id twice.
     if ((options as unknown) !== ids[0]) {
-      checkDeletionOptions('the deletion', options, ['withChildren'], 'named jobs');
+      checkDeletionOptions(`${method}(options)`, options, ['withChildren'], 'named jobs');
     }
-    const args = [places, options?.withChildren === false ? '0' : '1'];
+    const args = [DELETED_PLACES[method], options?.withChildren === false ? '0' : '1'];
     // A batch may remove the jobs of another batch, as descendants.
     const removed = new Set(
       await this.#inBatches(ids, (batch) => this.#removeBatch(batch, args, jobs)),

@@ -62,6 +62,7 @@ it.each<[keyof typeof CALLS, unknown]>([
   ['cancel', false],
   ['purgeDead', 604_800_000],
   ['purgeDead', { days: 7 }],
+  ['purgeDead', { olderThanMs: 5, tenantId: 7 }],
   ['purgeDead', { olderThanMs: 5, group: 'g' }],
   ['purgeDead', { olderThanMs: 5, reason: 'timeout' }],
   ['purgeDead', { olderThanMs: 5, dryRun: true }],
