@@ -35,6 +35,7 @@ export async function checkRun(world: MailWorld, findings: readonly string[]): P
     ...checkAdmission(world),
     ...checkSuppressions(world, await world.operator.suppressed()),
     ...checkCounters(world),
+    ...checkKeptBytes(world),
     ...checkFindings(world, findings, hasUnreported),
     ...world.unsentEvents().map((event) => `webhook: never got ${event}`),
   ];
@@ -110,6 +111,11 @@ function checkCounters(world: MailWorld): string[] {
     violations.push(`counter: ${view.members('open')} connections are still counted`);
   }
   return violations;
+}
+
+function checkKeptBytes({ view }: MailWorld): string[] {
+  const { counted, stored } = view.keptBytes();
+  return counted === stored ? [] : [`kept mail: ${counted} bytes are counted, not ${stored}`];
 }
 
 function checkFindings(

@@ -56,6 +56,17 @@ export class StoreView {
     return score === undefined ? Infinity : Number(score) - EPOCH;
   }
 
+  /** The running total of kept mail, and the sum of its records and bodies. */
+  keptBytes(): { readonly counted: number; readonly stored: number } {
+    const texts = ['kept', 'kept-bodies'].flatMap(
+      (key) => this.#store.call('hvals', QUEUE + key) as string[],
+    );
+    return {
+      counted: Number(this.#store.call('hget', `${QUEUE}kept-bodies`, '')),
+      stored: texts.reduce((sum, text) => sum + (JSON.parse(text).bytes ?? 0), 0),
+    };
+  }
+
   /** The value of a fixed-window limit of the whole cluster. */
   counter(limit: string): number {
     return Number(this.#store.call('get', `${RATE_PREFIX}${limit}:all:count`));

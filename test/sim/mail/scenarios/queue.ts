@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import type { MailWorld } from '../world.js';
-import { mailboxesOf, type Scenario } from './scenario.js';
+import { mailboxesOf, NO_RETRY, type Scenario } from './scenario.js';
 
 async function sharedBody(world: MailWorld): Promise<void> {
   const parts = () => world.view.keys().filter(({ name }) => name.startsWith('{bodies}:job:'));
@@ -40,6 +40,41 @@ async function quota(world: MailWorld): Promise<void> {
   assert.equal(world.ledger.copies.length, 6);
 }
 
+async function reserve(world: MailWorld): Promise<void> {
+  const { capacity } = world.node(1).run!.node.service;
+  world.provider('b.test');
+  const replyAt = async (share: number): Promise<string> => {
+    const { files } = world.node(1);
+    const queueMaxBytes = Math.round(capacity.use.bytes / share);
+    world.node(1).files = { ...files, config: { ...files.config, queueMaxBytes } };
+    world.node(1).reload();
+    await world.advance('3s');
+    world.submit({ tries: 1 });
+    await world.advance('3s');
+    return world.ledger.submissions.at(-1)!.reply.slice(0, 3);
+  };
+  world.submit({ to: ['busy@b.test'], bytes: 200_000 });
+  await world.advance('3s');
+  const replies: string[] = [];
+  for (const share of [1.07, 1.12, 1.07, 1.03]) replies.push(await replyAt(share));
+  assert.deepEqual(replies, ['250', '452', '452', '250']);
+  await world.skip('2h');
+  await world.advance('5s');
+}
+
+async function states(world: MailWorld): Promise<void> {
+  const listed = async () => (await world.finish(world.operator.list())).map(({ state }) => state);
+  world.provider('b.test').greylistMs = 1_000;
+  world.submit({ to: ['ann@b.test'] });
+  await world.advance('1s');
+  await world.stopNodes();
+  assert.deepEqual(await listed(), ['deferred']);
+  await world.advance('70m');
+  assert.deepEqual(await listed(), ['incoming']);
+  assert.deepEqual(await world.finish(world.operator.queue.change('resend', ['unknown'])), [false]);
+  world.heal();
+}
+
 export const QUEUE_SCENARIOS: readonly Scenario[] = [
   {
     name: 'a large body stays until its second domain has it',
@@ -50,6 +85,16 @@ export const QUEUE_SCENARIOS: readonly Scenario[] = [
     name: 'a large body whose node crashes before the enqueue is deleted',
     options: { nodes: 1 },
     story: orphanedBody,
+  },
+  {
+    name: 'a full queue refuses small destinations from 110% until it is below 105%',
+    options: { nodes: 1, settings: { queue: NO_RETRY } },
+    story: reserve,
+  },
+  {
+    name: 'a queue listing shows a due retry as incoming, and an unknown ID is not resent',
+    options: { nodes: 1, settings: { queue: NO_RETRY } },
+    story: states,
   },
   {
     name: 'each login can use its whole quota across nodes, and no more',
