@@ -8,6 +8,7 @@ import { type RunResult, runSeed } from './random-run.js';
 import { DELIVERY_SCENARIOS } from './scenarios/delivery.js';
 import { FATE_SCENARIOS } from './scenarios/fate.js';
 import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
+import { ORDINARY_DAY_SCENARIOS } from './scenarios/ordinary-days.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
 import { QUEUE_SCENARIOS } from './scenarios/queue.js';
 import { REFUSAL_SCENARIOS } from './scenarios/refusals.js';
@@ -39,6 +40,7 @@ const SCENARIOS = [
   ...FATE_SCENARIOS,
   ...RETURN_SCENARIOS,
   ...STORE_CALL_SCENARIOS,
+  ...ORDINARY_DAY_SCENARIOS,
 ];
 const PROGRESS_SEEDS = 25;
 const TRACE_LINES_SHOWN = 15;
