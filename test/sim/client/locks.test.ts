@@ -172,6 +172,20 @@ it(
 );
 
 it(
+  'aborts the work before a lock expires that cannot be renewed',
+  scenario(async (world) => {
+    const [{ locks, link }] = (await start(world, 1)) as [LockApp];
+    const work = (_lock: unknown, signal: AbortSignal): Promise<unknown> => {
+      link.state = 'silent';
+      return new Promise((resolve) => {
+        signal.addEventListener('abort', () => resolve(world.server.call('exists', KEY)));
+      });
+    };
+    expect(await world.loop.finish(locks.hold('x', work, { ttlMs: 1_000 }), 10_000)).toBe(1);
+  }),
+);
+
+it(
   'a copy of a request that arrives after the release takes nothing',
   scenario(async (world) => {
     const [{ locks, link }] = (await start(world, 1)) as [LockApp];

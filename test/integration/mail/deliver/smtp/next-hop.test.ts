@@ -115,6 +115,7 @@ interface HopOptions {
   /** Overrides the timeouts derived from `timeoutMs`. */
   readonly limits?: Partial<PhaseTimeouts>;
   readonly login?: SmarthostLogin;
+  readonly sourceAddresses?: readonly string[];
   readonly settings?: Partial<NextHopSettings>;
   /** The domain requires TLS by DANE or MTA-STS. */
   readonly hasPolicy?: boolean;
@@ -150,6 +151,7 @@ function nextHop(hop: HopOptions): { send(message: OutgoingMessage): Promise<Sen
     host: { host, port },
     tls,
     login,
+    sourceAddresses: hop.sourceAddresses ?? [],
     usesDomainPolicy: hop.hasPolicy === true,
   };
   return { send: (message) => hops.send(destination, message, channel) };
@@ -199,6 +201,27 @@ describe('a delivery error', () => {
     expect(await sendError({ port })).toEqual({ code: 0, text });
   });
 
+  it('reports a source address that this machine lacks', async () => {
+    const { text } = await sendError({
+      port: await serve(GREETING),
+      sourceAddresses: ['192.0.2.1'],
+    });
+    expect(text).toContain('this machine cannot use the source address 192.0.2.1');
+  });
+
+  it.each([
+    ['a closed port', 'unreachable', null],
+    ['a refusal at the greeting', 'refused', { '': '421 4.7.0 too many connections' }],
+    ['a wrong password', 'login', { AUTH: '535 5.7.8 no' }],
+    ['a busy server at the login', 'refused', { AUTH: '421 4.3.2 busy' }],
+    ['a hang-up at the login', 'refused', { AUTH: 'close' }],
+  ])('reports %s to the scheduler as "%s"', async (_, signal, replies) => {
+    const session = { ...GREETING, EHLO: '250-hop\r\n250 AUTH PLAIN', ...replies };
+    const port = await (replies === null ? freePort() : serve(session));
+    const hop = nextHop({ port, login: { ...ANN, tls: 'none' }, timeoutMs: 30_000 });
+    await expect(hop.send(message('b@x.test'))).rejects.toMatchObject({ signal });
+  });
+
   it('reports an unresolvable hostname', async () => {
     const { code, text } = await sendError({ host: 'nosuch.invalid', timeoutMs: 5_000 });
     expect(code).toBe(0);
@@ -224,7 +247,7 @@ describe('a delivery error', () => {
   it('reports that required TLS is not offered', async () => {
     const port = await serve({ ...GREETING, STARTTLS: '502 5.5.1 no' });
     expect(await sendError({ port, tls: 'required' })).toMatchObject({
-      kind: { is: 'unanswered' },
+      code: 0,
       text: expect.stringMatching(/502 5\.5\.1 no \(TLS failed, and this delivery requires it\)$/),
     });
   });

@@ -53,6 +53,7 @@ it.each([
   ['routes: [{ domain: a.test, host: mx, source_address: eth0 }]', /is not an IP address/],
   ['host: "lmtp:unix:private/dovecot-lmtp"', /is not an absolute path/],
   ['oauth: [{ host: h, token_url: "http://id.test/" }]', /token_url is not an https URL/],
+  ['oauth: [{ host: h, user: u }]', /has no token_url/],
   ['oauth: [{ host: h, user: u, token_url: "https://id.test/" }]', /has no client_id/],
 ])('the invalid routing setting %s is rejected with a reason', (settings, problem) => {
   expect(() => routingOf(settings)).toThrow(problem);

@@ -1,9 +1,13 @@
-// Parking and releasing paused mail, with the scheduler's scripts on an in-memory store.
+// Parked mail and the concurrency window, with the scheduler's scripts on an in-memory store.
 
-import { assert, expect, it, onTestFinished } from 'vitest';
+import { assert, describe, expect, it, onTestFinished } from 'vitest';
 import { type Job, JobQueue } from '../../../../../src/client/jobs/jobs.js';
 import type { ScopedRoute } from '../../../../../src/mail/deliver/scheduling/scopes.js';
-import { PAUSED_REASON, SlotStore } from '../../../../../src/mail/deliver/scheduling/slot-store.js';
+import {
+  type DeliveryFeedback,
+  PAUSED_REASON,
+  SlotStore,
+} from '../../../../../src/mail/deliver/scheduling/slot-store.js';
 import { senderLane } from '../../../../../src/mail/queue/sender-lane.js';
 import { MemoryJobStore, TestClock } from '../../../../../src/testing/exports.js';
 
@@ -34,6 +38,24 @@ function routeOf(node: string): ScopedRoute {
   };
 }
 
+const OUTAGE: DeliveryFeedback = {
+  limits,
+  slot: 'first',
+  route: routeOf('first'),
+  releases: true,
+  signal: 'unreachable',
+  reason: 'down',
+  failed: [{ kind: 'servers', across: [] }],
+  healthy: [],
+  namesSender: false,
+  peers: [],
+  mayBeLimit: false,
+  mayBeBlock: false,
+  threshold: 1,
+  firstPauseMs: HOUR_MS,
+  longestPauseMs: HOUR_MS,
+};
+
 it('does not release a parked backlog in growing batches while another paused node takes the mail', async () => {
   const clock = new TestClock();
   const store = new MemoryJobStore(clock);
@@ -42,23 +64,7 @@ it('does not release a parked backlog in growing batches while another paused no
   const options = { timeoutMs: 10_000, onDamage: () => {} };
   const slots = new SlotStore(store, 'mail:', clock, options);
   for (const node of ['first', 'second']) {
-    await slots.report({
-      limits,
-      slot: node,
-      route: routeOf(node),
-      releases: true,
-      signal: 'unreachable',
-      reason: 'down',
-      failed: [{ kind: 'servers', across: [] }],
-      healthy: [],
-      namesSender: false,
-      peers: [],
-      mayBeLimit: false,
-      mayBeBlock: false,
-      threshold: 1,
-      firstPauseMs: HOUR_MS,
-      longestPauseMs: HOUR_MS,
-    });
+    await slots.report({ ...OUTAGE, slot: node, route: routeOf(node) });
   }
   const park = async (node: string, { id, token }: Job): Promise<void> => {
     const lease = { id, token };
@@ -93,4 +99,41 @@ it('does not release a parked backlog in growing batches while another paused no
   }
   // Each node's list releases one probe per round.
   expect(released).toEqual([1, 2, 2, 2, 2]);
+});
+
+describe('the concurrency window', () => {
+  function setUp() {
+    const clock = new TestClock();
+    const store = new MemoryJobStore(clock);
+    const slots = new SlotStore(store, 'mail:', clock, {});
+    const window = async (): Promise<number | undefined> =>
+      JSON.parse(String(await store.command('hget', 'mail:{q}:destinations', limits.name)))?.window;
+    return { clock, slots, window };
+  }
+
+  it.each([
+    ['a delivery', 6, { signal: 'answered', failed: [] }],
+    ['throttling', 4, { signal: 'throttled', failed: [{ kind: 'sender', across: [] }] }],
+    [
+      'throttling of one mailbox',
+      5,
+      { signal: 'throttled', failed: [{ kind: 'mailbox', across: [] }] },
+    ],
+  ] as const)('after %s goes from 5 to %i', async (_, expected, feedback) => {
+    const { slots, window } = setUp();
+    await slots.report({ ...OUTAGE, ...feedback, limits: { ...limits, concurrency: 20 } });
+    expect(await window()).toBe(expected);
+  });
+
+  it.each([
+    ['is forgotten without', [], undefined],
+    ['stays with', [{ destination: limits.name, id: 'busy' }], 5],
+  ])('%s a slot in use', async (_, held, expected) => {
+    const { clock, slots, window } = setUp();
+    await slots.report(OUTAGE);
+    await clock.advance(HOUR_MS);
+    await slots.renew(held, 1_000);
+    await slots.sweep();
+    expect(await window()).toBe(expected);
+  });
 });
