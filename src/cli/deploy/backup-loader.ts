@@ -12,6 +12,7 @@ import {
 } from '../../store/backup/catalogue.js';
 import { withKeys } from '../../store/backup/encryption.js';
 import { isBucket } from '../../store/backup/open-target.js';
+import { planRestore } from '../../store/backup/restorable.js';
 import type { BackupKey, BackupTarget } from '../../store/backup/target.js';
 import { readBackupKeys } from '../admin/backup-keys.js';
 import { withBackupSource, withNodeBackups } from '../admin/backup-source.js';
@@ -136,22 +137,27 @@ export class BackupLoader {
       return await this.#open(shard, async (place, from) => {
         if (!(await hasBackups(place)))
           return [await describePath(from)].filter((item) => item !== null);
-        return backupsByCluster((await listBackups(place)).backups)
-          .filter((own) => own.some((backup) => this.#isOf(shard, backup)))
-          .flatMap((own) =>
-            own.filter(({ about }) => about.timeline === own.at(-1)!.about.timeline),
-          )
-          .map(({ title, about, last }) => ({
-            kind: 'backup',
-            title,
-            cluster: about.cluster,
-            last,
-          }));
+        return this.#latestBackups(shard, place);
       });
     } catch (error) {
       this.#parts.run.warn(`cannot look for newer backups: ${reasonOf(error).split('\n')[0]}`);
       return [];
     }
+  }
+
+  /** The backup that a restore would take now, for each cluster of the shard. */
+  async #latestBackups(shard: DeployedShard, place: BackupTarget): Promise<SourceItem[]> {
+    const catalogue = await listBackups(place);
+    const items: SourceItem[] = [];
+    for (const own of backupsByCluster(catalogue.backups)) {
+      if (!own.some((backup) => this.#isOf(shard, backup))) continue;
+      const { cluster } = own[0]!.about;
+      const { backup, obstacles } = await planRestore(place, catalogue, null, cluster);
+      const { title, last } = backup ?? own.at(-1)!;
+      const damage = this.#parts.options.acceptsOlder ? undefined : obstacles[0]?.problem;
+      items.push({ kind: 'backup', title, cluster, last, damage });
+    }
+    return items;
   }
 
   #readKeys(): Promise<BackupKey[]> {

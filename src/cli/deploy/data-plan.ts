@@ -2,6 +2,7 @@
 // step that would discard acknowledged writes: unless the operator asked for exactly that, the plan
 // has an objection, which names the way to keep the data.
 
+import { parseIsoTime } from '../../platform/iso-time.js';
 import { shareLineage } from '../../store/backup/lineage.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import type { ClusterRestoreOptions } from '../admin/deploy-restore.js';
@@ -29,7 +30,7 @@ export interface ShardFacts {
   readonly resumesRestore: boolean;
   /** The directory knows that the shard has served clients. */
   readonly hasServed: boolean;
-  /** `hidden` if --skip-backup keeps the run from looking. */
+  /** Of a cluster that serves no clients. `hidden` if --skip-backup keeps the run from looking. */
   readonly newestBackup: { readonly backup: string; readonly ends: string } | 'hidden' | null;
 }
 
@@ -91,9 +92,22 @@ function planRestore(options: DeployOptions, shard: ShardFacts): ShardPlan {
     const loss = `${nameOf(newest)} has ${what}${last ? `. Its last write was ${writeText(last)}` : ''}`;
     if (options.restore!.moment !== null) warnings.push(`--at sets writes aside: ${loss}`);
     else objections.push(`${loss}.\n${keepingAdvice(name, nodes, newest)}`);
-  } else if (options.restore!.moment === null)
+  } else if (options.restore!.moment === null) {
     objections.push(...hiddenWriteObjections(nodes, restored));
+    if (options.restore!.sources.length > 0) warnings.push(...laterBackupWarnings(shard, restored));
+  }
   return { ...plan, cluster, warnings, objections };
+}
+
+/** The backup stays where it is, so the restore discards nothing. */
+function laterBackupWarnings({ newestBackup }: ShardFacts, { last }: RestoredShard): string[] {
+  if (newestBackup === null || newestBackup === 'hidden') return [];
+  const { backup, ends } = newestBackup;
+  if (parseIsoTime(ends) <= last.time) return [];
+  return [
+    `${backup} ends at ${ends}, and may have later writes than --from. To get them, restore ` +
+      'that backup instead',
+  ];
 }
 
 /** For a shard whose readable files have no write that the restored data lacks. */

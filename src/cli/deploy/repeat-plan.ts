@@ -11,6 +11,7 @@ import type { DeployOptions } from './run.js';
 import type { SurveyedNode } from './survey.js';
 
 const FORCE_ADVICE = 'To set its data aside and restore again, add --force';
+const POINT_ADVICE = 'To go back in time, name the point with --at';
 const KEEP_ADVICE = 'To keep its data, run "helios-cli deploy --keep-release"';
 
 export interface RepeatFacts {
@@ -46,7 +47,11 @@ export function planRepeat(options: DeployOptions, facts: RepeatFacts): RepeatPl
   const obstacle = isServing ? newerDataIn(source, origin) : 'it serves no clients';
   if (obstacle !== '')
     throw new CliError(`${what}, but ${obstacle}.\n${KEEP_ADVICE}. ${FORCE_ADVICE}`);
-  return { step: 'keep', warning: `${what}, so it is not restored again. ${FORCE_ADVICE}` };
+  const { moment, sources } = options.restore!;
+  const advice = moment === null && sources.length === 0 ? POINT_ADVICE : FORCE_ADVICE;
+  // A flush cannot be told from queues that workers have drained, so it is a write like any other.
+  const emptiness = holders.some(({ store }) => store?.hasData) ? '' : ', although it has no keys';
+  return { step: 'keep', warning: `${what}, so it is not restored again${emptiness}. ${advice}` };
 }
 
 /**

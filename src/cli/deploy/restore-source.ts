@@ -15,6 +15,8 @@ export type SourceItem =
       readonly title: string;
       readonly cluster: string;
       readonly last: TimedIndex;
+      /** Why later writes of that cluster may be hidden. */
+      readonly damage?: string | undefined;
     }
   | { readonly kind: 'file'; readonly title: string; readonly checksum: string };
 
@@ -45,8 +47,10 @@ export function newerDataIn(items: readonly SourceItem[], origin: RestoreOrigin)
   );
   const candidates = isOwnLocation || related.length > 0 ? related : logs;
   const newest = candidates.sort((a, b) => compareWrites(a.last, b.last)).at(-1);
-  if (newest === undefined || compareWrites(newest.last, origin.last) <= 0) return '';
-  return `${newest.title} has newer data, which ends ${writeText(newest.last)}`;
+  if (newest === undefined) return '';
+  if (compareWrites(newest.last, origin.last) > 0)
+    return `${newest.title} has newer data, which ends ${writeText(newest.last)}`;
+  return newest.damage && !isOwnLocation ? `the source may have newer data: ${newest.damage}` : '';
 }
 
 /** Time comes first, because a disaster recovery reuses log indexes. */

@@ -170,15 +170,18 @@ export class DeployTopology {
     // A backup from a node that the directory does not know counts for the first shard.
     const shardOf = (node?: string): number =>
       records.find(({ id }) => id === node)?.shard ?? this.#shards[0]!.number;
+    const nodes = survey.filter(({ shard }) => shard === number);
+    const served = nodes.flatMap(({ store }) => (store?.isServing ? [store.cluster] : []));
     const newest = backups.listed
       .filter(({ node }) => shardOf(node) === number)
+      .filter(({ cluster }) => !served.includes(cluster))
       .sort((a, b) => a.ends.localeCompare(b.ends))
       .at(-1);
     const isHidden = run.options.skipsBackups && listed.some(({ backupTo }) => backupTo !== '');
     const installed = this.#restore?.shards.includes(number) ? 'installed' : null;
     return {
       name,
-      nodes: survey.filter(({ shard }) => shard === number),
+      nodes,
       restored: this.#restore?.loaded.get(number) ?? installed,
       resumesRestore: this.#restore?.resumed.has(number) ?? false,
       hasServed: servedShards.includes(number),

@@ -1,7 +1,7 @@
 // Sequences of `deploy` modes, faults and repeats on a model of the hosts. Status 0 must mean that
 // the hosts have the release and the data that were asked for; operator.ts checks that for every run.
 
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { restoreData } from '../../../src/cli/restore/restore.js';
@@ -114,6 +114,23 @@ describe.skipIf(!hasPrograms('openssl'))('deploy on model hosts', () => {
       operator.cause('lose hosts', [0, 1]);
       expect(await statusOf(FROM_AT)).toBe(1);
     });
+  });
+
+  it('a repeat stops at a damaged newer backup, unless that is accepted', async ({ task }) => {
+    const source = `${root}/${task.id}-source`;
+    await operator.deploy(FROM);
+    const newer = `${source}/${operator.site.newBackupName()}`;
+    cpSync(`${source}/${readdirSync(source)[0]}/backup.json`, `${newer}/backup.json`);
+    expect(await statusOf(FROM)).toBe(1);
+    expect(await statusOf(`${FROM} --accept-older`)).toBe(0);
+  });
+
+  it("a restore names the lost cluster's later backup", async () => {
+    const warning = 'may have later writes than --from';
+    await operator.deploy('');
+    expect((await operator.deploy(FROM)).error).not.toContain(warning);
+    for (const event of ['write', 'back up', 'lose hosts'] as const) operator.cause(event);
+    expect((await operator.deploy(FROM)).error).toContain(warning);
   });
 
   it('a resumed restore protects the writes of a cluster that it never stopped', async () => {
