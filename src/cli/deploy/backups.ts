@@ -214,6 +214,8 @@ export class DeployBackups {
     const { say, warn } = this.#run;
     const args = ['backup', 'verify', '--metadata-only', `--from=${backup}`];
     say(`${node.id}: ${await runBackupCommand(node, args, {})}`);
+    // The operator has just supplied a key, and the standard input can be read only once.
+    if (this.#run.options.restore?.identities.length) return;
     const variable = (name: string) => process.env[name];
     // The run needs no private key. The warning below covers one that is locked or unreadable.
     const sources = { files: [], variable, directory: this.#path, warn: () => {} };

@@ -5,6 +5,7 @@ import { bytesText, pluralize } from '../../base/quantities.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import {
+  type BackupCatalogue,
   backupsByCluster,
   bestBackupFor,
   listBackups,
@@ -12,6 +13,7 @@ import {
 } from '../../store/backup/catalogue.js';
 import { firstBackupTime, lastBackupTime, shareLineage } from '../../store/backup/lineage.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
+import { parseSegmentFiles } from '../../store/backup/names.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
 import type { Keyspace } from '../../store/keyspace/keyspace.js';
@@ -40,7 +42,9 @@ export async function chooseCluster(
   matches: (backup: StoredBackup) => boolean = () => true,
   mailNamespaces: readonly string[] = [],
 ): Promise<string | undefined> {
-  const { backups } = await listBackups(place);
+  const catalogue = await listBackups(place);
+  const { backups } = catalogue;
+  if (moment === null && backups.length > 0) reportUnfinished(catalogue, warn);
   const all = backupsByCluster(backups).filter((own) => own.some(matches));
   const backupOf = (own: readonly StoredBackup[]) => bestBackupFor(survivingHistory(own), moment);
   const covering = all.filter((own) => backupOf(own) !== undefined);
@@ -56,6 +60,15 @@ export async function chooseCluster(
   for (const { backup } of choices.filter(({ keys }) => keys === 0))
     warn(`Skipping ${backup.title}: it belongs to another cluster, and has no keys`);
   return filled[0]!.backup.about.cluster;
+}
+
+/** A backup that has lost its backup.json looks unfinished too. */
+function reportUnfinished({ backups, broken }: BackupCatalogue, warn: Warn): void {
+  const end = Math.max(...backups.map(({ last }) => last.time));
+  for (const { isComplete, files, problem } of broken) {
+    if (!isComplete && parseSegmentFiles(files).some(({ time }) => time > end))
+      warn(`Skipping an unfinished backup with later log entries: ${problem}`);
+  }
 }
 
 /** A rehearsed restore is no successor, because its source kept running. */

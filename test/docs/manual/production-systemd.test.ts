@@ -63,7 +63,7 @@ function testReleases(): void {
     await expireCertificate();
     await site.run('helios-cli init renew');
     expect(await site.deploy(1)).toContain('run "helios-cli deploy --keep-release"');
-    expect(await site.deploy(0, '--keep-release')).toMatch(/verified Helios 0\.7\.0\S* on 2 nodes/);
+    expect(await site.deploy(0, '--keep-release')).toMatch(/verified Helios 0\.8\.0\S* on 2 nodes/);
     expect(await site.run('helios-cli get kept')).toBe('yes\n');
   });
 

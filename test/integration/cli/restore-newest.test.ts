@@ -76,6 +76,17 @@ it('fails on a gap in the archived log, unless the restore point is before it', 
   expect((await restore(`--at=${last.index}`)).code).toBe(0);
 });
 
+it('names an unfinished backup only if it has later entries', async () => {
+  const older = await backUpWith('a');
+  await backUpWith('b');
+  const newer = await extendWith('d', await backUpWith('c'));
+  for (const { title } of [older, newer]) rmSync(`${title}/backup.json`);
+  const { code, error } = await restore();
+  expect(code).toBe(0);
+  expect(error).toContain(newer.title);
+  expect(error).not.toContain(older.title);
+});
+
 it('uses an older backup whose log reaches further', async () => {
   const older = await backUpWith('a');
   await backUpWith('b');

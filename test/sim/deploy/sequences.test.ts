@@ -1,5 +1,5 @@
 // Sequences of `deploy` modes, faults and repeats on a model of the hosts. Status 0 must mean that
-// the hosts have the release and the data that were asked for; operator.ts checks that for every run.
+// the hosts have the release and the data that were asked for; operator.ts checks every run.
 
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';

@@ -1,5 +1,5 @@
 // Connects the real `deploy` to a model site. It replaces ssh, the client connections, the package
-// and the loading of snapshots. The survey, the plans, the choice of backups and the rollout are real.
+// and the loading of snapshots. The survey, plans, choice of backups and rollout are real.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { vi } from 'vitest';
