@@ -53,6 +53,8 @@ export class LockCalls {
   #callCount = 0;
   /** The index in KEY_COUNTS of the longest form that the ACL is not known to deny. */
   #form = 0;
+  /** The first request, while it is in flight. Rejects only if the store is unavailable. */
+  #firstRequest: Promise<unknown> | null = null;
   readonly #withdrawals = new Set<Withdrawal>();
 
   constructor(store: JobStore, prefix: string, clock: Clock) {
@@ -68,6 +70,18 @@ export class LockCalls {
 
   /** With `waits`, the claim joins the waiters or keeps the place of its last `ticket`. */
   async acquire(claim: LockClaim, ms: number, waits: boolean, ticket = ''): Promise<LockReply> {
+    // The store may not know the script yet, and each waiter of a burst would send its text.
+    if (waits && this.#firstRequest !== null) await this.#firstRequest;
+    if (this.#callCount > 0) return this.#request(claim, ms, waits, ticket);
+    const reply = this.#request(claim, ms, waits, ticket);
+    this.#firstRequest = reply.catch((error: unknown) => {
+      if (isTemporary(error)) throw error;
+    });
+    await this.#firstRequest.finally(() => (this.#firstRequest = null));
+    return reply;
+  }
+
+  async #request(claim: LockClaim, ms: number, waits: boolean, ticket: string): Promise<LockReply> {
     const caller = this.#takeCaller();
     const args = [++this.#callCount, claim.owner, ms, waits ? 1 : 0, ticket];
     try {

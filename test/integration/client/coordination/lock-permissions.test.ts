@@ -58,6 +58,16 @@ describe.each(SERVERS)('on %s', (_, start) => {
     expect([...emittedWarnings]).toEqual([expect.stringContaining('not served in order')]);
   });
 
+  it('a burst of waiters sends its first request alone', async () => {
+    const store = await storeWith(`${FEWEST_KEYS} ${FEWEST_COMMANDS}`);
+    const script = vi.spyOn(store, 'script');
+    const locks = new Locks(store, '');
+    await Promise.all(Array.from({ length: 20 }, () => locks.hold('x', () => {})));
+    expect(script.mock.calls.map(([, keys]) => keys.length).filter((count) => count > 2)).toEqual([
+      5, 3,
+    ]);
+  });
+
   it('a late request of a restricted user does not shorten its lock', async () => {
     const store = await storeWith(`${FEWEST_KEYS} ${FEWEST_COMMANDS}`);
     const script = vi.spyOn(store, 'script');
