@@ -165,7 +165,7 @@ function adviceFor(problem: string): string {
     return 'The node still uses its copies. Before it restarts, run helios-cli smtp recover.';
   if (problem.startsWith(LIST_PROBLEM)) return 'See docs/mail/shared-lists.md.';
   if (problem.startsWith(NODE_FAULT) || problem.startsWith(ROUTE_FAULT))
-    return "Other nodes deliver that mail. Check this node's firewall, resolver and IP reputation.";
+    return "That mail needs another node. Check this node's firewall, resolver and IP reputation.";
   if (problem.startsWith(BROKEN_RESOLVER))
     return "Check next_hop.dns, or this node's system resolver.";
   return FILE_ADVICE;

@@ -150,8 +150,13 @@ const RATE_TEXT = anyOf(
 
 const TEMPORARY_RULES: readonly CauseRule[] = [
   { cause: 'other', text: GREYLISTING_TEXT },
-  // Some providers throttle with the status code of a busy mailbox.
-  { cause: 'rate', text: RATE_TEXT, unless: /\bis receiving\b|\b(?:mailbox|recipient) is\b/ },
+  // Some providers throttle with the status code of a busy mailbox. Postfix's "unverified address"
+  // quotes the reply of a third server.
+  {
+    cause: 'rate',
+    text: RATE_TEXT,
+    unless: /\bis receiving\b|\b(?:mailbox|recipient) is\b|\bunverified address\b/,
+  },
   { cause: 'mailbox', status: /^4\.[12]\./ },
   { cause: 'rate', code: 421 },
   { cause: 'rate', status: /^4\.(?:3\.2|4\.5|7\.(?:28|[56]\d\d|8[5-9]\d))$/ },

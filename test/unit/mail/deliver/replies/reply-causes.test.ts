@@ -113,6 +113,7 @@ it.each([
   ['client address', 'rcpt', '450 4.7.1 Client host rejected: cannot find your hostname'],
   ['other', 'rcpt', '450 4.7.1 Client host rejected: Greylisted'],
   ['rate', 'rcpt', '450 4.2.1 Rate limit exceeded'],
+  ['mailbox', 'rcpt', '450 4.1.1 unverified address: host b.test said: 421 Too many connections'],
   // Others
   [
     'client address',
