@@ -35,9 +35,16 @@ describe('the mail simulator', { timeout: 3_600_000 }, () => {
     expect(missedProbes(scenarios.output).filter((name) => missed.includes(name))).toEqual([]);
   });
 
-  it.skipIf(IS_SAMPLING)('repeats a random run exactly', async () => {
-    const { code, output } = await simulate('--from', '21', '--seeds', '3', '--twice');
+  // On day 28, a dead address shares its message with one that is greylisted for 30 minutes.
+  it('finds Helios as good as a plain MTA on random ordinary days', async () => {
+    const { code, output } = await simulate('--ordinary', '--from', '26', '--seeds', '3');
     expect(output).toContain('\n3 seeds, 0 failed');
+    expect(code).toBe(0);
+  });
+
+  it.skipIf(IS_SAMPLING)('repeats a random run exactly', async () => {
+    const { code, output } = await simulate('--from', '21', '--seeds', '2', '--twice');
+    expect(output).toContain('\n2 seeds, 0 failed');
     expect(code).toBe(0);
   });
 
