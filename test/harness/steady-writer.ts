@@ -1,4 +1,4 @@
-// An application that shares one connection among its requests, so that a write is always in flight.
+// An application that shares one connection among its requests, so a write is always in flight.
 
 import type { Redis } from 'ioredis';
 
@@ -8,7 +8,7 @@ export interface WriteReport {
   readonly failed: Record<string, number>;
 }
 
-/** Calls `write` with 0, 1, 2 and so on, without waiting. Returns a function that stops the calls. */
+/** Calls `write` with 0, 1, 2 and so on, without waiting. The returned function stops it. */
 export function writeSteadily(
   perSecond: number,
   write: (number: number) => Promise<unknown>,

@@ -1,6 +1,6 @@
 // Restarts each of three nodes five times on slow disks, while ioredis writes 500 times per second
-// with its default settings. The errors of node-redis and redis-py, which resend nothing by default,
-// are printed for a comparison with another build (HELIOS_TEST_BUILD).
+// with its default settings. The errors of node-redis and redis-py, which resend nothing by
+// default, are printed for a comparison with another build (HELIOS_TEST_BUILD).
 //
 // HELIOS_TEST_DISKS names a directory with the mount points 1, 2 and 3. Without it, the nodes delay
 // their own syncs.

@@ -75,8 +75,8 @@ export class Absence {
   }
 
   /**
-   * The time since a client could last disconnect unnoticed. A freeze or partition can delay the end
-   * of a connection. After a script, that end is in the kernel, and the next read finds it.
+   * The time since a client could last disconnect unnoticed. A freeze or partition can delay the
+   * end of a connection. After a script, that end is in the kernel, and the next read finds it.
    */
   msSinceUnnoticedEnds(now: number): number {
     const hasUnreadInput = this.#scriptsAwaitingInput > 0 && this.#isRecent(now);

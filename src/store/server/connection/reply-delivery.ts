@@ -2,8 +2,8 @@
 //
 // The kernel also accepts a reply for a client that has given up. A client has done so if it
 // half-closed during a long wait, or during an absence of this node. After a freeze or a partition
-// that end may still be on its way, so a reply is in doubt: it counts as sent only if the connection
-// is still open a little later.
+// that end may still be on its way, so a reply is in doubt: it counts as sent only if the
+// connection is still open a little later.
 
 import type { Absence } from '../../replica/writes/absence.js';
 import type { Session } from './session.js';

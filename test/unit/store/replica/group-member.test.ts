@@ -55,7 +55,7 @@ it('two Raft groups in one process keep separate data', async () => {
   expect(await write(one!, 'INCR', 'n')).toBe(2);
   expect(await write(other!, 'INCR', 'n')).toBe(1);
   for (const member of members) {
-    await member.drain();
+    await member.drain(0);
     await member.stop(true);
     await member.close();
   }
