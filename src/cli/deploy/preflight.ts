@@ -7,7 +7,7 @@ import { CliError } from '../admin/errors.js';
 import { newerKeysIn, withLevelCap, withoutKeys } from './config-edits.js';
 import { clusterLevelAt } from './fallback.js';
 import type { HostLink } from './host-link.js';
-import type { HostLocks } from './locks.js';
+import type { HostLocks, LockedHost } from './locks.js';
 import type { NodeFolder } from './node-folder.js';
 import { dataDirectoryOf, NodeSettings } from './node-settings.js';
 import { configFileOf, type HostFacts, SERVICE_USER, textIn } from './protocol.js';
@@ -26,9 +26,9 @@ export async function inspectHosts(run: DeployRun, locks: HostLocks): Promise<Ta
   const folders = run.folders.filter((folder) => isSelected(run, folder));
   const nodes: TargetNode[] = [];
   await forEachNode(folders, async (folder) => {
-    const { link } = locks.hostOf(folder);
+    const host = locks.hostOf(folder);
     const capped = withLevelCap(folder, run.levelCap);
-    nodes[folders.indexOf(folder)] = await inspectHost(run, capped, link);
+    nodes[folders.indexOf(folder)] = await inspectHost(run, capped, host);
   });
   await forEachNode(nodes, async (node) => {
     refuseConflictingFiles(node, run.folders);
@@ -41,7 +41,7 @@ export async function inspectHosts(run: DeployRun, locks: HostLocks): Promise<Ta
 async function inspectHost(
   run: DeployRun,
   folder: NodeFolder,
-  link: HostLink,
+  { link, state }: LockedHost,
 ): Promise<TargetNode> {
   const { service } = folder;
   await claim(run, folder, link);
@@ -52,8 +52,10 @@ async function inspectHost(
         'systemd can miss that a service is ready. If a start never ends, restart that service',
     );
   }
+  // The baseline lacks the file with a mail node's store URL, whose change causes a restart.
+  const files = folder.isStore ? facts.baseline : { ...state.installed?.files, ...facts.baseline };
   const previous =
-    configFileOf(service) in facts.baseline ? new NodeSettings(service, facts.baseline) : null;
+    configFileOf(service) in facts.baseline ? new NodeSettings(service, files) : null;
   if (previous !== null) run.cluster.addAddress(folder, previous);
   const attempts = facts.attempts.map(
     (contents) => new NodeSettings(service, { [configFileOf(service)]: contents }),

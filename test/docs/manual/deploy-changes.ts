@@ -54,6 +54,16 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
     expect(await site.fingerprint()).toBe(before);
   });
 
+  it('restarts a mail node for a new store address, but not for other edits', async () => {
+    const site = siteOf();
+    await site.withEdits(async () => {
+      await site.run("echo '# edited' >>helios-deploy/mail-1/etc/smtp.yaml");
+      expect(await site.deploy(0, '--dry-run mail-1')).toContain('mail-1: would reload');
+      await site.run("sed -i 's/,10.0.0.3[:0-9]*//' helios-deploy/mail-1/etc/store.url");
+      expect(await site.deploy(0, '--dry-run mail-1')).toContain('mail-1: would restart');
+    });
+  });
+
   it('refuses a port that is in use', async () => {
     const site = siteOf();
     const before = await site.fingerprint();
