@@ -2,18 +2,20 @@
 
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf, findDomain } from '../address/domains.js';
+import { endpointOf, formatNextHop, type NextHop } from '../deliver/routing/next-hop-name.js';
+import type { MailRoute } from '../deliver/routing/route-kinds.js';
+import type { RoutingSettings } from '../deliver/routing/routing.js';
 import type { KnownRecipients } from '../recipients/known-recipients.js';
 
-export interface ReturnAddressSettings {
+export interface ReturnAddressSettings
+  extends Pick<RoutingSettings, 'nextHopRoutes' | 'nextHopHost' | 'nextHopPort'> {
   readonly returnDomains: readonly string[];
-  readonly nextHopRoutes: readonly (readonly [domain: string, route: { readonly host: unknown }])[];
-  readonly nextHopHost: { readonly isLmtp?: boolean } | null;
 }
 
 export class ReturnAddresses {
   readonly #domains: ReadonlyMap<string, true>;
-  readonly #routes: ReadonlyMap<string, { readonly host: unknown }>;
-  readonly #isNextHopMailboxServer: boolean;
+  readonly #routes: ReadonlyMap<string, MailRoute>;
+  readonly #smarthost: NextHop | null;
   readonly #relay: RelayPolicy;
   readonly #recipients: Pick<KnownRecipients, 'unlisted'>;
 
@@ -24,7 +26,8 @@ export class ReturnAddresses {
   ) {
     this.#domains = new Map(settings.returnDomains.map((domain) => [domain, true]));
     this.#routes = new Map(settings.nextHopRoutes);
-    this.#isNextHopMailboxServer = settings.nextHopHost?.isLmtp === true;
+    this.#smarthost =
+      settings.nextHopHost && endpointOf(settings.nextHopHost, settings.nextHopPort);
     this.#relay = relay;
     this.#recipients = recipients;
   }
@@ -48,7 +51,9 @@ export class ReturnAddresses {
   dropsBounceTo(address: string): boolean {
     if (!this.has(address)) return false;
     const route = findDomain(this.#routes, domainOf(address));
-    const bypassesMx = route === undefined ? this.#isNextHopMailboxServer : route.host !== null;
+    const host = route === undefined ? this.#smarthost : route.host;
+    const smarthost = this.#smarthost && formatNextHop(this.#smarthost);
+    const bypassesMx = host !== null && (host.isLmtp || formatNextHop(host) !== smarthost);
     if (bypassesMx) return false;
     return !this.#relay.isOurs(address) || this.#recipients.unlisted(address) !== null;
   }

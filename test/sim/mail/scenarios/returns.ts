@@ -67,16 +67,25 @@ const OWN_BOUNCES: readonly Scenario[] = [
   {
     name: 'return domain: a bounce counts if its address has a mailbox',
     options: behindSmarthost({
-      bounces: { return_domains: ['app.test', 'routed.test'] },
+      bounces: { return_domains: ['app.test', 'routed.test', 'relayed.test'] },
       smtp: { relay_domains: ['app.test'] },
       recipients: { list: ['news@app.test'] },
-      next_hop: { routes: ['routed.test:mx1.app.test'] },
+      next_hop: { routes: ['routed.test:mx1.app.test', `relayed.test:mx1.${SMARTHOST}`] },
     }),
     async story(world) {
-      const senders = ['news@app.test', 'unlisted@app.test', 'a@routed.test', 'a@other.test'];
+      const senders = [
+        'news@app.test',
+        'unlisted@app.test',
+        'a@routed.test',
+        'a@relayed.test',
+        'a@other.test',
+      ];
       for (const from of senders) world.submit({ from, to: ['full@b.test'] });
       await world.settle();
-      assert.deepEqual(await keptMail(world), ['unlisted@app.test unreported']);
+      assert.deepEqual((await keptMail(world)).sort(), [
+        'a@relayed.test unreported',
+        'unlisted@app.test unreported',
+      ]);
     },
   },
   {
