@@ -32,6 +32,7 @@ import { LiveCluster } from './live-cluster.js';
 import { MailListRestore } from './mail-lists.js';
 import { MailQueueRestore } from './mail-queue.js';
 import { warningLogger, withAdvice } from './messages.js';
+import { OutdatedLists } from './outdated-lists.js';
 import { removeOutdatedMail } from './outdated-mail.js';
 import { ShardBackups } from './shard-backups.js';
 
@@ -46,7 +47,7 @@ export interface MailRecoveryRequest {
 /** A step needs the shard that had this hash tag. */
 type RecoveryStep = readonly [
   tag: string,
-  run: (backup: Database, saved: SavedMarkers) => Promise<void>,
+  run: (backup: Database, saved: SavedMarkers, time: number) => Promise<void>,
 ];
 
 /** The flushes of one command on several shards lie within this time. */
@@ -97,6 +98,13 @@ class MailRecovery {
     const erased = await markers.lostLists();
     const moment = this.#request.moment ?? (await this.#beforeLatestFlush(erased));
     const outdated: string[] = [];
+    const restoreLists: RecoveryStep[1] = async (backup, saved, time) => {
+      await this.#mergeLists(backup, saved, markers);
+      const lists = new OutdatedLists(store, namespace, backup, time);
+      outdated.push(...(await lists.correct((list) => markers.wasLostIn(saved, list))));
+      // A state from after a flush may only repeat what an earlier recovery has restored.
+      if (!this.#hasEarlierLoss) await (this.#isPartial ? lists.note() : lists.forget());
+    };
     const restoreQueue = async (backup: Database, saved: SavedMarkers): Promise<void> => {
       outdated.push(...(await removeOutdatedMail(store, namespace, backup)));
       await queue.copyMessages(backup, this.#isPartial);
@@ -105,7 +113,7 @@ class MailRecovery {
     };
     // The suppressions come first, so that no mail can be released without them.
     const steps: RecoveryStep[] = [
-      ['{cluster}', (backup, saved) => this.#mergeLists(backup, saved, markers)],
+      ['{cluster}', restoreLists],
       ['{bodies}', (backup) => queue.copyBodies(backup)],
       ['{q}', restoreQueue],
     ];
@@ -246,7 +254,8 @@ class MailRecovery {
             },
             hasScript: (sha) => machine.scripting?.cache.has(sha) ?? false,
           };
-          while (steps[0] && has(steps[0])) await steps.shift()![1](database, saved);
+          while (steps[0] && has(steps[0]))
+            await steps.shift()![1](database, saved, loaded.last.time);
         },
       );
       backup = backups?.next();

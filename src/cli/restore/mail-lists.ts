@@ -20,9 +20,9 @@ import {
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { systemClock } from '../../platform/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
-import { HashValue } from '../../store/keyspace/hash.js';
 import { SortedSetValue } from '../../store/keyspace/sorted-set.js';
 import { CliError } from '../admin/errors.js';
+import { savedHash, savedValue, utf8 } from './saved-values.js';
 
 export interface MergedLists {
   readonly lines: string[];
@@ -71,8 +71,8 @@ export class MailListRestore {
       ['records', sealed],
       ['suppressions', suppressions],
     ] as const) {
-      const wasInUse = matched.includes(states) && this.#hashInBackup(states).has(list);
-      if (wasInUse && this.#valueInBackup(key) === undefined)
+      const wasInUse = matched.includes(states) && savedHash(this.#backup, states).has(list);
+      if (wasInUse && savedValue(this.#backup, key) === undefined)
         await this.#noteRestored(list, isPartial);
     }
     return this.#result;
@@ -82,14 +82,14 @@ export class MailListRestore {
     if (this.#isDryRun) return;
     const markers = new FlushMarkers(this.#store, this.#namespace, this.#backup.index);
     // A backup from after the flush lacks the erased entries too.
-    const wasLost = this.#hashInBackup(this.#keys.states).get(list) === 'lost';
+    const wasLost = savedHash(this.#backup, this.#keys.states).get(list) === 'lost';
     if (!isPartial && !wasLost) await markers.clear(list);
     await markers.mark(list);
   }
 
   async #mergeRecords(): Promise<void> {
     const { lines, logins, domains } = this.#result;
-    const records = this.#hashInBackup(this.#keys.sealed);
+    const records = savedHash(this.#backup, this.#keys.sealed);
     if (!this.#isDryRun) await this.#askNodes();
     const live = new Set((await this.#store.command('hkeys', this.#keys.sealed)) as string[]);
     const missing = [...records.keys()].filter(
@@ -130,7 +130,7 @@ export class MailListRestore {
     records: ReadonlyMap<string, string>,
   ): Promise<string[]> {
     if (this.#isDryRun) return names;
-    const summaries = this.#hashInBackup(this.#keys[kind]);
+    const summaries = savedHash(this.#backup, this.#keys[kind]);
     const semaphore = new Semaphore(CONCURRENT_WRITES);
     const write = (name: string): Promise<boolean> =>
       writeRecord(this.#store, this.#keys, kind, name, {
@@ -146,7 +146,7 @@ export class MailListRestore {
   }
 
   async #mergeSuppressions(): Promise<void> {
-    const members = this.#valueInBackup(this.#keys.suppressions);
+    const members = savedValue(this.#backup, this.#keys.suppressions);
     if (!(members instanceof SortedSetValue)) return;
     const now = Date.now();
     const entries = Array.from(members, ([member]) => decodeSuppression(utf8(member))).filter(
@@ -161,18 +161,4 @@ export class MailListRestore {
     this.#result.suppressions = added;
     this.#result.lines.push(`  ${this.#isDryRun ? 'up to ' : ''}${count} from the backup`);
   }
-
-  #hashInBackup(key: string): Map<string, string> {
-    const hash = this.#valueInBackup(key);
-    if (!(hash instanceof HashValue)) return new Map();
-    return new Map(Array.from(hash, ([field, value]) => [utf8(field), utf8(value)]));
-  }
-
-  #valueInBackup(key: string): unknown {
-    return this.#backup.peek(Buffer.from(key).toString('latin1'), 0);
-  }
-}
-
-function utf8(bytes: string): string {
-  return Buffer.from(bytes, 'latin1').toString();
 }

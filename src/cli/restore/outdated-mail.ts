@@ -11,6 +11,7 @@ import { QueueControl } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { StreamValue } from '../../store/keyspace/stream.js';
+import { savedValue, utf8 } from './saved-values.js';
 
 /** Deletes held messages only if all their recipients have got them. Resolves with a report. */
 export async function removeOutdatedMail(
@@ -51,10 +52,10 @@ function finalEventsOf(
   backup: Database,
 ): Map<string, MailEvent[]> {
   const byEntry = new Map<string, MailEvent[]>();
-  const history = backup.peek(Buffer.from(historyKeys(namespace).events).toString('latin1'), 0);
+  const history = savedValue(backup, historyKeys(namespace).events);
   if (ids.size === 0 || !(history instanceof StreamValue)) return byEntry;
   for (const { items } of history) {
-    const text = Buffer.from(items[1] ?? '', 'latin1').toString();
+    const text = utf8(items[1] ?? '');
     const [event] = decodeEvents([{ id: BEFORE_ALL, text }]);
     if (event === undefined || !isFinal(event.type)) continue;
     const id = event.entryId ?? event.queueId;

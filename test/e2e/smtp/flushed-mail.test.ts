@@ -127,6 +127,41 @@ it('smtp recover reports a backup from before the flush, and a newer source comp
   expect(released.sort()).toEqual(['new@b.test', 'old@b.test']);
 });
 
+it('a second smtp recover corrects the outdated entries of the first, but not later changes', {
+  timeout: 120_000,
+}, async () => {
+  const { store, rig } = await open();
+  const limits = [{ name: 'ip', of: 'connections', by: 'client', max: 100, per: '1m' }];
+  const node = await rig.node({ limits });
+  for (const name of ['leaked', 'paused', 'edited', 'same']) await rig.smtp(`logins add ${name}`);
+  for (const name of ['back', 'gone']) await rig.smtp(`suppressions add ${name}@b.test`);
+  await rig.smtp('set-limit ip 192.0.2.1 5');
+  const backups = temporaryDirectory();
+  await rig.cli(`backup --to ${backups}`);
+  for (const change of ['remove leaked', 'disable paused', 'remove edited'])
+    await rig.smtp(`logins ${change}`);
+  await rig.smtp('suppressions remove back@b.test');
+  await rig.smtp('set-limit ip 192.0.2.1 7');
+  await node.stop();
+  await ask(store.port, 'FLUSHALL');
+
+  expect((await rig.cli(`smtp recover --from ${backups}`)).code).toBe(1);
+  await rig.cli('smtp logins disable edited');
+  await rig.cli('smtp suppressions add new@b.test');
+  const { code, out } = await rig.cli(`smtp recover --from ${store.dataDir}`);
+  expect(code).toBe(0);
+  expect(out.split('earlier recovery:\n')[1]?.split('\n').sort()).toEqual([
+    '    back@b.test',
+    expect.stringContaining('kept 1 suppression'),
+    '  removed the login leaked',
+    '  updated the login paused',
+    '  updated the override ip 192.0.2.1/32',
+  ]);
+  const logins = (await rig.cli('smtp logins list')).out;
+  expect(logins).toMatch(/edited.*disabled.*\n.*paused.*disabled.*\n.*same.*enabled/);
+  expect(logins).not.toContain('leaked');
+});
+
 it('smtp recover does not take an earlier flush for the one that its source lacks', {
   timeout: 120_000,
 }, async () => {
