@@ -620,7 +620,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'one-acknowledgement-cancels-a-bounce',
     file: 'mail/queue/waiting-bounces.ts',
-    from: 'if (facts.awaitedEvents > 1) {',
+    from: 'if (awaitedEvents > 1) {',
     to: 'if (false) {',
     scenario: 'after an hour',
   },
