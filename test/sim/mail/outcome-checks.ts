@@ -144,11 +144,14 @@ function mayFail(world: MailWorld, { submission, to }: RecipientCase, last: Hist
     (one) => one.at <= failedAt && (one.to === to || (one.to === '' && one.cause === 'account')),
   );
   if (refusal?.cause === 'account') return true;
-  const isFromStaleHost = ({ cause, reply, ...one }: Refusal): boolean =>
-    cause === 'stale' && one.to === to && one.at <= failedAt && reply === last.reply;
-  if (ledger.refusals.some(isFromStaleHost)) return true;
+  // Another message to this recipient may have got a different reply in the meantime.
+  const isQuoted = (one: Refusal): boolean =>
+    one.to === to && one.at <= failedAt && one.reply === last.reply;
+  const quoted = ledger.refusals.filter(isQuoted);
+  if (quoted.some(({ cause }) => cause === 'stale')) return true;
   // A server that denies the mailbox in clear words is believed, as Postfix believes it.
-  if (/^550 5\.1\.1 /.test(refusal?.reply ?? '') && refusal?.reply === last.reply) return true;
+  if (quoted.some(({ at, reply }) => at >= submission.startedAt && /^550 5\.1\.1 /.test(reply)))
+    return true;
   // A sick node that has no peer handles its mail as a single node does.
   const isSickNodes = refusal?.cause === 'listed' || refusal?.cause === 'no reverse DNS';
   const isUnresolved = /does not exist|has no address/.test(last.reply ?? '');
