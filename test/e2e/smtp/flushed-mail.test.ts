@@ -194,7 +194,9 @@ it("smtp recover restores no message without its body if one shard's backups lag
   const start = async (name: string) => {
     const flags = [`-backup-to=${directory}/${name}-backups`, '-backup-log-interval=50ms'];
     const shard = await startAlone(join(directory, name), flags);
-    onTestFinished(() => shard.kill());
+    onTestFinished(async () => {
+      await shard.kill();
+    });
     await shard.prints('Backup completed');
     return shard;
   };
