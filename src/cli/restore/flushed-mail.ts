@@ -95,8 +95,7 @@ class MailRecovery {
     const store = await this.#session.store();
     const markers = new FlushMarkers(store, namespace, this.#session.db);
     const queue = new MailQueueRestore(store, namespace);
-    const erased = await markers.lostLists();
-    const moment = this.#request.moment ?? (await this.#beforeLatestFlush(erased));
+    const moment = this.#request.moment ?? (await this.#beforeLatestFlush(markers));
     const outdated: string[] = [];
     const restoreLists: RecoveryStep[1] = async (backup, saved, time) => {
       await this.#mergeLists(backup, saved, markers);
@@ -117,12 +116,7 @@ class MailRecovery {
       ['{bodies}', (backup) => queue.copyBodies(backup)],
       ['{q}', restoreQueue],
     ];
-    while (steps.length > 0) {
-      const [tag] = steps[0]!;
-      await this.#runSteps(steps, moment);
-      if (steps[0]?.[0] === tag)
-        throw new CliError(`the source lacks the shard of ${namespace}${tag}`);
-    }
+    await this.#runAll(steps, moment);
     const lost = await markers.lostLists();
     const { restored: messages, wereHeld } = queue;
     const lines = [...this.#lines, ...queue.lines, ...outdated];
@@ -167,9 +161,9 @@ class MailRecovery {
   }
 
   /** Null if the source lacks that flush, even if it has an earlier one. */
-  async #beforeLatestFlush(erased: readonly MarkedData[]): Promise<RestorePoint | null> {
+  async #beforeLatestFlush(markers: FlushMarkers): Promise<RestorePoint | null> {
     const flush = await this.#latestFlush(null);
-    if (flush === null || (erased.length > 0 && this.#wasFlushedAfter(Date.parse(flush.time)))) {
+    if (flush === null || (await this.#wasErasedAfter(Date.parse(flush.time), markers))) {
       this.#isPartial = true;
       return null;
     }
@@ -177,13 +171,34 @@ class MailRecovery {
     return flush.before;
   }
 
-  /** A member knows the flushes that it has applied since its start. */
-  #wasFlushedAfter(time: number): boolean {
+  /** True if the reported loss comes from a later flush than the source's last one, at `time`. */
+  async #wasErasedAfter(time: number, markers: FlushMarkers): Promise<boolean> {
+    const erased = await markers.lostLists();
+    if (erased.length === 0) return false;
     const field = new RegExp(`\\bdb${this.#session.db}=(\\d+)`);
-    const end = this.#live.length === 1 ? time : time + SAME_FLUSH_MS;
-    return this.#live.some(
-      (info) => Number(field.exec(info.get('helios_flushed_at') ?? '')?.[1]) > end,
+    const known = this.#live.flatMap(
+      (info) => field.exec(info.get('helios_flushed_at') ?? '')?.[1] ?? [],
     );
+    // A member knows only the flushes that it has applied since its start.
+    if (known.length === 0) return this.#endsIntact(erased, markers);
+    const end = this.#live.length === 1 ? time : time + SAME_FLUSH_MS;
+    return known.some((flushedAt) => Number(flushedAt) > end);
+  }
+
+  /** True if some of the erased data is still intact at the end of the source. */
+  async #endsIntact(erased: readonly MarkedData[], markers: FlushMarkers): Promise<boolean> {
+    let isIntact = false;
+    const checks = erased.map(
+      (data): RecoveryStep => [
+        data === 'queue' ? '{q}' : '{cluster}',
+        async (_backup, saved) => {
+          isIntact ||= markers.wasIntactIn(saved, data);
+        },
+      ],
+    );
+    // A separate recovery keeps this pass out of the report.
+    await new MailRecovery(this.#session, this.#request, this.#live).#runAll(checks, null);
+    return isIntact;
   }
 
   /** The last flush up to `moment`, and the point just before it. */
@@ -205,6 +220,15 @@ class MailRecovery {
     const since = Date.parse(last.time) - SAME_FLUSH_MS;
     const { time } = flushes.find((one) => Date.parse(one.time) > since)!;
     return { time, before: { time: Date.parse(time) - 1 } };
+  }
+
+  async #runAll(steps: RecoveryStep[], moment: RestorePoint | null): Promise<void> {
+    while (steps.length > 0) {
+      const [tag] = steps[0]!;
+      await this.#runSteps(steps, moment);
+      if (steps[0]?.[0] === tag)
+        throw new CliError(`the source lacks the shard of ${this.#request.namespace}${tag}`);
+    }
   }
 
   /** Loads the shards one at a time, and runs and removes the `steps` that they can serve. */

@@ -131,6 +131,12 @@ export class FlushMarkers {
     return saved.hasScript(this.#scriptOf(marker).sha);
   }
 
+  /** True if a saved state records the data as intact. Only a flush removes that record. */
+  wasIntactIn(saved: SavedMarkers, list: MarkedData): boolean {
+    const { key, field } = this.#lossMarker(list);
+    return saved.field(key, field) === 'intact';
+  }
+
   #lossMarker(list: MarkedData): FlushMarker {
     const key = list === 'queue' ? this.#queueStates : this.#keys.states;
     return { key, field: list === 'queue' || list === 'overrides' ? lossMarkerName(list) : list };

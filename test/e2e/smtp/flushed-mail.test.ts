@@ -187,6 +187,34 @@ it('smtp recover does not take an earlier flush for the one that its source lack
   expect(await rig.doctor()).not.toContain('erased the mail queue');
 });
 
+it('smtp recover tells two flushes apart after a restart from a later snapshot', async () => {
+  const { store, rig } = await open();
+  const { smtpPort } = await rig.node({ queue: { concurrency: 0 } });
+  const copyLog = (): string => {
+    const copy = join(temporaryDirectory(), 'copy');
+    cpSync(join(store.dataDir, 'appendonlydir'), copy, { recursive: true });
+    return copy;
+  };
+  await sendOne(smtpPort, { to: ['first@b.test'] });
+  await ask(store.port, 'FLUSHALL');
+  expect((await rig.cli(`smtp recover --from ${store.dataDir}`)).code).toBe(0);
+  const early = copyLog();
+  await sendOne(smtpPort, { to: ['second@b.test'] });
+  await ask(store.port, 'FLUSHALL');
+  const complete = copyLog();
+  await store.endWithSnapshot();
+  await store.start();
+  await ask(store.port, 'DBSIZE');
+  expect(await ask(store.port, 'INFO persistence')).toMatch(/^helios_flushed_at:\r?$/m);
+
+  const partly = await rig.cli(`smtp recover --from ${early}`);
+  expect(partly.out).toMatch(/1 message, on hold.*incomplete/s);
+  expect(partly.code).toBe(1);
+  expect(await rig.smtp(`recover --from ${complete}`)).toMatchObject({ lost: [] });
+  const { out } = await rig.cli('queue');
+  expect(out.match(/\w+@b\.test/g)?.sort()).toEqual(['first@b.test', 'second@b.test']);
+});
+
 it("smtp recover restores no message without its body if one shard's backups lag", {
   timeout: 120_000,
 }, async () => {
