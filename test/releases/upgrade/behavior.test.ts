@@ -178,6 +178,8 @@ describe.skipIf(!hasRelease(RELEASE))(`a follower, beside a follower of ${RELEAS
     for (let round = 0; round < tries(4); round++) {
       for (const { fixture, call } of everyCommand(rng)) {
         if (CLOCK_OR_SEED.test(call[0]!) || call.includes('*')) continue;
+        // A feed outlives FLUSHALL, and the IDs of its events come from the clock.
+        if (call[0] === 'feed' && call[1] === 'create') continue;
         const reset = [['FLUSHALL'], ...fixture];
         const watch = ['WATCH', ...fixture.map((args) => args.find((word) => word[0] === '{')!)];
         const transaction = [['MULTI'], call, ['EXEC']];
