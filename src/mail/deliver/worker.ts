@@ -86,6 +86,7 @@ export class DeliveryWorker {
       clock,
       log,
       retryScheduleMs,
+      random: options.random,
       hurry: (ids) => options.queue.jobs.admin.hurry(ids),
     });
     const scheduler = this.#scheduler;

@@ -31,6 +31,7 @@ interface HandoverParts extends DeferredMailOptions {
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
   readonly log: Logger;
+  readonly random: () => number;
   readonly retryScheduleMs: readonly number[];
 }
 
@@ -75,12 +76,19 @@ export class PeerHandover {
     if (reserved !== null) return reserved;
     const { refusedFrom = [], handoverRule = 'second-try' } = factsOf(job);
     const wasRefused = refusedFrom.includes(this.#parts.source);
-    const wait = wasRefused
-      ? leave(job, "the server has refused this node's address", { rule: handoverRule })
-      : this.#obstacle(job, target);
+    const wait = wasRefused ? this.#leaveRefused(job, handoverRule) : this.#obstacle(job, target);
     const mayDeliver = ({ id, source }: DeliveringNode): boolean =>
       !refusedFrom.includes(source) && (wasRefused || !isHandedOver(job, id));
     return wait !== null && (await this.#parts.peers()).some(mayDeliver) ? wait : null;
+  }
+
+  /**
+   * Senders take turns. Without jitter, so would two nodes that leave messages to each other, and
+   * each could keep leasing the message for which it was refused.
+   */
+  #leaveRefused(job: Job, rule: string): Deferral {
+    const pauseMs = this.#parts.random() * HANDOVER_MS;
+    return leave(job, "the server has refused this node's address", { rule, pauseMs });
   }
 
   /** A greylisting server accepts a message only if it returns from the same address. */
@@ -273,7 +281,7 @@ function mayLeaveLater({ recipient: { reply, hint, isComparable, isLastTry } }: 
 function leave({ group }: Job, reason: string, why: NodeHandover, isWide = false): Deferral {
   // Avoiding one group would not keep the node from cycling through the whole backlog.
   const restMs = isWide || group === '' ? HANDOVER_MS : 0;
-  const handover = { ...why, pauseMs: HANDOVER_MS };
+  const handover = { pauseMs: HANDOVER_MS, ...why };
   return { is: 'wait', group, pauseMs: 0, reason, handover, restMs };
 }
 
