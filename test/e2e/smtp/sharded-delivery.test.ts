@@ -22,7 +22,7 @@ it('keeps the connection limit while the queue migrates to another shard', async
   let resume = (_?: undefined): void => {};
   const migrated = new Promise<undefined>((resolve) => (resume = resolve));
   const hop = await rig.provider((verb, _, line) => {
-    if (line.includes('<bad')) return '550 no';
+    if (line.includes('<bad')) return '550 5.1.1 User unknown';
     return verb === '.' ? migrated : undefined;
   });
   await rig.start(`host: "${hop.address}"`, 'destination_concurrency: 2', 3);

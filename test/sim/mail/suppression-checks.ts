@@ -23,7 +23,8 @@ export function checkSuppressions(world: MailWorld, suppressed: readonly string[
       ({ type, from, reply = '' }) => type === 'bounced' && from && UNKNOWN_MAILBOX.test(reply),
     )
     .filter(({ to }) => mailboxState(to) === 'dead' && !suppressed.includes(to))
-    .filter(({ to }) => !mayHaveForgotten(ledger) && !mayBeDoubted(ledger, to));
+    .filter(({ to }) => !mayHaveForgotten(ledger) && !mayBeDoubted(ledger, to))
+    .filter(({ to }) => !wasOverruled(world, to));
   return [
     ...wrong.map((to) => `suppression: the mailbox ${to} exists`),
     ...missing.map(({ to }) => `suppression: the dead mailbox ${to} is not listed`),
@@ -52,6 +53,22 @@ function mayBeDoubted(ledger: Ledger, to: string): boolean {
       const alike = new Set(all.filter((one) => isAlike(one, own)).map((one) => one.to));
       return own.isFromBackup || own.cause !== 'dead' || alike.size >= RUN_LENGTH;
     });
+}
+
+/** A node's latest refusals at a destination are withdrawn if a peer disproves one there. */
+function wasOverruled(world: MailWorld, to: string): boolean {
+  const { ledger } = world;
+  // The only rule for limits that a run can have joins all providers into one destination.
+  const isOneDestination = world.node(1).files.config.destinations.length > 0;
+  const all = unknownMailboxes(ledger);
+  const own = all.findLast((one) => one.to === to);
+  if (own === undefined) return false;
+  const earlier = all
+    .filter(({ process, at }) => process === own.process && at <= own.at)
+    .filter(({ provider }) => isOneDestination || provider === own.provider);
+  return ledger.copies
+    .filter(({ process, at }) => process !== own.process && Math.abs(at - own.at) < TRANSACTION_MS)
+    .some((copy) => earlier.some((one) => one.to === copy.to));
 }
 
 /** An isolated false refusal cannot be told from a true one, nor can one that is repeated. */
