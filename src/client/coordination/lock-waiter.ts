@@ -6,6 +6,8 @@ import type { Clock } from '../../platform/clock.js';
 const PAUSE_MS_MIN = 5;
 /** Well below WAITER_MS, after which a waiter loses its place. */
 const PAUSE_MS_MAX = 400;
+/** The limit far back in a long line, where a lost place is restored long before its turn. */
+const FAR_PAUSE_MS_MAX = 1200;
 /** The first waiter's pause, as a share of the time for which the lock has not moved on. */
 const PAUSE_SHARE = 1 / 4;
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -43,7 +45,9 @@ export class LockWaiter {
     if (waitersAhead !== this.#waitersAhead) this.#advancedAt = now;
     this.#waitersAhead = waitersAhead;
     const turnMs = Math.max(PAUSE_MS_MIN, (now - this.#advancedAt) * PAUSE_SHARE);
-    return this.pauseUntilWoken(Math.min((waitersAhead + 1) * turnMs, PAUSE_MS_MAX, leftMs));
+    const nearMs = Math.min((waitersAhead + 1) * turnMs, PAUSE_MS_MAX);
+    const farMs = Math.min(waitersAhead * PAUSE_MS_MIN, FAR_PAUSE_MS_MAX);
+    return this.pauseUntilWoken(Math.min(Math.max(nearMs, farMs), leftMs));
   }
 
   /** Resolves on wake(), but at the latest after `ms`. */

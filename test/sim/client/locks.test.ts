@@ -68,6 +68,22 @@ it(
 );
 
 it(
+  'a waiter far back in a long line polls less often, and keeps its place',
+  scenario(async (world) => {
+    const [holder, ...apps] = (await start(world, 251)) as [LockApp, ...LockApp[]];
+    await world.loop.finish(holder.locks.acquire('x', 60_000));
+    for (const { locks } of apps) {
+      void locks.acquire('x', 1_000, { waitMs: 60_000 });
+      await world.advance(5);
+    }
+    const polls = vi.spyOn(apps.at(-1)!.store, 'script');
+    await world.advance(4_000);
+    expect(polls).toHaveBeenCalledTimes(3);
+    expect(world.server.call('zcard', `${KEY}:~waiters`)).toBe(apps.length);
+  }),
+);
+
+it(
   'each waiter of a process keeps its own deadline and signal',
   scenario(async (world) => {
     const [{ locks }] = (await start(world, 1)) as [LockApp];
