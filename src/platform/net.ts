@@ -39,6 +39,8 @@ export interface Connection {
   onEnd?(run: () => void): void;
   pause(): void;
   resume(): void;
+  /** Enables Nagle's algorithm: a short write waits while an earlier one is unacknowledged. */
+  coalesceWrites?(): void;
   /** Closes after everything written was sent. */
   end(): void;
   /** Closes at once. */
@@ -159,6 +161,10 @@ export class SocketConnection implements Connection {
 
   resume(): void {
     this.#socket.resume();
+  }
+
+  coalesceWrites(): void {
+    this.#socket.setNoDelay(false);
   }
 
   end(): void {

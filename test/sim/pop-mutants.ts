@@ -99,7 +99,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'stop-closes-a-connection-in-doubt',
     file: 'store/server/connection/session.ts',
-    from: 'if (this.repliesInDoubt > 0) return;',
+    from: ' || this.repliesInDoubt > 0',
     to: '',
     profile: 'pop-rules',
   },

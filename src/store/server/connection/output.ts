@@ -202,6 +202,18 @@ export class Output {
     this.#write(text, text.length);
   }
 
+  /**
+   * Like flush(), but the kernel holds back the last byte until the connection ends, and sends it
+   * with the FIN. A client that has its whole reply then also knows that it must reconnect.
+   */
+  flushBeforeEnd(): void {
+    const lastByte = this.#pendingText.slice(-1);
+    this.#pendingText = this.#pendingText.slice(0, -1);
+    this.#connection.coalesceWrites?.();
+    this.flush();
+    if (lastByte !== '' && !this.#owner.closed) this.#write(lastByte, 1);
+  }
+
   #flushStaged(): void {
     if (this.#stagedBytes + this.#pendingText.length <= staging.length) {
       this.#stageText(this.#pendingText);

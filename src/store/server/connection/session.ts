@@ -461,10 +461,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   flush(): void {
     if (this.closed) return;
     this.lastActiveAt = this.server.executor.now;
-    this.#output.flush();
-    if (!this.closesWhenAnswered || !this.#isAnswered) return;
-    if (this.repliesInDoubt > 0) return;
+    if (!this.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
+      this.#output.flush();
+      return;
+    }
     this.closesWhenAnswered = false;
+    this.#output.flushBeforeEnd();
     this.close('soon');
   }
 

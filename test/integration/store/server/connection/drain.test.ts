@@ -1,5 +1,6 @@
 // Which commands a stopping node still takes, and when it closes a connection.
 
+import { readSync } from 'node:fs';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { DataClient } from '../../../../../src/gateway/data-client.js';
 import { drainClients } from '../../../../../src/store/server/connection/drain.js';
@@ -70,4 +71,19 @@ test('health checks are still answered', async () => {
   await drainClients(node.server);
   await client.lines('PING').expect('+PONG\r\n');
   expect(await client.lines('INFO raft').receives(/raft_state/)).toBe(true);
+});
+
+test.skipIf(process.platform !== 'linux')('the last reply ends together with the FIN', async () => {
+  // The client's kernel delays its acknowledgements only after some requests and replies.
+  for (let i = 0; i < 50; i++) await client.lines('PING').expect('+PONG\r\n');
+  // Like a request, an empty line acknowledges the previous reply.
+  client.send('\r\n');
+  const [session] = node.server.clients.values();
+  session!.closesWhenAnswered = true;
+  session!.send(1);
+  session!.flush();
+  // Node sends the FIN later in the event loop. A client in another process can read before that.
+  const { fd } = Reflect.get(client.socket, '_handle');
+  expect(readSync(fd, Buffer.alloc(16))).toBe(':1\r'.length);
+  expect(await client.closed()).toBe('\n');
 });
