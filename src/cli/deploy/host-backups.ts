@@ -3,6 +3,7 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { FileToRead } from '../../platform/disk.js';
+import { isSizeMarker } from '../../store/backup/names.js';
 import type { BackupTarget, StoredFile } from '../../store/backup/target.js';
 import { HostLink } from './host-link.js';
 import type { NodeFolder } from './node-folder.js';
@@ -106,12 +107,16 @@ export class HostBackups implements BackupTarget {
     try {
       const files = await link.call('backupFiles', path);
       // Of two copies of a backup, the one with more log segments is newer.
-      if (files.length > (this.#folders.get(name)?.files.length ?? 0))
+      if (countWithoutMarkers(files) > countWithoutMarkers(this.#folders.get(name)?.files ?? []))
         this.#folders.set(name, { link, path, files });
     } catch (error) {
       this.#errors.set(name, reasonOf(error));
     }
   }
+}
+
+function countWithoutMarkers(files: readonly StoredFile[]): number {
+  return files.filter(({ name }) => !isSizeMarker(name)).length;
 }
 
 function placeError(message: string): OperationalError {

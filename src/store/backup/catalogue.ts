@@ -26,8 +26,10 @@ export interface StoredBackup {
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
-  /** A log segment is missing or empty, so the later ones cannot be used. */
+  /** A log segment is missing, empty or truncated, so the later ones cannot be used. */
   readonly hasGap?: boolean;
+  /** The name of the truncated segment at which the usable log ends. */
+  readonly truncatedFile?: string | undefined;
   /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
   readonly abandonedAfter?: number;
   /** A recovery superseded this backup's timeline, but no backup records at which entry. */
@@ -137,27 +139,37 @@ async function readBackup(
   const segments = parseSegmentFiles(files).filter(
     ({ name }) => name.endsWith(ENCRYPTED_SUFFIX) === isEncrypted,
   );
-  const { pieces, last } = contiguousSegments(about, segments);
+  const { pieces, last, truncatedFile } = contiguousSegments(about, segments);
   if (last.index < about.through) {
     const gap = `the log after entry ${last.index} is missing`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${gap}`);
   }
-  const all = files.reduce((sum, file) => sum + file.bytes, 0);
+  const logBytes = totalBytes(pieces.filter(({ first }) => first <= about.through));
+  if (logBytes < (about.logBytes ?? 0)) {
+    const what = `the log up to entry ${about.through} has ${logBytes} bytes instead of ${about.logBytes}`;
+    throw new OperationalError('E_BACKUP', `${title} is damaged: ${what}`);
+  }
+  const all = totalBytes(files);
   const hasGap = segments.some(({ index }) => index > last.index);
-  return { place, folder, title, about, pieces, bytes: all, last, hasGap };
+  return { place, folder, title, about, pieces, bytes: all, last, hasGap, truncatedFile };
+}
+
+function totalBytes(files: readonly StoredFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 /** Selects contiguous log segments after the snapshot. Segments from two members may overlap. */
 function contiguousSegments(
   { index, term, time }: BackupDescription,
   found: readonly StoredSegment[],
-): Pick<StoredBackup, 'pieces' | 'last'> {
+): Pick<StoredBackup, 'pieces' | 'last' | 'truncatedFile'> {
   const pieces: StoredSegment[] = [];
   let last = { index, term, time };
   for (const piece of found) {
     if (piece.first > last.index + 1) break;
     // An empty file counts as missing, so that archiving writes its entries again.
     if (piece.index <= last.index || piece.bytes === 0) continue;
+    if (piece.isTruncated) return { pieces, last, truncatedFile: piece.name };
     pieces.push(piece);
     last = { index: piece.index, term: piece.term, time: piece.time };
   }

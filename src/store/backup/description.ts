@@ -15,6 +15,8 @@ export interface BackupDescription extends CopyMetadata {
   readonly recipients?: readonly string[];
   /** The size of the encrypted snapshot. `bytes` is its size in clear text. */
   readonly encryptedBytes?: number;
+  /** The total size of the stored log files up to `through`. Missing before version 0.9.0. */
+  readonly logBytes?: number;
 }
 
 export function formatDescription(description: BackupDescription): Buffer {
@@ -43,6 +45,7 @@ export function parseDescription(bytes: Buffer, what: string): BackupDescription
     INTEGER_FIELDS.every((name) => Number.isSafeInteger(fields[name])) &&
     typeof (fields.ancestors ?? '') === 'string' &&
     Number.isSafeInteger(fields.forkIndex ?? 0) &&
+    Number.isSafeInteger(fields.logBytes ?? 0) &&
     STRING_FIELDS.every((name) => typeof fields[name] === 'string');
   if (!isValid) throw new OperationalError('E_BACKUP', `${what} is damaged`);
   return fields as unknown as BackupDescription;

@@ -37,18 +37,23 @@ export function withKeys(place: BackupTarget, keys: readonly BackupKey[]): Backu
   };
 }
 
-/** `name` is that of a file in clear text. Returns the size of the stored file. */
+/**
+ * `name` is that of a file in clear text. Returns the size of the stored file, which `beforeWrite`
+ * receives too.
+ */
 export async function writeDataFile(
   { place, folder, recipients }: BackupFolder,
   name: string,
   bytes: number,
   chunks: AsyncIterable<Uint8Array>,
+  beforeWrite?: (storedBytes: number) => Promise<void>,
 ): Promise<number> {
   const path = pathIn(folder, storedName(name, recipients));
   let storedBytes = 0;
-  const write = (size: number, stored: AsyncIterable<Uint8Array>): Promise<void> => {
+  const write = async (size: number, stored: AsyncIterable<Uint8Array>): Promise<void> => {
     storedBytes = size;
-    return place.write(path, size, stored);
+    await beforeWrite?.(size);
+    await place.write(path, size, stored);
   };
   if (recipients.length === 0) await write(bytes, chunks);
   else await encryptAge(recipients, { bytes, chunks }, write);

@@ -5,8 +5,11 @@
 //     log-1001-1730-5-1766560200123.aof   first index, last index, last term, last time
 //     backup.json                         written last: without it the backup is not complete
 //
-// Log archiving may add more segments later. In an encrypted backup, the names of the snapshot and
-// the segments end in `.age`.
+// Log archiving may add more segments later, each with an empty file whose name records its size:
+//
+//     size-1731-1800-5120                 first index, last index, bytes
+//
+// In an encrypted backup, the names of the snapshot and the segments end in `.age`.
 
 import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
 import type { LogPosition } from './moment.js';
@@ -18,6 +21,7 @@ export const ENCRYPTED_SUFFIX = '.age';
 
 const BACKUP_NAME_PATTERN = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
 const SEGMENT_FILE_PATTERN = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof(?:\.age)?$/;
+const SIZE_MARKER_PATTERN = /^size-(\d{1,16}-\d{1,16})-(\d{1,16})$/;
 
 /** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
 export interface SegmentRange extends LogPosition {
@@ -25,7 +29,10 @@ export interface SegmentRange extends LogPosition {
   readonly time: number;
 }
 
-export interface StoredSegment extends SegmentRange, StoredFile {}
+export interface StoredSegment extends SegmentRange, StoredFile {
+  /** The file is shorter than its size marker says. Versions before 0.9.0 write no markers. */
+  readonly isTruncated: boolean;
+}
 
 /** `now` is Unix time in ms. `random` must have three bytes. */
 export function backupName(now: number, random: Buffer): string {
@@ -45,7 +52,29 @@ export function isBackupName(name: string): boolean {
 
 export function isBackupFile(name: string): boolean {
   const isSnapshot = name === SNAPSHOT || name === SNAPSHOT + ENCRYPTED_SUFFIX;
-  return isSnapshot || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name);
+  return (
+    isSnapshot || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name) || isSizeMarker(name)
+  );
+}
+
+export function isSizeMarker(name: string): boolean {
+  return SIZE_MARKER_PATTERN.test(name);
+}
+
+/** The segment's own name cannot contain the size, because released versions would ignore it. */
+export function sizeMarkerName({ first, index }: SegmentRange, bytes: number): string {
+  return `size-${first}-${index}-${bytes}`;
+}
+
+/** Maps `FIRST-LAST` to bytes. If two members wrote that segment, either file may have stayed. */
+function parseSizeMarkers(files: readonly StoredFile[]): ReadonlyMap<string, number> {
+  const sizes = new Map<string, number>();
+  for (const { name } of files) {
+    const [, range, bytes] = SIZE_MARKER_PATTERN.exec(name) ?? [];
+    if (range === undefined) continue;
+    sizes.set(range, Math.min(Number(bytes), sizes.get(range) ?? Number.POSITIVE_INFINITY));
+  }
+  return sizes;
 }
 
 /** The name of a snapshot or segment in a backup with these public keys. */
@@ -59,11 +88,13 @@ export function segmentFileName({ first, index, term, time }: SegmentRange): str
 
 /** Returns the log segments among `files`, sorted by index. */
 export function parseSegmentFiles(files: readonly StoredFile[]): readonly StoredSegment[] {
+  const sizes = parseSizeMarkers(files);
   const pieces = files.flatMap((file) => {
     const numbers = SEGMENT_FILE_PATTERN.exec(file.name)?.slice(1).map(Number);
     if (numbers === undefined) return [];
     const [first = 0, index = 0, term = 0, time = 0] = numbers;
-    return [{ ...file, first, index, term, time }];
+    const isTruncated = file.bytes < (sizes.get(`${first}-${index}`) ?? 0);
+    return [{ ...file, first, index, term, time, isTruncated }];
   });
   return pieces.sort((a, b) => a.first - b.first || a.index - b.index);
 }

@@ -48,8 +48,12 @@ export async function planRestore(
   if (extendsTo(backup, moment)) return { backup, obstacles: [] };
   const obstacles: RestoreObstacle[] = [];
   if (backup.hasGap) {
-    const problem = `${backup.title} is damaged: the log after entry ${backup.last.index} is missing`;
-    obstacles.push({ problem, isLoss: true });
+    const { title, last, truncatedFile } = backup;
+    const what =
+      truncatedFile === undefined
+        ? `the log after entry ${last.index} is missing`
+        : `${truncatedFile} is truncated`;
+    obstacles.push({ problem: `${title} is damaged: ${what}`, isLoss: true });
   }
   for (const { folder, isComplete, isUnreadable, problem } of broken) {
     // Members that cannot read each other's backups each extend their own, however old it is.

@@ -5,7 +5,14 @@ import type { StoredBackup } from './catalogue.js';
 import type { DataCopy, LogCopy } from './copy.js';
 import { formatDescription } from './description.js';
 import { type BackupFolder, writeDataFile } from './encryption.js';
-import { backupName, DESCRIPTION, SNAPSHOT, segmentFileName } from './names.js';
+import {
+  backupName,
+  DESCRIPTION,
+  type SegmentRange,
+  SNAPSHOT,
+  segmentFileName,
+  sizeMarkerName,
+} from './names.js';
 import { type BackupTarget, pathIn, singleChunk, writeWhole } from './target.js';
 
 export interface WriteOptions {
@@ -42,10 +49,10 @@ export async function writeBackup(
   try {
     const destination = { place, folder, recipients };
     const encryptedBytes = await writeDataFile(destination, SNAPSHOT, bytes, snapshot());
-    const last = await writeLog(destination, { index, term, time }, copy, (entry) =>
+    const { last, logBytes } = await writeLog(destination, { index, term, time }, copy, (entry) =>
       progress(bytes, bytes, entry, through),
     );
-    const plain = { ...facts, through: last.index, made: now() };
+    const plain = { ...facts, through: last.index, logBytes, made: now() };
     const about = recipients.length === 0 ? plain : { ...plain, recipients, encryptedBytes };
     await writeWhole(place, pathIn(folder, DESCRIPTION), formatDescription(about));
     return { place, folder, title, about, last };
@@ -63,27 +70,39 @@ export async function archiveLog(
 ): Promise<GrowingBackup> {
   const { place, folder, about } = backup;
   const destination = { place, folder, recipients: about.recipients ?? [] };
-  return { ...backup, last: await writeLog(destination, backup.last, copy, progress) };
+  const markSize = (segment: SegmentRange, bytes: number): Promise<void> =>
+    writeWhole(place, pathIn(folder, sizeMarkerName(segment, bytes)), Buffer.alloc(0));
+  // The marker comes first, so that a crash leaves no segment without one.
+  const { last } = await writeLog(destination, backup.last, copy, progress, markSize);
+  return { ...backup, last };
 }
 
-/** Returns the last entry written. */
+/** Returns the last entry written, and the total size of the new files. */
 async function writeLog(
   destination: BackupFolder,
   after: GrowingBackup['last'],
   copy: LogCopy,
   progress: (entry: number) => void,
-): Promise<GrowingBackup['last']> {
+  beforeWrite?: (segment: SegmentRange, storedBytes: number) => Promise<void>,
+): Promise<{ last: GrowingBackup['last']; logBytes: number }> {
   // Capture the end now, because the log keeps growing.
   const { end } = copy;
   let last = after;
+  let logBytes = 0;
   while (last.index < end) {
     const piece = await copy.log(last);
     const { bytes } = piece;
-    await writeDataFile(destination, segmentFileName(piece), bytes.length, singleChunk(bytes));
+    logBytes += await writeDataFile(
+      destination,
+      segmentFileName(piece),
+      bytes.length,
+      singleChunk(bytes),
+      async (storedBytes) => beforeWrite?.(piece, storedBytes),
+    );
     last = { index: piece.index, term: piece.term, time: piece.time };
     progress(last.index);
   }
-  return last;
+  return { last, logBytes };
 }
 
 /** Writes and removes a file. Rejects if that fails. `folder` is an unused backup name. */

@@ -2,8 +2,8 @@
 // notice when the target is emptied, replaced or damaged.
 
 import type { Clock } from '../../platform/clock.js';
-import { inspectBackup, listBackups, type StoredBackup } from '../backup/catalogue.js';
-import { planRestore, type RestoreObstacle } from '../backup/restorable.js';
+import { inspectBackup, listBackups } from '../backup/catalogue.js';
+import { planRestore } from '../backup/restorable.js';
 import type { BackupTarget } from '../backup/target.js';
 import type { GrowingBackup } from '../backup/write-backup.js';
 
@@ -27,8 +27,6 @@ export class BackupWatch {
   /** A target without backups is a problem only if it has had one. */
   #hadBackup = false;
   #replacements = 0;
-  /** The first size seen of each log file of the growing backup. No metadata records it. */
-  #seen = { folder: '', sizes: new Map<string, number>() };
   /** Monotonic times in ms. */
   #nextCheckAt = 0;
   #nextSurveyAt = 0;
@@ -50,7 +48,6 @@ export class BackupWatch {
     if (begun < this.#nextCheckAt) return false;
     const stored = await inspectBackup(place, folder);
     this.#nextCheckAt = this.#afterPause(begun);
-    if (stored !== null) this.#compareSizes(stored);
     return stored === null || stored.last.index < last.index;
   }
 
@@ -66,7 +63,7 @@ export class BackupWatch {
     const catalogue = await listBackups(place);
     this.#hadBackup ||= catalogue.backups.some(({ about }) => about.cluster === cluster);
     const plan = this.#hadBackup ? await planRestore(place, catalogue, null, cluster) : null;
-    const obstacles = plan === null ? [] : [...plan.obstacles, ...this.#truncationsIn(plan.backup)];
+    const obstacles = plan?.obstacles ?? [];
     this.problem = obstacles[0]?.problem ?? '';
     this.needsBackup = obstacles.some(({ isLoss }) => isLoss);
     this.#nextSurveyAt = this.problem === '' ? begun + SURVEY_INTERVAL_MS : this.#afterPause(begun);
@@ -85,25 +82,6 @@ export class BackupWatch {
   standDown(): void {
     this.problem = '';
     this.needsBackup = false;
-  }
-
-  #compareSizes(backup: StoredBackup): void {
-    const { folder, pieces } = backup;
-    if (folder !== this.#seen.folder) this.#seen = { folder, sizes: new Map() };
-    const { sizes } = this.#seen;
-    for (const { name, bytes } of pieces) sizes.set(name, sizes.get(name) ?? bytes);
-    if (this.problem === '' && this.#truncationsIn(backup).length > 0) this.invalidate();
-  }
-
-  #truncationsIn(backup: StoredBackup | null): RestoreObstacle[] {
-    const { folder, sizes } = this.#seen;
-    if (backup?.folder !== folder) return [];
-    return backup.pieces
-      .filter(({ name, bytes }) => bytes < (sizes.get(name) ?? 0))
-      .map(({ name }) => ({
-        problem: `${backup.title} is damaged: ${name} is truncated`,
-        isLoss: true,
-      }));
   }
 
   #afterPause(begun: number): number {

@@ -53,7 +53,7 @@ const STOP_WAIT_MS = 1_000;
 /** The state of the member that is currently responsible for backups. */
 interface BackupRun {
   readonly place: BackupTarget;
-  /** The newest backup; null if the target has none for this cluster. */
+  /** The newest backup; null if this cluster has none that can be extended. */
   backup: GrowingBackup | null;
   /** Reads the log that follows the backup. */
   log: LogCopy | null;
@@ -272,7 +272,8 @@ export class ScheduledBackups {
     const backup = (await this.#ownBackups(place)).at(-1) ?? null;
     if (backup !== null) this.#age.learn(backup.about.made, backup.last.time);
     this.#watch.invalidate();
-    return { place, backup, log: null };
+    // Segments after a truncated file could not be restored.
+    return { place, backup: backup?.truncatedFile === undefined ? backup : null, log: null };
   }
 
   #closeCurrentRun(): void {

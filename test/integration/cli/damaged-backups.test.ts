@@ -15,6 +15,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
+import { isSizeMarker } from '../../../src/store/backup/names.js';
 import { archiveLog, writeBackup } from '../../../src/store/backup/write-backup.js';
 import { tries } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -96,7 +97,8 @@ it.each(Array.from({ length: tries(160) }, (_, seed) => seed))(
       rmSync(pick(pathsIn(location)), { recursive: true });
     const damages = Array.from({ length: pick([1, 1, 2, 3]) }, () => {
       const [kind, damage] = pick(Object.entries(DAMAGES));
-      const file = pick(pathsIn(pick(pathsIn(location))));
+      const files = pathsIn(pick(pathsIn(location)));
+      const file = pick(files.filter((path) => !isSizeMarker(basename(path))));
       damage(file, rng);
       return `${kind}: ${file}`;
     }).join('\n');
@@ -107,8 +109,7 @@ it.each(Array.from({ length: tries(160) }, (_, seed) => seed))(
     const verify = async (...flags: string[]) =>
       (await cli(['backup', 'verify', '--from', location, ...flags], env)).code;
     expect(await verify(), damages).toBe(isRestorable ? 0 : 1);
-    // The schedule and `doctor` have only the metadata, which lacks the sizes of log files.
-    if (!/truncated: .*log-/.test(damages))
-      expect(await verify('--metadata-only'), damages).toBe(isRestorable ? 0 : 1);
+    // The schedule and `doctor` have only the metadata.
+    expect(await verify('--metadata-only'), damages).toBe(isRestorable ? 0 : 1);
   },
 );

@@ -1,13 +1,16 @@
 // The schedule notices when its target loses files, and agrees with `restore` and `backup verify`.
 
-import { readdirSync, rmSync, truncateSync } from 'node:fs';
+import { readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { newBackupKey } from '../../../../src/cli/admin/backup-keys.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
 import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
+import { SNAPSHOT, storedName } from '../../../../src/store/backup/names.js';
 import { Cluster } from '../../../harness/cluster.js';
+import { startAlone } from '../../../harness/daemon.js';
+import { ask } from '../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { eventually } from '../../../harness/waiting.js';
 import { cli, doctorReports } from '../../cli/run-cli.js';
@@ -87,15 +90,57 @@ it.each(Object.keys(LOSSES))(
   },
 );
 
-it('takes a new backup when a log file shrinks', async () => {
+it.each(['clear', 'encrypted'])(
+  'a restart takes a new %s backup only if a file was truncated meanwhile',
+  async (kind) => {
+    const to = new Directory(disk, join(directory, kind));
+    const env = { HELIOS_BACKUP_IDENTITY_FILE: join(directory, 'key') };
+    const { out: recipient } = await cli(['backup', 'keygen', env.HELIOS_BACKUP_IDENTITY_FILE]);
+    const daemon = await startAlone(join(directory, 'data'), [
+      `-backup-to=${to.title}`,
+      '-backup-log-interval=20ms',
+      ...(kind === 'encrypted' ? [`-backup-recipients=${recipient}`] : []),
+    ]);
+    onTestFinished(async () => void (await daemon.kill()));
+    let keys = 0;
+    const writeAndRestore = async (): Promise<StoredBackup> => {
+      await ask(daemon.port, `SET key-${++keys} 1`);
+      await eventually('a restore', async () => {
+        const dataDir = `--data-dir=${directory}/restored-${++restores}`;
+        const { out } = await cli(['restore', `--from=${to.title}`, dataDir], env);
+        return out.includes(`Restored ${keys} key`);
+      });
+      return (await listBackups(to)).backups.at(-1)!;
+    };
+    const { folder } = await writeAndRestore();
+    await daemon.kill();
+    await daemon.start();
+    expect((await writeAndRestore()).folder).toBe(folder);
+
+    for (const file of ['archived log', 'first log', 'snapshot']) {
+      const { title, pieces, about } = await writeAndRestore();
+      await daemon.kill();
+      const { name } = pieces.at(file === 'first log' ? 0 : -1)!;
+      const path = join(title, file === 'snapshot' ? storedName(SNAPSHOT, about.recipients) : name);
+      truncateSync(path, statSync(path).size - 1);
+      await daemon.start();
+      expect((await writeAndRestore()).title, file).not.toBe(title);
+    }
+  },
+  60_000,
+);
+
+it('doctor names a truncated log file until a new backup replaces it', async () => {
   const { title, pieces } = await grownBackup();
   const { name, bytes } = pieces.at(-1)!;
-  // The repair of another file proves that the member has seen this one.
-  LOSSES['the last segment']!(await archive('d'));
-  await eventually('a check', async () => logged('A backup has lost files') === 1);
+  isReadOnly = true;
   truncateSync(`${title}/${name}`, bytes - 1);
-  await eventually('a restore', async () => (await restore()).out.includes('Restored 4 keys'));
-  expect(logged('Backups cannot be restored')).toBe(1);
+  await doctorReports(node.client.options.port!, 1, new RegExp(`${name} is truncated`));
+  const older = ['restore', `--from=${title}`, `--data-dir=${directory}/older`, '--accept-older'];
+  expect((await cli(older)).out).toContain('Restored 2 keys');
+  isReadOnly = false;
+  await doctorReports(node.client.options.port!, 0, /nothing is wrong/);
+  expect((await restore()).out).toContain('Restored 3 keys');
 });
 
 it('takes one backup and reports nothing while no file is lost', async () => {
