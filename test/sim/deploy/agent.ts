@@ -150,7 +150,10 @@ function backupCalls(site: ModelSite): Partial<AgentCalls> {
     backupFiles: (path) =>
       Object.entries(filesIn(path)).map(([name, { length }]) => ({ name, bytes: length })),
     read: (path) => filesIn(dirname(path))[basename(path)]!.toString('base64'),
+    clearTextUpgradeBackups: () => [],
     runCli(args) {
+      const result = site.cliResults.get(args.join(' '));
+      if (result !== undefined) return result;
       if (args.includes('create') && !args.join().includes('before-')) site.backUp();
       const listed = [...site.backups].map(([backup, { cluster, last }]) => ({
         backup,

@@ -3,7 +3,11 @@
 import { CONFIG_IN_EFFECT } from '../../../src/base/config-status.js';
 import type { LiveNode } from '../../../src/cli/deploy/cluster-probe.js';
 import type { DataSummary, RestoreRecord } from '../../../src/cli/deploy/data-protocol.js';
-import type { DeployedRevision, DesiredNode } from '../../../src/cli/deploy/protocol.js';
+import type {
+  AgentCalls,
+  DeployedRevision,
+  DesiredNode,
+} from '../../../src/cli/deploy/protocol.js';
 import { formatDescription } from '../../../src/store/backup/description.js';
 import type { TimedIndex } from '../../../src/store/backup/moment.js';
 import { backupName, DESCRIPTION, SNAPSHOT } from '../../../src/store/backup/names.js';
@@ -33,6 +37,8 @@ export class ModelSite {
   readonly hosts = [new ModelHost(), new ModelHost(), new ModelHost()];
   /** By folder, the oldest first. */
   readonly backups = new Map<string, ModelData>();
+  /** What helios-cli returns on any host, by command line. */
+  readonly cliResults = new Map<string, ReturnType<AgentCalls['runCli']>>();
   /** The number of changes to hosts after which the workstation loses its connections. */
   changesLeft = Infinity;
   #serial = 0;
