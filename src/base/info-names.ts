@@ -48,6 +48,7 @@ export const INFO_NAMES = [
   'aof_current_size',
   'log_history_size',
   'helios_flushed_at',
+  'helios_flushed_lists',
   'helios_disk_full',
   'helios_disk_low',
   'helios_disk_own_low',

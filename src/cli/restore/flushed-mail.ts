@@ -295,7 +295,7 @@ class MailRecovery {
     const lists = new MailListRestore(store, namespace, backup, false);
     const wasLost = MARKED_LISTS.some((list) => markers.wasLostIn(before, list));
     this.#hasEarlierLoss ||= wasLost;
-    const merged = await lists.run(keys, this.#isPartial);
+    const merged = await lists.run(keys, () => !this.#isPartial);
     if (merged === null) throw new CliError('recovering mail needs an administrator');
     this.#counts.suppressions = merged.suppressions;
 

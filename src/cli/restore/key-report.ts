@@ -1,6 +1,7 @@
 // Counts what a restore of keys has done, and reports it to the operator.
 
 import { bytesText, pluralize } from '../../base/quantities.js';
+import { describeLoss } from '../../mail/lists/flush-markers.js';
 import { isoTime } from '../../platform/iso-time.js';
 import type { TimedIndex } from '../../store/backup/moment.js';
 import { type Answer, STATUS } from '../admin/subcommand.js';
@@ -21,6 +22,10 @@ const DRY_RUN_EXPLANATIONS = {
   ...EXPLANATIONS,
   created: 'missing from the cluster',
 } as const;
+
+const INCOMPLETE_LISTS_ADVICE =
+  "Run helios-cli smtp recover --from with scheduled backups or, within an hour of the flush, a member's " +
+  'data directory. Without such a source, run helios-cli smtp recover --accept-loss.';
 
 const EXAMPLES_MAX = 5;
 
@@ -76,6 +81,10 @@ export class KeyRestoreReport {
     }
     const { lines: listLines = [], ...mailLists } = this.#lists ?? {};
     if (listLines.length > 0) lines.push(`${verb} in the mail lists:`, ...listLines);
+    const incomplete = this.#lists?.incomplete ?? [];
+    for (const list of incomplete)
+      lines.push(`Incomplete: ${describeLoss(list)}, and the source may lack the last changes.`);
+    if (incomplete.length > 0) lines.push(INCOMPLETE_LISTS_ADVICE);
     if (this.#examples.length === 0 && this.#lists === null) {
       lines.push(
         'No key matched at that point. "helios-cli log KEY" shows when a key was deleted; give --at an earlier time.',
@@ -97,7 +106,7 @@ export class KeyRestoreReport {
         mailLists,
         sources: this.#sources,
       },
-      status: missingSlots === '' ? STATUS.done : STATUS.failed,
+      status: missingSlots === '' && incomplete.length === 0 ? STATUS.done : STATUS.failed,
     };
   }
 }

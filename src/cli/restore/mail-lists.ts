@@ -30,6 +30,8 @@ export interface MergedLists {
   readonly logins: string[];
   readonly domains: string[];
   suppressions: number;
+  /** The flushed lists whose last changes the backup may lack. */
+  readonly incomplete: MarkedList[];
 }
 
 const CONCURRENT_WRITES = 16;
@@ -40,7 +42,13 @@ export class MailListRestore {
   readonly #keys: ListKeys;
   readonly #backup: Database;
   readonly #isDryRun: boolean;
-  readonly #result: MergedLists = { lines: [], logins: [], domains: [], suppressions: 0 };
+  readonly #result: MergedLists = {
+    lines: [],
+    logins: [],
+    domains: [],
+    suppressions: 0,
+    incomplete: [],
+  };
 
   constructor(store: JobStore, namespace: string, backup: Database, isDryRun: boolean) {
     this.#store = store;
@@ -52,19 +60,22 @@ export class MailListRestore {
 
   /**
    * Merges the lists whose keys have matched. Null if the user may not read the reserved key.
-   * With `isPartial`, a loss stays reported.
+   * The loss of a list stays reported unless `isComplete` is true for it.
    */
-  async run(matched: readonly string[], isPartial = false): Promise<MergedLists | null> {
+  async run(
+    matched: readonly string[],
+    isComplete: (list: MarkedList) => boolean,
+  ): Promise<MergedLists | null> {
     const { sealed, suppressions, states } = this.#keys;
     if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
       return null;
     if (matched.includes(sealed)) {
       await this.#mergeRecords();
-      await this.#noteRestored('records', isPartial);
+      await this.#noteRestored('records', isComplete('records'));
     }
     if (matched.includes(suppressions)) {
       await this.#mergeSuppressions();
-      await this.#noteRestored('suppressions', isPartial);
+      await this.#noteRestored('suppressions', isComplete('suppressions'));
     }
     // A list that was empty has no key in the backup, and nothing of it is lost.
     for (const [list, key] of [
@@ -73,17 +84,19 @@ export class MailListRestore {
     ] as const) {
       const wasInUse = matched.includes(states) && savedHash(this.#backup, states).has(list);
       if (wasInUse && savedValue(this.#backup, key) === undefined)
-        await this.#noteRestored(list, isPartial);
+        await this.#noteRestored(list, isComplete(list));
     }
     return this.#result;
   }
 
-  async #noteRestored(list: MarkedList, isPartial: boolean): Promise<void> {
-    if (this.#isDryRun) return;
+  async #noteRestored(list: MarkedList, isComplete: boolean): Promise<void> {
     const markers = new FlushMarkers(this.#store, this.#namespace, this.#backup.index);
     // A backup from after the flush lacks the erased entries too.
     const wasLost = savedHash(this.#backup, this.#keys.states).get(list) === 'lost';
-    if (!isPartial && !wasLost) await markers.clear(list);
+    if (!isComplete && !wasLost && (await markers.state(list)) === 'lost')
+      this.#result.incomplete.push(list);
+    if (this.#isDryRun) return;
+    if (isComplete && !wasLost) await markers.clear(list);
     await markers.mark(list);
   }
 

@@ -8,11 +8,13 @@ import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import { infoOf } from '../../diagnostics/cluster-view.js';
 import { listKeys } from '../../mail/list-keys.js';
+import type { MarkedList } from '../../mail/lists/flush-markers.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
+import { listFingerprint } from '../../store/commands/keys/flushed-lists.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { valueBytes } from '../../store/keyspace/value.js';
 import type { Machine } from '../../store/machine/machine.js';
@@ -31,6 +33,7 @@ import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
 import { MailListRestore } from './mail-lists.js';
 import { warningLogger, withAdvice } from './messages.js';
+import { OutdatedLists } from './outdated-lists.js';
 import { ShardBackups } from './shard-backups.js';
 import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
 
@@ -138,7 +141,8 @@ class KeyRestore {
         this.#report.addSource(loaded.from, loaded.last);
         // A log index means nothing in another shard.
         if (moment === null || 'time' in moment) backups?.include(machine.slots.shardIds);
-        return this.#copyShard(machine);
+        const isChosenPoint = moment !== null && (backups !== null || !loaded.endsEarly);
+        return this.#copyShard(machine, isChosenPoint);
       });
       backup = backups?.next();
     } while (backup !== undefined);
@@ -146,7 +150,8 @@ class KeyRestore {
     return this.#report.answer(dryRun, isEmpty ? '' : formatSlots(this.#missingSlots));
   }
 
-  async #copyShard(machine: Machine): Promise<void> {
+  /** `isChosenPoint` is true if the source has reached --at. */
+  async #copyShard(machine: Machine, isChosenPoint: boolean): Promise<void> {
     const { keyspace, slots } = machine;
     this.#wasSharded ||= slots.map !== null;
     // Before it was added, a shard was an empty cluster that served all slots.
@@ -159,18 +164,33 @@ class KeyRestore {
       if ((this.#request.db ?? database.index) !== database.index) continue;
       const { selected, lists } = this.#selectKeys(machine, database, owned);
       await this.#copyKeys(database, selected);
-      if (lists.length > 0) await this.#mergeLists(database, lists);
+      if (lists.length > 0) await this.#mergeLists(database, lists, machine.time, isChosenPoint);
     }
   }
 
-  async #mergeLists(database: Database, keys: readonly string[]): Promise<void> {
+  async #mergeLists(
+    database: Database,
+    keys: readonly string[],
+    time: number,
+    isChosenPoint: boolean,
+  ): Promise<void> {
     const { namespace, dryRun } = this.#request;
     const store = await this.#session.store();
+    const flushed = (await this.#cluster.askShards('INFO', 'persistence')).flatMap(
+      (reply) => infoOf(reply).get('helios_flushed_lists')?.split(',') ?? [],
+    );
+    const isComplete = (list: MarkedList): boolean =>
+      isChosenPoint ||
+      flushed.includes(listFingerprint(database, Buffer.from(namespace).latin1Slice(), list));
     const merged =
       database.index === this.#session.db
-        ? await new MailListRestore(store, namespace, database, dryRun).run(keys)
+        ? await new MailListRestore(store, namespace, database, dryRun).run(keys, isComplete)
         : null;
-    if (merged !== null) return this.#report.addLists(merged);
+    if (merged !== null) {
+      if (merged.incomplete.length > 0 && !dryRun)
+        await new OutdatedLists(store, namespace, database, time).note();
+      return this.#report.addLists(merged);
+    }
     for (const key of keys) this.#report.add('skipped', database.index, key);
     this.#session.terminal.error(
       `Warning: restoring the mail lists needs an administrator, and database ${database.index} in the URL`,

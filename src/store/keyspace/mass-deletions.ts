@@ -7,6 +7,8 @@ const BYTES_MIN = 2 ** 20;
 export class MassDeletions {
   /** When a command last flushed keys from each database, in Unix ms. Snapshots do not keep it. */
   readonly flushedAt = new Map<number, number>();
+  /** The fingerprints of flushed mail lists, by marker script. Snapshots do not keep them either. */
+  readonly flushedLists = new Map<string, string>();
   readonly #size: { readonly bytes: number };
   #peakBytes = 0;
   #largestBytes = 0;

@@ -162,6 +162,64 @@ it('a second smtp recover corrects the outdated entries of the first, but not la
   expect(logins).not.toContain('leaked');
 });
 
+it('a second smtp recover corrects the DKIM keys of the first', async () => {
+  const { store, rig } = await open();
+  await rig.smtp('domains add gone.example --dmarc none');
+  const node = await rig.node();
+  await rig.addDomain();
+  const backups = temporaryDirectory();
+  await rig.cli(`backup --to ${backups}`);
+  for (const domain of ['gone.example', 'example.org']) await rig.smtp(`domains remove ${domain}`);
+  await rig.addDomain();
+  const signatures = await rig.signaturesVia(node);
+  expect(signatures).toHaveLength(1);
+  await node.stop();
+  await ask(store.port, 'FLUSHALL');
+
+  expect((await rig.cli(`smtp recover --from ${backups}`)).code).toBe(1);
+  const { code, out } = await rig.cli(`smtp recover --from ${store.dataDir}`);
+  expect(code).toBe(0);
+  expect(out).toContain('removed the domain gone.example');
+  expect(out).toContain('updated the domain example.org');
+  expect((await rig.cli('smtp domains list')).out).not.toContain('gone.example');
+  expect(await rig.signaturesVia(await rig.node())).toEqual(signatures);
+}, 120_000);
+
+it('restore --match ends the report of flushed lists only if the backup has their last changes', async () => {
+  const { store, rig } = await open();
+  const backUp = async (): Promise<string> => {
+    const backups = temporaryDirectory();
+    await rig.cli(`backup --to ${backups}`);
+    return `restore --from ${backups} --match *`;
+  };
+  await rig.smtp('logins add leaked');
+  await rig.smtp('suppressions add ann@b.test');
+  const restoreOld = await backUp();
+  await rig.smtp('logins remove leaked');
+  await rig.smtp('suppressions remove ann@b.test');
+  await rig.smtp('suppressions add bob@b.test');
+  await ask(store.port, 'FLUSHALL');
+
+  const partly = await rig.cli(restoreOld);
+  expect(await rig.doctor()).toMatch(/erased the mail logins.*erased the suppression list/);
+  expect(partly.out).toMatch(/1 suppression.*Incomplete.*data directory.*--accept-loss/s);
+  expect(partly.code).toBe(1);
+  const fully = await rig.cli(`smtp recover --from ${store.dataDir}`);
+  expect(fully.out).toContain('removed the login leaked');
+  // Without a reported loss, an old backup is no failure.
+  expect((await rig.cli(restoreOld)).code).toBe(0);
+
+  const restoreCurrent = await backUp();
+  for (const command of ['SET unrelated 1', 'FLUSHALL', 'FLUSHALL']) await ask(store.port, command);
+  expect((await rig.cli(restoreCurrent)).code).toBe(0);
+  expect(await rig.doctor()).not.toContain('erased');
+
+  await ask(store.port, 'FLUSHALL');
+  const [, reached] = /up to entry (\d+)/.exec(partly.out)!;
+  expect((await rig.cli(`${restoreOld} --at ${reached}`)).code).toBe(0);
+  expect(await rig.doctor()).not.toContain('erased');
+}, 120_000);
+
 it('smtp recover does not take an earlier flush for the one that its source lacks', {
   timeout: 120_000,
 }, async () => {

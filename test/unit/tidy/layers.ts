@@ -71,7 +71,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   // Restores a backup without a node.
   'cli/restore/': `store/replica/boot/restore store/replica/boot/key-history
     store/server/commands/registry store/storage/storage-errors store/storage/rdb/dump
-    store/keyspace store/machine/machine store/server/eviction/protected-keys`,
+    store/keyspace store/machine/machine store/server/eviction/protected-keys
+    store/commands/keys/flushed-lists`,
   // Marks a data directory as unfinished while it copies a restore to a host.
   'cli/deploy/host-data': 'store/storage/restore-mark',
   // Reads which cluster a data directory belongs to, and its last write.

@@ -9,6 +9,7 @@ import { int32 } from '../arguments.js';
 import { asRequest } from '../effects.js';
 import { DATABASE_OUT_OF_RANGE, IMPORT_IN_PROGRESS, SYNTAX } from '../errors.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
+import { noteFlushedLists } from './flushed-lists.js';
 import { markFlushedMail } from './flushed-mail.js';
 
 const INVALID_FIRST_DB = new ErrorReply('ERR invalid first DB index');
@@ -36,6 +37,7 @@ function flush(context: CommandContext, databases: readonly Database[]): void {
   const { keyspace, now } = context;
   context.feeds?.beforeFlush(databases);
   markFlushedMail(context, databases);
+  noteFlushedLists(context, databases);
   for (const { index, size } of databases) {
     if (size > 0) keyspace.massDeletions.flushedAt.set(index, now);
   }

@@ -227,7 +227,7 @@ function isLoading({ readiness, group }: Server): boolean {
 export function persistenceFields(server: Server): InfoField[] {
   const disk = server.group.persistence();
   const { disk: health } = server.group.status();
-  const { flushedAt } = server.group.machine.keyspace.massDeletions;
+  const { flushedAt, flushedLists } = server.group.machine.keyspace.massDeletions;
   const running = disk.snapshotRunning ? 1 : 0;
   const outcome = disk.lastSnapshotOk ? 'ok' : 'err';
   const took = disk.lastSnapshotAt === 0 ? -1 : Math.floor(disk.lastSnapshotMs / 1000);
@@ -255,6 +255,7 @@ export function persistenceFields(server: Server): InfoField[] {
     ['aof_delayed_fsync', 0],
     ['aof_fsync', disk.fsync],
     ['helios_flushed_at', Array.from(flushedAt, ([db, time]) => `db${db}=${time}`).join(',')],
+    ['helios_flushed_lists', [...flushedLists.values()].join(',')],
     ['helios_disk_full', health.full ? 1 : 0],
     ['helios_disk_low', server.group.isDiskLow ? 1 : 0],
     ['helios_disk_stalled', health.stalled ? 1 : 0],
