@@ -246,3 +246,8 @@ export const INCREX_LEVEL = 8;
 export const RELIABLE_POPS_LEVEL = 8;
 /** A flush that erases queued mail or rate limit overrides leaves a marker script. */
 export const FLUSHED_MAIL_LEVEL = 8;
+
+// Level 9: version 0.9.0.
+
+/** Members commit through a ring file, which a version that they roll back to could not read. */
+export const COMMIT_RING_LEVEL = 9;

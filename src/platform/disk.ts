@@ -16,11 +16,13 @@ export interface DiskFile {
   /** Size in bytes, including data that is written but not synced. */
   readonly size: number;
   /**
-   * Appends the buffers in order. Only one append or sync may be pending. `done` may be called
-   * before this returns.
+   * Appends the buffers in order. Only one append may be pending. `done` may be called before this
+   * returns.
    */
   append(buffers: readonly Uint8Array[], done: (error: Error | null) => void): void;
-  /** Flushes appended data to stable storage with fdatasync. */
+  /** Writes a few blocks into the page cache, synchronously. The file must be open `inPlace`. */
+  overwrite(position: number, bytes: Uint8Array): void;
+  /** Flushes the completed writes to stable storage with fdatasync. Only one may be pending. */
   sync(done: (error: Error | null) => void): void;
   /** Reads into `room` from `position`. Returns the byte count, which is short only at EOF. */
   read(position: number, room: Buffer): Promise<number>;
@@ -41,9 +43,13 @@ export interface FilesToRead {
 export interface Disk {
   /**
    * Opens a file for reading and appending. `create` allows creating it. `readOnly` is for files
-   * that this process may not write, such as a backup.
+   * that this process may not write, such as a backup. `inPlace` allows `overwrite` instead of
+   * `append`.
    */
-  open(path: string, options: { create: boolean; readOnly?: boolean }): Promise<DiskFile>;
+  open(
+    path: string,
+    options: { create: boolean; readOnly?: boolean; inPlace?: boolean },
+  ): Promise<DiskFile>;
   readFile(path: string): Promise<Buffer>;
   /**
    * Writes and syncs a temporary file, renames it to `path` and syncs the directory. `mode`: its
@@ -139,6 +145,16 @@ class SystemFile implements DiskFile {
     this.#nextBuffer = 0;
     this.#onAppendDone = done;
     this.#writeNextBatch();
+  }
+
+  overwrite(position: number, bytes: Uint8Array): void {
+    try {
+      const count = waitForDisk(() => fs.writeSync(this.#fd, bytes, 0, bytes.length, position));
+      this.#size = Math.max(this.#size, position + count);
+      if (count < bytes.length) throw shortWriteError(count, bytes.length);
+    } catch (error) {
+      throw new DiskError('write', this.#path, error as Error);
+    }
   }
 
   sync(done: (error: Error | null) => void): void {
@@ -298,10 +314,11 @@ async function writeSynced(path: string, bytes: Uint8Array, mode?: number): Prom
 const READ_ONLY_FLAGS = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK;
 
 export const systemDisk: Disk = {
-  open: (path, { create, readOnly = false }) =>
+  open: (path, { create, readOnly = false, inPlace = false }) =>
     wrapErrors('open', path, async () => {
       const { O_RDWR, O_APPEND, O_CREAT } = fs.constants;
-      const flags = readOnly ? READ_ONLY_FLAGS : O_RDWR | O_APPEND | (create ? O_CREAT : 0);
+      const writeFlags = O_RDWR | (inPlace ? 0 : O_APPEND) | (create ? O_CREAT : 0);
+      const flags = readOnly ? READ_ONLY_FLAGS : writeFlags;
       const fd = await new Promise<number>((resolve, reject) => {
         fs.open(path, flags, 0o640, (error, opened) => {
           if (error !== null) reject(error);

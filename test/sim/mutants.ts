@@ -8,6 +8,7 @@ import { POP_MUTANTS } from './pop-mutants.js';
 import { REBALANCE_MUTANTS } from './rebalance-mutants.js';
 import { RECOVERY_MUTANTS } from './recovery-mutants.js';
 import { RESTART_MUTANTS } from './restart-mutants.js';
+import { RING_MUTANTS } from './ring-mutants.js';
 import { ROLLBACK_MUTANTS } from './rollback-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
 import { VALUE_MUTANTS } from './value-mutants.js';
@@ -420,15 +421,15 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'log-not-synced',
     file: 'store/storage/log-writer.ts',
-    from: "const mustSync = this.#policy === 'every' || round.step !== null || this.#syncDue;",
-    to: 'const mustSync = round.step !== null || this.#syncDue;',
+    from: "const mustSync = this.#policy === 'every' || round.mustSync || this.#syncDue;",
+    to: 'const mustSync = round.mustSync || this.#syncDue;',
     profile: 'crash',
   },
   {
     name: 'sync-error-ignored',
-    file: 'store/storage/log-writer.ts',
-    from: '  readonly #onSynced = (error: Error | null): void => {\n    if (this.#failed) return;\n    if (error !== null) {',
-    to: '  readonly #onSynced = (error: Error | null): void => {\n    if (this.#failed) return;\n    if (error !== null && this.#failed) {',
+    file: 'store/storage/segment-sync.ts',
+    from: 'if (error !== null) return this.#onError(error);\n      this.#isSyncing = false;',
+    to: 'this.#isSyncing = false;',
     profile: 'disk',
   },
   {
@@ -538,6 +539,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REBALANCE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...RESTART_MUTANTS,
+  ...RING_MUTANTS,
   ...ROLLBACK_MUTANTS,
   ...ANNOUNCEMENT_MUTANTS,
   ...POP_MUTANTS,

@@ -9,6 +9,7 @@ import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../store/storage
 import { readAux } from '../../store/storage/rdb/aux-fields.js';
 import { readSegment } from '../../store/storage/read-log.js';
 import { RESTORE_MARKER_FILE } from '../../store/storage/restore-mark.js';
+import { openLogView } from '../../store/storage/ring/log-view.js';
 import { SEAL_FILE, scanSeal } from '../../store/storage/stable-seal.js';
 import type { DataPaths, DataSummary } from './data-protocol.js';
 
@@ -63,9 +64,15 @@ async function readLogFiles(directory: string, summary: Draft): Promise<void> {
   }
   let lastWrite: TimedIndex | null = null;
   let isLogDamaged = false;
+  const seqs = incr.map(({ seq }) => seq);
+  const view = await openLogView(systemDisk, directory, seqs).catch((error: unknown) => {
+    problems.push(error);
+    isLogDamaged = true;
+    return systemDisk;
+  });
   for (const { name } of incr.toReversed()) {
     try {
-      for await (const records of readSegment(systemDisk, `${directory}/${name}`)) {
+      for await (const records of readSegment(view, `${directory}/${name}`)) {
         const write = records.findLast(({ record }) => record.kind === 'batch')?.record;
         if (write !== undefined) lastWrite = { index: write.index, time: write.time };
       }

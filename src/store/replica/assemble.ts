@@ -42,6 +42,7 @@ import type { TimelineGuard } from './membership/timeline-guard.js';
 import { Reads } from './reads.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import { Replica, type ReplicaParts } from './replica.js';
+import { RingActivation } from './ring-activation.js';
 import { SavedClockLag } from './saved-clock-lag.js';
 import { DataCopies } from './snapshots/data-copies.js';
 import { Integrity } from './snapshots/integrity.js';
@@ -110,7 +111,7 @@ type DataPathParts = Pick<
   | 'staleness'
   | 'subscribers'
 >;
-type SnapshotParts = Pick<GroupParts, 'base' | 'own' | 'served' | 'transfer' | 'copies'>;
+type SnapshotParts = Pick<GroupParts, 'base' | 'own' | 'served' | 'transfer' | 'copies' | 'ring'>;
 
 export interface GroupParts extends ReplicaParts {
   readonly replica: Replica;
@@ -455,5 +456,11 @@ function makeSnapshots(
     onInstalled,
     sharesTimeline,
   });
-  return { base, own, served, transfer, copies };
+  const ring = new RingActivation({
+    ...context,
+    stable: opened.stable,
+    ringBytes: limits.ringBytes,
+    canSpare: (bytes) => !directory.isDeleted && own.canSpare(bytes),
+  });
+  return { base, own, served, transfer, copies, ring };
 }

@@ -40,6 +40,7 @@ export class DirectoryWatch {
     // Other errors are left to the next write.
     const hasSeal = await disk.exists(sealPath).catch(() => true);
     if (hasSeal && !(await store.isDeleted())) {
+      await store.dropDeletedRing();
       this.#checkedAt = clock.monotonic();
       return;
     }

@@ -61,3 +61,12 @@ export function lostLogError(fault: string, nodeId: string): OperationalError {
     `${nodeId} cannot vote any more: ${fault}. Its data directory was emptied or replaced`,
   );
 }
+
+/** This node or the leader has lost entries that were acknowledged without a sync. */
+export function unsyncedLogError(fault: string, nodeId: string, fsync: string): OperationalError {
+  return new OperationalError(
+    'E_LOG_LOST',
+    `${nodeId} must fetch the leader's data: ${fault}. With aof_fsync: ${fsync}, a power cut can ` +
+      'lose the latest writes',
+  );
+}

@@ -19,7 +19,7 @@ import type { StableStore } from '../storage/stable-store.js';
 import type { Capacities } from './capacity.js';
 import type { ClusterTime } from './cluster-time.js';
 import type { DirectoryWatch } from './directory-watch.js';
-import { lostLogError } from './errors.js';
+import { lostLogError, unsyncedLogError } from './errors.js';
 import type { GroupContext } from './group-context.js';
 import type { DiskMonitor } from './health/disk-monitor.js';
 import type { GroupHealth } from './health/group-health.js';
@@ -36,6 +36,7 @@ import { QuorumContact } from './quorum-contact.js';
 import { ReadPace } from './read-pace.js';
 import type { Reads } from './reads.js';
 import { ReplicaTimers } from './replica-timers.js';
+import type { RingActivation } from './ring-activation.js';
 import type { Integrity } from './snapshots/integrity.js';
 import type { OwnSnapshots } from './snapshots/own-snapshots.js';
 import type { ServedSnapshots } from './snapshots/served-snapshots.js';
@@ -75,6 +76,7 @@ export interface ReplicaParts extends GroupContext {
   readonly health: GroupHealth;
   readonly leadership: Leadership;
   readonly directory: DirectoryWatch;
+  readonly ring: RingActivation;
   readonly fence: Fence;
   readonly lag: LagMonitor;
   readonly staleness: Staleness;
@@ -305,7 +307,8 @@ export class Replica {
     const { store, fence, nodeId } = this.#parts;
     // Without a sync for each write, a quorum may lose entries in a power failure. The operator has
     // accepted that, so this node rejoins by itself.
-    if (!this.#core.hasDiverged || store.fsync !== 'every') throw lostLogError(fault, nodeId);
+    if (store.fsync !== 'every') throw unsyncedLogError(fault, nodeId, store.fsync);
+    if (!this.#core.hasDiverged) throw lostLogError(fault, nodeId);
     fence.raise('diverged', fault);
   }
 
@@ -331,7 +334,9 @@ export class Replica {
     if (nothing && !admitted) return;
     const { time, durable, stable, fatal } = this.#parts;
     const records = entries.map(({ index, term, kind, body }) => {
-      return { index, term, bytes: body.bytes, endsSegment: kind === 'checkpoint' };
+      // Admission is recorded durably, and an admitted member without a log may not vote.
+      const mustSync = kind === 'config';
+      return { index, term, bytes: body.bytes, endsSegment: kind === 'checkpoint', mustSync };
     });
     for (const entry of entries) {
       time.note(entry.body.record.time);
@@ -471,6 +476,7 @@ export class Replica {
     this.#parts.health.poll(now);
     this.#parts.leadership.poll(now);
     this.#parts.directory.poll(now);
+    if (!this.#members.gone) this.#parts.ring.poll(now);
     this.schedule();
   }
 

@@ -21,11 +21,14 @@ import {
 } from './manifest.js';
 import { isRdb } from './rdb/aux-fields.js';
 import { readRedisConf } from './redis-conf.js';
+import type { LogView } from './ring/log-view.js';
 
 /** The log of a Helios node, or only its base file. */
 export interface OwnBackup {
   readonly directory: string;
   readonly files: Pick<Manifest, 'base' | 'incr'>;
+  /** For an undo copy: the view of the current log, with which it may share a segment. */
+  readonly view?: LogView | undefined;
 }
 
 const USAGE_HINT =

@@ -7,7 +7,7 @@ import { OperationalError } from '../../base/errors.js';
 import { type Disk, readStart } from '../../platform/disk.js';
 import { seqOfIncr } from './manifest.js';
 
-/** Increase it whenever an older program would misread the new format. */
+/** Increase it whenever an older program would misread the new format. stable-state.ts uses 5. */
 export const DATA_FORMAT = 4;
 
 /** The format of 0.1.0. Formats 2 and 3 were never released. */

@@ -1,7 +1,8 @@
 // Opens a data directory and recovers the log: lock, manifest, snapshot position, records. Nothing
 // is changed on disk until everything has been read and found valid. Then, in this order:
-// directories are synced, a torn write at the end is truncated, the log is synced, and files left
-// by an interrupted step are deleted. A directory of another program is refused unchanged.
+// directories are synced, the ring is replayed, a torn write at the end is truncated, the log is
+// synced, and files left by an interrupted step are deleted. A directory of another program is
+// refused unchanged.
 
 import { OperationalError } from '../../base/errors.js';
 import { type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
@@ -27,8 +28,10 @@ import {
   seqOfIncr,
 } from './manifest.js';
 import { isWithoutRecords, readLog, type StreamedLog, type TornWrite } from './read-log.js';
+import { RING_NAME } from './ring/frame.js';
+import { replayRing } from './ring/replay-ring.js';
 import { segmentHeader } from './segment.js';
-import { missingFile, truncatedLog, unlistedSegment } from './storage-errors.js';
+import { detachedRing, missingFile, truncatedLog, unlistedSegment } from './storage-errors.js';
 
 /** All of its records are durable. */
 export interface RecoveredLog extends StreamedLog {
@@ -75,6 +78,7 @@ async function createLog(
 ): Promise<RecoveredLog> {
   const { disk, directory } = options;
   await refuseOrphans(options, aof);
+  await disk.remove(`${aof}/${RING_NAME}`);
   const file = await createSegmentFile(options, aof, 1);
   await disk.syncDirectory(directory);
   const segments: SegmentState[] = [{ seq: 1, minIndex: 0, maxIndex: 0, bytes: file.size }];
@@ -119,7 +123,7 @@ async function recoverLog(
   for (const { name } of [...(manifest.base === null ? [] : [manifest.base]), ...manifest.incr]) {
     if (!(await disk.exists(`${aof}/${name}`))) throw missingFile(`${aof}/${name}`, manifestPath);
   }
-  const { snapshot, segments, readPrefix, records, lastIndex, cut } = await readLog(
+  const { snapshot, segments, readPrefix, records, lastIndex, cut, view } = await readLog(
     disk,
     aof,
     manifest,
@@ -127,6 +131,10 @@ async function recoverLog(
     options.tailBytes,
   );
   await refuseUnlisted(options, aof, manifest);
+  if (view.isDetached) {
+    if (options.onDetachedRing === undefined) throw detachedRing(`${aof}/${RING_NAME}`);
+    options.onDetachedRing();
+  }
   const lastTerm = records.at(-1)?.record.term ?? 0;
   const mismatch = endMismatch(options, lastIndex, lastTerm);
   if (mismatch !== null) {
@@ -136,6 +144,7 @@ async function recoverLog(
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
+  await (options.space ?? FAIL_AT_ONCE).retry(() => replayRing(disk, aof, view.overlay));
   const history = await findHistorySegments(options, aof, manifest);
   const file = await openLastSegment(options, aof, segments, history, manifest, cut);
   await removeLeftovers(options, aof, manifest);

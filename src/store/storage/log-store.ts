@@ -17,8 +17,10 @@ import type { LatencySummary } from './latency-window.js';
 import type { HistoryFile } from './log-history.js';
 import { type DoneCallback, type FsyncPolicy, LogWriter } from './log-writer.js';
 import { baseName, formatManifest, incrName, MANIFEST_NAME, type Manifest } from './manifest.js';
+import { CommitRing } from './ring/commit-ring.js';
+import { RING_NAME } from './ring/frame.js';
 import { segmentHeader } from './segment.js';
-import { SnapshotSink } from './snapshot-sink.js';
+import { type DiskSharing, SnapshotSink } from './snapshot-sink.js';
 
 export const SEGMENT_BYTES_MAX = 64 * 2 ** 20;
 
@@ -35,6 +37,8 @@ export interface LogStoreOptions {
   readonly expectedEnd?: { readonly lastIndex: number; readonly lastTerm: number } | undefined;
   /** If set, an intact log that ends elsewhere is accepted, and this is called with its end. */
   readonly onOtherEnd?: ((lastIndex: number) => void) | undefined;
+  /** If set, a ring that does not connect to the segments is ignored, and this is called. */
+  readonly onDetachedRing?: (() => void) | undefined;
   readonly fsync: FsyncPolicy;
   /** A new segment begins when the current one exceeds this size. Default SEGMENT_BYTES_MAX. */
   readonly segmentBytesMax?: number;
@@ -68,6 +72,8 @@ export interface AppendItem {
   readonly bytes: Uint8Array;
   /** A new segment begins after the append that contains this record. */
   readonly endsSegment?: boolean;
+  /** The append that contains this record is synced under any fsync policy. */
+  readonly mustSync?: boolean;
 }
 
 export interface SegmentState {
@@ -124,6 +130,8 @@ export class LogStore {
   #lastManifestSeq: number;
   /** The latest manifest write, which the next one waits for. */
   #manifestWrite: Promise<unknown> = Promise.resolve();
+  #ringCreation: Promise<unknown> = Promise.resolve();
+  #isClosing = false;
 
   /** Use openLogStore. */
   constructor(options: LogStoreOptions, state: LogState) {
@@ -143,7 +151,8 @@ export class LogStore {
     this.#segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
     this.#diskSpace = options.space ?? FAIL_AT_ONCE;
     const { fsync, clock, onFatal, pieceBytes } = options;
-    this.#writer = new LogWriter(state.file, fsync, clock, onFatal, this.#diskSpace, pieceBytes);
+    const segment = { seq: this.#currentSeq, file: state.file };
+    this.#writer = new LogWriter(segment, fsync, clock, onFatal, this.#diskSpace, pieceBytes);
   }
 
   get dataDirectory(): string {
@@ -228,9 +237,11 @@ export class LogStore {
     const buffers: Uint8Array[] = new Array(items.length);
     const before = segment.bytes;
     let ends = false;
+    let syncs = false;
     for (let i = 0; i < items.length; i++) {
-      const { index, term = 0, bytes, endsSegment } = items[i]!;
+      const { index, term = 0, bytes, endsSegment, mustSync } = items[i]!;
       if (endsSegment === true) ends = true;
+      if (mustSync === true) syncs = true;
       const floor = this.#snapshot === null ? 0 : this.#snapshot.index;
       const follows = index <= this.#lastIndex + 1 && index > floor;
       assert(i === 0 ? follows : index === this.#lastIndex + 1, 'records are appended in order');
@@ -243,7 +254,7 @@ export class LogStore {
       buffers[i] = bytes;
     }
     this.#diskSpace.spend(segment.bytes - before);
-    this.#writer.append(buffers, done, items[0]?.index);
+    this.#writer.append(buffers, done, items[0]?.index, syncs);
     if (ends || segment.bytes >= this.#segmentBytesMax) this.rotate().catch(this.#onFailed);
   }
 
@@ -261,10 +272,10 @@ export class LogStore {
   }
 
   /** A temporary file for a snapshot, made by this node or received from another member. */
-  async createSnapshot(): Promise<SnapshotSink> {
+  async createSnapshot(sharing?: DiskSharing): Promise<SnapshotSink> {
     this.#tempFileCount++;
     const path = `${this.#directory}/temp-snapshot-${this.#tempFileCount}.rdb`;
-    return new SnapshotSink(this.#options.disk, path);
+    return new SnapshotSink(this.#options.disk, path, sharing);
   }
 
   /**
@@ -318,9 +329,33 @@ export class LogStore {
     return (await file.isDeleted?.()) === true && file === this.#file;
   }
 
-  /** Makes everything durable and releases the directory. */
+  get hasRing(): boolean {
+    return this.#writer.ring !== null;
+  }
+
+  /** Lets later commits use a ring. After a DiskError, the store continues without one. */
+  async createRing(bytes: number): Promise<void> {
+    assert(!this.hasRing, 'a ring in use is never replaced');
+    if (this.#isClosing) return;
+    const created = CommitRing.create(this.#options.disk, this.#directory, bytes);
+    const inUse = created.then((ring) => this.#useRing(ring));
+    this.#ringCreation = inUse.catch(() => {});
+    await inUse;
+  }
+
+  /** Syncs the segment and gives up the ring if somebody has deleted its file. */
+  async dropDeletedRing(): Promise<void> {
+    if ((await this.#writer.ring?.file.isDeleted?.()) && !this.#isClosing)
+      await this.#useRing(null);
+  }
+
+  /** Makes everything durable in the segments, removes the ring and releases the directory. */
   async close(): Promise<void> {
+    this.#isClosing = true;
+    await this.#ringCreation;
     await this.#writer.close();
+    await this.#writer.ring?.file.close();
+    await this.#options.disk.remove(`${this.#directory}/${RING_NAME}`);
     await this.#file.close();
     await (await this.#preallocatedFile)?.close();
     await this.#lock.release();
@@ -348,6 +383,13 @@ export class LogStore {
     return this.#writer.barrier(() => this.#fatalOnError(step));
   }
 
+  #useRing(ring: CommitRing | null): Promise<void> {
+    return this.#barrier(async () => {
+      await this.#writer.ring?.file.close();
+      this.#writer.ring = ring;
+    });
+  }
+
   /** Directs writes to the file of a segment that is already in the list. */
   async #startSegment(segment: SegmentState): Promise<void> {
     const { seq } = segment;
@@ -360,7 +402,7 @@ export class LogStore {
     this.#currentSeq = seq;
     const old = this.#file;
     this.#file = file;
-    this.#writer.switchTo(file);
+    this.#writer.switchTo({ seq, file });
     await old.close();
     this.#preallocatedFile = this.#preallocateSegment(seq + 1);
   }

@@ -1,16 +1,19 @@
 // Writes the log to disk with group commit: records appended during a write and its sync form the
 // next round, which again is one write and one sync. A large round is written and synced in pieces,
-// so that a slow disk can be told from one that hangs. Invariants: one disk operation at a time;
+// so that a slow disk can be told from one that hangs. Invariants: one round at a time;
 // `done` callbacks run in the order of append; after the first failure onFatal is called once, then
 // nothing is written or called any more. A full disk is not such a failure: the incomplete write is
 // truncated and retried (disk-space.ts), and later ones wait.
 
 import { assert } from '../../base/assert.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import { appendTo, type DiskFile, syncFile } from '../../platform/disk.js';
+import { appendTo, type DiskFile } from '../../platform/disk.js';
 import { isDiskFull } from '../../platform/disk-fault.js';
 import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import { type LatencySummary, LatencyWindow } from './latency-window.js';
+import { piecesOf } from './pieces.js';
+import type { CommitRing } from './ring/commit-ring.js';
+import { type OpenSegment, SegmentSync } from './segment-sync.js';
 
 /**
  * When an append is done: `every`: after fdatasync; `interval`: after the write, with a sync each
@@ -34,6 +37,8 @@ interface CommitRound {
   bytes: number;
   /** The lowest log index in `buffers`. */
   firstIndex: number;
+  /** True if the round is synced under any policy. */
+  mustSync: boolean;
   step: (() => Promise<void>) | null;
 }
 
@@ -46,6 +51,7 @@ export class LogWriter {
   #syncTimer: Timer | null = null;
   #policy: FsyncPolicy;
   #file: DiskFile;
+  readonly #segmentSync: SegmentSync;
   #busy = false;
   #failed = false;
   #unsyncedBytes = 0;
@@ -58,7 +64,7 @@ export class LogWriter {
   readonly #pieceBytes: number;
   /** Counts the partial writes of large batches, to show that a slow disk is making progress. */
   pieces = 0;
-  /** The lowest log index that is written but not synced. */
+  /** The lowest log index that is written but not durable. */
   unsyncedFrom = NO_INDEX;
   /** Number of completed rounds. */
   flushes = 0;
@@ -66,14 +72,15 @@ export class LogWriter {
   blockedMs = 0;
 
   constructor(
-    file: DiskFile,
+    segment: OpenSegment,
     policy: FsyncPolicy,
     clock: Clock,
     onFatal: (error: Error) => void,
     space: DiskFullRetrier = FAIL_AT_ONCE,
     pieceBytes: number = PIECE_BYTES,
   ) {
-    this.#file = file;
+    this.#file = segment.file;
+    this.#segmentSync = new SegmentSync(segment, (error) => this.fail(error));
     this.#diskSpace = space;
     this.#pieceBytes = pieceBytes;
     this.#policy = policy;
@@ -104,7 +111,12 @@ export class LogWriter {
   }
 
   /** Queues immutable buffers. `done` runs asynchronously, once the fsync policy is satisfied. */
-  append(buffers: readonly Uint8Array[], done: DoneCallback, firstIndex = NO_INDEX): void {
+  append(
+    buffers: readonly Uint8Array[],
+    done: DoneCallback,
+    firstIndex = NO_INDEX,
+    mustSync = false,
+  ): void {
     if (this.#failed) return;
     const round = this.#rounds[this.#rounds.length - 1]!;
     for (const buffer of buffers) {
@@ -112,6 +124,7 @@ export class LogWriter {
       round.bytes += buffer.length;
     }
     round.firstIndex = Math.min(round.firstIndex, firstIndex);
+    round.mustSync ||= mustSync;
     round.done.push(done);
     if (!this.#busy) this.#startNextRound();
   }
@@ -124,16 +137,28 @@ export class LogWriter {
     return new Promise((resolve, reject) => {
       if (this.#failed) return;
       const round = this.#rounds[this.#rounds.length - 1]!;
+      round.mustSync = true;
       round.step = () => step().then(resolve, reject);
       this.#rounds.push(newRound());
       if (!this.#busy) this.#startNextRound();
     });
   }
 
-  /** Directs later writes to `file`. Only allowed in the step of a barrier. */
-  switchTo(file: DiskFile): void {
+  /** Directs later writes to `segment`. Only allowed in the step of a barrier. */
+  switchTo(segment: OpenSegment): void {
     assert(this.#busy, 'the log file changes only inside a barrier');
-    this.#file = file;
+    this.#file = segment.file;
+    this.#segmentSync.switchTo(segment);
+  }
+
+  get ring(): CommitRing | null {
+    return this.#segmentSync.ring;
+  }
+
+  /** Only allowed in the step of a barrier. */
+  set ring(ring: CommitRing | null) {
+    assert(this.#busy, 'the ring changes only inside a barrier');
+    this.#segmentSync.ring = ring;
   }
 
   /** Stops writing permanently and reports the error. */
@@ -193,7 +218,8 @@ export class LogWriter {
       for (const piece of piecesOf(buffers, () => size)) {
         const begun = this.#clock.monotonic();
         await appendTo(file, piece);
-        if (this.#policy === 'every') await syncFile(file);
+        if (this.#policy === 'every')
+          await new Promise<void>((done) => this.#segmentSync.sync(done));
         if (this.#failed) return;
         this.pieces++;
         if (this.#clock.monotonic() - begun < FAST_WRITE_MS) size *= 2;
@@ -217,6 +243,7 @@ export class LogWriter {
       else this.fail(error);
       return;
     }
+    this.#segmentSync.noteWritten(this.#sizeBeforeWrite, round.buffers[0]!);
     this.#unsyncedBytes += round.bytes;
     this.unsyncedFrom = Math.min(this.unsyncedFrom, round.firstIndex);
     round.bytes = 0;
@@ -253,24 +280,23 @@ export class LogWriter {
   }
 
   #afterWrite(round: CommitRound): void {
-    const mustSync = this.#policy === 'every' || round.step !== null || this.#syncDue;
+    const mustSync = this.#policy === 'every' || round.mustSync || this.#syncDue;
     this.#syncDue = false;
-    if (!mustSync || this.#unsyncedBytes === 0) {
+    const isDone = round.step === null ? this.#unsyncedBytes === 0 : this.#segmentSync.isSynced;
+    if (!mustSync || isDone) {
       // The write may have completed inside append(), which must return before `done` runs. `soon`
       // runs it before the event loop reads more input.
       this.#clock.soon(this.#onNothingToSync);
       return;
     }
     this.#syncStartedAt = this.#clock.monotonic();
-    this.#file.sync(this.#onSynced);
+    const mayFrame = this.#policy === 'every' && round.step === null && round.buffers.length > 0;
+    if (mayFrame) this.#segmentSync.commit(round.buffers, this.#onSynced);
+    else this.#segmentSync.sync(this.#onSynced);
   }
 
-  readonly #onSynced = (error: Error | null): void => {
+  readonly #onSynced = (): void => {
     if (this.#failed) return;
-    if (error !== null) {
-      this.fail(error);
-      return;
-    }
     this.#fsyncLatency.record((this.#clock.monotonic() - this.#syncStartedAt) * 1000);
     this.#unsyncedBytes = 0;
     this.unsyncedFrom = NO_INDEX;
@@ -298,6 +324,7 @@ export class LogWriter {
     round.done.length = 0;
     round.bytes = 0;
     round.firstIndex = NO_INDEX;
+    round.mustSync = false;
     round.step = null;
     this.#recycledRound = round;
     this.#busy = false;
@@ -306,24 +333,5 @@ export class LogWriter {
 }
 
 function newRound(): CommitRound {
-  return { buffers: [], done: [], bytes: 0, firstIndex: NO_INDEX, step: null };
-}
-
-/** The same bytes in groups of `size()` bytes; the last one may be smaller. */
-function* piecesOf(buffers: readonly Uint8Array[], size: () => number): Iterable<Uint8Array[]> {
-  let piece: Uint8Array[] = [];
-  let room = size();
-  for (const buffer of buffers) {
-    for (let at = 0; at < buffer.length; ) {
-      const part = buffer.subarray(at, at + room);
-      piece.push(part);
-      at += part.length;
-      room -= part.length;
-      if (room > 0) continue;
-      yield piece;
-      piece = [];
-      room = size();
-    }
-  }
-  if (piece.length > 0) yield piece;
+  return { buffers: [], done: [], bytes: 0, firstIndex: NO_INDEX, mustSync: false, step: null };
 }

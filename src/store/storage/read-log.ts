@@ -3,7 +3,7 @@
 // memory (log-tail.ts); earlier records are streamed from disk during replay.
 
 import { OperationalError } from '../../base/errors.js';
-import { type Disk, readBytes, readStart } from '../../platform/disk.js';
+import { type Disk, type FilesToRead, readBytes, readStart } from '../../platform/disk.js';
 import {
   DATA_FORMAT,
   formatOfSegment,
@@ -16,6 +16,7 @@ import { type LogExtent, UNAPPLIED_BYTES_MAX } from './log-tail.js';
 import type { Manifest } from './manifest.js';
 import { readAux } from './rdb/aux-fields.js';
 import { decodeRecord } from './record.js';
+import { type LogView, openLogView } from './ring/log-view.js';
 import { HEADER_MAX, inCurrentFormat, LogAssembler, type RecoveredRecord } from './segment.js';
 import {
   readWindow,
@@ -54,6 +55,7 @@ export interface LogContents extends StreamedLog {
   readonly cut: TornWrite | null;
   /** UUID of the node that wrote it; empty without a segment. */
   readonly owner: string;
+  readonly view: LogView;
 }
 
 /**
@@ -67,7 +69,10 @@ export async function readLog(
   { base, incr }: Pick<Manifest, 'base' | 'incr'>,
   owner: string | null,
   tailBytes = UNAPPLIED_BYTES_MAX,
+  sharedView?: LogView,
 ): Promise<LogContents> {
+  const seqs = incr.map(({ seq }) => seq);
+  const view = sharedView ?? (await openLogView(disk, aof, seqs));
   const header = base === null ? null : await readSnapshotHeader(disk, `${aof}/${base.name}`);
   const snapshot = header?.snapshot ?? null;
   const assembler = new LogAssembler(snapshot?.index ?? 0, owner, tailBytes);
@@ -83,17 +88,20 @@ export async function readLog(
     if (path === damaged?.path) {
       throw new LogCorruptError(path, 0, assembler.next, 'its format version is damaged');
     }
-    const file = await disk.open(path, { create: false, readOnly: true });
+    const file = await view.open(path, { create: false, readOnly: true });
     const { size } = file;
     const { end, ...indexes } = await assembler
       .scanFile(path, file, seq, seq >= lastSeq, windowBytes)
       .finally(() => file.close());
+    if (seq === view.overlay?.segment && end < Math.min(size, view.overlay.acknowledgedSize)) {
+      throw new LogCorruptError(path, end, assembler.next, 'its copy in the ring is damaged too');
+    }
     segments.push({ seq, ...indexes, bytes: end });
     if (end < size) cut = { file: path, offset: end, bytes: size - end };
   }
   const { records, evicted, next, owner: writer } = assembler;
-  const readPrefix = (): RecordBatches => readExtents(disk, evicted, windowBytes);
-  return { snapshot, segments, readPrefix, records, lastIndex: next - 1, cut, owner: writer };
+  const readPrefix = (): RecordBatches => readExtents(view, evicted, windowBytes);
+  return { snapshot, segments, readPrefix, records, lastIndex: next - 1, cut, owner: writer, view };
 }
 
 /** Streams all records after the snapshot. */
@@ -103,14 +111,14 @@ export async function* allRecords(log: StreamedLog): AsyncGenerator<readonly Rec
 }
 
 async function* readExtents(
-  disk: Disk,
+  view: FilesToRead,
   extents: readonly LogExtent[],
   windowBytes: number,
 ): AsyncGenerator<readonly RecoveredRecord[]> {
   for (const extent of extents) {
     const { path, offset, first, last } = extent;
     let next = first;
-    for await (const batch of readSegment(disk, path, extent, windowBytes)) {
+    for await (const batch of readSegment(view, path, extent, windowBytes)) {
       if (batch.some(({ record }, at) => record.index !== next + at)) break;
       yield batch;
       next += batch.length;
@@ -153,14 +161,14 @@ export function recordsIn(path: string, bytes: Buffer): readonly RecoveredRecord
   return new SegmentDecoder(path, bytes).decode(wholeSegment(bytes));
 }
 
-/** Like recordsIn(), but streams the file, or only one extent of it. */
+/** Like recordsIn(), but streams the file, or only one extent of it. See openLogView. */
 export async function* readSegment(
-  disk: Disk,
+  view: FilesToRead,
   path: string,
   extent?: LogExtent,
   windowBytes = SEGMENT_WINDOW_BYTES,
 ): AsyncGenerator<readonly RecoveredRecord[]> {
-  const file = await disk.open(path, { create: false, readOnly: true });
+  const file = await view.open(path, { create: false, readOnly: true });
   try {
     const decoder = new SegmentDecoder(path, await readBytes(file, 0, HEADER_MAX), extent);
     let window: SegmentWindow | undefined;

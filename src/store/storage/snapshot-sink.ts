@@ -2,20 +2,31 @@
 // fatal, because the log has the same data. Incremental syncs keep the log's own syncs fast.
 
 import { assert } from '../../base/assert.js';
+import type { Clock } from '../../platform/clock.js';
 import { appendTo, type Disk, type DiskFile, syncFile } from '../../platform/disk.js';
+import { piecesOf } from './pieces.js';
+import { INTERVAL_BYTES_MAX, SyncInterval } from './sync-interval.js';
 
-const SYNC_INTERVAL_BYTES = 4 * 2 ** 20;
+/** For a snapshot that shares the disk with commits. */
+export interface DiskSharing {
+  readonly clock: Clock;
+  /** True while finishing matters more than the latency of commits. */
+  readonly isUrgent: () => boolean;
+}
 
 export class SnapshotSink {
   readonly path: string;
   readonly #disk: Disk;
+  readonly #sharing: DiskSharing | undefined;
+  readonly #interval = new SyncInterval();
   #file: DiskFile | null = null;
   #bytes = 0;
   #unsyncedBytes = 0;
   #finished = false;
   #writing = false;
 
-  constructor(disk: Disk, path: string) {
+  constructor(disk: Disk, path: string, sharing?: DiskSharing) {
+    this.#sharing = sharing;
     this.#disk = disk;
     this.path = path;
   }
@@ -34,12 +45,14 @@ export class SnapshotSink {
     assert(!this.#finished && !this.#writing, 'one snapshot write at a time, before finish');
     this.#writing = true;
     const file = await this.#ensureOpen();
-    await appendTo(file, chunks);
-    let bytes = 0;
-    for (const chunk of chunks) bytes += chunk.length;
-    this.#bytes += bytes;
-    this.#unsyncedBytes += bytes;
-    if (this.#unsyncedBytes >= SYNC_INTERVAL_BYTES) await this.#sync(file);
+    for (const piece of piecesOf(chunks, () => Math.max(1, this.#bytesUntilSync))) {
+      await appendTo(file, piece);
+      let bytes = 0;
+      for (const chunk of piece) bytes += chunk.length;
+      this.#bytes += bytes;
+      this.#unsyncedBytes += bytes;
+      if (this.#bytesUntilSync <= 0) await this.#sync(file);
+    }
     this.#writing = false;
   }
 
@@ -61,8 +74,16 @@ export class SnapshotSink {
     await this.#disk.remove(this.path).catch(() => {});
   }
 
+  get #bytesUntilSync(): number {
+    const isUrgent = this.#sharing?.isUrgent() ?? true;
+    return (isUrgent ? INTERVAL_BYTES_MAX : this.#interval.bytes) - this.#unsyncedBytes;
+  }
+
   async #sync(file: DiskFile): Promise<void> {
+    const clock = this.#sharing?.clock;
+    const begun = clock?.monotonic() ?? 0;
     await syncFile(file);
+    if (clock !== undefined) this.#interval.noteSync(clock.monotonic() - begun);
     this.#unsyncedBytes = 0;
   }
 

@@ -64,6 +64,8 @@ export interface StableState {
   readonly shutdown?: ShutdownMark | undefined;
   /** How far cluster time is behind the voters' clocks. Versions before 0.6.0 drop it too. */
   readonly clockLag?: ClockLag | undefined;
+  /** The log may be incomplete without its commit ring. A clean shutdown clears this. */
+  readonly usesRing?: boolean | undefined;
 }
 
 export type FenceState = Pick<StableState, 'fence' | 'bootstrapped'>;
@@ -89,15 +91,17 @@ export const NO_STATE: StableState = {
 
 /** The version of the first release, which has a list of addresses as the membership. */
 const FIRST_VERSION = 2;
+/** Stands for `usesRing`. Versions before 0.9.0 refuse it before they change any file. */
+const RING_VERSION = 5;
 
 const LINE_PATTERN = /^(HELIOS-STABLE\/([1-9][0-9]{0,5}) (.*) crc=)([0-9a-f]{8})\n$/s;
 
 export function encodeSealed({ counter, state }: SealedState): string {
-  const { hardState, identity, fence, ...rest } = state;
+  const { hardState, identity, fence, usesRing, ...rest } = state;
   // Version 0.5.0 would take an unknown cause for damage, and discard the log.
   const fenceField = fence === 'diverged' ? { diverged: true } : { fence };
   const json = JSON.stringify({ counter, ...hardState, ...identity, ...rest, ...fenceField });
-  const covered = `HELIOS-STABLE/${DATA_FORMAT} ${json} crc=`;
+  const covered = `HELIOS-STABLE/${usesRing ? RING_VERSION : DATA_FORMAT} ${json} crc=`;
   return `${covered}${crcOf(covered)}\n`;
 }
 
@@ -107,8 +111,11 @@ export function decodeSealed(line: string): SealedLine {
   const match = LINE_PATTERN.exec(line);
   if (match === null || crcOf(match[1]!) !== match[4]) return 'damaged';
   const format = Number(match[2]);
-  if (format !== DATA_FORMAT && format !== FIRST_VERSION) return { format };
-  return fromJson(match[3]!) ?? 'damaged';
+  if (![FIRST_VERSION, DATA_FORMAT, RING_VERSION].includes(format)) return { format };
+  const sealed = fromJson(match[3]!);
+  if (sealed === null) return 'damaged';
+  if (format !== RING_VERSION) return sealed;
+  return { counter: sealed.counter, state: { ...sealed.state, usesRing: true } };
 }
 
 /** The checksum is correct, so unexpected content means that another program wrote the line. */

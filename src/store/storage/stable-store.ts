@@ -51,6 +51,8 @@ export interface StableStore {
   saveShutdown(uuid: string, mark: ShutdownMark | undefined): Promise<void>;
   /** Like saveFence, it applies only to the data with this UUID. */
   saveClockLag(uuid: string, lag: ClockLag): Promise<void>;
+  /** While this is set, versions that do not know the commit ring refuse to start. */
+  saveRingUse(usesRing: boolean): Promise<void>;
   /** Saves a new UUID that may not vote until it is admitted. Keeps the term and vote. */
   beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void>;
   /** Resets all but the node id and incarnation, with a new UUID. The caller discards the log. */
@@ -302,6 +304,10 @@ class SealedStore implements StableStore {
     return this.#save(({ identity }) => (identity?.uuid === uuid ? { clockLag } : {}));
   }
 
+  saveRingUse(usesRing: boolean): Promise<void> {
+    return this.#save(() => ({ usesRing }));
+  }
+
   beginRejoin(nodeId: string, uuid: string, loggedClusterId?: string): Promise<void> {
     return this.#save(({ identity }) => {
       const clusterId = identity?.clusterId ?? loggedClusterId ?? '';
@@ -353,8 +359,11 @@ class SealedStore implements StableStore {
     const { counter, state } = this.#savedState;
     const next = { counter: counter + 1, state: { ...state, ...change(state) } };
     const line = encodeSealed(next);
+    const seal = this.#sealFile;
+    // Older versions refuse a file in which any line has the ring's version.
+    const endsRingUse = state.usesRing === true && !next.state.usesRing;
     await Promise.all([
-      this.#diskSpace.retry(() => this.#sealFile.append(line)),
+      this.#diskSpace.retry(() => (endsRingUse ? seal.replace(line) : seal.append(line))),
       this.#diskSpace.retry(() => this.#putInLevelDb(line)),
     ]);
     this.#savedState = next;

@@ -47,6 +47,18 @@ export function truncatedLog(directory: string, found: string, expected: string)
   );
 }
 
+export function damagedRing(path: string): DamageError {
+  return new DamageError(
+    'E_LOG_CORRUPT',
+    `${path} is damaged, and may hold acknowledged writes that the log lacks`,
+    'Restore a backup, or delete that file to continue without those writes.',
+  );
+}
+
+export function detachedRing(path: string): DamageError {
+  return new DamageError('E_LOG_CORRUPT', `the log lacks writes that precede those in ${path}`);
+}
+
 export function damagedSnapshot(path: string, cause: Error): DamageError {
   return new DamageError('E_RDB', `${path} is damaged: ${cause.message}`, REPLACE, { cause });
 }

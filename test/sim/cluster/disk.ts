@@ -8,6 +8,12 @@ import type { Rng } from '../../../src/base/rng.js';
 import type { Disk, DiskFile } from '../../../src/platform/disk.js';
 import { DiskError } from '../../../src/platform/disk-fault.js';
 import type { ScratchFile, Volume } from '../../../src/platform/scratch-file.js';
+import { incrName } from '../../../src/store/storage/manifest.js';
+import {
+  decodeSector,
+  type FrameHeader,
+  RING_NAME,
+} from '../../../src/store/storage/ring/frame.js';
 import type { Actor, Events } from './events.js';
 import { type CrashStyle, Inode } from './inode.js';
 import { type ScratchFaults, SimScratchFile } from './scratch-file.js';
@@ -52,8 +58,8 @@ export class SimDisk {
   onDirectory: (path: string) => void = () => {};
   /** Called when operationsUntilCrash has run out: the process crashes now. */
   onLastOperation: () => void = () => {};
-  /** The newest bytes of a file, beginning at `from`, are durable. */
-  onSynced: (path: string, inode: Inode, from: number) => void = () => {};
+  /** More bytes of a file are synced or framed. */
+  onSynced: (path: string, inode: Inode) => void = () => {};
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
   #changes: NameChange[] = [];
@@ -398,6 +404,9 @@ class FileView implements DiskFile {
   readonly #path: string;
   readonly #inode: Inode;
   #busy = false;
+  #isSyncing = false;
+  /** The last frame that was written, if this file is a commit ring. */
+  #frame: FrameHeader | null = null;
 
   constructor(view: DiskView, disk: SimDisk, path: string, inode: Inode) {
     this.#view = view;
@@ -412,7 +421,8 @@ class FileView implements DiskFile {
 
   append(buffers: readonly Uint8Array[], done: (error: Error | null) => void): void {
     if (!this.#view.alive) return;
-    this.#begin('append');
+    this.#refuseIf(this.#busy, 'append');
+    this.#busy = true;
     let bytes = 0;
     for (const buffer of buffers) bytes += buffer.length;
     const { faultState, rng } = this.#disk;
@@ -428,8 +438,11 @@ class FileView implements DiskFile {
       done(null);
       return;
     }
+    const position = this.size;
     this.#view.later('write', () => {
       this.#busy = false;
+      // A failed sync has shortened the simulated file. On a real disk, bytes keep their position.
+      if (this.size !== position) return;
       if (faultState.bytesLeft < bytes) {
         const part = Buffer.concat(buffers).subarray(
           0,
@@ -447,19 +460,29 @@ class FileView implements DiskFile {
     });
   }
 
+  overwrite(position: number, bytes: Uint8Array): void {
+    if (!this.#view.alive) return;
+    this.#refuseIf(this.#isSyncing, 'overwrite');
+    this.#view.allocate('write', this.#path, Math.max(0, position + bytes.length - this.size));
+    this.#inode.writeInPlace(position, bytes);
+    if (this.#path.endsWith(RING_NAME)) this.#frame = decodeSector(Buffer.from(bytes), 0);
+  }
+
   sync(done: (error: Error | null) => void): void {
-    this.#begin('sync');
+    this.#refuseIf(this.#busy || this.#isSyncing, 'sync');
+    this.#isSyncing = true;
+    const { size } = this;
     const synced = (): void => {
-      this.#busy = false;
+      this.#isSyncing = false;
       try {
         this.#view.failSync('fdatasync', this.#path, this.#inode);
       } catch (error) {
         done(error as Error);
         return;
       }
-      const from = this.#inode.syncedSize;
-      this.#inode.sync();
-      this.#disk.onSynced(this.#path, this.#inode, from);
+      this.#inode.sync(size);
+      this.#disk.onSynced(this.#path, this.#inode);
+      if (this.#frame !== null) this.#noteFramed(this.#frame);
       done(null);
     };
     this.#view.later('sync', synced, this.#inode.size - this.#inode.syncedSize);
@@ -480,9 +503,17 @@ class FileView implements DiskFile {
     await this.#view.step('close');
   }
 
-  #begin(operation: string): void {
-    if (this.#busy) throw new Error(`${operation} of ${this.#path} while another is under way`);
-    this.#busy = true;
+  #noteFramed({ segment, offset, length }: FrameHeader): void {
+    const path = this.#path.replace(RING_NAME, incrName(segment));
+    const inode = this.#disk.lookUp(path);
+    // A failed sync of the segment may have dropped the bytes meanwhile.
+    if (inode === undefined || inode.size < offset + length) return;
+    inode.noteFramed(offset, length);
+    this.#disk.onSynced(path, inode);
+  }
+
+  #refuseIf(isBusy: boolean, operation: string): void {
+    if (isBusy) throw new Error(`${operation} of ${this.#path} while another is under way`);
   }
 }
 

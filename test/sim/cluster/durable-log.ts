@@ -1,5 +1,5 @@
 // The log that one host would recover after a power cut now, as the term of each index. It is read
-// from the synced bytes of the log's segments and does not depend on what the node believes.
+// from the synced and framed bytes of the segments, and does not depend on what the node believes.
 
 import { decodeRecord } from '../../../src/store/storage/record.js';
 import { scanSeal } from '../../../src/store/storage/stable-seal.js';
@@ -63,7 +63,7 @@ export class DurableLog {
 
   #scan(inode: Inode): void {
     let at = this.#read.get(inode) ?? 0;
-    const bytes = inode.read(at, inode.syncedSize - at);
+    const bytes = inode.readDurable(at);
     let offset = 0;
     if (at === 0) offset = bytes.indexOf(LINE_FEED) + 1;
     while (offset < bytes.length) {

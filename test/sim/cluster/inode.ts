@@ -6,7 +6,8 @@ import type { Rng } from '../../../src/base/rng.js';
 /**
  * What happens to unsynced bytes in a crash. `prefix`: they are kept up to some byte, as by a file
  * system that writes in order. `zeros`: the file keeps its new size, but only some of the first new
- * sectors were written; the rest is zeros. `drop`: they are all lost.
+ * sectors were written; the rest is zeros. `drop`: they are all lost. Overwritten and framed bytes
+ * are different: the disk keeps any subset of their sectors.
  */
 export type CrashStyle = 'prefix' | 'zeros' | 'drop';
 
@@ -19,6 +20,14 @@ export class Inode {
   syncedSize = 0;
   /** Durable bytes that an unsynced truncation has cut off. */
   #cutTail: Buffer | null = null;
+  /** The end of the bytes that the commit ring has made durable. */
+  #framedSize = 0;
+  /** The bytes up to `#framedSize` before a crash. Recovery has to restore them. */
+  #promised: Buffer | null = null;
+  /** The end of the unsynced writes in place. */
+  #rewrittenSize = 0;
+  /** The durable contents of overwritten sectors, by position. */
+  readonly #oldSectors = new Map<number, Buffer>();
 
   append(buffers: readonly Uint8Array[]): void {
     let length = 0;
@@ -42,9 +51,37 @@ export class Inode {
     this.size = length;
   }
 
-  sync(): void {
-    this.syncedSize = this.size;
-    this.#cutTail = null;
+  writeInPlace(position: number, bytes: Uint8Array): void {
+    const end = position + bytes.length;
+    const durableEnd = Math.min(end, this.syncedSize);
+    for (let at = position - (position % SECTOR); at < durableEnd; at += SECTOR) {
+      const length = Math.min(SECTOR, this.syncedSize - at);
+      if (!this.#oldSectors.has(at)) this.#oldSectors.set(at, this.read(at, length));
+    }
+    this.#reserve(end);
+    this.#bytes.set(bytes, position);
+    this.size = Math.max(this.size, end);
+    this.#rewrittenSize = Math.max(this.#rewrittenSize, end);
+  }
+
+  /** A frame counts only if everything before it is durable. */
+  noteFramed(offset: number, length: number): void {
+    if (offset <= Math.max(this.syncedSize, this.#framedSize)) this.#framedSize = offset + length;
+  }
+
+  /** The synced and framed bytes from `position` on. */
+  readDurable(position: number): Buffer {
+    const end = Math.max(this.syncedSize, this.#framedSize);
+    if (this.#promised === null) return this.read(position, end - position);
+    const rest = this.read(this.#framedSize, end - this.#framedSize);
+    return Buffer.concat([this.#promised, rest]).subarray(position);
+  }
+
+  /** `size`: the size of the file when the sync began. */
+  sync(size = this.size): void {
+    this.#settle(Math.min(size, this.size));
+    if (this.#promised !== null || this.#framedSize <= size) this.#framedSize = 0;
+    this.#promised = null;
   }
 
   read(position: number, length: number): Buffer {
@@ -67,6 +104,15 @@ export class Inode {
   }
 
   crash(style: CrashStyle, rng: Rng): void {
+    if (this.#framedSize > this.syncedSize) this.#promised ??= this.read(0, this.#framedSize);
+    const isLost = (): boolean => style === 'drop' || rng.below(2) === 0;
+    for (const [at, old] of this.#oldSectors) if (isLost()) this.#bytes.set(old, at);
+    const scatteredEnd = Math.min(this.size, Math.max(this.#framedSize, this.#rewrittenSize));
+    for (let at = this.syncedSize; at < scatteredEnd; ) {
+      const end = Math.min(scatteredEnd, at - (at % SECTOR) + SECTOR);
+      if (isLost()) this.#bytes.fill(0, at, end);
+      at = end;
+    }
     if (this.#cutTail !== null && rng.below(2) === 0) {
       this.#bytes = this.#cutTail;
       this.size = this.#cutTail.length;
@@ -74,7 +120,14 @@ export class Inode {
       this.size = style === 'drop' ? this.syncedSize : this.#survive(style, rng);
     }
     this.#bytes.fill(0, this.size);
-    this.sync();
+    this.#settle(this.size);
+  }
+
+  #settle(syncedSize: number): void {
+    this.syncedSize = syncedSize;
+    this.#cutTail = null;
+    this.#rewrittenSize = 0;
+    this.#oldSectors.clear();
   }
 
   /** Decides which unsynced bytes survive; returns the new size. */

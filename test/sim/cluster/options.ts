@@ -184,6 +184,7 @@ export function drawSwarm(rng: Rng): Omit<Options, 'durationMs'> {
       unappliedBytesMax: pick(rng, 1000, 10_000, 2 ** 26),
       snapshotChunkBytes: pick(rng, 100, 1000, 2 ** 18),
       logPieceBytes: 2 ** 18,
+      ringBytes: pick(rng, 2 ** 14, 2 ** 15, 2 ** 17),
     },
     net: drawNet(rng),
     disk: drawDisk(rng),

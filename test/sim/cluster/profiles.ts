@@ -502,6 +502,12 @@ const PROFILES = {
     segmentBytes: 200_000,
     disk: { ...options.disk, syncMax: 3000 },
   }),
+  /** A sync of a segment may take as long as many frames, so that the ring fills up. */
+  ring: (options, rng) => ({
+    ...scripted(options, rng),
+    disk: { ...options.disk, syncMin: 100, syncMax: 1000, bytesPerMs: pick(rng, 300, Infinity) },
+    limits: { ...options.limits, ringBytes: pick(rng, 2 ** 14, 2 ** 15) },
+  }),
   /** A member's value file fails, rots or runs out of space. */
   bodies: (options, rng) => ({
     ...scripted(options, rng),

@@ -5,6 +5,7 @@ import RedisParser from 'redis-parser';
 import { AbandonedWritesRun } from './abandoned-writes.js';
 import type { BaseRun } from './base-run.js';
 import { ChangeFeedsRun } from './change-feeds.js';
+import { CommitRingRun } from './commit-ring.js';
 import { FaultCoverage } from './fault-coverage.js';
 import { FollowerCommitsRun } from './follower-commits.js';
 import { FormationRun } from './formation.js';
@@ -53,6 +54,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'recovery') return new RecoveryRun(seed, profile, durationMs);
   if (profile === 'removal') return new RemovalRun(seed, profile, durationMs);
   if (profile === 'restart') return new StreamedRestartRun(seed, profile, durationMs);
+  if (profile === 'ring') return new CommitRingRun(seed, profile, durationMs);
   if (profile === 'rollback') return new LostWritesRun(seed, profile, durationMs);
   if (profile === 'announcements') return new FollowerCommitsRun(seed, profile, durationMs);
   if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);

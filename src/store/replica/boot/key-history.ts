@@ -27,6 +27,7 @@ import { AOF_DIRECTORY, baseName, seqOfIncr } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import type { AuxFields } from '../../storage/rdb/format.js';
 import { readSegment, recordsIn } from '../../storage/read-log.js';
+import { openLogView } from '../../storage/ring/log-view.js';
 import { listUndoCopies } from '../../storage/undo-copies.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryTimes, type KeyEvent, KeyReplay, type Step } from './key-expiry.js';
@@ -135,11 +136,13 @@ async function dataDirLog(disk: Disk, from: string): Promise<LogFiles> {
     const why = (await disk.exists(from)) ? 'contains no Helios log or backup' : 'does not exist';
     throw new OperationalError('E_BACKUP', `${from} ${why}`);
   }
+  const seqs = segments.map((name) => seqOfIncr(name)!);
+  const view = await openLogView(disk, directory, seqs);
   const paths = await undoSegments(disk, dirname(resolve(directory)));
   for (const name of segments) paths.set(seqOfIncr(name)!, `${directory}/${name}`);
   async function* files(): LogFiles['files'] {
     for (const [, path] of [...paths].sort(([a], [b]) => a - b)) {
-      for await (const records of readSegment(disk, path)) yield { records };
+      for await (const records of readSegment(view, path)) yield { records };
     }
   }
   const base = names.find((name) => /\.base\.rdb$/.test(name)) ?? baseName(1);

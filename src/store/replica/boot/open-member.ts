@@ -32,6 +32,7 @@ import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdb } from '../../storage/rdb/reader.js';
 import { allRecords, readLog } from '../../storage/read-log.js';
 import { refuseUnfinishedRestore } from '../../storage/restore-mark.js';
+import { DETACHED_RING_WARNING } from '../../storage/ring/log-view.js';
 import type { StableState } from '../../storage/stable-state.js';
 import {
   openStableStore,
@@ -305,6 +306,7 @@ function logStoreOptions(
   const { config, platform, logger } = options;
   // An operator may put a saved log back, unless other members rely on what this one acknowledged.
   const { members } = parseRoster(state.membership);
+  const isOnlyMember = members.length > 0 && isAlone(config, state);
   const acceptSavedLog = (lastIndex: number): void =>
     logger.warn('The log was replaced since the last shutdown; later writes are lost', {
       lastIndex,
@@ -317,7 +319,8 @@ function logStoreOptions(
     owner,
     used: state.admitted || state.membership !== null,
     expectedEnd: state.shutdown,
-    onOtherEnd: members.length > 0 && isAlone(config, state) ? acceptSavedLog : undefined,
+    onOtherEnd: isOnlyMember ? acceptSavedLog : undefined,
+    onDetachedRing: isOnlyMember ? () => logger.warn(DETACHED_RING_WARNING) : undefined,
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,

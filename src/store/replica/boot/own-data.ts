@@ -13,6 +13,7 @@ import { findBackup, type OwnBackup } from '../../storage/backup.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { allRecords, readLog } from '../../storage/read-log.js';
+import { DETACHED_RING_WARNING, openLogView } from '../../storage/ring/log-view.js';
 import { listUndoCopies } from '../../storage/undo-copies.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
@@ -42,7 +43,7 @@ export interface OwnDataReport extends ReplayEnd {
 /** If the restore point precedes the current snapshot, returns the undo copy that may reach it. */
 export async function findUndoCopy(
   disk: Disk,
-  { directory, files: { base } }: OwnBackup,
+  { directory, files: { base, incr } }: OwnBackup,
   moment: RestorePoint | null,
 ): Promise<OwnBackup | null> {
   if (moment === null || base === null) return null;
@@ -52,18 +53,22 @@ export async function findUndoCopy(
   const copies = await listUndoCopies(disk, dirname(resolve(directory)));
   const copy = copies.find((each) => each.isComplete && !isWithin(each, moment));
   const found = copy === undefined ? null : await findBackup(disk, copy.path);
-  return found !== null && 'directory' in found ? found : null;
+  if (found === null || !('directory' in found)) return null;
+  const seqs = incr.map(({ seq }) => seq);
+  // A damaged ring must not keep the undo copy from being used.
+  return { ...found, view: await openLogView(disk, directory, seqs).catch(() => undefined) };
 }
 
 /** Loads the snapshot and replays the log up to the restore point. */
 export async function loadOwnData(
   { platform: { disk }, skipEntry, logger }: OwnDataOptions,
-  { directory, files }: OwnBackup,
+  { directory, files, view }: OwnBackup,
   machine: Machine,
   moment: RestorePoint | null = null,
 ): Promise<OwnDataReport> {
-  const log = await readLog(disk, directory, files, null);
+  const log = await readLog(disk, directory, files, null, undefined, view);
   const { snapshot, cut } = log;
+  if (log.view.isDetached) logger.warn(DETACHED_RING_WARNING);
   if (snapshot !== null) {
     const { path } = snapshot;
     const { aux } = await loadRdbFile(disk, path, machine.keyspace);

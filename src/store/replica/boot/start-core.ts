@@ -12,6 +12,7 @@ import { givenClusterSettings, levelOfSetting } from '../../settings/cluster-set
 import type { Config } from '../../settings/load.js';
 import { UNAPPLIED_BYTES_MAX } from '../../storage/log-tail.js';
 import { PIECE_BYTES } from '../../storage/log-writer.js';
+import { RING_BYTES } from '../../storage/ring/commit-ring.js';
 import type { EntryMaker } from '../writes/entry-maker.js';
 import type { OpenedMember } from './open-member.js';
 import type { ValueMemory } from './open-value-file.js';
@@ -28,6 +29,7 @@ export interface ReplicationLimits {
   readonly snapshotChunkBytes: number;
   /** Bytes of the log that are written and synced at a time. */
   readonly logPieceBytes: number;
+  readonly ringBytes: number;
   readonly valueMemory?: ValueMemory;
 }
 
@@ -39,6 +41,7 @@ export const REPLICATION_LIMITS: ReplicationLimits = {
   unappliedBytesMax: UNAPPLIED_BYTES_MAX,
   snapshotChunkBytes: 2 ** 21,
   logPieceBytes: PIECE_BYTES,
+  ringBytes: RING_BYTES,
 };
 
 const TICKS_PER_HEARTBEAT = 10;

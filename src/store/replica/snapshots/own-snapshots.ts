@@ -8,6 +8,7 @@ import { waitUntil } from '../../../platform/wait-until.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { DiskSpace } from '../../storage/disk-space.js';
 import { linkDump } from '../../storage/dump-file.js';
+import type { SnapshotSink } from '../../storage/snapshot-sink.js';
 import type { KeyFile, PersistenceStatus, SnapshotBacklog } from '../group.js';
 import type { LagMonitor } from '../lag-monitor.js';
 import type { Applier } from '../writes/applier.js';
@@ -102,6 +103,13 @@ export class OwnSnapshots {
   get isCompactionAtRisk(): boolean {
     const use = this.#diskUse();
     return isCompactionAtRisk({ ...use, spare: use.spare + (this.#walk?.bytes ?? 0) });
+  }
+
+  /** True if another file of this size leaves ample space for the log and the next snapshot. */
+  canSpare(bytes: number): boolean {
+    const use = this.#diskUse();
+    const after = { ...use, spare: use.spare - bytes };
+    return !this.#parts.space.full && !isDiskLow(after) && !needsUndoSpace(after);
   }
 
   status(): PersistenceStatus {
@@ -234,7 +242,7 @@ export class OwnSnapshots {
     throwIfStopping();
     if (!space.hasRoomFor(store.snapshot?.bytes ?? 0)) throw new Error('the disk is full');
     this.#running = true;
-    const attempt = store.createSnapshot().then((sink) => {
+    const attempt = this.#createSink().then((sink) => {
       return writeKeyFile(this.#parts, sink, isForValkey, begun, throwIfStopping);
     });
     this.#attempt = attempt;
@@ -382,6 +390,13 @@ export class OwnSnapshots {
     });
   }
 
+  #createSink(): Promise<SnapshotSink> {
+    const { store, space, clock } = this.#parts;
+    const isUrgent = (): boolean =>
+      this.#stopping || this.#walk?.isOutrun || space.full || isDiskLow(this.#diskUse());
+    return store.createSnapshot({ clock, isUrgent });
+  }
+
   #beginWalk(): SnapshotWalk {
     const { core, machine, disk, clock, store, due } = this.#parts;
     const meta = core.snapshotMeta(machine.appliedIndex);
@@ -407,7 +422,7 @@ export class OwnSnapshots {
     const { keyspace, time } = this.#parts.machine;
     const dataBytes = keyspace.totalBytes;
     this.#deletedBytes = Math.max(this.#deletedBytes, keyspace.massDeletions.take());
-    const sink = await walk.write(() => store.createSnapshot());
+    const sink = await walk.write(() => this.#createSink());
     if (compared && !this.#stopping && !isObsolete()) {
       const walkMs = clock.monotonic() - begun;
       const verdict = await integrity.compare(meta.index, walk.digest, walkMs);

@@ -54,6 +54,8 @@ export interface WalkPorts {
 /** The snapshot has the machine's state at the moment of construction. */
 export class SnapshotWalk {
   readonly meta: SnapshotMeta;
+  /** True once writes have begun to outrun the snapshot. */
+  isOutrun = false;
   readonly #ports: WalkPorts;
   readonly #aux: AuxFields;
   readonly #writer: SnapshotWriter;
@@ -136,6 +138,7 @@ export class SnapshotWalk {
     const logBytesMax = LOG_SHARE_MAX * this.#ports.logBytesMax;
     if (copiedBytes <= SAVED_BYTES_MAX && logBytes <= logBytesMax) return;
     this.hurry();
+    this.isOutrun = true;
     this.#pacer.sliceMs = CATCH_UP_SLICE_MS;
   }
 

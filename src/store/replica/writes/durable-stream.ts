@@ -18,6 +18,8 @@ export interface RecordBytes {
   readonly bytes: Buffer;
   /** Rotate the log after this record, so that a snapshot here can replace the whole segment. */
   readonly endsSegment?: boolean;
+  /** Sync this record under any fsync policy. */
+  readonly mustSync?: boolean;
 }
 
 interface DiskWrite {

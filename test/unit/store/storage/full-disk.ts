@@ -50,6 +50,7 @@ export class FullDisk {
         this.syncFault = '';
         done(error);
       },
+      overwrite: (position, bytes) => file.overwrite(position, bytes),
       read: (position, room) => file.read(position, room),
       truncate: (length) => file.truncate(length),
       close: () => file.close(),

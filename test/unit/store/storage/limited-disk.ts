@@ -42,6 +42,7 @@ export function limitedDisk(limit: number, stop: () => Promise<never>) {
     sync: (done) => {
       step(() => syncFile(file)).then(() => done(null), done);
     },
+    overwrite: (position, bytes) => file.overwrite(position, bytes),
     read: (position, room) => file.read(position, room),
     truncate: (length) => step(() => file.truncate(length)),
     close: () => file.close(),

@@ -35,6 +35,7 @@ class SteppedFile implements DiskFile {
     this.pending = { what, done };
   }
 
+  overwrite = () => expect.unreachable();
   read = () => Promise.reject(new Error('not here'));
   truncate = () => Promise.reject(new Error('not here'));
   close = () => Promise.resolve();
@@ -66,7 +67,7 @@ function setup(policy: FsyncPolicy, msPerReading = 100) {
   const done: string[] = [];
   const { clock, second } = steppedClock(msPerReading);
   const fail = (error: Error): void => void fatal.push(error);
-  const writer = new LogWriter(file, policy, clock, fail, undefined, CHUNK_BYTES);
+  const writer = new LogWriter({ seq: 1, file }, policy, clock, fail, undefined, CHUNK_BYTES);
   const append = (text: string): void => {
     writer.append([Buffer.from(text)], () => done.push(text));
   };

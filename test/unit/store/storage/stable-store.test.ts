@@ -207,7 +207,7 @@ describe('stable store', () => {
   });
 
   it('refuses another format version in either copy, and files of another program', async () => {
-    for (const format of [DATA_FORMAT - 1, DATA_FORMAT + 1]) {
+    for (const format of [DATA_FORMAT - 1, DATA_FORMAT + 2]) {
       const directory = temporaryDirectory();
       const line = lineOfFormat(format);
       writeFileSync(`${directory}/stable.seal`, line);

@@ -158,7 +158,7 @@ function contents(directory: string): Map<string, string> {
 
 describe('a data directory of another format', () => {
   const cases = FILE_KINDS.flatMap((kind) =>
-    [DATA_FORMAT - 1, DATA_FORMAT + 1].map((format) => [...kind, format] as const),
+    [DATA_FORMAT - 1, DATA_FORMAT + 2].map((format) => [...kind, format] as const),
   );
 
   it.each(cases)('is refused: %s', async (_, change, file, format) => {

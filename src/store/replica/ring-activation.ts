@@ -1,0 +1,49 @@
+// Decides when the log starts to use a commit ring (storage/ring/). Without one, each commit syncs
+// the segment, which is slower but just as safe.
+
+import { COMMIT_RING_LEVEL } from '../../base/feature-levels.js';
+import { DiskError } from '../../platform/disk-fault.js';
+import type { StableStore } from '../storage/stable-store.js';
+import type { GroupContext } from './group-context.js';
+
+export interface RingActivationParts
+  extends Pick<GroupContext, 'store' | 'machine' | 'clock' | 'logger' | 'fatal'> {
+  readonly stable: StableStore;
+  readonly ringBytes: number;
+  /** False if a file of this size would make disk space low. */
+  readonly canSpare: (bytes: number) => boolean;
+}
+
+const RETRY_MS = 10 * 60_000;
+
+export class RingActivation {
+  readonly #parts: RingActivationParts;
+  /** Monotonic ms; Infinity during an attempt. */
+  #nextAttemptAt = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: RingActivationParts) {
+    this.#parts = parts;
+  }
+
+  poll(now: number): void {
+    const { store, machine, ringBytes, canSpare, fatal } = this.#parts;
+    if (store.hasRing || store.fsync !== 'every' || now < this.#nextAttemptAt) return;
+    if (machine.level < COMMIT_RING_LEVEL || !canSpare(ringBytes)) return;
+    this.#nextAttemptAt = Number.POSITIVE_INFINITY;
+    this.#activate().catch(fatal);
+  }
+
+  async #activate(): Promise<void> {
+    const { stable, store, ringBytes, clock, logger } = this.#parts;
+    // Older versions see the feature level only after they have voted and changed the log.
+    await stable.saveRingUse(true);
+    try {
+      await store.createRing(ringBytes);
+      this.#nextAttemptAt = clock.monotonic();
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      logger.warn('Cannot create the commit ring; writes are slower', { error: error.message });
+      this.#nextAttemptAt = clock.monotonic() + RETRY_MS;
+    }
+  }
+}
