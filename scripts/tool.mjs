@@ -31,6 +31,7 @@ const SECTIONS = {
     ['chaos-degraded', 'degrades one member under load', program('tools/chaos/degraded/main')],
     ['chaos-feeds', 'follows a change feed while nodes fail', program('tools/chaos/feeds/main')],
     ['chaos-blocking', 'fails nodes under blocked clients', program('tools/chaos/blocking/main')],
+    ['power-cuts', 'cuts the power of ext4 and XFS under load', program('tools/power-cuts/main')],
     ['soak', 'relays 100,000 messages while nodes are killed', program('tools/soak/main')],
     ['backlog', 'queues 20,000 messages for a throttled smarthost', program('tools/backlog/main')],
     ['disk-backlog', 'queues 3 GB of mail on 1 GB members', program('tools/disk-backlog/main')],

@@ -16,6 +16,7 @@ import {
   ROOT,
   serverOf,
   VALKEY,
+  XFSPROGS,
 } from './requirements.js';
 import type { Step } from './step.js';
 import { simulatorSweep } from './steps.js';
@@ -63,6 +64,10 @@ function simulatorDrills(seed: number): Drill[] {
 
 function faultDrills(seed: number): Drill[] {
   return [
+    ...inArea(
+      ['src/store/storage', 'src/platform/disk.ts'],
+      tool(`power-cuts --seed ${seed}`, 12, { name: 'power-cuts-long', needs: [ROOT, XFSPROGS] }),
+    ),
     ...inArea(
       CONSENSUS,
       tool(`chaos --minutes 10 --seed ${seed}`, 13, { name: 'chaos-3-nodes' }),

@@ -38,6 +38,10 @@ export const DEBOOTSTRAP: Requirement = {
   what: "Debian's debootstrap",
   command: 'type debootstrap || apt-get install -y -qq --no-install-recommends debootstrap',
 };
+export const XFSPROGS: Requirement = {
+  what: "Debian's xfsprogs",
+  command: 'type xfs_io || apt-get install -y -qq --no-install-recommends xfsprogs',
+};
 export const REDIS = programs('redis-server');
 export const VALKEY = conda('valkey-9', 'valkey-server=9.1', 'redis-server');
 export const OLD_BUILDS: Requirement = {

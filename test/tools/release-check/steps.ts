@@ -1,7 +1,7 @@
 // The steps that every release must pass, in the order in which they run. drills.ts has the others.
 
 import { createHash } from 'node:crypto';
-import { DEBOOTSTRAP, node, OLD_BUILDS, pathWith, ROOT } from './requirements.js';
+import { DEBOOTSTRAP, node, OLD_BUILDS, pathWith, ROOT, XFSPROGS } from './requirements.js';
 import type { Step } from './step.js';
 import { tool } from './tool-step.js';
 
@@ -64,6 +64,7 @@ export function requiredSteps(seed: number): Step[] {
     { ...simulatorSweep('sim-1', seed, 200), repeatAfter: STORE },
     simulatorSweep('sim-2', seed + 200, 300),
     tool('fuzz-disk', 5, { env: `HELIOS_FUZZ_SEED=${seed}` }),
+    tool(`power-cuts --cuts 5 --seed ${seed}`, 2, { needs: [ROOT, XFSPROGS] }),
     tool('chaos-degraded', 12),
     tool('abuse', 10),
     tool('deploy-short', 10, { needs: [ROOT, OLD_BUILDS, DEBOOTSTRAP] }),
