@@ -96,9 +96,9 @@ export const RING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ring-of-the-last-run-stays',
-    file: 'store/storage/ring/replay-ring.ts',
-    from: 'await disk.remove(ringPath);',
-    to: '',
+    file: 'store/storage/log-recovery.ts',
+    from: 'await removeRing(options, aof);\n  const history',
+    to: 'const history',
     profile: 'ring',
   },
   {
@@ -195,15 +195,22 @@ export const RING_MUTANTS: readonly Mutant[] = [
   {
     name: 'member-ignores-a-detached-ring',
     file: 'store/storage/log-recovery.ts',
-    from: 'if (view.isDetached) {',
-    to: 'if (view.isDetached && options.onDetachedRing) {',
+    from: 'view.isDetached || lacksRing',
+    to: '(view.isDetached && options.onDetachedRing) || lacksRing',
+    profile: 'ring',
+  },
+  {
+    name: 'missing-ring-is-ignored',
+    file: 'store/storage/log-recovery.ts',
+    from: ' || lacksRing',
+    to: '',
     profile: 'ring',
   },
   {
     name: 'new-log-keeps-the-ring',
     file: 'store/storage/log-recovery.ts',
-    from: 'await refuseOrphans(options, aof);\n  await disk.remove(',
-    to: 'await refuseOrphans(options, aof);\n  void (',
+    from: 'await removeRing(options, aof);\n  const file',
+    to: 'const file',
     profile: 'ring',
   },
   {
@@ -223,8 +230,8 @@ export const RING_MUTANTS: readonly Mutant[] = [
   {
     name: 'shutdown-leaves-the-ring',
     file: 'store/storage/log-store.ts',
-    from: 'ring?.file.close();\n    await this.#options.disk.remove(',
-    to: 'ring?.file.close();\n    void (',
+    from: 'await this.#removeRing().catch(() => {});',
+    to: '',
     profile: 'ring',
   },
   {
@@ -243,9 +250,9 @@ export const RING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'older-version-ignores-the-ring',
-    file: 'store/replica/ring-activation.ts',
-    from: 'await stable.saveRingUse(true);',
-    to: '',
+    file: 'store/storage/stable-state.ts',
+    from: 'usesRing ? RING_VERSION : DATA_FORMAT',
+    to: 'DATA_FORMAT',
     profile: 'ring',
   },
   {

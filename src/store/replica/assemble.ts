@@ -458,7 +458,6 @@ function makeSnapshots(
   });
   const ring = new RingActivation({
     ...context,
-    stable: opened.stable,
     ringBytes: limits.ringBytes,
     canSpare: (bytes) => !directory.isDeleted && own.canSpare(bytes),
   });

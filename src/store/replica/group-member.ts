@@ -368,12 +368,11 @@ export class GroupMember {
     if (parts !== null && (parts.durable.oldest !== null || parts.directory.isDeleted)) return;
     const { lastIndex, lastTerm } = store;
     const commitIndex = Math.max(storedCommitIndex, parts?.core.applicableIndex ?? 0);
-    try {
-      await stable.saveShutdown(uuid, { lastIndex, lastTerm, commitIndex });
-      if ((await stable.load()).usesRing) await stable.saveRingUse(false);
-    } catch (error) {
-      this.#options.logger.warn('Failed to record the clean shutdown', { error: String(error) });
-    }
+    await stable
+      .saveShutdown(uuid, { lastIndex, lastTerm, commitIndex })
+      .catch((error: unknown) => {
+        this.#options.logger.warn('Failed to record the clean shutdown', { error: String(error) });
+      });
   }
 
   /** Fails writes that are waiting for disk space, because they would block the shutdown. */

@@ -3,12 +3,10 @@
 
 import { COMMIT_RING_LEVEL } from '../../base/feature-levels.js';
 import { DiskError } from '../../platform/disk-fault.js';
-import type { StableStore } from '../storage/stable-store.js';
 import type { GroupContext } from './group-context.js';
 
 export interface RingActivationParts
   extends Pick<GroupContext, 'store' | 'machine' | 'clock' | 'logger' | 'fatal'> {
-  readonly stable: StableStore;
   readonly ringBytes: number;
   /** False if a file of this size would make disk space low. */
   readonly canSpare: (bytes: number) => boolean;
@@ -34,9 +32,7 @@ export class RingActivation {
   }
 
   async #activate(): Promise<void> {
-    const { stable, store, ringBytes, clock, logger } = this.#parts;
-    // Older versions see the feature level only after they have voted and changed the log.
-    await stable.saveRingUse(true);
+    const { store, ringBytes, clock, logger } = this.#parts;
     try {
       await store.createRing(ringBytes);
       this.#nextAttemptAt = clock.monotonic();

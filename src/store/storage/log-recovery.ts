@@ -39,6 +39,8 @@ export interface RecoveredLog extends StreamedLog {
   readonly snapshot: SnapshotFile | null;
   /** The torn write that was truncated; it was never acknowledged. */
   readonly cut: TornWrite | null;
+  /** The number of commits that were copied from the ring. */
+  readonly frames: number;
 }
 
 /**
@@ -78,7 +80,7 @@ async function createLog(
 ): Promise<RecoveredLog> {
   const { disk, directory } = options;
   await refuseOrphans(options, aof);
-  await disk.remove(`${aof}/${RING_NAME}`);
+  await removeRing(options, aof);
   const file = await createSegmentFile(options, aof, 1);
   await disk.syncDirectory(directory);
   const segments: SegmentState[] = [{ seq: 1, minIndex: 0, maxIndex: 0, bytes: file.size }];
@@ -96,7 +98,7 @@ async function createLog(
     lock,
   };
   const store = new LogStore(options, state);
-  return { store, snapshot: null, readPrefix: () => [], records: [], cut: null };
+  return { store, snapshot: null, readPrefix: () => [], records: [], cut: null, frames: 0 };
 }
 
 /** Without a manifest, only an empty first segment may exist, from an interrupted first start. */
@@ -117,7 +119,7 @@ async function recoverLog(
   aof: string,
   lock: LogState['lock'],
 ): Promise<RecoveredLog> {
-  const { disk } = options;
+  const { disk, space = FAIL_AT_ONCE } = options;
   const manifestPath = `${aof}/${MANIFEST_NAME}`;
   const manifest = parseManifest(await disk.readFile(manifestPath), manifestPath);
   for (const { name } of [...(manifest.base === null ? [] : [manifest.base]), ...manifest.incr]) {
@@ -131,7 +133,8 @@ async function recoverLog(
     options.tailBytes,
   );
   await refuseUnlisted(options, aof, manifest);
-  if (view.isDetached) {
+  const lacksRing = options.expectsRing && !(await disk.exists(`${aof}/${RING_NAME}`));
+  if (view.isDetached || lacksRing) {
     if (options.onDetachedRing === undefined) throw detachedRing(`${aof}/${RING_NAME}`);
     options.onDetachedRing();
   }
@@ -144,7 +147,9 @@ async function recoverLog(
   // After a crash, files may exist only in the page cache. Sync them before relying on them.
   await disk.syncDirectory(options.directory);
   await disk.syncDirectory(aof);
-  await (options.space ?? FAIL_AT_ONCE).retry(() => replayRing(disk, aof, view.overlay));
+  const { overlay } = view;
+  if (overlay !== null) await space.retry(() => replayRing(disk, aof, overlay));
+  await removeRing(options, aof);
   const history = await findHistorySegments(options, aof, manifest);
   const file = await openLastSegment(options, aof, segments, history, manifest, cut);
   await removeLeftovers(options, aof, manifest);
@@ -160,7 +165,13 @@ async function recoverLog(
     lastTerm,
     lock,
   };
-  return { store: new LogStore(options, state), snapshot, readPrefix, records, cut };
+  const frames = overlay?.frames.length ?? 0;
+  return { store: new LogStore(options, state), snapshot, readPrefix, records, cut, frames };
+}
+
+async function removeRing(options: LogStoreOptions, aof: string): Promise<void> {
+  if (options.expectsRing) await options.saveRingUse?.(false);
+  await options.disk.remove(`${aof}/${RING_NAME}`);
 }
 
 function endMismatch(

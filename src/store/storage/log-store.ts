@@ -37,6 +37,10 @@ export interface LogStoreOptions {
   readonly expectedEnd?: { readonly lastIndex: number; readonly lastTerm: number } | undefined;
   /** If set, an intact log that ends elsewhere is accepted, and this is called with its end. */
   readonly onOtherEnd?: ((lastIndex: number) => void) | undefined;
+  /** True if the last run has recorded that it uses a ring. A missing ring is then detached. */
+  readonly expectsRing?: boolean | undefined;
+  /** Records that durably: after the ring is created and before its use, and before its removal. */
+  readonly saveRingUse?: (usesRing: boolean) => Promise<void>;
   /** If set, a ring that does not connect to the segments is ignored, and this is called. */
   readonly onDetachedRing?: (() => void) | undefined;
   readonly fsync: FsyncPolicy;
@@ -338,7 +342,10 @@ export class LogStore {
     assert(!this.hasRing, 'a ring in use is never replaced');
     if (this.#isClosing) return;
     const created = CommitRing.create(this.#options.disk, this.#directory, bytes);
-    const inUse = created.then((ring) => this.#useRing(ring));
+    const inUse = created.then(async (ring) => {
+      await this.#fatalOnError(async () => this.#options.saveRingUse?.(true));
+      await this.#useRing(ring);
+    });
     this.#ringCreation = inUse.catch(() => {});
     await inUse;
   }
@@ -354,8 +361,8 @@ export class LogStore {
     this.#isClosing = true;
     await this.#ringCreation;
     await this.#writer.close();
-    await this.#writer.ring?.file.close();
-    await this.#options.disk.remove(`${this.#directory}/${RING_NAME}`);
+    // On a full or deleted volume the ring stays, which is harmless.
+    await this.#removeRing().catch(() => {});
     await this.#file.close();
     await (await this.#preallocatedFile)?.close();
     await this.#lock.release();
@@ -383,9 +390,16 @@ export class LogStore {
     return this.#writer.barrier(() => this.#fatalOnError(step));
   }
 
+  async #removeRing(): Promise<void> {
+    await this.#writer.ring?.file.close();
+    if (this.hasRing) await this.#options.saveRingUse?.(false);
+    await this.#options.disk.remove(`${this.#directory}/${RING_NAME}`);
+  }
+
   #useRing(ring: CommitRing | null): Promise<void> {
     return this.#barrier(async () => {
       await this.#writer.ring?.file.close();
+      if (ring === null) await this.#options.saveRingUse?.(false);
       this.#writer.ring = ring;
     });
   }

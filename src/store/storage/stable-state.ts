@@ -64,7 +64,7 @@ export interface StableState {
   readonly shutdown?: ShutdownMark | undefined;
   /** How far cluster time is behind the voters' clocks. Versions before 0.6.0 drop it too. */
   readonly clockLag?: ClockLag | undefined;
-  /** The log may be incomplete without its commit ring. A clean shutdown clears this. */
+  /** The log may be incomplete without its commit ring. */
   readonly usesRing?: boolean | undefined;
 }
 

@@ -337,6 +337,7 @@ class SealedStore implements StableStore {
         membership: null,
         admitted: false,
         shutdown: undefined,
+        usesRing: false,
       };
     });
   }

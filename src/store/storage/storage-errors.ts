@@ -56,7 +56,7 @@ export function damagedRing(path: string): DamageError {
 }
 
 export function detachedRing(path: string): DamageError {
-  return new DamageError('E_LOG_CORRUPT', `the log lacks writes that precede those in ${path}`);
+  return new DamageError('E_LOG_CORRUPT', `${path} is missing, or does not continue the log`);
 }
 
 export function damagedSnapshot(path: string, cause: Error): DamageError {

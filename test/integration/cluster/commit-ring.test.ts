@@ -101,6 +101,7 @@ it('a damaged frame is reported, and the advice lets the node start', async () =
   rmSync(ring);
   await node.start();
   expect(Number(await ask(node.port, 'INCRBY n 0'))).toBeLessThan(count);
+  expect(node.output).toContain(DETACHED_RING_WARNING);
 });
 
 it('a copy whose ring has wrapped meanwhile gives its segments, with a warning', async () => {

@@ -162,7 +162,7 @@ export class CommitRingRun extends BaseRun {
   async #mixCopies(): Promise<void> {
     const other = this.#newLog();
     await this.#appendSlowly(other, 41);
-    for (const kind of ['older', 'gap', 'other', 'deleted']) {
+    for (const kind of ['older', 'gap', 'other', 'no ring', 'deleted']) {
       const log = this.#newLog();
       await this.#appendSlowly(log, 3);
       let copy = kind === 'other' ? other.read(SEGMENT_PATH) : log.read(SEGMENT_PATH);
@@ -171,6 +171,7 @@ export class CommitRingRun extends BaseRun {
       });
       log.write(SEGMENT_PATH, copy);
       this.count('fault mixed copies');
+      if (kind === 'no ring') log.disk.lose((path) => path === RING_PATH);
       if (kind === 'deleted') {
         log.disk.lose((path) => path !== RING_PATH);
         await reopen(log);

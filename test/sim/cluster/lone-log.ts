@@ -26,6 +26,7 @@ export class LoneLog {
   readonly #appended: AppendItem[] = [];
   #process: Actor = { number: 1, alive: false, paused: false, backlog: [] };
   #term = 1;
+  #usesRing = false;
 
   constructor(context: EpisodeContext, options: DiskOptions, seed: number) {
     this.#context = context;
@@ -62,6 +63,11 @@ export class LoneLog {
       owner: 'owner',
       fsync: 'every',
       onFatal: end,
+      expectsRing: this.#usesRing,
+      saveRingUse: async (usesRing) => {
+        await this.disk.step(process, 'sync');
+        this.#usesRing = usesRing;
+      },
       ...options,
     })
       .then(work)

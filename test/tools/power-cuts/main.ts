@@ -71,7 +71,7 @@ async function cutOnce(cluster: Cluster, volumes: readonly Volume[]): Promise<nu
   await cluster.startAll();
   await cluster.ready();
   for (const node of daemons) {
-    assert.doesNotMatch(node.output, /rejoin|ignoring the ring/);
+    assert.doesNotMatch(node.output, /rejoin|later writes are lost/);
     for (const [writer, acknowledged] of counters.entries()) {
       const stored = Number(await ask(node.port, `GET counter:${writer}`));
       const isComplete = stored === acknowledged || stored === acknowledged + 1;

@@ -238,7 +238,7 @@ async function openDirectories(
   const uuid = state.identity?.uuid ?? platform.entropy.uuid();
   await stable.saveIdentity({ clusterId: state.identity?.clusterId ?? '', nodeId, uuid });
   const incarnation = await stable.bumpIncarnation();
-  const storeOptions = logStoreOptions(options, space, state, uuid);
+  const storeOptions = logStoreOptions(options, space, stable, state, uuid);
   const roster = parseRoster(state.membership);
   const alone = isAlone(config, state);
   const clusterId = platform.entropy.uuid();
@@ -256,9 +256,7 @@ async function openDirectories(
     const lostIdentity = isNew && error.code === 'E_FOREIGN_DATA';
     throw lostIdentity ? missingIdentityError(config) : error;
   });
-  if (recovered.cut !== null) {
-    logger.warn('Truncated an incomplete record at the end of the log', { ...recovered.cut });
-  }
+  reportRepairs(logger, recovered);
   const self = { node: originName(nodeId, uuid), incarnation };
   const machine = new Machine(self, luaOf(platform), options.commands, options.level);
   const { lastIndex } = recovered.store;
@@ -297,16 +295,21 @@ async function openDirectories(
   };
 }
 
+function reportRepairs(logger: Logger, { frames, cut }: RecoveredLog): void {
+  if (frames > 0) logger.info('Copied the latest commits from the commit ring', { frames });
+  if (cut !== null) logger.warn('Truncated an incomplete record at the end of the log', { ...cut });
+}
+
 function logStoreOptions(
   options: OpenOptions,
   space: DiskSpace,
+  stable: StableStore,
   state: StableState,
   owner: string,
 ): LogStoreOptions {
   const { config, platform, logger } = options;
   // An operator may put a saved log back, unless other members rely on what this one acknowledged.
   const { members } = parseRoster(state.membership);
-  const isOnlyMember = members.length > 0 && isAlone(config, state);
   const acceptSavedLog = (lastIndex: number): void =>
     logger.warn('The log was replaced since the last shutdown; later writes are lost', {
       lastIndex,
@@ -319,8 +322,10 @@ function logStoreOptions(
     owner,
     used: state.admitted || state.membership !== null,
     expectedEnd: state.shutdown,
-    onOtherEnd: isOnlyMember ? acceptSavedLog : undefined,
-    onDetachedRing: isOnlyMember ? () => logger.warn(DETACHED_RING_WARNING) : undefined,
+    onOtherEnd: members.length > 0 && isAlone(config, state) ? acceptSavedLog : undefined,
+    expectsRing: state.usesRing,
+    saveRingUse: (usesRing) => stable.saveRingUse(usesRing),
+    onDetachedRing: isAlone(config, state) ? () => logger.warn(DETACHED_RING_WARNING) : undefined,
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,

@@ -11,7 +11,7 @@ import { ANCHOR_BYTES, anchorCrcOf, RING_NAME } from './frame.js';
 import { type FramedBytes, type RingContents, scanRing } from './scan-ring.js';
 
 export const DETACHED_RING_WARNING =
-  'The commit ring does not continue the log, as in a copy of a running node; ignoring the ring';
+  'The commit ring is missing or does not continue the log, as in a copy; later writes are lost';
 
 export interface LogView extends FilesToRead {
   /** Null if the view shows the segments alone. */

@@ -1,5 +1,5 @@
-// The ring's part of recovery: copies validated frames into their segment, and removes the ring.
-// A power cut at any step leaves the ring or the synced segment, so recovery can start again.
+// Copies the ring's validated frames into their segment. If power fails meanwhile, the ring still
+// has them, so recovery can start again.
 
 import { type Disk, type DiskFile, syncFile } from '../../../platform/disk.js';
 import { incrName } from '../manifest.js';
@@ -9,18 +9,15 @@ import type { RingContents } from './scan-ring.js';
 export async function replayRing(
   disk: Disk,
   directory: string,
-  overlay: RingContents | null,
+  overlay: RingContents,
 ): Promise<void> {
   const ringPath = `${directory}/${RING_NAME}`;
-  if (overlay !== null) {
-    // After a crash of the process, the last frame may exist only in the page cache.
-    await changeDurably(disk, ringPath, () => {});
-    // Equal bytes are written too: after a failed sync, the page cache has what the disk lacks.
-    await changeDurably(disk, `${directory}/${incrName(overlay.segment)}`, (segment) => {
-      for (const { offset, bytes } of overlay.frames) segment.overwrite(offset, bytes);
-    });
-  }
-  await disk.remove(ringPath);
+  // After a crash of the process, the last frame may exist only in the page cache.
+  await changeDurably(disk, ringPath, () => {});
+  // Equal bytes are written too: after a failed sync, the page cache has what the disk lacks.
+  await changeDurably(disk, `${directory}/${incrName(overlay.segment)}`, (segment) => {
+    for (const { offset, bytes } of overlay.frames) segment.overwrite(offset, bytes);
+  });
 }
 
 async function changeDurably(
