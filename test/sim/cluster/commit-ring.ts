@@ -34,6 +34,8 @@ export class CommitRingRun extends BaseRun {
       await this.#crashAtEveryOperation();
       for (let i = 0; i < 20; i++) await this.#failSync();
       for (let i = 0; i < 40; i++) await this.#damage();
+      await this.#loseBothCopies();
+      await this.#recoverUnsyncedFrame();
       await this.#frameSteadily();
       await this.#mixCopies();
       const place = nodeAddresses('10.0.0', 1)[0]!;
@@ -156,6 +158,33 @@ export class CommitRingRun extends BaseRun {
     const hasOtherCopy = kind === 'segment' ? at >= syncedSize : isObsolete || !isPowerCut;
     if (!isCorruptionError(found) || (hasOtherCopy && kind !== 'block')) log.expectComplete(found);
     else expect(image().equals(before), 'recovery changes a damaged log');
+  }
+
+  /** Zeros at the end of a segment look like a torn write, unless the ring contradicts that. */
+  async #loseBothCopies(): Promise<void> {
+    const log = this.#newLog();
+    await this.#appendSlowly(log, 2);
+    const segment = log.disk.inode(SEGMENT_PATH)!;
+    segment.overwrite(segment.syncedSize, Buffer.alloc(segment.unsyncedBytes));
+    log.disk.inode(RING_PATH)!.rot(SECTOR_BYTES - 1, 0);
+    expect(isCorruptionError(await reopen(log)), 'a damaged last frame counts as torn');
+  }
+
+  /** The process dies before it has synced a frame, and power fails during the next start. */
+  async #recoverUnsyncedFrame(): Promise<void> {
+    for (let operation = 1, isDone = false; !isDone; operation++) {
+      const log = this.#newLog();
+      await log.run(async ({ store }) => {
+        await log.append(store, 10);
+        await store.createRing(this.#ringBytes);
+        await log.append(store, 10);
+        void log.append(store, 3000);
+      });
+      log.disk.faultState.operationsUntilCrash = operation;
+      isDone = (await reopen(log)) !== null;
+      log.disk.loseUnsynced();
+      log.expectComplete(await reopen(log));
+    }
   }
 
   /** Puts an older segment, or that of another log, beside a ring. */
