@@ -154,7 +154,10 @@ export class NodeLifecycle {
       commands: allCommands,
       profile: this.#profile,
       checkPorts: () => this.#checkGatewayPort(),
-      onTurnStart: () => this.#server?.beginGroupTurn(),
+      onTurnStart: () => {
+        this.#server?.beginGroupTurn();
+        this.#blockedClients?.serveEarly();
+      },
       onTurnEnd: () => {
         this.#memoryPolicy?.check();
         this.#blockedClients?.serve();

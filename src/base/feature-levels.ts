@@ -251,3 +251,5 @@ export const FLUSHED_MAIL_LEVEL = 8;
 
 /** Members commit through a ring file, which a version that they roll back to could not read. */
 export const COMMIT_RING_LEVEL = 9;
+/** Members report the keys that their clients wait for, so a pop can share its push's commit. */
+export const WAITED_KEYS_LEVEL = 9;

@@ -8,9 +8,12 @@ import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
 export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
+/** `waitedKeys` are hashes of keys with blocked clients. They need WAITED_KEYS_LEVEL. */
+const KINDS = [...SUBSCRIPTION_KINDS, 'waitedKeys'] as const;
+export type CountKind = (typeof KINDS)[number];
 
 export interface SubscriberCount {
-  readonly kind: CountedSubscription;
+  readonly kind: CountKind;
   /** The channel or pattern, as a latin1 byte string. */
   readonly name: string;
   /** 0 after the last subscriber has left. */
@@ -33,7 +36,7 @@ export function encodeSubscribers({ fresh, counts }: SubscriberUpdate): Buffer {
   writer.u8(fresh ? 1 : 0);
   writer.u32(counts.length);
   for (const { kind, name, count } of counts) {
-    writer.u8(SUBSCRIPTION_KINDS.indexOf(kind));
+    writer.u8(KINDS.indexOf(kind));
     writer.u32(count);
     writer.u32(name.length);
     writer.latin1(name);
@@ -50,7 +53,7 @@ export function decodeSubscribers(body: Buffer): SubscriberUpdate | string {
   if (names * ROW_HEADER_BYTES > reader.left) return `subscriber counts claim ${names} names`;
   const counts: SubscriberCount[] = [];
   for (let i = 0; i < names; i++) {
-    const kind = SUBSCRIPTION_KINDS[reader.u8()];
+    const kind = KINDS[reader.u8()];
     const count = reader.u32();
     const name = reader.bytes(reader.u32()).latin1Slice();
     if (kind === undefined) return 'subscriber counts of an unknown kind';

@@ -11,7 +11,7 @@ import type { AdminOutcome } from '../peer/admin-codec.js';
 import type { MemberProfile } from '../peer/handshake.js';
 import type { PeerFault } from '../peer/peer-faults.js';
 import type { RefusalCounts } from '../peer/refusals.js';
-import type { CountedSubscription } from '../peer/subscribers-codec.js';
+import type { CountedSubscription, CountKind } from '../peer/subscribers-codec.js';
 import type { LeaseStatus } from '../raft/types.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { LatencySummary } from '../storage/latency-window.js';
@@ -239,9 +239,10 @@ export type OwnSubscribers = (
 export interface RemoteSubscribers {
   /** Set by the server. Supplies the local counts for newly connected members. */
   own: OwnSubscribers;
+  ownWaitedKeys: () => Iterable<string>;
   /** Reports a new local subscriber count for `name`. */
-  changed(kind: CountedSubscription, name: string, count: number): void;
-  countOf(kind: CountedSubscription, name: string): number;
+  changed(kind: CountKind, name: string, count: number): void;
+  countOf(kind: CountKind, name: string): number;
   /** Subscriptions to patterns that match the channel. */
   countMatching(channel: string): number;
   /** May yield duplicates. */

@@ -1,12 +1,14 @@
 // Tracks the other members' subscriber counts, for PUBLISH and PUBSUB replies. Each member sends
 // all its counts on a new link, and then only changes. The messages themselves travel through the
-// log.
+// log. The keys that blocked clients wait for are tracked in the same way.
 
+import { WAITED_KEYS_LEVEL } from '../../base/feature-levels.js';
 import { GlobIndex } from '../../base/glob-index.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { PeerLinks } from '../peer/links.js';
 import {
   type CountedSubscription,
+  type CountKind,
   encodeSubscribers,
   SUBSCRIPTION_KINDS,
   type SubscriberCount,
@@ -18,7 +20,7 @@ import type { OwnSubscribers, RemoteSubscribers } from './group.js';
 
 export interface SubscriberCountsParts {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'membership'>;
-  readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame'>;
+  readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame' | 'identityOf'>;
   /** Asks for a call of `flush`. */
   readonly schedule: () => void;
 }
@@ -30,6 +32,7 @@ class MemberCounts {
   readonly channels = new Map<string, number>();
   readonly patterns = new GlobIndex<number>();
   readonly shardChannels = new Map<string, number>();
+  readonly waitedKeys = new Map<string, number>();
 
   note({ kind, name, count }: SubscriberCount): void {
     if (count === 0) this[kind].delete(name);
@@ -39,6 +42,7 @@ class MemberCounts {
 
 export class SubscriberCounts implements RemoteSubscribers {
   own: OwnSubscribers = () => [];
+  ownWaitedKeys: () => Iterable<string> = () => [];
   readonly #parts: SubscriberCountsParts;
   readonly #countsByMember = new Map<string, MemberCounts>();
   #unsentChanges: SubscriberCount[] = [];
@@ -49,21 +53,21 @@ export class SubscriberCounts implements RemoteSubscribers {
     this.#parts = parts;
   }
 
-  changed(kind: CountedSubscription, name: string, count: number): void {
+  changed(kind: CountKind, name: string, count: number): void {
     if (this.#unsentChanges.length === 0) this.#parts.schedule();
     this.#unsentChanges.push({ kind, name, count });
   }
 
-  countOf(kind: CountedSubscription, name: string): number {
+  countOf(kind: CountKind, name: string): number {
     let sum = 0;
     for (const member of this.#countsByMember.values()) sum += member[kind].get(name) ?? 0;
     return sum;
   }
 
-  /** True if any other member has a subscriber. */
+  /** True if any other member has a subscriber or a blocked client. */
   get hasRemote(): boolean {
-    for (const { channels, patterns, shardChannels } of this.#countsByMember.values()) {
-      if (channels.size + patterns.size + shardChannels.size > 0) return true;
+    for (const { channels, patterns, shardChannels, waitedKeys } of this.#countsByMember.values()) {
+      if (channels.size + patterns.size + shardChannels.size + waitedKeys.size > 0) return true;
     }
     return false;
   }
@@ -122,9 +126,16 @@ export class SubscriberCounts implements RemoteSubscribers {
     if (members.length === 0) return;
     for (let at = 0; at < changes.length; at += NAMES_PER_FRAME) {
       const counts = changes.slice(at, at + NAMES_PER_FRAME);
-      const frame = encodeSubscribers({ fresh: false, counts });
-      for (const id of members) links.sendFrame(id, frame);
+      for (const id of members) this.#send(id, counts);
     }
+  }
+
+  #send(to: string, all: readonly SubscriberCount[]): void {
+    const { links } = this.#parts;
+    // An older member would close the connection.
+    const isOlder = (links.identityOf(to)?.level ?? 0) < WAITED_KEYS_LEVEL;
+    const counts = isOlder ? all.filter(({ kind }) => kind !== 'waitedKeys') : all;
+    if (counts.length > 0) links.sendFrame(to, encodeSubscribers({ fresh: false, counts }));
   }
 
   /** One frame for each member at a time: there may be a million names. */
@@ -140,7 +151,7 @@ export class SubscriberCounts implements RemoteSubscribers {
         next = left.next();
       }
       if (next.done === true) this.#initialSyncs.delete(id);
-      if (counts.length > 0) links.sendFrame(id, encodeSubscribers({ fresh: false, counts }));
+      this.#send(id, counts);
       schedule();
     }
   }
@@ -150,5 +161,6 @@ export class SubscriberCounts implements RemoteSubscribers {
     for (const kind of SUBSCRIPTION_KINDS) {
       for (const [name, { size }] of this.own(kind)) yield { kind, name, count: size };
     }
+    for (const name of this.ownWaitedKeys()) yield { kind: 'waitedKeys', name, count: 1 };
   }
 }

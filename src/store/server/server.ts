@@ -124,6 +124,7 @@ export interface Server {
    * block.
    */
   onWait: ((client: Client, command: Command, args: readonly string[]) => void) | null;
+  pushes: PushListener | null;
   /** `run` is called for each connection that ends, after it has left `clients`. */
   onClientClosed(run: (client: Client) => void): void;
   /**
@@ -136,4 +137,11 @@ export interface Server {
   flushOutputs(): void;
   /** Starts a graceful shutdown (SHUTDOWN, SIGTERM). */
   shutdown(options: { save: boolean }): void;
+}
+
+/** Learns of pushes before they are applied (blocking/pending-pushes.ts). */
+export interface PushListener {
+  readonly isListening: boolean;
+  /** May return a function to call when the push is applied or has failed. */
+  add(pusher: Client, db: number, key: string, queue: string, count: number): (() => void) | null;
 }

@@ -35,7 +35,7 @@ export async function checkRoundTrips(context: EpisodeContext, host: SimHost): P
     await time(3, ['WATCH k', 'GET k', 'MULTI', 'SET k 3', 'EXEC']);
     await worker.send('BRPOP jobs 0');
     await context.runFor(3 * ROUND_TRIP_MS, () => false);
-    await time(2, ['LPUSH jobs a'], () => worker.received.length > 0);
+    await time(1, ['LPUSH jobs a'], () => worker.received.length > 0);
   }
   Object.assign(options, { delayMin, delayMax });
 }

@@ -1,6 +1,7 @@
 // Blocking commands, such as BLPOP and XREAD BLOCK. Clients wait on their own node, and waiting is
 // not replicated. When a key changes, as many clients as it can serve retry. A client that finds
-// nothing keeps its place in the queue.
+// nothing keeps its place in the queue. After a push through this node, they retry before the key
+// has changed (pending-pushes.ts).
 //
 // A pushing client gets its reply before the resulting pops. Its next reads wait for those pops, to
 // match Redis, where they are part of the push.
@@ -21,6 +22,7 @@ import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
+import { PendingPushes } from './pending-pushes.js';
 import {
   BlockedClient,
   ReadHold,
@@ -28,6 +30,7 @@ import {
   type WaitQueue,
   WaitQueues,
 } from './wait-queues.js';
+import { WaitedKeys } from './waited-keys.js';
 
 const KEYS_PER_TURN_MAX = 1000;
 const ANY_POP: GatedCommand = { name: '', isPop: true, usesData: true };
@@ -38,6 +41,8 @@ export class BlockedClients {
   readonly #server: Server;
   readonly #queues: WaitQueues;
   readonly #waiters = new Map<Client, BlockedClient>();
+  readonly #waited: WaitedKeys;
+  readonly #pushes: PendingPushes;
   readonly #fairness: FairnessDelay;
   readonly #longWork: LongWork;
   #isServeScheduled = false;
@@ -46,7 +51,11 @@ export class BlockedClients {
     this.#server = server;
     this.#fairness = new FairnessDelay(rng);
     this.#longWork = LongWork.of(server);
-    this.#queues = new WaitQueues(server.group.machine.keyspace, () => this.#changeCause);
+    const { machine, services } = server.group;
+    this.#waited = new WaitedKeys(services.subscribers);
+    this.#queues = new WaitQueues(machine.keyspace, this.#waited, () => this.#changeCause);
+    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited);
+    server.pushes = this.#pushes;
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#blockClient(client, command, args);
     server.group.machine.on('remotePop', () => this.#fairness.noteContention());
@@ -67,6 +76,7 @@ export class BlockedClients {
 
   /** Serves the clients whose keys have changed. Call after applying entries. */
   serve(): void {
+    this.serveEarly();
     if (!this.#queues.hasChanged || !this.#canWrite) return;
     for (let served = 0; served < KEYS_PER_TURN_MAX; served++) {
       const queue = this.#queues.takeChanged();
@@ -74,6 +84,37 @@ export class BlockedClients {
       this.#serveQueue(queue);
     }
     this.#serveSoon();
+  }
+
+  /** Proposes the pops that pending pushes will serve. Call before the turn's writes are sent. */
+  serveEarly(): void {
+    const { due } = this.#pushes;
+    if (due.size === 0) return;
+    // Without a leader, an attempt would only keep its client from timing out.
+    if (this.#canWrite && this.#server.group.leaderId !== '') {
+      for (const queue of due) this.#serveQueueEarly(queue);
+    }
+    due.clear();
+  }
+
+  #serveQueueEarly(queue: WaitQueue): void {
+    const { first } = queue;
+    const expected = this.#pushes.expectedBy(queue);
+    if (first === null || expected === null) return;
+    const supply = this.#availableElements(queue, first.waiter) ?? 0;
+    if (supply instanceof ErrorReply) return;
+    let free = supply + expected.count - queue.attempts;
+    let hold: ReadHold | null = null;
+    for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
+      const { waiter } = place;
+      if (waiter.ended || (waiter.busy && !waiter.awaitsReadIndex)) continue;
+      free--;
+      hold ??= new ReadHold(expected.lastPusher);
+      hold.attempts += 1;
+      waiter.hold = hold;
+      waiter.awaitsReadIndex = false;
+      this.#attempt(waiter, queue, waiter.begun ? waiter.wait.retry(queue.key) : waiter.args);
+    }
   }
 
   /**
@@ -102,6 +143,7 @@ export class BlockedClients {
 
   /** Unblocks clients with an error if this node cannot serve them. Call about twice per second. */
   tick(): void {
+    this.#waited.tick();
     const { group } = this.#server;
     const refusal = this.#waiters.size === 0 ? null : group.refusal();
     if (refusal === null || refusal.code === 'BUSY') return;
@@ -195,11 +237,16 @@ export class BlockedClients {
     const nothing = (): void => this.#keepWaiting(waiter);
     const recheck = (): void => {
       const onReadable = (): void => {
-        if (waiter.ended) return;
+        if (waiter.ended || !waiter.awaitsReadIndex) return;
+        waiter.awaitsReadIndex = false;
         waiter.wait = this.#waitOf(client, waiter.command, waiter.args);
         this.#makeFirstAttempt(waiter, nothing);
       };
-      group.read({ onReadable, onFailed: (error) => this.#answer(waiter, error) });
+      const onFailed = (error: ErrorReply): void => {
+        if (waiter.awaitsReadIndex) this.#answer(waiter, error);
+      };
+      waiter.awaitsReadIndex = true;
+      group.read({ onReadable, onFailed });
     };
     if (group.canReadNow || (reads && client.readOnlyMode)) this.#makeFirstAttempt(waiter, nothing);
     else if (reads) recheck();
@@ -223,6 +270,7 @@ export class BlockedClients {
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
       // Earlier waiters are served first.
       if (supply > 0) waiter.missed.add(queue);
+      this.#pushes.recheck(queue);
       yield;
     }
     return null;
@@ -243,6 +291,7 @@ export class BlockedClients {
       queue.attempts--;
       // Remaining elements may serve the next waiter.
       this.#queues.touch(queue);
+      this.#pushes.recheck(queue);
       this.#endHold(waiter);
       if (waiter.ended) return;
       if (applied) client.lastWriteIndex = group.appliedIndex;

@@ -8,6 +8,7 @@ import type { KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
+import type { WaitedKeys } from './waited-keys.js';
 
 /** Delays a pushing client's reads until the resulting pop attempts have finished. */
 export class ReadHold {
@@ -45,6 +46,8 @@ export class BlockedClient {
   begun = false;
   /** True during the initial check and during each attempt. */
   busy = true;
+  /** True while the initial check waits for a read index. An early pop can take its place. */
+  awaitsReadIndex = false;
   /** True once the client has been answered or has disconnected. */
   ended = false;
   /** A timeout or unblock reply, deferred until the current attempt finds nothing. */
@@ -90,6 +93,8 @@ export class WaitQueue {
   readonly key: string;
   /** Distinguishes the queues of one key, for example by consumer group. */
   readonly name: string;
+  /** True if its clients take elements, and so compete with those of other nodes. */
+  pops = false;
   /** The next queue of the same key. */
   sibling: WaitQueue | null;
   first: WaitLink | null = null;
@@ -130,6 +135,7 @@ export class WaitQueue {
 
 export class WaitQueues implements KeyspaceListener {
   readonly #keyspace: Keyspace;
+  readonly #waited: WaitedKeys;
   /** Returns the cause of the change that is being applied. */
   readonly #currentCause: () => WaitQueue['cause'];
   /** For each database: the first queue of each key. */
@@ -143,7 +149,8 @@ export class WaitQueues implements KeyspaceListener {
   /** The queues still to be rechecked after a database was flushed or swapped. */
   readonly #databaseScans = new Map<number, Iterator<WaitQueue>>();
 
-  constructor(keyspace: Keyspace, cause: () => WaitQueue['cause']) {
+  constructor(keyspace: Keyspace, waited: WaitedKeys, cause: () => WaitQueue['cause']) {
+    this.#waited = waited;
     this.#keyspace = keyspace;
     this.#currentCause = cause;
     this.#byKey = keyspace.databases.map(() => new Map());
@@ -152,6 +159,10 @@ export class WaitQueues implements KeyspaceListener {
   /** Number of keys with blocked clients. */
   get keys(): number {
     return this.#byKey.reduce((sum, { size }) => sum + size, 0);
+  }
+
+  firstOf(db: number, key: string): WaitQueue | null {
+    return this.#byKey[db]!.get(key) ?? null;
   }
 
   /** Enqueues the waiter, yielding after each key. */
@@ -175,7 +186,7 @@ export class WaitQueues implements KeyspaceListener {
     }
   }
 
-  #getOrCreateQueue({ db, wait }: BlockedClient, key: string): WaitQueue {
+  #getOrCreateQueue({ db, wait, reads }: BlockedClient, key: string): WaitQueue {
     const byKey = this.#byKey[db]!;
     const first = byKey.get(key) ?? null;
     for (let queue = first; queue !== null; queue = queue.sibling) {
@@ -184,6 +195,8 @@ export class WaitQueues implements KeyspaceListener {
     const queue = new WaitQueue(db, key, wait.queue, first);
     if (isConsumerGroup(queue) && !hasGroup(first)) this.groupKeys++;
     byKey.set(key, queue);
+    queue.pops = !reads;
+    if (queue.pops) this.#waited.add(db, key);
     if (this.#queueCount++ === 0) this.#keyspace.addListener(this);
     return queue;
   }
@@ -191,6 +204,7 @@ export class WaitQueues implements KeyspaceListener {
   #deleteQueue(queue: WaitQueue): void {
     const { db, key, sibling } = queue;
     this.#changed.delete(queue);
+    if (queue.pops) this.#waited.remove(db, key);
     const byKey = this.#byKey[db]!;
     let before = byKey.get(key)!;
     if (before === queue) {
@@ -236,8 +250,7 @@ export class WaitQueues implements KeyspaceListener {
   }
 
   keyChanged(db: number, key: string): void {
-    const first = this.#byKey[db]!.get(key) ?? null;
-    for (let queue = first; queue !== null; queue = queue.sibling) {
+    for (let queue = this.firstOf(db, key); queue !== null; queue = queue.sibling) {
       queue.cause = this.#currentCause();
       this.#changed.add(queue);
     }

@@ -27,6 +27,7 @@ import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
 import { checkStaleness } from './local-reads.js';
 import { Proposal } from './proposal.js';
+import { reportPushes } from './pushes.js';
 import type { Session, SessionServer } from './session.js';
 import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
@@ -430,7 +431,9 @@ function dispatchWrite(
   const { db } = session;
   const { chunk, start, end } = withClusterTimes(server, entry, request) ?? request;
   const proposal = new Proposal(session, entry, chunk, start, end, db, db, 0, null);
-  if (!entry.mayOnlyRead || !tryAsRead(proposal, request)) server.group.write(proposal);
+  if (entry.mayOnlyRead && tryAsRead(proposal, request)) return;
+  server.group.write(proposal);
+  reportPushes(proposal, request);
 }
 
 function dispatchForward(

@@ -7,6 +7,7 @@ import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../resp/reply.js';
 import type { CommandEntry } from './command-table.js';
 import { HOLD } from './hold.js';
 import { Proposal } from './proposal.js';
+import { reportPushes } from './pushes.js';
 import type { Session, SessionServer } from './session.js';
 import { redirectionOf } from './slot-routing.js';
 import { Transaction } from './transaction.js';
@@ -143,9 +144,9 @@ function execThroughLog(
   const watchIndex = session.multi.watch === null ? 0 : Math.max(1, server.group.appliedIndex);
   session.multi.transaction = null;
   const Write = watchIndex === 0 ? Proposal : WatchedProposal;
-  server.group.write(
-    new Write(session, entry, chunk, start, end, db, endDb, watchIndex, transaction),
-  );
+  const write = new Write(session, entry, chunk, start, end, db, endDb, watchIndex, transaction);
+  server.group.write(write);
+  reportPushes(write, request);
   // Later commands must not overtake a retry, or change the watch.
   if (watchIndex > 0) session.backpressure.hold(HOLD.ORDER);
 }

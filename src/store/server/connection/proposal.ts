@@ -34,6 +34,8 @@ export class Proposal implements PendingWrite {
   readonly expectedMicros: number;
   /** Monotonic ms at which this node began to execute it. */
   startedAt = 0;
+  /** Called when the write is no longer pending (pushes.ts). */
+  pushEnds: (() => void)[] | null = null;
 
   /** Reserves the session's next reply slot. */
   constructor(
@@ -85,6 +87,7 @@ export class Proposal implements PendingWrite {
   }
 
   onApplied(reply: Reply): void {
+    if (this.pushEnds !== null) for (const end of this.pushEnds) end();
     const session = this.session;
     const { clock, executor, group, slices } = session.server;
     session.server.writer = null;
@@ -115,6 +118,7 @@ export class Proposal implements PendingWrite {
   }
 
   onFailed(error: ErrorReply): void {
+    if (this.pushEnds !== null) for (const end of this.pushEnds) end();
     const session = this.session;
     session.server.slices.endWrite(this.expectedMicros);
     if (this.entry.mayBeAudited) {

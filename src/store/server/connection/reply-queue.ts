@@ -93,7 +93,9 @@ export class QueuedRead {
 
 /** Placeholder in a reserved slot. */
 const PENDING = Symbol('unknown');
-type Slot = Reply | QueuedRead | typeof PENDING | typeof NO_REPLY;
+/** Placeholder that only delays the reads behind it. */
+const READ_HOLD = Symbol('read hold');
+type Slot = Reply | QueuedRead | typeof PENDING | typeof READ_HOLD | typeof NO_REPLY;
 
 /** Speculative replies for consecutive slots, starting at `first`. */
 interface EarlyReplies {
@@ -223,13 +225,14 @@ export class ReplyQueue {
     return this.#firstSlot + this.#slots.length - 1;
   }
 
-  /** Delays later reads until the returned function is called. */
+  /** Delays later reads until the returned function is called, or a later write is applied. */
   holdReads(): () => void {
-    this.#push(PENDING, 0);
+    this.#push(READ_HOLD, 0);
     const slot = this.#firstSlot + this.#slots.length - 1;
     let isHeld = true;
     return () => {
-      if (isHeld && !this.#backpressure.closed) this.fill(slot, NO_REPLY, 0);
+      if (isHeld && slot >= this.#firstSlot && !this.#backpressure.closed)
+        this.fill(slot, NO_REPLY, 0);
       isHeld = false;
     };
   }
@@ -290,6 +293,7 @@ export class ReplyQueue {
     const slots = this.#slots;
     let follows = false;
     for (let slot = slots.peek(); slot !== undefined && slot !== PENDING; slot = slots.peek()) {
+      if (slot === READ_HOLD) break;
       if (!(slot instanceof QueuedRead)) this.#sendFirst(slot, sizeOf(slot));
       else if (this.#mayRun(slot)) this.#sendFirst(this.#owner.read(slot, follows), slot.held);
       else break;
@@ -338,6 +342,7 @@ export class ReplyQueue {
       const first = this.#slots.peek();
       if (first === undefined || first === PENDING) return;
       if (first instanceof QueuedRead) this.#sendFirst(this.#owner.read(first), first.held);
+      else if (first === READ_HOLD) this.#sendFirst(NO_REPLY, 0);
       else this.#sendFirst(first, sizeOf(first));
     }
   }
@@ -376,6 +381,7 @@ export class ReplyQueue {
     if (this.#ticketPass === pass) this.#ticketPass = 0;
     const slots = this.#slots;
     for (let slot = slots.peek(); slot !== undefined && slot !== PENDING; slot = slots.peek()) {
+      if (slot === READ_HOLD) break;
       if (!(slot instanceof QueuedRead)) this.#sendFirst(slot, sizeOf(slot));
       else if (slot.pass <= pass) this.#sendFirst(error, slot.held);
       else break;

@@ -102,6 +102,7 @@ export class RespServer implements SessionServer {
   onCommand: Server['onCommand'] = null;
   onAction: Server['onAction'] = null;
   onWait: Server['onWait'] = null;
+  pushes: Server['pushes'] = null;
   readonly shutdown: (options: { save: boolean }) => void;
   readonly warn: (message: string) => void;
 

@@ -154,7 +154,12 @@ export class FakeGroup implements Group {
   readonly machine: Machine;
   readonly subscribers = new SubscriberCounts({
     core: { id: 'node-1', membership: membershipOf([], []) },
-    links: { isUp: () => false, isSending: () => false, sendFrame: () => {} },
+    links: {
+      isUp: () => false,
+      isSending: () => false,
+      sendFrame: () => {},
+      identityOf: () => null,
+    },
     schedule: () => {},
   });
   readonly reports: Reports = {

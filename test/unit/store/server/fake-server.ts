@@ -231,6 +231,7 @@ export class FakeServer implements Server {
   onCommand = null;
   onAction = null;
   onWait = null;
+  pushes = null;
   readonly shutdowns: { save: boolean }[] = [];
 
   constructor() {

@@ -1,0 +1,62 @@
+// The pushes of this node's clients that are not applied yet. A node's writes enter the log in
+// order, so a pop can follow such a push at once, and share its commit. That is only a hint: the
+// push may fail. An early pop would always beat the waiters of other nodes, so their keys get none.
+
+import { WAITED_KEYS_LEVEL } from '../../../base/feature-levels.js';
+import type { Machine } from '../../machine/machine.js';
+import type { Client } from '../client.js';
+import type { PushListener } from '../server.js';
+import type { WaitQueue, WaitQueues } from './wait-queues.js';
+import type { WaitedKeys } from './waited-keys.js';
+
+export interface ExpectedElements {
+  count: number;
+  /** How the names of the wait queues that these elements serve begin. */
+  readonly queue: string;
+  lastPusher: Client;
+}
+
+export class PendingPushes implements PushListener {
+  /** The queues that may have gained a push or a waiter. */
+  readonly due = new Set<WaitQueue>();
+  readonly #machine: Machine;
+  readonly #queues: WaitQueues;
+  readonly #waited: WaitedKeys;
+  readonly #byKey: Map<string, ExpectedElements>[];
+
+  constructor(machine: Machine, queues: WaitQueues, waited: WaitedKeys) {
+    this.#machine = machine;
+    this.#queues = queues;
+    this.#waited = waited;
+    this.#byKey = machine.keyspace.databases.map(() => new Map());
+  }
+
+  get isListening(): boolean {
+    return !this.#waited.isEmpty && this.#machine.level >= WAITED_KEYS_LEVEL;
+  }
+
+  add(pusher: Client, db: number, key: string, queue: string, count: number): (() => void) | null {
+    if (!this.#waited.isOnlyLocal(db, key)) return null;
+    const byKey = this.#byKey[db]!;
+    const expected = byKey.get(key) ?? { count: 0, queue, lastPusher: pusher };
+    byKey.set(key, expected);
+    expected.count += count;
+    expected.lastPusher = pusher;
+    for (let each = this.#queues.firstOf(db, key); each !== null; each = each.sibling) {
+      this.recheck(each);
+    }
+    return () => {
+      expected.count -= count;
+      if (expected.count === 0) byKey.delete(key);
+    };
+  }
+
+  recheck(queue: WaitQueue): void {
+    if (this.expectedBy(queue) !== null) this.due.add(queue);
+  }
+
+  expectedBy({ db, key, name }: WaitQueue): ExpectedElements | null {
+    const expected = this.#byKey[db]!.get(key);
+    return expected !== undefined && name.startsWith(expected.queue) ? expected : null;
+  }
+}

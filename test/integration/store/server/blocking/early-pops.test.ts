@@ -1,0 +1,134 @@
+// Pops that are proposed behind a pending push, and share its commit.
+
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { WAITED_KEYS_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { CLUSTER_DOWN } from '../../../../../src/store/replica/errors.js';
+import { RawClient, resp } from '../../../../harness/raw-client.js';
+import { until } from '../../../../harness/waiting.js';
+import { startServer, type TestServer } from '../test-server.js';
+
+let node: TestServer;
+
+beforeEach(async () => {
+  node = await startServer();
+});
+
+afterEach(() => node.close());
+
+const blockedCount = () => [...node.server.clients.values()].filter((each) => each.blocked).length;
+
+function send(...lines: string[]): RawClient {
+  const client = new RawClient(node.port).lines(...lines);
+  onTestFinished(() => void client.destroy());
+  return client;
+}
+
+async function wait(line: string): Promise<RawClient> {
+  const before = blockedCount();
+  const client = send(line);
+  await until(() => blockedCount() > before);
+  if (node.group.automatic)
+    await until(() => node.group.writes.length + node.group.reads.length === 0);
+  return client;
+}
+
+/** Sends writes that stay pending, and begins the next turn. */
+async function push(...lines: string[]): Promise<RawClient> {
+  node.group.automatic = false;
+  const client = send(...lines);
+  await until(() => node.group.writes.length > 0);
+  node.blocked.serveEarly();
+  return client;
+}
+
+const commitOneEntry = () => node.group.step(node.group.writes.length);
+
+test.each([
+  ['BRPOP k 0', ['LPUSH k job']],
+  ['BLMOVE k taken LEFT LEFT 0', ['SET a 1', 'RPUSH k job', 'SET b 2']],
+  ['BLPOP other k 0', ['MULTI', 'SADD queues k', 'LPUSH k job', 'EXEC']],
+  ['BZPOPMIN k 0', ['ZADD k 1 job']],
+  ['XREADGROUP GROUP g c BLOCK 0 STREAMS s >', ['XADD s * field job']],
+])('%s shares the entry of its push', async (pop, lines) => {
+  await send('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  const worker = await wait(pop);
+  await push(...lines);
+  commitOneEntry();
+  await until(() => worker.received.includes('job'));
+  expect(node.group.writes).toEqual([]);
+});
+
+test('one waiter per element is served, in order, also during its first check', async () => {
+  const first = await wait('BLPOP k 0');
+  await push('RPUSH k a b');
+  const second = await wait('BLPOP k 0');
+  await wait('BLPOP k 0');
+  node.blocked.serveEarly();
+  expect(node.group.writes).toHaveLength(3);
+  // The pop has replaced the first check, so a failure of that check must not answer the client.
+  node.group.failRead(CLUSTER_DOWN);
+  commitOneEntry();
+  await first.expect(resp('k', 'a'));
+  await second.expect(resp('k', 'b'));
+  expect(blockedCount()).toBe(1);
+});
+
+test('a waiter keeps its place if the push fails', async () => {
+  const first = await wait('BLPOP k 0');
+  await wait('BLPOP k 0');
+  await push('RPUSH k lost');
+  node.group.failWrite(CLUSTER_DOWN);
+  commitOneEntry();
+  expect(node.group.writes).toEqual([]);
+  await push('RPUSH k a');
+  commitOneEntry();
+  await first.expect(resp('k', 'a'));
+});
+
+test("the pusher's next read sees the pop, but not its own later write", async () => {
+  await wait('BLPOP k 0');
+  const pusher = await push('RPUSH k a');
+  node.group.step();
+  await pusher.expect(':1\r\n');
+  pusher.lines('LLEN k', 'RPUSH k b c');
+  await until(() => node.group.writes.length === 2);
+  commitOneEntry();
+  await pusher.expect(':0\r\n:2\r\n');
+});
+
+test('a departed waiter takes nothing', async () => {
+  const worker = await wait('BLPOP k 0');
+  await push('RPUSH k a');
+  worker.destroy();
+  await until(() => blockedCount() === 0);
+  expect(node.group.writes[1]!.isCancelled).toBe(true);
+});
+
+test('only the keys that other members wait for get no early pop', async () => {
+  const changed = vi.spyOn(node.group.subscribers, 'changed');
+  await wait('BLPOP shared 0');
+  const worker = await wait('BLPOP own 0');
+  const [kind, name, count] = changed.mock.calls[0]!;
+  node.group.subscribers.onPeer('node-2', { fresh: true, counts: [{ kind, name, count }] });
+  await push('RPUSH shared a', 'RPUSH own b');
+  expect(node.group.writes).toHaveLength(3);
+  commitOneEntry();
+  await worker.expect(resp('own', 'b'));
+});
+
+test('there is no early pop while older members may have waiters', async () => {
+  await wait('BLPOP k 0');
+  node.group.machine.level = WAITED_KEYS_LEVEL - 1;
+  await push('RPUSH k a');
+  expect(node.group.writes).toHaveLength(1);
+});
+
+test('a key is reported once while its worker keeps returning, and then withdrawn', async () => {
+  const changed = vi.spyOn(node.group.subscribers, 'changed');
+  for (let i = 0; i < 3; i++) {
+    await send('BLPOP k 0.001').expect('*-1\r\n');
+    node.blocked.tick();
+  }
+  node.blocked.tick();
+  expect(changed.mock.calls.map(([, , count]) => count)).toEqual([1, 0]);
+});
