@@ -14,6 +14,8 @@ export interface Clock {
   monotonic(): number;
   /** Total ms spent in system suspend, plus a constant offset. monotonic() excludes this time. */
   slept?(): number;
+  /** Total ms that the event loop has waited for input. Without it, all time counts as idle. */
+  idle?(): number;
   /** Calls `run` once after `ms`, which is capped at about 24 days. */
   after(ms: number, run: () => void): Timer;
   /** Like after(), but the timer does not keep the process alive. */
@@ -67,6 +69,7 @@ export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   slept: suspendedMs,
+  idle: () => performance.nodeTiming.idleTime,
   after(ms, run) {
     // Node 24 prints a warning for a negative delay.
     const timer = setTimeout(run, Math.min(Math.max(ms, 0), TIMER_MS_MAX));

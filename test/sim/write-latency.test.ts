@@ -22,11 +22,10 @@ test('on a slow disk all writes that arrive during a sync share one entry', asyn
   expect(writesPerEntry).toBeGreaterThan(25);
 });
 
-test('on a fast link all writes that arrive during a commit share one entry', async () => {
-  const { writesPerEntry } = await measureWrites({
-    ...LOAD,
-    roundTripMs: 2,
-    writesPerSecond: 5000,
-  });
-  expect(writesPerEntry).toBeGreaterThan(13);
+test("between zones a write does not wait for the previous entry's round trip", async () => {
+  const load = { ...LOAD, roundTripMs: 4, writesPerSecond: 5000 };
+  const { slowestMs, writesPerEntry } = await measureWrites(load);
+  expect(slowestMs).toBeLessThan(1.5 * (load.roundTripMs + load.syncMs));
+  // The writes that arrive during a sync still share an entry.
+  expect(writesPerEntry).toBeGreaterThan(5);
 });

@@ -147,6 +147,16 @@ export class RaftCore<B> {
     return this.#state.applicableIndex;
   }
 
+  /** The last entry that is on this node's disk. */
+  get durableIndex(): number {
+    return this.#state.durability.index;
+  }
+
+  get uncommittedBytes(): number {
+    const { log, commitIndex } = this.#state;
+    return log.bytesBetween(commitIndex, log.lastIndex);
+  }
+
   /**
    * Whether a linearizable read may run without a round of heartbeats. The node leads and no other
    * node can, because it is the only voter or has a valid lease; it has committed an entry of its

@@ -39,6 +39,7 @@ import { Members, type MembersParts } from './membership/members.js';
 import { OwnCluster } from './membership/own-cluster.js';
 import type { PeerCheck } from './membership/peer-check.js';
 import type { TimelineGuard } from './membership/timeline-guard.js';
+import { Pacing } from './pacing.js';
 import { Reads } from './reads.js';
 import type { ReloadBackoff } from './reload-backoff.js';
 import { Replica, type ReplicaParts } from './replica.js';
@@ -98,6 +99,7 @@ type MembershipParts = Pick<GroupParts, 'members' | 'changes' | 'capacities'>;
 type DataPathParts = Pick<
   GroupParts,
   | 'clocks'
+  | 'pacing'
   | 'writes'
   | 'reads'
   | 'durable'
@@ -201,8 +203,10 @@ function makeReadWritePath(
   const { nodeId, core, machine, store, links, clock, logger, schedule, fatal, health } = context;
   const origin = originName(nodeId, opened.uuid);
   const clocks = createVoterClocks(options, context, time);
+  const pacing = new Pacing(context);
   const writes = new WritePath({
     ...context,
+    pacing,
     origin,
     incarnation: opened.incarnation,
     maker,
@@ -235,6 +239,7 @@ function makeReadWritePath(
   return {
     time,
     clocks,
+    pacing,
     writes,
     reads,
     durable,

@@ -76,7 +76,7 @@ export class PeerPort implements LinkEvents {
     replica.timers.catchUp();
     replica.updateLeaseClock();
     core.step(message);
-    if (message.type === 'readIndex') running.writes.pace.noteFollowerRead();
+    if (message.type === 'readIndex') running.pacing.expediteNotices();
     const isForReads =
       message.type === 'readIndex' || (message.type === 'heartbeat' && message.readRound > 0);
     const isKeepAlive = message.type === 'heartbeatResponse' && !running.reads.isPending;

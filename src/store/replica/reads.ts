@@ -1,6 +1,6 @@
-// Linearizable reads for local clients. Reads that arrive while a ReadIndex request is in flight
-// share the next request, whose timing read-pace.ts decides. They run once the returned index is
-// applied. A refused or lost request is retried until the reads time out.
+// Linearizable reads for local clients. The waiting reads share a ReadIndex request, whose timing
+// pacing.ts decides. They run once the returned index is applied. A refused or lost request is
+// retried until the reads time out.
 //
 // Usually that index is already applied when the request is sent. Reads may therefore run
 // speculatively, and their results are used if the answer confirms them.
@@ -71,16 +71,13 @@ export class Reads {
     return this.#inFlightById.size + this.#batchesToRetry.length + this.#confirmed.length > 0;
   }
 
-  get isAsking(): boolean {
-    return this.#clientRequests > 0;
+  get inFlight(): number {
+    return this.#clientRequests;
   }
 
-  /**
-   * Sends a request for the waiting reads, unless one is under way: on a busy node many reads then
-   * share the next one.
-   */
+  /** Sends one request for the waiting reads. */
   dispatch(now: number): void {
-    if (this.#nextBatch.length === 0 || this.isAsking) return;
+    if (this.#nextBatch.length === 0) return;
     const batch = newBatch(this.#nextBatch, now);
     this.#nextBatch = [];
     this.#justDispatched = batch;

@@ -32,8 +32,8 @@ import type { Formation } from './membership/formation.js';
 import type { LeaderChanges } from './membership/leader-changes.js';
 import type { Members } from './membership/members.js';
 import type { OwnCluster } from './membership/own-cluster.js';
+import type { Pacing } from './pacing.js';
 import { QuorumContact } from './quorum-contact.js';
-import { ReadPace } from './read-pace.js';
 import type { Reads } from './reads.js';
 import { ReplicaTimers } from './replica-timers.js';
 import type { RingActivation } from './ring-activation.js';
@@ -67,6 +67,7 @@ export interface ReplicaParts extends GroupContext {
   readonly ownCluster: OwnCluster;
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
+  readonly pacing: Pacing;
   readonly writes: WritePath;
   readonly reads: Reads;
   readonly durable: DurableStream;
@@ -116,7 +117,7 @@ export class Replica {
   readonly #members: Members;
   readonly #writes: WritePath;
   readonly #reads: Reads;
-  readonly #readPace = new ReadPace();
+  readonly #pacing: Pacing;
   readonly #onTurn = (): void => {
     this.#turnScheduled = false;
     this.#runTurn();
@@ -146,6 +147,7 @@ export class Replica {
     this.#members = parts.members;
     this.#writes = parts.writes;
     this.#reads = parts.reads;
+    this.#pacing = parts.pacing;
     this.#transfer = parts.transfer;
     this.#leaderLostAt = parts.clock.monotonic();
     this.quorumContact = new QuorumContact(parts.core);
@@ -172,6 +174,7 @@ export class Replica {
     this.timers.stop();
     void this.#links.stopLiveness();
     this.#writes.stop();
+    this.#pacing.stop();
     this.#parts.values.stop();
     this.#turnScheduled = true;
   }
@@ -181,12 +184,6 @@ export class Replica {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
     this.#clock.endOfTurn(this.#onTurn);
-  }
-
-  /** Schedules a turn for a client's read or write. Call it before queuing the request. */
-  scheduleRequest(): void {
-    this.#writes.pace.noteRequest(this.#writes.proposals.bytes > 0 || this.#hasReads);
-    this.schedule();
   }
 
   /** Call after an acknowledgement or announcement. Only one that completes a quorum needs a turn. */
@@ -207,7 +204,7 @@ export class Replica {
     this.#inTurn = true;
     try {
       this.#processReady();
-      if (this.#links.hasUrgentFrames || !this.#writes.pace.isHoldingNotices) this.#links.flush();
+      if (this.#links.hasUrgentFrames || !this.#pacing.isHoldingNotices) this.#links.flush();
       this.#inTurn = false;
       if (this.#core.commitIndex > this.#machine.appliedIndex) this.schedule();
       this.timers.endTurn();
@@ -241,15 +238,14 @@ export class Replica {
       if (this.#core.hasRoleChange) this.#processReady();
       this.#submitWrites(now);
       this.#processReady();
-      if (this.#readPace.shouldRequest(this.#reads.waiting, this.#reads.isAsking, now)) {
+      if (this.#pacing.sendsReads(this.#reads.waiting, this.#reads.inFlight, now)) {
         this.#reads.dispatch(this.#awakeMs);
         this.#processReady();
       }
-      if (this.#readPace.needsTurn) this.schedule();
       this.#parts.backpressure.release();
       this.#transfer.dropUnwanted();
       this.#parts.subscribers.flush();
-      const holdsNotices = this.#writes.pace.holdsNotices(now, this.#parts.subscribers.hasRemote);
+      const holdsNotices = this.#pacing.holdsNotices(now, this.#parts.subscribers.hasRemote);
       if (this.#links.hasUrgentFrames || !holdsNotices) this.#links.flush();
       this.#members.updateLinks();
       assert(!this.#core.hasRoleChange, 'a role change is handled before entries are applied');
@@ -399,7 +395,7 @@ export class Replica {
 
   /** False if a turn would only execute the core's output, or do what can wait for a poll. */
   get #needsTurn(): boolean {
-    if (!this.#writes.pace.isSerial || this.#writes.hasQueued || this.#hasReads) return true;
+    if (this.#writes.hasQueued || this.#hasReads) return true;
     if (this.#core.commitIndex > this.#machine.appliedIndex) return true;
     const { lag, backpressure } = this.#parts;
     return lag.unsure || backpressure.isHolding;

@@ -151,7 +151,7 @@ export class ServerPort implements Group {
   }
 
   write(write: PendingWrite): void {
-    this.#replica.scheduleRequest();
+    this.#replica.schedule();
     this.#writes.add(write);
     if (this.waitingBytes > WAITING_BYTES_MAX) this.#parts.health.refresh();
   }
@@ -167,7 +167,7 @@ export class ServerPort implements Group {
       });
       return;
     }
-    this.#replica.scheduleRequest();
+    this.#replica.schedule();
     this.#reads.add(read);
   }
 

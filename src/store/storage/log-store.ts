@@ -218,6 +218,10 @@ export class LogStore {
     return this.#writer.blockedMs;
   }
 
+  get syncMs(): number {
+    return this.#writer.syncMs;
+  }
+
   get fsyncMicros(): LatencySummary {
     return this.#writer.fsyncMicros;
   }

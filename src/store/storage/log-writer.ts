@@ -29,6 +29,7 @@ const SYNC_INTERVAL_MS = 1000;
 export const PIECE_BYTES = 4 * 2 ** 20;
 /** If a piece is written faster than this, the piece size doubles to save syncs. */
 const FAST_WRITE_MS = 50;
+const AVERAGE_WINDOW = 8;
 
 /** One group commit, and an optional step to run once it is durable. */
 interface CommitRound {
@@ -70,6 +71,8 @@ export class LogWriter {
   flushes = 0;
   /** Total time for which writes have blocked the main thread. */
   blockedMs = 0;
+  /** The moving average of a commit's sync; 0 if commits are not synced. */
+  syncMs = 0;
 
   constructor(
     segment: OpenSegment,
@@ -96,6 +99,7 @@ export class LogWriter {
   /** Takes effect with the next round. */
   set policy(policy: FsyncPolicy) {
     this.#policy = policy;
+    this.syncMs = 0;
     this.#startSyncTimer();
   }
 
@@ -297,7 +301,9 @@ export class LogWriter {
 
   readonly #onSynced = (): void => {
     if (this.#failed) return;
-    this.#fsyncLatency.record((this.#clock.monotonic() - this.#syncStartedAt) * 1000);
+    const ms = this.#clock.monotonic() - this.#syncStartedAt;
+    this.#fsyncLatency.record(ms * 1000);
+    if (this.#policy === 'every') this.syncMs += (ms - this.syncMs) / AVERAGE_WINDOW;
     this.#unsyncedBytes = 0;
     this.unsyncedFrom = NO_INDEX;
     this.#completeRound();

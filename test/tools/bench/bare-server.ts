@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import { systemKeys } from '../../../src/platform/member-keys.js';
 import { TlsMemberNet } from '../../../src/platform/member-net.js';
 import { type Connection, tcp } from '../../../src/platform/net.js';
-import { ReadPace } from '../../../src/store/replica/read-pace.js';
+import { Gathering } from '../../../src/store/replica/gathering.js';
 
 const HOST = '127.0.0.1';
 const OK = '+OK\r\n';
@@ -89,8 +89,8 @@ function replicationStep(sync: Step, ports: readonly string[]): Step {
   };
 }
 
-/** Runs one step at a time. Without a pace, the next step starts as soon as possible. */
-function batchedHandler(step: Step, pace: ReadPace | null): (received: Received) => void {
+/** Runs one step at a time. Without `gathering`, the next step starts as soon as possible. */
+function batchedHandler(step: Step, gathering: Gathering | null): (received: Received) => void {
   let waiting: Received[] = [];
   let isBusy = false;
   let isScheduled = false;
@@ -100,9 +100,12 @@ function batchedHandler(step: Step, pace: ReadPace | null): (received: Received)
   };
   const next = (): void => {
     isScheduled = false;
-    const mayBegin = pace?.shouldRequest(waiting.length, isBusy, performance.now()) ?? !isBusy;
-    if (pace?.needsTurn) schedule();
-    if (!mayBegin || waiting.length === 0) return;
+    if (isBusy || waiting.length === 0) return;
+    if (gathering?.awaitsMore(waiting.length, performance.now())) {
+      schedule();
+      return;
+    }
+    gathering?.close(waiting.length);
     const turn = waiting;
     waiting = [];
     isBusy = true;
@@ -131,7 +134,7 @@ const own = values.log
     ? roundTripStep(Number(values.ask))
     : null;
 const step = own !== null && values.copy ? replicationStep(own, values.copy) : own;
-const take = step === null ? answer : batchedHandler(step, values.ask ? new ReadPace() : null);
+const take = step === null ? answer : batchedHandler(step, values.ask ? new Gathering() : null);
 const at = { host: HOST, port: Number(positionals[0]), failed: console.error };
 await (values.member ? createMemberNet() : tcp).listen(at, (connection: Connection) => {
   connection.onData((chunk) => take({ connection, chunk }));

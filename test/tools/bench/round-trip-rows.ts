@@ -47,7 +47,7 @@ export const ROUND_TRIP_ROWS: Readonly<Record<string, RoundTripRow>> = {
   get: commandRow('GET k'),
   'held-lock': commandRow('SET k v NX'),
   'check-and-set': { what: 'WATCH, GET and EXEC', target: 3, start: checkAndSet },
-  'push-to-worker': { what: 'LPUSH to a waiting worker', target: 2, start: pushToWorker },
+  'push-to-worker': { what: 'LPUSH to a waiting worker', target: 1, start: pushToWorker },
   'bullmq-to-worker': { what: 'BullMQ job to a waiting worker', target: 3, start: jobToWorker },
   'accept-mail': {
     what: 'accept a message, with four limits',

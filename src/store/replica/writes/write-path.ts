@@ -25,6 +25,7 @@ import type { ClusterTime } from '../cluster-time.js';
 import { lostWritesError } from '../errors.js';
 import type { PendingWrite } from '../group.js';
 import type { GroupContext } from '../group-context.js';
+import type { Pacing } from '../pacing.js';
 import type { VoterClocks } from '../voter-clocks.js';
 import { Absence, type AbsenceParts } from './absence.js';
 import { CommitTimer } from './commit-timer.js';
@@ -33,7 +34,6 @@ import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
 import { Sequencer } from './sequencer.js';
-import { WritePace } from './write-pace.js';
 
 export interface WritePathParts
   extends GroupContext,
@@ -44,6 +44,7 @@ export interface WritePathParts
   readonly maker: EntryMaker;
   readonly time: ClusterTime;
   readonly clocks: VoterClocks;
+  readonly pacing: Pacing;
 }
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
@@ -53,7 +54,6 @@ export class WritePath {
   readonly proposals = new Proposals();
   readonly timer: CommitTimer;
   readonly absence: Absence;
-  readonly pace: WritePace;
   /** The out-of-memory flag for new entries. */
   outOfMemory = false;
   /** The memory limits for new entries. */
@@ -63,6 +63,7 @@ export class WritePath {
   readonly #parts: WritePathParts;
   readonly #core: RaftCore<LoggedRecord>;
   readonly #machine: Machine;
+  readonly #pacing: Pacing;
   readonly #sequencer = new Sequencer();
   readonly #expiryTicker: ExpiryTicker;
   readonly #forwarded: ForwardedWrites;
@@ -92,7 +93,7 @@ export class WritePath {
         this.proposals.abandonEnded();
       },
     });
-    this.pace = new WritePace(parts);
+    this.#pacing = parts.pacing;
     this.#forwarded = new ForwardedWrites(parts.nodeId);
     this.#expiryTicker = new ExpiryTicker(parts.clock, parts.time, () => this.proposeEmpty('tick'));
   }
@@ -100,7 +101,7 @@ export class WritePath {
   /** Queues a client's write. The caller schedules a turn. */
   add(write: PendingWrite): void {
     this.timer.queued();
-    if (write.isQuick !== true) this.pace.noteUrgentWrite();
+    if (write.isQuick !== true) this.#pacing.expediteNotices();
     this.proposals.add(write, this.#lastPollAt);
   }
 
@@ -142,7 +143,8 @@ export class WritePath {
   /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
   append(now: number): void {
     this.#releaseBuffers();
-    if (this.pace.gathers(this.#sequencer.bytes, now) || this.#parts.clocks.awaited) return;
+    if (this.#pacing.gathersWrites(this.#sequencer.bytes, now) || this.#parts.clocks.awaited)
+      return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
@@ -175,7 +177,7 @@ export class WritePath {
       // Frames with forwarded writes have been copied into the entry.
       for (const chunk of content.chunks) buffers.release(chunk);
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
-      this.pace.noteEntry(writes, content.bytes, now);
+      this.#pacing.noteEntry(writes, content.bytes, now);
       this.timer.appended(entry.index);
     }
   }
@@ -213,7 +215,7 @@ export class WritePath {
       return;
     }
     this.timer.queued();
-    this.pace.noteUrgentWrite();
+    this.#pacing.expediteNotices();
     const { incarnation, runs, payload } = proposal;
     const node = originName(from, links.identityOf(from)?.uuid ?? '');
     const bytes = payload.length;
@@ -299,7 +301,7 @@ export class WritePath {
   poll(now: number, before: number, leaderless: boolean): void {
     this.#lastPollAt = now;
     this.#parts.links.buffers.poll();
-    if (this.#core.role === 'leader') this.pace.noteRoundTrip(this.#parts.clocks.quorumTripMs);
+    if (this.#core.role === 'leader') this.#pacing.roundTripMs = this.#parts.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
@@ -320,7 +322,6 @@ export class WritePath {
   }
 
   stop(): void {
-    this.pace.stop();
     this.#expiryTicker.stop();
   }
 
@@ -372,6 +373,9 @@ export class WritePath {
   }
 
   #pipelineFull(): boolean {
-    return !this.pace.admitsEntry(this.proposals.queuedBytes + this.#sequencer.bytes);
+    return !this.#pacing.admitsEntry(
+      this.proposals.queuedBytes + this.#sequencer.bytes,
+      this.#turnAt,
+    );
   }
 }

@@ -42,14 +42,14 @@ describe('linearizable reads', () => {
     const log: string[] = [];
     const reads = new Reads((id) => void requestIds.push(id));
     reads.add({ ...read(log, 'check'), isBackground: true });
-    expect([requestIds.length, reads.isAsking]).toEqual([1, false]);
+    expect([requestIds.length, reads.inFlight]).toEqual([1, 0]);
     reads.add(read(log, 'a'));
     reads.dispatch(0);
     expect(requestIds).toHaveLength(2);
     reads.answered(requestIds[0]!, 5, 5);
-    expect([log, reads.isAsking]).toEqual([['check'], true]);
+    expect([log, reads.inFlight]).toEqual([['check'], 1]);
     reads.answered(requestIds[1]!, 5, 5);
-    expect([log, reads.isAsking]).toEqual([['check', 'a'], false]);
+    expect([log, reads.inFlight]).toEqual([['check', 'a'], 0]);
   });
 
   it('ask again for an index that may never commit, and keep a committed one', () => {

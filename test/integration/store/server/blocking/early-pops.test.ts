@@ -61,6 +61,7 @@ test.each([
 test('one waiter per element is served, in order, also during its first check', async () => {
   const first = await wait('BLPOP k 0');
   await push('RPUSH k a b');
+  node.group.canReadNow = false;
   const second = await wait('BLPOP k 0');
   await wait('BLPOP k 0');
   node.blocked.serveEarly();

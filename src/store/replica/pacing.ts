@@ -1,0 +1,163 @@
+// Decides when waiting requests leave as a batch: writes as an entry, reads as one request for a
+// read index. Batching saves CPU time and syncs, so a batch waits for an earlier one only while the
+// CPU or the disk is the limit. Pacing affects cost and latency, never results.
+//
+// - The CPU is the limit while the node has no spare time. The node earns spare time by sleeping,
+//   and each batch spends some.
+// - The disk is the limit during the previous entry's sync, and for a short pause after it, because
+//   cloud volumes limit their writes per second.
+
+import type { Timer } from '../../platform/clock.js';
+import { ENTRY_OVERHEAD_BYTES } from '../storage/log-tail.js';
+import { Gathering } from './gathering.js';
+import type { GroupContext } from './group-context.js';
+
+/** About the CPU time that all members spend on one more batch. */
+const ENTRY_COST_MS = 1.5;
+const READ_COST_MS = 0.4;
+/** Bounds the saved time and the debt, so that the verdict follows a change of load quickly. */
+const SPARE_MS_MAX = 10;
+const SYNC_TIMES_PER_ENTRY = 1.2;
+/** A batch of this size gains nothing by waiting. */
+const FULL_BATCH_BYTES = 256 * 1024;
+const FULL_BATCHES_MAX = 4;
+/** Entries are spread over the round trip, or they would fill a follower's window at its start. */
+const ENTRIES_PER_ROUND_TRIP = 12;
+const ENTRIES_IN_FLIGHT_MAX = 16;
+const READS_IN_FLIGHT_MAX = 64;
+const UNAPPLIED_BYTES_MAX = 16 * 2 ** 20;
+/** A healthy disk finishes within this time of the quorum's. */
+const OWN_DISK_MS_MAX = 5;
+const NOTICE_MS_MAX = 1;
+/** A waiting write is in one of this many next entries. */
+const EXPEDITED_ENTRIES = 4;
+/** Applying this many bytes of cheap writes takes about as long as a sync. */
+const CHEAP_ENTRY_BYTES = 16 * 1024;
+
+export class Pacing {
+  /** The network round trip to the nearest quorum. */
+  roundTripMs = 0;
+  /** True while commit notifications wait for the next entry. A turn will then follow. */
+  isHoldingNotices = false;
+  readonly #context: Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'>;
+  readonly #writes = new Gathering();
+  readonly #reads = new Gathering();
+  #spareMs = SPARE_MS_MAX;
+  /** Readings of the clock, in ms. */
+  #idleMs = 0;
+  #lastEntryAt = 0;
+  #diskBehindSince: number | null = null;
+  #committedAt: number | null = null;
+  /** Followers must learn of the commits up to this index at once. */
+  #urgentIndex = 0;
+  #timer: Timer | null = null;
+
+  constructor(context: Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'>) {
+    this.#context = context;
+  }
+
+  /** True to request a read index for the `waiting` reads now. */
+  sendsReads(waiting: number, inFlight: number, now: number): boolean {
+    if (waiting === 0) return false;
+    if (inFlight > 0 && (inFlight >= READS_IN_FLIGHT_MAX || !this.#mayOverlap())) return false;
+    if (this.#gathers(this.#reads, waiting, now)) return false;
+    this.#reads.close(waiting);
+    this.#spend(READ_COST_MS);
+    return true;
+  }
+
+  /** True if another entry may follow the uncommitted ones. */
+  admitsEntry(waitingBytes: number, now: number): boolean {
+    const { core, store } = this.#context;
+    const inFlight = core.lastIndex - core.commitIndex;
+    if (inFlight === 0) return true;
+    if (waitingBytes >= FULL_BATCH_BYTES && inFlight < FULL_BATCHES_MAX) return true;
+    if (waitingBytes === 0 || core.durableIndex < core.lastIndex) return false;
+    if (inFlight >= ENTRIES_IN_FLIGHT_MAX || core.uncommittedBytes >= UNAPPLIED_BYTES_MAX)
+      return false;
+    const diskMs = SYNC_TIMES_PER_ENTRY * store.syncMs;
+    const windowMs = this.roundTripMs / ENTRIES_PER_ROUND_TRIP;
+    if (now - this.#lastEntryAt >= Math.max(diskMs, windowMs)) return this.#mayOverlap();
+    this.#retrySoon();
+    return false;
+  }
+
+  /** Call in each turn. True to wait for the next writes of clients that are being answered. */
+  gathersWrites(waitingBytes: number, now: number): boolean {
+    const { core } = this.#context;
+    if (core.membership.voters.length > 1 && this.#awaitsApply(now)) return true;
+    if (core.commitIndex < core.lastIndex || waitingBytes >= FULL_BATCH_BYTES) return false;
+    return this.#gathers(this.#writes, waitingBytes, now);
+  }
+
+  noteEntry(writes: number, bytes: number, now: number): void {
+    if (bytes > CHEAP_ENTRY_BYTES) this.expediteNotices();
+    this.#writes.close(writes);
+    this.#spend(ENTRY_COST_MS);
+    this.#lastEntryAt = now;
+    this.#committedAt = null;
+    this.isHoldingNotices = false;
+  }
+
+  /** Call if a follower waits for the next commit, or will need long to apply it. */
+  expediteNotices(): void {
+    this.#urgentIndex = this.#context.core.lastIndex + EXPEDITED_ENTRIES;
+    this.isHoldingNotices = false;
+  }
+
+  /** Call in each turn. A busy leader lets its next entry carry the commit index. */
+  holdsNotices(now: number, hasRemoteListeners: boolean): boolean {
+    const { role, commitIndex, lastIndex, isAlone } = this.#context.core;
+    this.isHoldingNotices = false;
+    if (role !== 'leader' || isAlone || commitIndex < lastIndex) return false;
+    if (hasRemoteListeners || commitIndex <= this.#urgentIndex || this.#spareMs > 0) return false;
+    this.#committedAt ??= now;
+    this.isHoldingNotices = now - this.#committedAt < NOTICE_MS_MAX;
+    if (this.isHoldingNotices) this.#retrySoon();
+    return this.isHoldingNotices;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** The leader applies only what is on its own disk. A slow one must not delay other members. */
+  #awaitsApply(now: number): boolean {
+    const { core } = this.#context;
+    const { commitIndex, applicableIndex, appliedIndex } = core;
+    this.#diskBehindSince = applicableIndex < commitIndex ? (this.#diskBehindSince ?? now) : null;
+    if (appliedIndex < applicableIndex) return true;
+    if (this.#diskBehindSince === null) return false;
+    if (now - this.#diskBehindSince < OWN_DISK_MS_MAX) return true;
+    return core.unappliedBytes(commitIndex, ENTRY_OVERHEAD_BYTES) > UNAPPLIED_BYTES_MAX;
+  }
+
+  #gathers(batch: Gathering, size: number, now: number): boolean {
+    const awaitsMore = batch.awaitsMore(size, now);
+    if (awaitsMore) this.#context.schedule();
+    return awaitsMore;
+  }
+
+  #mayOverlap(): boolean {
+    this.#spend(0);
+    if (this.#spareMs <= 0) this.#retrySoon();
+    return this.#spareMs > 0;
+  }
+
+  #spend(ms: number): void {
+    const { clock } = this.#context;
+    const idleMs = clock.idle?.() ?? clock.monotonic();
+    const spareMs = Math.min(SPARE_MS_MAX, this.#spareMs + idleMs - this.#idleMs);
+    this.#spareMs = Math.max(-SPARE_MS_MAX, spareMs - ms);
+    this.#idleMs = idleMs;
+  }
+
+  #retrySoon(): void {
+    this.#timer ??= this.#context.clock.after(1, this.#onTimer);
+  }
+
+  readonly #onTimer = (): void => {
+    this.#timer = null;
+    this.#context.schedule();
+  };
+}
