@@ -27,3 +27,10 @@ export interface KeyWait {
  * (invalid arguments), the command runs only once.
  */
 export type KeyWaitFactory = (args: readonly string[], db: Database, now: number) => KeyWait | null;
+
+/** Describes a write that adds elements for blocked clients to the key in its first argument. */
+export interface KeySupply {
+  /** The beginning of KeyWait.queue for the clients that it serves. */
+  readonly queue: 'list' | 'sorted set' | 'group ';
+  readonly argumentsPerElement: number;
+}

@@ -11,7 +11,7 @@ import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
 import type { FeedDefinition } from './feeds/definition.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
-import type { KeyWaitFactory } from './key-wait.js';
+import type { KeySupply, KeyWaitFactory } from './key-wait.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { ScriptCache } from './scripting/script-cache.js';
 import type { CachedScript, ScriptRights } from './scripting/shebang.js';
@@ -125,6 +125,8 @@ interface OptionalMetadata {
   readonly allowedOnFeed: boolean;
   /** The write changes nothing if the keys of its first specification are missing. */
   readonly pops: boolean;
+  /** Null unless a blocked client's pop may share the commit of this write. */
+  readonly supplies: KeySupply | null;
   /** Null unless the command is a conditional write. */
   readonly condition: WriteCondition | null;
   /** The wait condition of a blocking command; otherwise null. */
@@ -211,6 +213,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   audited: false,
   allowedOnFeed: false,
   pops: false,
+  supplies: null,
   condition: null,
   waits: null,
   hides: () => false,

@@ -187,10 +187,12 @@ const row = rowsOf('list');
 
 export const listCommands: readonly Command[] = [
   row('lpush', -3, ['write', 'denyoom', 'fast'], push('left', false), {
+    supplies: { queue: 'list', argumentsPerElement: 1 },
     keys: [key(1, 'RW insert')],
     docs: ['1.0.0', 'O(N) for N elements', 'Inserts elements at the head, one after another.'],
   }),
   row('rpush', -3, ['write', 'denyoom', 'fast'], push('right', false), {
+    supplies: { queue: 'list', argumentsPerElement: 1 },
     keys: [key(1, 'RW insert')],
     docs: ['1.0.0', 'O(N) for N elements', 'Appends elements at the tail.'],
   }),

@@ -238,6 +238,7 @@ const row = rowsOf('sorted-set');
 
 export const sortedSetCommands: readonly Command[] = [
   row('zadd', -4, ['write', 'denyoom', 'fast'], zaddWith(false), {
+    supplies: { queue: 'sorted set', argumentsPerElement: 2 },
     keys: [key(1, 'RW update')],
     docs: ['1.2.0', 'O(log(N)) for each member', 'Adds members or changes their scores.'],
   }),

@@ -191,6 +191,7 @@ const row = rowsOf('stream');
 
 export const streamCommands: readonly Command[] = [
   row('xadd', -5, ['write', 'denyoom', 'fast'], xadd, {
+    supplies: { queue: 'group ', argumentsPerElement: Infinity },
     keys: [key(1, 'RW update')],
     tips: ['nondeterministic_output'],
     effects: xaddEffects,

@@ -147,7 +147,7 @@ describe('a member that is behind', () => {
     const { store } = lagging.parts;
     const create = store.createSnapshot.bind(store);
     const held: (() => void)[] = [];
-    store.createSnapshot = () => new Promise<void>((go) => held.push(go)).then(create);
+    store.createSnapshot = () => new Promise<void>((go) => held.push(go)).then(() => create());
     heal();
     await eventually('a stream has begun', () => held.length > 0);
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
