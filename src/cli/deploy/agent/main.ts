@@ -86,9 +86,9 @@ async function answer(line: string): Promise<void> {
 }
 
 async function exitWhenIdle(): Promise<void> {
-  nodeAgent?.trial.cancel();
+  nodeAgent?.staging.cancel();
   await lastCall;
-  nodeAgent?.trial.removeFiles();
+  nodeAgent?.staging.removeFiles();
   process.exit(0);
 }
 

@@ -31,6 +31,7 @@ import {
   unpackRelease,
 } from './releases.js';
 import { asServiceUser, createAccount, findAccount, takenUserIds } from './service-user.js';
+import { Staging } from './staging.js';
 import { outputOf, readBase64, runProgram } from './system.js';
 import {
   recentLog,
@@ -39,13 +40,12 @@ import {
   serviceState,
   systemdVersion,
 } from './systemd.js';
-import { Trial } from './trial.js';
 
 /** Programs that the agent needs, with the packages that contain them. */
 const REQUIRED_PROGRAMS = { systemctl: 'systemd', setpriv: 'util-linux', useradd: 'passwd' };
 
 export class NodeAgent implements CallHandlers<NodeCalls> {
-  readonly trial: Trial;
+  readonly staging: Staging;
   readonly createUser = createAccount;
   readonly #node: DesiredNode;
   readonly #installation: Installation;
@@ -54,7 +54,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   constructor(node: DesiredNode) {
     this.#node = node;
     this.#installation = new Installation(node);
-    this.trial = new Trial(node, this.#installation.obsoleteFiles);
+    this.staging = new Staging(node, this.#installation.obsoleteFiles);
   }
 
   #foreignFileProblems(): string[] {
@@ -84,7 +84,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
     await this.state().catch((error: Error) => {
       problems.push(`${error.message}. The host must run systemd`);
     });
-    if (this.trial.command[0] !== service) {
+    if (this.staging.command[0] !== service) {
       problems.push(
         `the unit would not run the deployed program. Begin ExecStart with ${service}, without a path`,
       );
@@ -113,12 +113,12 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   }
 
   async addRelease(release: string, archive: string, isTemporary: boolean): Promise<void> {
-    unpackRelease(archive, this.trial.uploadDirectory);
-    if (!isTemporary) await publishRelease(this.trial.uploadDirectory, release);
+    unpackRelease(archive, this.staging.uploadDirectory);
+    if (!isTemporary) await publishRelease(this.staging.uploadDirectory, release);
   }
 
   checkConfig(): Promise<ProgramResult> {
-    return this.trial.checkConfig();
+    return this.staging.checkConfig();
   }
 
   async prepareBackupDirectory(path: string, isDryRun: boolean): Promise<boolean> {
@@ -132,11 +132,11 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   }
 
   prepareDataDirectory(path: string, isDryRun: boolean): Promise<boolean> {
-    return prepareDataDirectory(path, (name) => this.trial.words(name), isDryRun);
+    return prepareDataDirectory(path, (name) => this.staging.words(name), isDryRun);
   }
 
   runCli(args: readonly string[], profile: FileSet): Promise<ProgramResult> {
-    return this.trial.runCli(args, profile);
+    return this.staging.runCli(args, profile);
   }
 
   async copyData(from: string, to: string): Promise<void> {
@@ -223,7 +223,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
   async #hasNodeChanged(): Promise<boolean> {
     const { state, pid } = await this.state();
     if (state !== 'running') return false;
-    this.#nodePath ??= await this.trial.nodePath();
+    this.#nodePath ??= await this.staging.nodePath();
     const [running, installed] = [`/proc/${pid}/exe`, this.#nodePath].map(fileIdentityOf);
     return running !== null && installed !== null && running !== installed;
   }

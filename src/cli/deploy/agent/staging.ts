@@ -20,10 +20,10 @@ import { asServiceUser, findAccount } from './service-user.js';
 import { outputOf, readText, replaceFile, runProgram } from './system.js';
 import { unitText } from './systemd.js';
 
-/** If memory runs out, the kernel kills the trial and not the service. */
+/** If memory runs out, the kernel kills the staged program and not the service. */
 const EXPENDABLE = ['sh', '-c', 'echo 1000 >/proc/self/oom_score_adj; exec "$@"', 'sh'];
 
-export class Trial {
+export class Staging {
   /** Where an uploaded release is unpacked. */
   readonly uploadDirectory: string;
   readonly #node: DesiredNode;
