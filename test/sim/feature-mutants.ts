@@ -14,8 +14,8 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   {
     name: 'timeout-during-an-attempt',
     file: 'store/server/blocking/blocked-clients.ts',
-    from: 'if (waiter.busy) waiter.last = reply;\n    else this.#answer',
-    to: 'this.#answer',
+    from: 'if (!waiter.busy) {',
+    to: 'if (true) {',
     profile: 'blocking',
   },
 

@@ -19,15 +19,19 @@ import {
   popMany,
   rpoplpush,
 } from './lists/moves.js';
+import { undoListPop, undoMove, undoSortedSetPop } from './pop-undo.js';
 import { popFirstSortedSet, popMembers, SCORE_ENDS, type ScoreEnd } from './sorted-sets/pops.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from './spec.js';
 import { editList, editSortedSet } from './typed-lookup.js';
 
 // Wait conditions. All commands that block on the same value type share a wait queue.
 
-type WaitSource = Pick<KeyWait, 'queue' | 'supply'>;
+interface WaitSource<End> extends Pick<KeyWait, 'queue' | 'supply'> {
+  readonly undo: (reply: Reply, end: End) => string[];
+}
 
-const LIST_SOURCE: WaitSource = {
+const LIST_SOURCE: WaitSource<ListEnd> = {
+  undo: undoListPop,
   queue: 'list',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -36,7 +40,8 @@ const LIST_SOURCE: WaitSource = {
   },
 };
 
-const SORTED_SET_SOURCE: WaitSource = {
+const SORTED_SET_SOURCE: WaitSource<ScoreEnd> = {
+  undo: undoSortedSetPop,
   queue: 'sorted set',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -46,7 +51,7 @@ const SORTED_SET_SOURCE: WaitSource = {
 };
 
 /** `key [key ...] timeout` */
-function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {
+function waitsForAnyKey<End>(supplier: WaitSource<End>, end: End): KeyWaitFactory {
   return (args) => {
     const name = args[0]!;
     const timeout = args.at(-1)!;
@@ -55,28 +60,39 @@ function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {
       keys: args.slice(1, -1),
       timeout: seconds(timeout),
       retry: (from) => [name, from, timeout],
+      undo: (reply) => supplier.undo(reply, end),
     };
   };
 }
 
 /** `timeout numkeys key [key ...] end [COUNT count]` */
-function waitsForMultiPop(supplier: WaitSource, ends: readonly string[]): KeyWaitFactory {
+function waitsForMultiPop<End extends string>(
+  supplier: WaitSource<End>,
+  ends: readonly End[],
+): KeyWaitFactory {
   return (args) => {
-    const { keys } = parsePop(args, 2, ends);
+    const { keys, end } = parsePop(args, 2, ends);
     const rest = args.slice(3 + keys.length);
     return {
       ...supplier,
       keys,
       timeout: seconds(args[1]!),
       retry: (from) => [args[0]!, args[1]!, '1', from, ...rest],
+      undo: (reply) => supplier.undo(reply, end),
     };
   };
 }
 
 /** `source destination [end end] timeout` */
 const waitsForSource: KeyWaitFactory = (args) => {
-  if (args.length > 4) parseMoveEnds(args);
-  return { ...LIST_SOURCE, keys: [args[1]!], timeout: seconds(args.at(-1)!), retry: () => args };
+  const ends = args.length > 4 ? parseMoveEnds(args) : ({ from: 'right', to: 'left' } as const);
+  return {
+    ...LIST_SOURCE,
+    keys: [args[1]!],
+    timeout: seconds(args.at(-1)!),
+    retry: () => args,
+    undo: (reply) => undoMove(reply, args.slice(1), ends),
+  };
 };
 
 // Each function below makes one non-blocking attempt.
@@ -137,13 +153,13 @@ const MOVE_KEY_SPECS = [key(1, 'RW access delete'), key(2, 'RW insert')];
 export const blockingPopCommands: readonly Command[] = [
   listRow('blpop', -3, ['write', 'blocking'], popList('left'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(LIST_SOURCE),
+    waits: waitsForAnyKey(LIST_SOURCE, 'left'),
     effects: asPop('LPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the head of a list, or waits for an element.'],
   }),
   listRow('brpop', -3, ['write', 'blocking'], popList('right'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(LIST_SOURCE),
+    waits: waitsForAnyKey(LIST_SOURCE, 'right'),
     effects: asPop('RPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the tail of a list, or waits for an element.'],
   }),
@@ -167,13 +183,13 @@ export const blockingPopCommands: readonly Command[] = [
   }),
   sortedSetRow('bzpopmin', -3, ['write', 'fast', 'blocking'], popSortedSet('min'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(SORTED_SET_SOURCE),
+    waits: waitsForAnyKey(SORTED_SET_SOURCE, 'min'),
     effects: asPop('ZPOPMIN'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the lowest score, or waits for one.'],
   }),
   sortedSetRow('bzpopmax', -3, ['write', 'fast', 'blocking'], popSortedSet('max'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(SORTED_SET_SOURCE),
+    waits: waitsForAnyKey(SORTED_SET_SOURCE, 'max'),
     effects: asPop('ZPOPMAX'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the highest score, or waits for one.'],
   }),

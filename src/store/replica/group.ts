@@ -292,6 +292,8 @@ export interface GroupView {
   readonly leads: boolean;
   /** When this leader sent the last heartbeat known to have reached a quorum, in monotonic ms. */
   readonly confirmedAt: number;
+  /** True if a leader is known, and no heartbeat or answer to one is overdue. */
+  readonly isInContact: boolean;
   /** This node was removed from its cluster. */
   readonly removed: boolean;
   /** Empty if no leader is known. */

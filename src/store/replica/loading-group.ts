@@ -43,6 +43,7 @@ function emptyLatencies(): ReturnType<GroupView['latencies']> {
 function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> {
   return {
     leads: false,
+    isInContact: false,
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
     leaderId: '',

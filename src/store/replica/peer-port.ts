@@ -75,6 +75,7 @@ export class PeerPort implements LinkEvents {
     const { replica, core } = running;
     replica.timers.catchUp();
     replica.updateLeaseClock();
+    replica.silentTicks = 0;
     core.step(message);
     if (message.type === 'readIndex') running.pacing.expediteNotices();
     const isForReads =

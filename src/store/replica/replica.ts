@@ -107,6 +107,8 @@ export class Replica {
   requestTimeoutMs: number;
   /** Elections this node has started. */
   elections = 0;
+  /** Ticks since the last Raft message from another member. */
+  silentTicks = 0;
   readonly timers: ReplicaTimers;
   readonly quorumContact: QuorumContact;
   readonly #parts: ReplicaParts;
@@ -427,6 +429,7 @@ export class Replica {
   }
 
   #tick(ticks: number): void {
+    this.silentTicks += ticks;
     this.updateLeaseClock();
     // A removed leader keeps ticking, so that it notices the loss of its quorum. A fenced sole
     // member must elect itself to replay its log, which has the users who may lift the fence.

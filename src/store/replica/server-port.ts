@@ -14,6 +14,7 @@ import type { Machine } from '../machine/machine.js';
 import type { RaftStatus } from '../raft/types.js';
 import type { ErrorReply } from '../resp/reply.js';
 import type { GroupParts } from './assemble.js';
+import { TICKS_PER_HEARTBEAT } from './boot/start-core.js';
 import { DISK_FULL, REMOVED, refusalFor, TOO_STALE } from './errors.js';
 import type {
   EntryPolicy,
@@ -99,6 +100,11 @@ export class ServerPort implements Group {
 
   get confirmedAt(): number {
     return this.#replica.quorumContact.confirmedAt;
+  }
+
+  get isInContact(): boolean {
+    const { leader, isAlone } = this.#parts.core;
+    return leader !== '' && (isAlone || this.#replica.silentTicks < 1.5 * TICKS_PER_HEARTBEAT);
   }
 
   get removed(): boolean {

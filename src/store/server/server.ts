@@ -144,4 +144,6 @@ export interface PushListener {
   readonly isListening: boolean;
   /** May return a function to call when the push is applied or has failed. */
   add(pusher: Client, db: number, key: string, queue: string, count: number): (() => void) | null;
+  /** Call after the pushes of a write. Their pops then precede the client's next command. */
+  readonly serve: () => void;
 }

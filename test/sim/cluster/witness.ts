@@ -131,6 +131,15 @@ export class Witness {
       : null;
   }
 
+  /** A node may push a popped element back, once. No client may then have received that pop. */
+  #undoPop(identity: string): boolean {
+    const [name, ...words] = identity.trim().split(' ');
+    const reply = `*2\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+    const at = name === 'LPUSH' ? this.pops.lastIndexOf(reply) : -1;
+    if (at >= 0) this.pops.splice(at, 1);
+    return at >= 0;
+  }
+
   #recordWrite(unit: ReplayedWrite): void {
     this.#position++;
     // An empty transaction stands in for an abandoned write.
@@ -141,6 +150,7 @@ export class Witness {
         if (unit.reply !== NULL_ARRAY) this.pops.push(unit.reply);
         return;
       }
+      if (this.#undoPop(unit.identity)) return;
       // A script that only reads may go through the log. It is checked as a read.
       if (unit.identity.startsWith(`EVAL ${MOSTLY_READING} `)) return;
       // Nodes send these: evictions, the first password, and the settings of a node without others.

@@ -41,13 +41,14 @@ function lastIdOf(key: string, db: Database, now: number): string {
  * error. Reading pending entries never blocks.
  */
 export const waitsForNew: KeyWaitFactory = (args) => {
-  const { block, keys, ids, group, count } = parseRead(args, true, false);
+  const { block, keys, ids, group, count, noAck } = parseRead(args, true, false);
   if (block === null || ids.some((id) => id !== '>')) return null;
   return {
     keys,
     timeout: block,
     queue: `group ${group}`,
     retry: () => args,
+    isLossy: noAck,
     supply(key, db, now) {
       const stream = db.peek(key, now);
       const found = stream instanceof StreamValue ? stream.group(group!) : undefined;

@@ -44,7 +44,7 @@ export const REPLICATION_LIMITS: ReplicationLimits = {
   ringBytes: RING_BYTES,
 };
 
-const TICKS_PER_HEARTBEAT = 10;
+export const TICKS_PER_HEARTBEAT = 10;
 /** The clock of one member may run this much faster than that of another; see read-lease.ts. */
 const CLOCK_DRIFT_MAX = 0.1;
 

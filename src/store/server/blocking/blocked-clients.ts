@@ -8,7 +8,7 @@
 //
 // A pop attempt is a write without a timeout, because a late pop would lose the element. A blocking
 // timeout or CLIENT UNBLOCK therefore waits for the attempt's result. If the client disconnects,
-// its attempt is no longer sent or resent. An element that was popped is never put back.
+// its attempt is no longer sent or resent. Only an early pop is ever undone (pop-returns.ts).
 
 import type { Rng } from '../../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
@@ -23,6 +23,7 @@ import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
 import { PendingPushes } from './pending-pushes.js';
+import { PopReturns } from './pop-returns.js';
 import {
   BlockedClient,
   ReadHold,
@@ -33,6 +34,8 @@ import {
 import { WaitedKeys } from './waited-keys.js';
 
 const KEYS_PER_TURN_MAX = 1000;
+/** How long a timeout waits for an early pop that can be undone. */
+const EARLY_POP_GRACE_MS = 250;
 const ANY_POP: GatedCommand = { name: '', isPop: true, usesData: true };
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
@@ -43,6 +46,7 @@ export class BlockedClients {
   readonly #waiters = new Map<Client, BlockedClient>();
   readonly #waited: WaitedKeys;
   readonly #pushes: PendingPushes;
+  readonly #returns: PopReturns;
   readonly #fairness: FairnessDelay;
   readonly #longWork: LongWork;
   #isServeScheduled = false;
@@ -54,7 +58,8 @@ export class BlockedClients {
     const { machine, services } = server.group;
     this.#waited = new WaitedKeys(services.subscribers);
     this.#queues = new WaitQueues(machine.keyspace, this.#waited, () => this.#changeCause);
-    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited);
+    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, () => this.serveEarly());
+    this.#returns = new PopReturns(server.group);
     server.pushes = this.#pushes;
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#blockClient(client, command, args);
@@ -76,6 +81,7 @@ export class BlockedClients {
 
   /** Serves the clients whose keys have changed. Call after applying entries. */
   serve(): void {
+    this.#returns.send();
     this.serveEarly();
     if (!this.#queues.hasChanged || !this.#canWrite) return;
     for (let served = 0; served < KEYS_PER_TURN_MAX; served++) {
@@ -90,8 +96,8 @@ export class BlockedClients {
   serveEarly(): void {
     const { due } = this.#pushes;
     if (due.size === 0) return;
-    // Without a leader, an attempt would only keep its client from timing out.
-    if (this.#canWrite && this.#server.group.leaderId !== '') {
+    // During a stall, the client may give up before its pop commits.
+    if (this.#canWrite && this.#server.group.isInContact) {
       for (const queue of due) this.#serveQueueEarly(queue);
     }
     due.clear();
@@ -108,7 +114,9 @@ export class BlockedClients {
     for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
       const { waiter } = place;
       if (waiter.ended || (waiter.busy && !waiter.awaitsReadIndex)) continue;
+      if (waiter.wait.isLossy || waiter.last !== undefined) return;
       free--;
+      waiter.undo = waiter.wait.undo;
       hold ??= new ReadHold(expected.lastPusher);
       hold.attempts += 1;
       waiter.hold = hold;
@@ -144,6 +152,7 @@ export class BlockedClients {
   /** Unblocks clients with an error if this node cannot serve them. Call about twice per second. */
   tick(): void {
     this.#waited.tick();
+    this.#returns.retryRefused();
     const { group } = this.#server;
     const refusal = this.#waiters.size === 0 ? null : group.refusal();
     if (refusal === null || refusal.code === 'BUSY') return;
@@ -288,12 +297,18 @@ export class BlockedClients {
     waiter.busy = true;
     queue.attempts++;
     const onEnd = (reply: Reply, applied: boolean): void => {
+      const { undo } = waiter;
+      waiter.undo = undefined;
       queue.attempts--;
       // Remaining elements may serve the next waiter.
       this.#queues.touch(queue);
       this.#pushes.recheck(queue);
       this.#endHold(waiter);
-      if (waiter.ended) return;
+      if (waiter.ended) {
+        const hasPopped = !isNilReply(reply) && !(reply instanceof ErrorReply);
+        if (undo !== undefined && hasPopped) this.#returns.add(db, undo(reply));
+        return;
+      }
       if (applied) client.lastWriteIndex = group.appliedIndex;
       if (!this.#staysBlocked(waiter, queue, reply, applied)) {
         this.#answer(waiter, reply);
@@ -301,7 +316,7 @@ export class BlockedClients {
       }
       this.#keepWaiting(waiter);
     };
-    group.write(new PopAttempt(this.#server, waiter, args, onEnd));
+    group.write(new PopAttempt(this.#server, this.#returns, waiter, args, onEnd));
   }
 
   /** Releases the read hold, after any follow-up attempts have started. */
@@ -338,8 +353,17 @@ export class BlockedClients {
 
   /** Answers now, or when the attempt under way has found nothing. */
   #end(waiter: BlockedClient, reply: Reply): void {
-    if (waiter.busy) waiter.last = reply;
-    else this.#answer(waiter, reply);
+    if (!waiter.busy) {
+      this.#answer(waiter, reply);
+      return;
+    }
+    if (waiter.undo !== undefined && waiter.last === undefined) {
+      waiter.timer?.cancel();
+      waiter.timer = this.#server.clock.after(EARLY_POP_GRACE_MS, () =>
+        this.#answer(waiter, reply),
+      );
+    }
+    waiter.last = reply;
   }
 
   #answer(waiter: BlockedClient, reply: Reply): void {
@@ -368,16 +392,19 @@ export class BlockedClients {
 /** A pop attempt. Its client gets notifications about the change after the reply. */
 class PopAttempt extends InternalWrite {
   readonly #server: Server;
+  readonly #returns: PopReturns;
   readonly #waiter: BlockedClient;
 
   constructor(
     server: Server,
+    returns: PopReturns,
     waiter: BlockedClient,
     args: readonly string[],
     onEnd: (reply: Reply, applied: boolean) => void,
   ) {
     super(args, waiter.db, waiter.client.user.number, onEnd, true);
     this.#server = server;
+    this.#returns = returns;
     this.#waiter = waiter;
   }
 
@@ -386,6 +413,7 @@ class PopAttempt extends InternalWrite {
   }
 
   override beforeApply(): void {
+    this.#returns.beforePop();
     if (!this.#waiter.ended) this.#server.writer = this.#waiter.client;
   }
 

@@ -19,12 +19,14 @@ export interface ExpectedElements {
 export class PendingPushes implements PushListener {
   /** The queues that may have gained a push or a waiter. */
   readonly due = new Set<WaitQueue>();
+  readonly serve: () => void;
   readonly #machine: Machine;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
   readonly #byKey: Map<string, ExpectedElements>[];
 
-  constructor(machine: Machine, queues: WaitQueues, waited: WaitedKeys) {
+  constructor(machine: Machine, queues: WaitQueues, waited: WaitedKeys, serve: () => void) {
+    this.serve = serve;
     this.#machine = machine;
     this.#queues = queues;
     this.#waited = waited;

@@ -48,6 +48,8 @@ export class BlockedClient {
   busy = true;
   /** True while the initial check waits for a read index. An early pop can take its place. */
   awaitsReadIndex = false;
+  /** Set during an early pop that can be undone. */
+  undo: KeyWait['undo'];
   /** True once the client has been answered or has disconnected. */
   ended = false;
   /** A timeout or unblock reply, deferred until the current attempt finds nothing. */

@@ -7,16 +7,18 @@ import type { Proposal } from './proposal.js';
 
 /** Call after the write was given to the group. */
 export function reportPushes(proposal: Proposal, request: RequestDecoder): void {
-  if (proposal.session.server.pushes?.isListening !== true) return;
+  const { pushes } = proposal.session.server;
+  if (pushes?.isListening !== true) return;
   const { entry, transaction } = proposal;
   const push = entry.row.supplies;
   if (push !== null) report(proposal, push, request.argument(1), request.count);
-  if (transaction === null || transaction.selects) return;
-  transaction.visitAll(({ row }, chunk, start) => {
+  if (transaction?.selects) return;
+  transaction?.visitAll(({ row }, chunk, start) => {
     if (row.supplies === null) return;
     const { args } = nextCommand(chunk, start);
     report(proposal, row.supplies, args[1]!, args.length);
   });
+  if (proposal.pushEnds !== null) pushes.serve();
 }
 
 function report(proposal: Proposal, push: KeySupply, key: string, words: number): void {

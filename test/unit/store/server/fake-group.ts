@@ -185,6 +185,7 @@ export class FakeGroup implements Group {
   automatic: boolean;
   conditions = 0;
   leads = true;
+  isInContact = true;
   confirmedAt = Number.NEGATIVE_INFINITY;
   waitingBytes = 0;
   canReadNow = true;

@@ -83,7 +83,7 @@ test('the pushing client never sees elements that blocked clients pop, even in a
   const { group } = node;
   group.automatic = false;
   pusher.lines('RPUSH a x');
-  await until(() => group.writes.length === 1);
+  await until(() => group.writes.length > 0);
   group.step();
   await pusher.expect(':1\r\n');
   pusher.lines('LLEN a', 'LLEN b', 'LLEN c');
@@ -102,7 +102,7 @@ test('the pushing client can read while blocked pops wait for a leader', async (
   const { group } = node;
   group.automatic = false;
   pusher.lines('RPUSH k x');
-  await until(() => group.writes.length === 1);
+  await until(() => group.writes.length > 0);
   group.step();
   await pusher.expect(':1\r\n');
   pusher.lines('LLEN k');

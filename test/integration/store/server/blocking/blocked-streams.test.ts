@@ -140,6 +140,8 @@ test('a blocked consumer gets -OOM if a full store has no room for its pending e
   // The store becomes full with the entries, before they are delivered.
   const { group } = node;
   const { onBatch, keyspace } = group;
+  // Otherwise the deliveries would share the entry, and its memory limits.
+  group.isInContact = false;
   const bytesBefore = keyspace.bytes;
   group.onBatch = () => {
     if (keyspace.bytes > bytesBefore + 1000) group.memoryLimits = { refuseAbove: 1, hard: 1 };

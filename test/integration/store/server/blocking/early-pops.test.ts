@@ -2,6 +2,8 @@
 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { WAITED_KEYS_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { systemPlatform } from '../../../../../src/platform/platform.js';
+import { luaOf } from '../../../../../src/store/replica/boot/own-data.js';
 import { CLUSTER_DOWN } from '../../../../../src/store/replica/errors.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
@@ -10,7 +12,7 @@ import { startServer, type TestServer } from '../test-server.js';
 let node: TestServer;
 
 beforeEach(async () => {
-  node = await startServer();
+  node = await startServer([], luaOf(systemPlatform));
 });
 
 afterEach(() => node.close());
@@ -97,12 +99,64 @@ test("the pusher's next read sees the pop, but not its own later write", async (
   await pusher.expect(':0\r\n:2\r\n');
 });
 
-test('a departed waiter takes nothing', async () => {
+test.each([
+  ['BLPOP k 0', 'RPUSH k a b c', 'LRANGE k 0 -1'],
+  ['BRPOP k 0', 'RPUSH k a b c', 'LRANGE k 0 -1'],
+  ['BLMPOP 0 1 k RIGHT COUNT 2', 'RPUSH k a b c', 'LRANGE k 0 -1'],
+  ['BRPOPLPUSH k taken 0', 'RPUSH k a b c', 'LRANGE k 0 -1'],
+  ['BLMOVE k taken LEFT RIGHT 0', 'RPUSH k a b c', 'LRANGE k 0 -1'],
+  ['BZPOPMIN k 0', 'ZADD k -inf a 1e-9 b 3 c', 'ZRANGE k 0 -1'],
+  ['BZMPOP 0 1 k MAX COUNT 2', 'ZADD k 1 a 2 b inf c', 'ZRANGE k 0 -1'],
+])('%s takes nothing for waiters that leave before the commit', async (pop, line, read) => {
+  const workers = [await wait(pop), await wait(pop)];
+  await push(line);
+  expect(node.group.writes).toHaveLength(3);
+  for (const worker of workers) worker.destroy();
+  await until(() => blockedCount() === 0);
+  commitOneEntry();
+  commitOneEntry();
+  await send(read, 'EXISTS taken').expect(`${resp('a', 'b', 'c')}:0\r\n`);
+});
+
+test('a pop that reliable_pops keeps is left to its settlement', async () => {
+  await send('CONFIG SET reliable-pops yes').expect('+OK\r\n');
   const worker = await wait('BLPOP k 0');
   await push('RPUSH k a');
   worker.destroy();
   await until(() => blockedCount() === 0);
-  expect(node.group.writes[1]!.isCancelled).toBe(true);
+  commitOneEntry();
+  expect([node.group.machine.keptPops.size, node.group.writes]).toEqual([1, []]);
+});
+
+test('a stalled push does not keep a waiter from timing out, and serves the next', async () => {
+  const worker = await wait('BLPOP k 1');
+  await push('RPUSH k a');
+  await worker.expect('*-1\r\n');
+  const next = await wait('BLPOP k 0');
+  commitOneEntry();
+  node.group.failWrite(CLUSTER_DOWN);
+  node.blocked.tick();
+  commitOneEntry();
+  commitOneEntry();
+  await next.expect(resp('k', 'a'));
+});
+
+test('as in Redis, the pop precedes the rest of a pipeline', async () => {
+  await wait('BLPOP k 0');
+  const pusher = await push('RPUSH k a', 'LLEN k');
+  commitOneEntry();
+  await pusher.expect(':1\r\n:0\r\n');
+});
+
+test.each([
+  ['with NOACK', 'NOACK ', true],
+  ['while the leader is silent', '', false],
+])('a consumer gets no early pop %s', async (_, option, isInContact) => {
+  await send('XGROUP CREATE s g $ MKSTREAM').expect('+OK\r\n');
+  await wait(`XREADGROUP GROUP g c BLOCK 0 ${option}STREAMS s >`);
+  node.group.isInContact = isInContact;
+  await push('XADD s * field job');
+  expect(node.group.writes).toHaveLength(1);
 });
 
 test('only the keys that other members wait for get no early pop', async () => {
