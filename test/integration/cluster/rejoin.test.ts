@@ -81,7 +81,8 @@ describe('three members', () => {
     const leader = await cluster.leader();
     const [victim, other] = cluster.others(leader) as [Daemon, Daemon];
     const { raft_node_uuid: uuid } = await raftInfo(victim.port);
-    await victim.kill();
+    // After a crash, the commit ring would repair the last records.
+    await victim.end(kept === 'appendonlydir.discarded' ? 'SIGTERM' : 'SIGKILL');
     damage(victim);
     expect(await ask(leader.port, 'SET while:away 1')).toBe('OK');
     await victim.start();
@@ -123,7 +124,7 @@ it('a single node with a damaged log does not start, says where the damage is, a
   const cluster = await Cluster.start(1, ['-disk-reserve=0']);
   const [node] = cluster.daemons as [Daemon];
   for (let i = 0; i < 50; i++) await ask(node.port, `SET key:${i} ${'v'.repeat(50)}`);
-  await node.kill();
+  await node.end('SIGTERM');
   damageLog(node);
   const files = (): unknown[] =>
     readdirSync(node.dataDir, { recursive: true })

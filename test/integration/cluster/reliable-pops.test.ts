@@ -112,6 +112,8 @@ it('a long script neither repeats the jobs of short-lived workers nor loses aban
   onTestFinished(() => admin.close());
   // `ask` disconnects right after its reply.
   const workers = [1, 2, 3].map(() => ask(port, 'BLPOP jobs 0', 100_000));
+  // If the test fails earlier, nothing else handles their errors.
+  void Promise.allSettled(workers);
   await eventually('the workers wait', async () =>
     /blocked_clients:3/.test(await ask(port, 'INFO clients')),
   );
@@ -123,7 +125,8 @@ it('a long script neither repeats the jobs of short-lived workers nor loses aban
     await admin.call(['RPUSH', 'abandoned', 'job']);
     const done = admin.call(['EVAL', script, '0', String(steps)]);
     await sleep(200);
-    const hasGivenUp = await ask(port, 'LPOP abandoned', 1000).then(
+    // The client gives up long before the script ends, so its timeout cannot cross the reply.
+    const hasGivenUp = await ask(port, 'LPOP abandoned', 300).then(
       () => false,
       () => true,
     );

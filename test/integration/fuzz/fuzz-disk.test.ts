@@ -212,6 +212,8 @@ describe('files of a stopped node', () => {
   ])('keep whole records if cut at byte $shift of the last', async ({ shift, lost, cut }) => {
     const directory = join(root, `shift-${shift}`);
     cpSync(images.other, directory, { recursive: true });
+    // The ring would restore the records.
+    rmSync(join(directory, 'appendonlydir/helios.ring'), { force: true });
     const { entries } = healthy.get('other')!;
     const last = entries.at(-1)!;
     const read = (name: string): string => readFileSync(join(directory, name), 'latin1');

@@ -37,7 +37,8 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 const image = join(root, 'image');
 
 beforeAll(async () => {
-  const group = await NodeGroup.start(1, ['-snapshot-min-interval=1h']);
+  // The image has no commit ring, which would repair damage to the last records.
+  const group = await NodeGroup.start(1, ['-snapshot-min-interval=1h', '-aof-fsync=interval']);
   try {
     const { client, parts, dataDir } = group.nodes[0]!;
     await client.set('a', '1');

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';
+import { Pacing } from '../../../../../src/store/replica/pacing.js';
 import {
   WritePath,
   type WritePathParts,
@@ -11,6 +12,11 @@ import {
 
 const BYTES = 2 ** 20;
 const UNUSED = { firstIndex: 6, appliedIndex: 5, isDrained: true, turns: 2 };
+
+function createWritePath(fakes: object): WritePath {
+  const parts = fakes as WritePathParts;
+  return new WritePath({ ...parts, pacing: new Pacing(parts) });
+}
 
 test.each([
   ['nothing uses it', UNUSED, true],
@@ -22,13 +28,13 @@ test.each([
   'the buffer of a log entry is reused only when nothing can still read it: %s',
   (_name, { firstIndex, appliedIndex, isDrained, turns }, expected) => {
     const buffers = new EntryBuffers();
-    const writes = new WritePath({
+    const writes = createWritePath({
       core: { role: 'follower', firstIndex, membership: { voters: [] } },
       machine: { appliedIndex },
       links: { buffers, isDrained },
       clock: systemClock,
       clocks: { awaited: false },
-    } as unknown as WritePathParts);
+    });
     const entry = buffers.allocate(BYTES);
     buffers.holdUntil(entry, 5);
     for (let turn = 0; turn < turns; turn++) writes.append(turn);
@@ -38,7 +44,7 @@ test.each([
 
 test('a sole voter with many writes per entry waits while each turn adds more', () => {
   const entryBytes: number[] = [];
-  const writes = new WritePath({
+  const writes = createWritePath({
     core: {
       role: 'leader',
       firstIndex: 1,
@@ -55,13 +61,14 @@ test('a sole voter with many writes per entry waits while each turn adds more', 
     clock: systemClock,
     clocks: { awaited: false },
     schedule: () => {},
-  } as unknown as WritePathParts);
+  });
   const chunk = Buffer.from('*1\r\n$4\r\nPING\r\n');
   const write = { chunk, start: 0, end: chunk.length, db: 0, endDb: 0, watchIndex: 0, user: 0 };
+  let now = 0;
   const turn = (newWrites: number): void => {
     for (let i = 0; i < newWrites; i++) writes.add(write as PendingWrite);
     writes.forward();
-    writes.append(0);
+    writes.append((now += 0.1));
   };
   for (const newWrites of [100, 16, 16, 16, 0]) turn(newWrites);
   expect(entryBytes).toEqual([100 * chunk.length, 48 * chunk.length]);
@@ -80,14 +87,14 @@ test('a leader does not append writes that were still waiting when an earlier te
     propose: (_kind: string, bytes: number) =>
       isTransferring ? null : { index: entryBytes.push(bytes), body: { bytes: Buffer.alloc(0) } },
   };
-  const writes = new WritePath({
+  const writes = createWritePath({
     core,
     machine: { appliedIndex: 0 },
     links: { buffers: new EntryBuffers(), identityOf: () => ({ uuid: 'b' }) },
     clock: systemClock,
     clocks: { awaited: false },
     schedule: () => {},
-  } as unknown as WritePathParts);
+  });
   const payload = Buffer.from('*1\r\n$4\r\nPING\r\n');
   const runs = [{ firstSeq: 1, count: 1, watchIndex: 0, user: 0 }];
   writes.onProposal('b', { incarnation: 1, runs, payload, expiry: undefined });
