@@ -75,6 +75,9 @@ export class WritePath {
   #resentAt = 0;
   /** The next turn resends the writes from this sequence number on; null if none are due. */
   #resendFrom: number | null = null;
+  /** The lowest sequence number that the leader has rejected, until it is resent. */
+  #rejectedFrom: number | null = null;
+  #hasResentSincePoll = false;
   /** When the current turn began, in monotonic ms. */
   #turnAt = 0;
   #writeTimeoutMs = 0;
@@ -232,11 +235,28 @@ export class WritePath {
   onProposalExpired(from: string, clusterTime: number): void {
     if (from !== this.#core.leader) return;
     this.#parts.time.note(clusterTime);
-    this.resend(0);
+    this.#onRejected(0);
   }
 
   onNack({ reason, expectedSeq }: ProposeNack): void {
-    if (reason === NackReason.gap) this.resend(expectedSeq);
+    if (reason === NackReason.gap) this.#onRejected(expectedSeq);
+  }
+
+  #onRejected(fromSeq: number): void {
+    this.#rejectedFrom = Math.min(this.#rejectedFrom ?? fromSeq, fromSeq);
+    this.#resendRejected();
+  }
+
+  /**
+   * The leader rejects each batch separately, but a resend repeats all of them. One resend per
+   * rejection would fill the link with copies, which then expire too.
+   */
+  #resendRejected(): void {
+    if (this.#rejectedFrom === null || this.#hasResentSincePoll) return;
+    if (this.#parts.links.isSending(this.#core.leader)) return;
+    this.resend(this.#rejectedFrom);
+    this.#rejectedFrom = null;
+    this.#hasResentSincePoll = true;
   }
 
   /** Has the next turn resend the unapplied writes from number `fromSeq` on, in order. */
@@ -303,6 +323,8 @@ export class WritePath {
     this.#parts.links.buffers.poll();
     if (this.#core.role === 'leader') this.#pacing.roundTripMs = this.#parts.clocks.quorumTripMs;
     this.proposals.expire(before, leaderless);
+    this.#hasResentSincePoll = false;
+    this.#resendRejected();
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
     if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
   }

@@ -1,8 +1,9 @@
-// When the write path appends an entry, and when it releases an entry's memory.
+// When the write path appends an entry, resends a batch, and releases an entry's memory.
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
+import { NackReason } from '../../../../../src/store/peer/proposal-codec.js';
 import type { PendingWrite } from '../../../../../src/store/replica/group.js';
 import { Pacing } from '../../../../../src/store/replica/pacing.js';
 import {
@@ -107,4 +108,47 @@ test('a leader does not append writes that were still waiting when an earlier te
   isTransferring = false;
   writes.append(60_000);
   expect(entryBytes).toEqual([]);
+});
+
+test.each([
+  ['expired', (writes: WritePath) => writes.onProposalExpired('a', 0)],
+  [
+    'out of order',
+    (writes: WritePath) => writes.onNack({ reason: NackReason.gap, expectedSeq: 1 }),
+  ],
+])('batches that were rejected as %s do not multiply on the link', (_, reject) => {
+  let sent = 0;
+  let isSending = false;
+  const writes = createWritePath({
+    core: { role: 'follower', leader: 'a', lastIndex: 0, term: 1 },
+    machine: { level: 1 },
+    links: {
+      buffers: new EntryBuffers(),
+      isUp: () => true,
+      isSending: () => isSending,
+      sendProposal: () => sent++,
+    },
+    time: { note: () => {} },
+    clock: systemClock,
+    schedule: () => {},
+  });
+  vi.spyOn(writes.absence, 'turn').mockReturnValue();
+  const sentAfter = (times: number, action: () => void): number => {
+    sent = 0;
+    for (let i = 0; i < times; i++) {
+      action();
+      writes.beginTurn(0, 5000);
+      writes.forward();
+    }
+    return sent;
+  };
+  const chunk = Buffer.from('*1\r\n$4\r\nPING\r\n');
+  const write = { chunk, start: 0, end: chunk.length, db: 0, endDb: 0, watchIndex: 0, user: 0 };
+  expect(sentAfter(20, () => writes.add(write as PendingWrite))).toBe(20);
+  expect(sentAfter(20, () => reject(writes))).toBe(20);
+  isSending = true;
+  expect(sentAfter(3, () => writes.poll(50, -1, false))).toBe(0);
+  // One of those rejections may have been about a resent batch.
+  isSending = false;
+  expect(sentAfter(3, () => writes.poll(100, -1, false))).toBe(20);
 });
