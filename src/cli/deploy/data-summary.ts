@@ -41,7 +41,10 @@ export async function summarizeData(
   return summary.cluster || summary.lastWrite || summary.damage ? summary : null;
 }
 
-/** Empty if the file is missing or unreadable. The snapshot may still name the cluster. */
+/**
+ * Empty if the file is missing or unreadable, or if a new node was killed before it saved the
+ * cluster there. The snapshot or the log may still name the cluster.
+ */
 function sealedCluster(path: string): string {
   try {
     return scanSeal(readFileSync(path), path).newest?.state.identity?.clusterId ?? '';
@@ -63,6 +66,7 @@ async function readLogFiles(directory: string, summary: Draft): Promise<void> {
     problems.push(error);
   }
   let lastWrite: TimedIndex | null = null;
+  let loggedCluster = '';
   let isLogDamaged = false;
   const seqs = incr.map(({ seq }) => seq);
   const view = await openLogView(systemDisk, directory, seqs).catch((error: unknown) => {
@@ -73,6 +77,8 @@ async function readLogFiles(directory: string, summary: Draft): Promise<void> {
   for (const { name } of incr.toReversed()) {
     try {
       for await (const records of readSegment(view, `${directory}/${name}`)) {
+        const config = records.findLast(({ record }) => record.kind === 'config');
+        if (config !== undefined) loggedCluster ||= clusterIn(config.record.payload);
         const write = records.findLast(({ record }) => record.kind === 'batch')?.record;
         if (write !== undefined) lastWrite = { index: write.index, time: write.time };
       }
@@ -82,10 +88,16 @@ async function readLogFiles(directory: string, summary: Draft): Promise<void> {
     }
     if (lastWrite !== null) break;
   }
+  // Without a write, the entry may be from a cluster that was never formed.
+  if (lastWrite !== null) summary.cluster ||= loggedCluster;
   // A snapshot does not say when its last write was, so its own position is the upper bound.
   summary.lastWrite = lastWrite ?? snapshot;
   summary.mayHideWrites = isLogDamaged || (problems.length > 0 && lastWrite === null);
   if (problems.length > 0) throw problems[0];
+}
+
+function clusterIn(membership: Uint8Array): string {
+  return JSON.parse(Buffer.from(membership).toString()).roster?.clusterId ?? '';
 }
 
 async function readSnapshot(path: string, summary: Draft): Promise<TimedIndex> {

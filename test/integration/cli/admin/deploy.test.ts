@@ -32,14 +32,15 @@ it('reads the cluster and the last write of a running, crashed or damaged node',
   expect(await summary()).toBeNull();
   const node = await startAlone(data);
   onTestFinished(async () => void (await node.kill()));
-  const cluster = (await raftInfo(node.port)).raft_cluster_id;
   await ask(node.port, 'SET a 1');
+  const cluster = (await raftInfo(node.port)).raft_cluster_id;
   const first = (await summary())!.lastWrite!;
   await ask(node.port, 'SET a 2');
   await node.kill();
   const { lastWrite, ...rest } = (await summary())!;
   expect(rest).toMatchObject({ cluster, damage: '', mayHideWrites: false });
   expect(lastWrite!.index).toBeGreaterThan(first.index);
+  expect(await summarizeData({ data, raft: join(data, 'missing') })).toMatchObject({ cluster });
 
   await node.start();
   await ask(node.port, 'GET a');
