@@ -82,6 +82,18 @@ it('restore and deploy see the writes that only the ring has', async () => {
   expect(await restore(node.dataDir)).toMatchObject({ count });
 });
 
+it('restore warns if the ring is missing after a power cut', async () => {
+  await cutPower();
+  rmSync(ring);
+  expect((await restore(node.dataDir)).output).toContain(DETACHED_RING_WARNING);
+});
+
+it('restore does not miss the ring after a clean shutdown', async () => {
+  await node.end('SIGTERM');
+  const output = expect.not.stringContaining(DETACHED_RING_WARNING);
+  expect(await restore(node.dataDir)).toEqual({ output, count });
+});
+
 it.skipIf(!hasRelease('0.8.0'))('0.8.0 refuses to start, and changes no log file', async () => {
   await cutPower();
   const before = await shell(`cksum ${log}/*`);

@@ -1,6 +1,6 @@
 // Loads a Helios data directory into a state machine, without starting a node.
 
-import { dirname, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import type { Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -10,10 +10,13 @@ import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
 import { findBackup, type OwnBackup } from '../../storage/backup.js';
+import { AOF_DIRECTORY } from '../../storage/manifest.js';
 import { readAux } from '../../storage/rdb/aux-fields.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { allRecords, readLog } from '../../storage/read-log.js';
+import { RING_NAME } from '../../storage/ring/frame.js';
 import { DETACHED_RING_WARNING, openLogView } from '../../storage/ring/log-view.js';
+import { SEAL_FILE, scanSeal } from '../../storage/stable-seal.js';
 import { listUndoCopies } from '../../storage/undo-copies.js';
 import { parseAux } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
@@ -68,7 +71,8 @@ export async function loadOwnData(
 ): Promise<OwnDataReport> {
   const log = await readLog(disk, directory, files, null, undefined, view);
   const { snapshot, cut } = log;
-  if (log.view.isDetached) logger.warn(DETACHED_RING_WARNING);
+  const isRingMissing = files.incr.length > 0 && (await lacksRing(disk, directory));
+  if (log.view.isDetached || isRingMissing) logger.warn(DETACHED_RING_WARNING);
   if (snapshot !== null) {
     const { path } = snapshot;
     const { aux } = await loadRdbFile(disk, path, machine.keyspace);
@@ -85,6 +89,18 @@ export async function loadOwnData(
   const last = { index: machine.appliedIndex, time: machine.time };
   const isAll = last.index === log.lastIndex;
   return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };
+}
+
+/** Only the stable store records that a ring was in use, so a copy of the log alone cannot tell. */
+async function lacksRing(disk: Disk, directory: string): Promise<boolean> {
+  if (basename(directory) !== AOF_DIRECTORY) return false;
+  if (await disk.exists(`${directory}/${RING_NAME}`)) return false;
+  const seal = resolve(directory, '../raft', SEAL_FILE);
+  try {
+    return scanSeal(await disk.readFile(seal), seal).newest?.state.usesRing === true;
+  } catch {
+    return false;
+  }
 }
 
 /** True if the log's last entry precedes the restore point. */
