@@ -123,6 +123,8 @@ export interface Client {
   pushShared(push: SharedPush): void;
   /** Delays this client's reads until the returned function is called. */
   holdReads(): () => void;
+  /** Sends nothing, and takes no commands, until the returned function is called. */
+  withholdOutput(): () => void;
   /**
    * CLIENT UNBLOCK: ends a blocking command as its timeout would, or with an error. Set by a
    * command that answers later and can be ended early; `resolve` resets it.

@@ -139,11 +139,13 @@ export interface Server {
   shutdown(options: { save: boolean }): void;
 }
 
+export type PushEnd = (isApplied: boolean) => void;
+
 /** Learns of pushes before they are applied (blocking/pending-pushes.ts). */
 export interface PushListener {
   readonly isListening: boolean;
   /** May return a function to call when the push is applied or has failed. */
-  add(pusher: Client, db: number, key: string, queue: string, count: number): (() => void) | null;
+  add(pusher: Client, db: number, key: string, queue: string, count: number): PushEnd | null;
   /** Call after the pushes of a write. Their pops then precede the client's next command. */
   readonly serve: () => void;
 }

@@ -58,8 +58,9 @@ export class BlockedClients {
     const { machine, services } = server.group;
     this.#waited = new WaitedKeys(services.subscribers);
     this.#queues = new WaitQueues(machine.keyspace, this.#waited, () => this.#changeCause);
-    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, () => this.serveEarly());
     this.#returns = new PopReturns(server.group);
+    const serve = (): void => this.serveEarly();
+    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#returns, serve);
     server.pushes = this.#pushes;
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#blockClient(client, command, args);
@@ -116,7 +117,8 @@ export class BlockedClients {
       if (waiter.ended || (waiter.busy && !waiter.awaitsReadIndex)) continue;
       if (waiter.wait.isLossy || waiter.last !== undefined) return;
       free--;
-      waiter.undo = waiter.wait.undo;
+      const { undo } = waiter.wait;
+      if (undo !== undefined) waiter.earlyPop = { queue, undo };
       hold ??= new ReadHold(expected.lastPusher);
       hold.attempts += 1;
       waiter.hold = hold;
@@ -297,16 +299,15 @@ export class BlockedClients {
     waiter.busy = true;
     queue.attempts++;
     const onEnd = (reply: Reply, applied: boolean): void => {
-      const { undo } = waiter;
-      waiter.undo = undefined;
+      const { earlyPop } = waiter;
+      waiter.earlyPop = null;
       queue.attempts--;
       // Remaining elements may serve the next waiter.
       this.#queues.touch(queue);
       this.#pushes.recheck(queue);
       this.#endHold(waiter);
       if (waiter.ended) {
-        const hasPopped = !isNilReply(reply) && !(reply instanceof ErrorReply);
-        if (undo !== undefined && hasPopped) this.#returns.add(db, undo(reply));
+        if (earlyPop !== null) this.#returns.afterPop(earlyPop, reply);
         return;
       }
       if (applied) client.lastWriteIndex = group.appliedIndex;
@@ -357,7 +358,7 @@ export class BlockedClients {
       this.#answer(waiter, reply);
       return;
     }
-    if (waiter.undo !== undefined && waiter.last === undefined) {
+    if (waiter.earlyPop !== null && waiter.last === undefined) {
       waiter.timer?.cancel();
       waiter.timer = this.#server.clock.after(EARLY_POP_GRACE_MS, () =>
         this.#answer(waiter, reply),
@@ -383,6 +384,7 @@ export class BlockedClients {
 
   #remove(waiter: BlockedClient): void {
     waiter.ended = true;
+    if (waiter.earlyPop !== null) this.#returns.abandon(waiter.earlyPop);
     waiter.timer?.cancel();
     this.#longWork.do(this.#queues.remove(waiter), () => {});
     this.#waiters.delete(waiter.client);

@@ -5,7 +5,8 @@
 import { WAITED_KEYS_LEVEL } from '../../../base/feature-levels.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Client } from '../client.js';
-import type { PushListener } from '../server.js';
+import type { PushEnd, PushListener } from '../server.js';
+import type { PopReturns } from './pop-returns.js';
 import type { WaitQueue, WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
 
@@ -23,13 +24,21 @@ export class PendingPushes implements PushListener {
   readonly #machine: Machine;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
+  readonly #returns: PopReturns;
   readonly #byKey: Map<string, ExpectedElements>[];
 
-  constructor(machine: Machine, queues: WaitQueues, waited: WaitedKeys, serve: () => void) {
+  constructor(
+    machine: Machine,
+    queues: WaitQueues,
+    waited: WaitedKeys,
+    returns: PopReturns,
+    serve: () => void,
+  ) {
     this.serve = serve;
     this.#machine = machine;
     this.#queues = queues;
     this.#waited = waited;
+    this.#returns = returns;
     this.#byKey = machine.keyspace.databases.map(() => new Map());
   }
 
@@ -37,7 +46,7 @@ export class PendingPushes implements PushListener {
     return !this.#waited.isEmpty && this.#machine.level >= WAITED_KEYS_LEVEL;
   }
 
-  add(pusher: Client, db: number, key: string, queue: string, count: number): (() => void) | null {
+  add(pusher: Client, db: number, key: string, queue: string, count: number): PushEnd | null {
     if (!this.#waited.isOnlyLocal(db, key)) return null;
     const byKey = this.#byKey[db]!;
     const expected = byKey.get(key) ?? { count: 0, queue, lastPusher: pusher };
@@ -47,7 +56,8 @@ export class PendingPushes implements PushListener {
     for (let each = this.#queues.firstOf(db, key); each !== null; each = each.sibling) {
       this.recheck(each);
     }
-    return () => {
+    return (isApplied) => {
+      if (isApplied) this.#returns.notePush(pusher, db, key);
       expected.count -= count;
       if (expected.count === 0) byKey.delete(key);
     };

@@ -33,6 +33,12 @@ export class ReadHold {
   }
 }
 
+/** An attempt that follows a pending push, and can be undone. */
+export interface EarlyPop {
+  readonly queue: WaitQueue;
+  readonly undo: NonNullable<KeyWait['undo']>;
+}
+
 /** A pending blocking command. */
 export class BlockedClient {
   readonly client: Client;
@@ -48,8 +54,7 @@ export class BlockedClient {
   busy = true;
   /** True while the initial check waits for a read index. An early pop can take its place. */
   awaitsReadIndex = false;
-  /** Set during an early pop that can be undone. */
-  undo: KeyWait['undo'];
+  earlyPop: EarlyPop | null = null;
   /** True once the client has been answered or has disconnected. */
   ended = false;
   /** A timeout or unblock reply, deferred until the current attempt finds nothing. */

@@ -13,5 +13,7 @@ export const HOLD = {
   SLICE: 16,
   /** The connection has ended. */
   CLOSED: 32,
+  /** A reply may not be sent yet (blocking/pop-returns.ts). */
+  WITHHELD: 64,
 } as const;
 export type Hold = (typeof HOLD)[keyof typeof HOLD];

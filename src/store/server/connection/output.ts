@@ -64,6 +64,8 @@ export class Output {
   #pendingText = '';
   /** Pushes that wait for the reply to the write that has caused them. */
   readonly #deferredPushes: (Reply | SharedPush)[] = [];
+  /** The writes that wait for `resume`; null unless the output is paused. */
+  #paused: { readonly parts: Buffer[]; bytes: number } | null = null;
   /** Total bytes written to the connection. */
   sentBytes = 0;
   /** ms since 1970 at which the soft limit was first seen exceeded; 0 while it is not. */
@@ -76,7 +78,20 @@ export class Output {
 
   /** Bytes of replies not yet accepted by the kernel. */
   get bytes(): number {
-    return this.#stagedBytes + this.#pendingText.length + this.#connection.pendingBytes;
+    const buffered = this.#stagedBytes + this.#pendingText.length + (this.#paused?.bytes ?? 0);
+    return buffered + this.#connection.pendingBytes;
+  }
+
+  /** Keeps all later output from the socket. */
+  pause(): void {
+    this.flush();
+    this.#paused ??= { parts: [], bytes: 0 };
+  }
+
+  resume(): void {
+    const { parts, bytes } = this.#paused!;
+    this.#paused = null;
+    if (bytes > 0) this.#write(parts, bytes);
   }
 
   append(reply: Reply): void {
@@ -116,7 +131,7 @@ export class Output {
   }
 
   #mayStage(bytes: number): boolean {
-    if (bytes < STAGED_BYTES_MIN || bytes > STAGED_BYTES_MAX) return false;
+    if (bytes < STAGED_BYTES_MIN || bytes > STAGED_BYTES_MAX || this.#paused !== null) return false;
     return this.#stagedBytes > 0 || this.#connection.canTryWrite === true;
   }
 
@@ -233,6 +248,12 @@ export class Output {
   }
 
   #write(data: string | readonly Buffer[], size: number): void {
+    if (this.#paused !== null) {
+      const parts = typeof data === 'string' ? [Buffer.from(data, 'latin1')] : data;
+      for (const part of parts) this.#paused.parts.push(part);
+      this.#paused.bytes += size;
+      return;
+    }
     if (!this.#admit(size)) return;
     if (typeof data === 'string') this.#connection.write(data);
     else this.#connection.writev(data);

@@ -7,6 +7,7 @@ import { Undecided } from '../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../replica/group.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { nextCommand } from '../../resp/request.js';
+import type { PushEnd } from '../server.js';
 import { ACTIONS_PER_WRITE_MAX, commandAction } from '../write-actions.js';
 import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
@@ -35,7 +36,7 @@ export class Proposal implements PendingWrite {
   /** Monotonic ms at which this node began to execute it. */
   startedAt = 0;
   /** Called when the write is no longer pending (pushes.ts). */
-  pushEnds: (() => void)[] | null = null;
+  pushEnds: PushEnd[] | null = null;
 
   /** Reserves the session's next reply slot. */
   constructor(
@@ -87,7 +88,7 @@ export class Proposal implements PendingWrite {
   }
 
   onApplied(reply: Reply): void {
-    if (this.pushEnds !== null) for (const end of this.pushEnds) end();
+    if (this.pushEnds !== null) for (const end of this.pushEnds) end(true);
     const session = this.session;
     const { clock, executor, group, slices } = session.server;
     session.server.writer = null;
@@ -118,7 +119,7 @@ export class Proposal implements PendingWrite {
   }
 
   onFailed(error: ErrorReply): void {
-    if (this.pushEnds !== null) for (const end of this.pushEnds) end();
+    if (this.pushEnds !== null) for (const end of this.pushEnds) end(false);
     const session = this.session;
     session.server.slices.endWrite(this.expectedMicros);
     if (this.entry.mayBeAudited) {

@@ -310,6 +310,7 @@ export class ReplyQueue {
 
   #mayRun(read: QueuedRead): boolean {
     if (this.#backpressure.isHeld(HOLD.OUTPUT)) return false;
+    if (this.#backpressure.isHeld(HOLD.WITHHELD)) return false;
     if (read.local || read.pass <= this.#readablePass || this.#group.canReadNow) {
       return this.#backpressure.mayRunNow(read.entry);
     }

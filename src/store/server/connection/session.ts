@@ -130,6 +130,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   readonly #intake: Intake;
   /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
+  #outputHolds = 0;
   #isHalfClosed = false;
   /** `commandsProcessed` when the current pipeline arrived. */
   #pipelineStart = 0;
@@ -403,6 +404,18 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   // Output.
 
+  withholdOutput(): () => void {
+    this.#outputHolds++;
+    this.backpressure.hold(HOLD.WITHHELD);
+    this.#output.pause();
+    return () => {
+      if (--this.#outputHolds > 0 || this.closed) return;
+      this.#output.resume();
+      this.backpressure.release(HOLD.WITHHELD);
+      this.needsFlush();
+    };
+  }
+
   push(reply: Reply): void {
     if (this.server.writer === this) this.#output.hold(reply);
     else this.#append(reply);
@@ -501,6 +514,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** True if every command that this node will take from the connection has its reply. */
   get #isAnswered(): boolean {
+    if (this.#outputHolds > 0) return false;
     if (this.backpressure.gate === 'drain') return this.replies.length === 0;
     return !this.#hasPendingReplies && !this.hasUnfinishedInput;
   }
@@ -537,7 +551,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.closed) return;
     if (when !== 'now') this.flush();
     if (this.closed) return;
-    this.wasFlushedAtClose = when !== 'now';
+    this.wasFlushedAtClose = when !== 'now' && this.#outputHolds === 0;
     // Linger, because unread input causes a TCP reset that drops replies. A clean QUIT has none.
     const isFinished = when === 'quit' && this.outputBytes + this.decoder.buffered === 0;
     if (when !== 'now' && !isFinished) {

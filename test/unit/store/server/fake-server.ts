@@ -153,6 +153,7 @@ export class FakeClient implements Client {
 
   push(): void {}
   holdReads = () => (): void => {};
+  withholdOutput = () => (): void => {};
   pushShared(): void {}
   sendBytes(): void {}
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { WAITED_KEYS_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { luaOf } from '../../../../../src/store/replica/boot/own-data.js';
-import { CLUSTER_DOWN } from '../../../../../src/store/replica/errors.js';
+import { CLUSTER_DOWN, UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { until } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
@@ -118,14 +118,42 @@ test.each([
   await send(read, 'EXISTS taken').expect(`${resp('a', 'b', 'c')}:0\r\n`);
 });
 
+/** Commits a push and the early pop of a waiter that has left. The return is then pending. */
+async function pushToDepartedWaiter(...lines: string[]): Promise<RawClient> {
+  const worker = await wait('BLPOP k 0');
+  const pusher = await push('RPUSH k a', ...lines);
+  worker.destroy();
+  await until(() => blockedCount() === 0);
+  commitOneEntry();
+  await send('PING').expect('+PONG\r\n');
+  return pusher;
+}
+
+test('a push is not acknowledged while a crash would lose its element', async () => {
+  const pusher = await pushToDepartedWaiter('SET other 1', 'LLEN k', 'QUIT');
+  expect(pusher.received).toBe('');
+  commitOneEntry();
+  await pusher.expect(':1\r\n+OK\r\n:1\r\n+OK\r\n');
+});
+
+test.each([
+  ['has an unknown outcome', [], () => node.group.failWrite(UNKNOWN_OUTCOME)],
+  ['finds another type', ['SADD k member'], commitOneEntry],
+])('a push is never acknowledged if the return %s', async (_, lines, endReturn) => {
+  const pusher = await pushToDepartedWaiter(...lines);
+  endReturn();
+  expect(await pusher.closed()).toBe('');
+});
+
 test('a pop that reliable_pops keeps is left to its settlement', async () => {
   await send('CONFIG SET reliable-pops yes').expect('+OK\r\n');
   const worker = await wait('BLPOP k 0');
-  await push('RPUSH k a');
+  const pusher = await push('RPUSH k a');
   worker.destroy();
   await until(() => blockedCount() === 0);
   commitOneEntry();
   expect([node.group.machine.keptPops.size, node.group.writes]).toEqual([1, []]);
+  await pusher.expect(':1\r\n');
 });
 
 test('a stalled push does not keep a waiter from timing out, and serves the next', async () => {
