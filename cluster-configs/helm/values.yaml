@@ -144,7 +144,7 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 
-# hard: every member needs its own node. soft: members may share a node, for a trial.
+# hard: every member needs its own node. soft: members may share a node, for testing.
 podAntiAffinity: hard
 # A podAntiAffinity here replaces the rule above.
 affinity: {}

@@ -419,7 +419,7 @@ const PROFILES = {
     workload: { ...options.workload, scripts: true },
   }),
   /** Scripts that usually only read, on few keys. Nodes try them without the log. */
-  trials: (options, rng) => ({
+  optimistic: (options, rng) => ({
     nodes: 3,
     readingCost: 1,
     net: { ...options.net, delayMin: 200, delayMax: 2000, pieceMax: 0, lateOneIn: 0 },

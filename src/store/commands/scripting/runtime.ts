@@ -154,8 +154,8 @@ export class Scripting implements ScriptHost {
     const isCached = this.cache.has(name);
     const runnable = { name, version: '', isCached, rights, readOnly, keys, args };
     this.running.checkSuspension(context, runnable);
-    // A trial runs on one node, so it must leave the cache unchanged (script-trial.ts).
-    if (!readOnly && !this.running.isTrial) this.cache.use(script);
+    // An optimistic read runs on one node, so it must leave the cache unchanged.
+    if (!readOnly && !this.running.isOptimistic) this.cache.use(script);
     checkRights(context, rights, readOnly);
     const engine = this.#ensureEngine();
     const image = engine.compile(name, body.slice(rights.length));

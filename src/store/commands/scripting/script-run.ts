@@ -19,9 +19,9 @@ import { denialInScript, noPermissionInScript } from '../permissions.js';
 import type { Command, CommandContext, DeniedCall } from '../spec.js';
 import { ScriptCompletions } from './completions.js';
 import { cText, errorText, type RespVersion, replyOf } from './conversion.js';
+import { OptimisticRun } from './optimistic-run.js';
 import type { ScriptCalls } from './redis-api.js';
 import { ScriptBudget, type ScriptLimits } from './script-budget.js';
-import { ScriptTrial } from './script-trial.js';
 import type { ScriptRights } from './shebang.js';
 import { keyLabel, type ScriptIdentity, ScriptSuspensions } from './suspensions.js';
 
@@ -85,7 +85,7 @@ export class ScriptRun implements ScriptCalls {
   readonly #execute: Execute;
   #vm: LuaVm | null = null;
   #context: CommandContext | null = null;
-  #trial: ScriptTrial | null = null;
+  #optimistic: OptimisticRun | null = null;
   #readOnly = false;
   /** Commands that need memory are refused until the script has written something. */
   #outOfMemory = false;
@@ -104,21 +104,21 @@ export class ScriptRun implements ScriptCalls {
     this.localSuspensions = new ScriptSuspensions(this.budget, this.completions);
   }
 
-  get isTrial(): boolean {
-    return this.#trial !== null;
+  get isOptimistic(): boolean {
+    return this.#optimistic !== null;
   }
 
-  /** Makes the script that `read` runs a trial. Returns undefined if it fails or needs the log. */
-  asTrial(read: () => Reply): Reply | undefined {
-    const trial = new ScriptTrial();
-    this.#trial = trial;
+  /** Runs a script as an optimistic read. Returns undefined if it fails or needs the log. */
+  runOptimistically(read: () => Reply): Reply | undefined {
+    const optimistic = new OptimisticRun();
+    this.#optimistic = optimistic;
     try {
       const reply = read();
-      if (trial.needsLog || reply instanceof ErrorReply) return undefined;
-      for (const { command, error } of trial.calls) this.onReply(command, error, [], 0);
+      if (optimistic.needsLog || reply instanceof ErrorReply) return undefined;
+      for (const { command, error } of optimistic.calls) this.onReply(command, error, [], 0);
       return reply;
     } finally {
-      this.#trial = null;
+      this.#optimistic = null;
     }
   }
 
@@ -132,16 +132,16 @@ export class ScriptRun implements ScriptCalls {
       suspensions.refusal(script, key, clock) ??
       (hasLocalStrikes ? localSuspensions.refusal(script, key, clock) : null);
     if (refusal !== null) throw refusal;
-    // A trial that is stopped runs again through the log, so a suspect goes there at once.
+    // A stopped optimistic read runs again through the log, so a suspect goes there at once.
     if (
-      this.isTrial &&
+      this.isOptimistic &&
       (suspensions.suspects(script, clock) || localSuspensions.suspects(script, clock))
     )
       throw READ_ONLY;
   }
 
   #strike({ level, memory, clock }: CommandContext, script: Runnable, db: number): void {
-    if (isExempt(script) || this.#trial?.needsLog) return;
+    if (isExempt(script) || this.#optimistic?.needsLog) return;
     const key = keyLabel(db, script.keys[0]);
     const { earnedMs } = this.budget;
     if (memory.isLocal || level < SCRIPT_SUSPENSION_LEVEL) {
@@ -223,12 +223,12 @@ export class ScriptRun implements ScriptCalls {
     if (!arityMatches(command, args.length)) return WRONG_ARITY;
     if (command.isNoScript) return NOT_FROM_SCRIPTS;
     const denial = denialInScript(context, command, args);
-    const trial = this.#trial;
-    if (trial !== null) {
+    const optimistic = this.#optimistic;
+    if (optimistic !== null) {
       // The script has caught the refusal and continues, so stop it in a way that it cannot catch.
-      if (trial.needsLog) throw new OutOfFuel();
-      trial.needsLog = denial !== null;
-      if (!trial.admits(command, args, context)) return READ_ONLY;
+      if (optimistic.needsLog) throw new OutOfFuel();
+      optimistic.needsLog = denial !== null;
+      if (!optimistic.admits(command, args, context)) return READ_ONLY;
     }
     if (denial !== null) {
       this.onDenied(context.permissions!, command, args, denial);
@@ -248,8 +248,8 @@ export class ScriptRun implements ScriptCalls {
     context.memory.beginCall();
     const before = work.units;
     const reply = this.#execute(command, context, args);
-    if (trial === null) this.onReply(command, reply, args, context.db.index);
-    else trial.noteReply(command, reply);
+    if (optimistic === null) this.onReply(command, reply, args, context.db.index);
+    else optimistic.noteReply(command, reply);
     const vm = this.#vm!;
     vm.charge(work.units - before);
     if (vm.fuel < this.#longRunningFuelThreshold) this.#refuel(vm);

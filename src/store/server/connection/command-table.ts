@@ -41,7 +41,7 @@ export class CommandEntry {
   readonly runsScript: boolean;
   /** True for pops, including blocking ones and XREADGROUP. */
   readonly isPop: boolean;
-  /** True for pops, conditional writes and scripts, which can be reads (trial-reads.ts). */
+  /** True for pops, conditional writes and scripts, which can be reads (optimistic-reads.ts). */
   readonly mayOnlyRead: boolean;
   /** True if the command is audited, or can run other commands that are. */
   readonly mayBeAudited: boolean;

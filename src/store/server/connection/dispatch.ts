@@ -26,13 +26,13 @@ import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch 
 import { HOLD } from './hold.js';
 import { waitsForData } from './loading.js';
 import { checkStaleness } from './local-reads.js';
+import { tryAsRead } from './optimistic-reads.js';
 import { Proposal } from './proposal.js';
 import { reportPushes } from './pushes.js';
 import type { Session, SessionServer } from './session.js';
 import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
-import { tryAsRead } from './trial-reads.js';
 import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');

@@ -87,7 +87,7 @@ export class Executor {
   }
 
   /**
-   * Runs a write that changes nothing, or a script that may write, as a read (trial-reads.ts).
+   * Runs a write that changes nothing, or a script that may write, as an optimistic read.
    * Returns undefined and counts nothing if the script needs the log.
    */
   tryRead(
@@ -100,7 +100,9 @@ export class Executor {
     const { keyspace, scripting } = this.#group.machine;
     const { hits, misses } = keyspace.stats;
     const started = this.#clock.monotonic();
-    const reply = scripting!.running.asTrial(() => this.#readAsClient(client, entry.row, args, db));
+    const reply = scripting!.running.runOptimistically(() =>
+      this.#readAsClient(client, entry.row, args, db),
+    );
     this.#lastReadEnd = this.#clock.monotonic();
     const micros = (this.#lastReadEnd - started) * 1000;
     if (reply === undefined) {

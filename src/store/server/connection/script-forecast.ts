@@ -1,14 +1,14 @@
-// Predicts from a script's recent trials on this node whether its next run only reads.
+// Predicts from a script's recent runs on this node whether its next run only reads.
 
 import type { Scripting } from '../../commands/scripting/runtime.js';
 
-/** A script that always writes wastes one trial per this many runs. */
+/** A script that always writes wastes one optimistic read per this many runs. */
 const BACKOFF_RUNS_MAX = 63;
 /** Only a logged run saves a script from eviction. It gets one when it may be this far along. */
 const CACHE_TURNOVER_MAX = 0.5;
 
 export class ScriptForecast {
-  /** Runs to send through the log before the next trial. */
+  /** Runs to send through the log before the next optimistic read. */
   #runsToLog = 1;
   #backoffRuns = 0;
   #turnoverWhenLogged = 0;
@@ -22,7 +22,7 @@ export class ScriptForecast {
     return false;
   }
 
-  endTrial(onlyRead: boolean): void {
+  noteOutcome(onlyRead: boolean): void {
     if (onlyRead) {
       this.#backoffRuns = Math.floor(this.#backoffRuns / 2);
       return;

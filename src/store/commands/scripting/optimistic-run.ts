@@ -9,16 +9,16 @@ import type { Args, Command, CommandContext } from '../spec.js';
 /** Bounds the memory of `calls`. A script with more calls uses the log. */
 const CALLS_MAX = 10_000;
 
-interface TrialCall {
+interface RecordedCall {
   readonly command: Command;
   readonly error: ErrorReply | null;
 }
 
-export class ScriptTrial {
+export class OptimisticRun {
   /** If true, the result must be discarded. */
   needsLog = false;
   /** Statistics count these calls only once the run has turned out to be valid. */
-  readonly calls: TrialCall[] = [];
+  readonly calls: RecordedCall[] = [];
 
   /** Server commands such as TIME are refused too, because their replies come from the entry. */
   admits(command: Command, args: Args, { db, clock }: CommandContext): boolean {

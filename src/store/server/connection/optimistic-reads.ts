@@ -30,12 +30,12 @@ export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean 
   }
   const args = request.arguments();
   if (forecast === null && !changesNothing(proposal, args)) return false;
-  const trial = new TrialRead(proposal, args, forecast);
+  const optimistic = new OptimisticRead(proposal, args, forecast);
   if (group.canReadNow) {
-    trial.onReadable();
+    optimistic.onReadable();
   } else {
     session.backpressure.hold(HOLD.ORDER);
-    group.read(trial);
+    group.read(optimistic);
   }
   return true;
 }
@@ -68,7 +68,7 @@ function mayTry({ server, observer, meanMicros }: Session, entry: CommandEntry):
   return machine.keyspace.nextDeadline() > server.executor.now;
 }
 
-class TrialRead implements PendingRead {
+class OptimisticRead implements PendingRead {
   readonly #proposal: Proposal;
   readonly #args: readonly string[];
   /** Null unless the command runs a script. */
@@ -118,7 +118,7 @@ class TrialRead implements PendingRead {
     }
     if (!mayTry(session, entry) || !slices.admits(session, true)) return undefined;
     const reply = executor.tryRead(session, entry, this.#args, db);
-    this.#forecast.endTrial(reply !== undefined);
+    this.#forecast.noteOutcome(reply !== undefined);
     return reply;
   }
 }
