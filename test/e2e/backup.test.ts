@@ -30,7 +30,7 @@ function cloneTally({ counts, pushed, set, ...rest }: WriteTally): WriteTally {
 }
 
 const COPY = blockWith('docs/operate/backup.md', 'cp -rl').trimEnd().split('\n');
-const RESTORE = ['bin/helios-cli restore --from backup --data-dir data/restored1'];
+const RESTORE = ['bin/helios-cli restore --from backup-* --data-dir data/restored1'];
 const START = [1, 2, 3].map(
   (node) =>
     `bin/helios-atlasd -data-dir=data/restored${node} -listen=:${6378 + node} -raft=true ` +
