@@ -9,36 +9,44 @@ import type { Bench, Figure } from './figure.js';
 import { cpuMs, measureInTurn, selectParts, startPairOnDisk } from './replicated-pair.js';
 import type { Target } from './targets.js';
 
-const TURN_MS = 2000;
+export const TURN_MS = 2000;
 /** In addition to the warm-up round. V8 needs several seconds for the code of a new workload. */
-const WARM_UP_MS = 4000;
+export const WARM_UP_MS = 4000;
+
+interface ApplicationServers extends Pick<Target, 'port' | 'daemons'> {
+  readonly otherPort: number;
+}
 
 export async function* apps({ rounds, part }: Bench): AsyncGenerator<Figure> {
   const selected = selectParts(APPLICATIONS, part);
   const pair = await startPairOnDisk();
   for (const application of selected) {
-    await measure(pair.ours, application, WARM_UP_MS);
+    await runApplication(followersOf(pair.ours), application, WARM_UP_MS);
     const medianOf = await measureInTurn(pair, rounds, (side) =>
-      measure(side, application, TURN_MS),
+      runApplication(followersOf(side), application, TURN_MS),
     );
     yield { what: application.what, unit: '/s', ...medianOf('rate') };
     yield { what: '  CPU time per operation', unit: 'us', ...medianOf('cpuMicros') };
   }
 }
 
-async function measure(
-  target: Target,
+/** The reference server offers only its primary. */
+function followersOf(target: Target): ApplicationServers {
+  const followers = target.ports.filter((each) => each !== target.port);
+  const [port = target.port, otherPort = target.port] = followers;
+  return { port, otherPort, daemons: target.daemons };
+}
+
+export async function runApplication(
+  { port, otherPort, daemons }: ApplicationServers,
   application: Application,
   durationMs: number,
 ): Promise<{ rate: number; cpuMicros: number }> {
-  // The reference server offers only its primary.
-  const followers = target.ports.filter((each) => each !== target.port);
-  const [port = target.port, otherPort = target.port] = followers;
   await ask(port, 'FLUSHALL');
   const clients = new AppClients(port);
   try {
     const users = await application.start(clients, otherPort);
-    const cpuBefore = cpuMs(target.daemons);
+    const cpuBefore = cpuMs(daemons);
     const startedAt = performance.now();
     let operations = 0;
     const loops = users.map(async (user) => {
@@ -50,7 +58,7 @@ async function measure(
     await Promise.all(loops);
     return {
       rate: (1000 * operations) / (performance.now() - startedAt),
-      cpuMicros: (1000 * (cpuMs(target.daemons) - cpuBefore)) / operations,
+      cpuMicros: (1000 * (cpuMs(daemons) - cpuBefore)) / operations,
     };
   } finally {
     await clients.close();

@@ -74,7 +74,7 @@ async function* compare(size: MessageSize, rounds: number): AsyncGenerator<Figur
 
 /** A mail node that is not started yet. `sections` are added to its configuration. */
 export async function prepareNode(
-  store: Target,
+  store: Pick<Target, 'port' | 'daemons'>,
   sections: object,
   checkout = BUILD_UNDER_TEST,
 ): Promise<Daemon> {
@@ -106,20 +106,31 @@ export async function measureRelay(
   sink: CountingSink,
   { bytes, messages }: Pick<MessageSize, 'bytes' | 'messages'>,
 ): Promise<{ rate: number; storeMs: number; nodeMs: number }> {
-  const data = `From: ann@example.org\r\n${largeMessage(bytes)}.`;
-  const expected = sink.messages + messages;
   const storeBefore = cpuMs(store.daemons);
   const nodeBefore = cpuMs([node]);
-  const startedAt = performance.now();
-  await Promise.all(
-    Array.from({ length: CLIENTS }, () => submit(node.port, data, messages / CLIENTS, login)),
-  );
-  await eventually('all messages arrive', () => sink.messages >= expected, DRAIN_MS_MAX);
+  const rate = await relayRate(node.port, sink, { bytes, messages }, login);
   return {
-    rate: (1_000 * messages) / (sink.latestAt - startedAt),
+    rate,
     storeMs: (cpuMs(store.daemons) - storeBefore) / messages,
     nodeMs: (cpuMs([node]) - nodeBefore) / messages,
   };
+}
+
+/** Messages per second, from the first connection to the last delivery. */
+export async function relayRate(
+  port: number,
+  sink: CountingSink,
+  { bytes, messages }: Pick<MessageSize, 'bytes' | 'messages'>,
+  login?: string,
+): Promise<number> {
+  const data = `From: ann@example.org\r\n${largeMessage(bytes)}.`;
+  const expected = sink.messages + messages;
+  const startedAt = performance.now();
+  await Promise.all(
+    Array.from({ length: CLIENTS }, () => submit(port, data, messages / CLIENTS, login)),
+  );
+  await eventually('all messages arrive', () => sink.messages >= expected, DRAIN_MS_MAX);
+  return (1_000 * messages) / (sink.latestAt - startedAt);
 }
 
 async function submit(port: number, data: string, count: number, login?: string): Promise<void> {

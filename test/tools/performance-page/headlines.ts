@@ -9,7 +9,9 @@ import {
   geometricMean,
 } from '../bench/chart.js';
 import type { Figure } from '../bench/figure.js';
+import { ZONE_LATENCY_MS } from '../bench/zones/deployment.js';
 import { formatNumber, rowOf } from './page.js';
+import { MEAN, WRITING_MEAN } from './zone-tables.js';
 
 const BLOCK = /(?<=^<!-- headline figures -->\n).*?(?=^<!-- end -->$)/ms;
 
@@ -26,7 +28,33 @@ function pairOf(cell: string): string[] {
   return cell.replace(')', '').split(' (');
 }
 
-function headlines({ version, reference, machine, figures }: ChartData, page: string): string {
+function zoneHeadlines({ version, reference }: ChartData, page: string): string {
+  const meansIn = (table: string): string => {
+    const [, , always, , everysec] = rowOf(page, table, MEAN);
+    const [, , writingAlways, , writingEverysec] = rowOf(page, table, WRITING_MEAN);
+    return `${always} (${writingAlways}) | ${everysec} (${writingEverysec})`;
+  };
+  const [acceptTimes, rates] = rowOf(page, 'zone-mail', '10 KB').map(pairOf);
+  return `\
+These figures compare Helios ${version} with ${reference} across three zones, emulated on one \
+machine. A round trip between
+zones and a disk write each take ${ZONE_LATENCY_MS} ms, about four times as long as in a cloud. \
+The table gives Helios's throughput
+relative to Valkey's, as the mean of ten applications, and in parentheses without the three \
+read-heavy ones.
+
+| the application runs | against \`appendfsync always\` | against \`everysec\` |
+|---|---|---|
+| outside the primary's zone | ${meansIn('other-zone')} |
+| inside the primary's zone | ${meansIn('same-zone')} |
+
+A mail node accepts a message of 10 KB in ${acceptTimes![0]}, and relays ${rates![0]} per second. \
+Postfix, with its queue on one such
+disk, takes ${acceptTimes![1]} and relays ${rates![1]}.
+`;
+}
+
+function loopbackHeadlines({ machine, figures }: ChartData, page: string): string {
   const rates = applicationRates(figures.apps!).sort(byTimeRatio);
   const costs = applicationCosts(figures.apps!).sort(byTimeRatio);
   const slowest = rates.at(-1)!;
@@ -37,7 +65,7 @@ function headlines({ version, reference, machine, figures }: ChartData, page: st
   const [, killed] = rowOf(page, 'failover', "the leader's process is killed");
   const [, lost] = rowOf(page, 'failover', "the leader's machine is lost");
   return `\
-Three nodes of Helios ${version} beside ${reference}, with all servers and clients on one machine:
+Without that latency, the CPU is the limit. All servers and clients share
 ${machine}.
 
 - **Applications** reach ${percent(geometricMean(rates))} of their throughput on Valkey with \
@@ -55,5 +83,6 @@ ${lost} if its machine is lost.
 
 export function withHeadlines(readme: string, chart: ChartData, page: string): string {
   if (!BLOCK.test(readme)) throw new Error('the README has no markers for its headline figures');
-  return readme.replace(BLOCK, () => headlines(chart, page));
+  const text = `${zoneHeadlines(chart, page)}\n${loopbackHeadlines(chart, page)}`;
+  return readme.replace(BLOCK, () => text);
 }

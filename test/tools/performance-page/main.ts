@@ -20,8 +20,9 @@ import { compileLoad } from '../bench/load-client.js';
 import { stopTargets } from '../bench/targets.js';
 import { PACKAGES } from '../mail-programs/packages.js';
 import { withHeadlines } from './headlines.js';
+import type { Measurements } from './measurements.js';
 import { withTable } from './page.js';
-import { type Measurements, TABLES } from './tables.js';
+import { TABLES } from './tables.js';
 
 const PAGE = join(REPOSITORY, 'docs/reference/performance.md');
 const README = join(REPOSITORY, 'README.md');

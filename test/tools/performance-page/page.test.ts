@@ -6,8 +6,9 @@ import { readPage } from '../../harness/manual.js';
 import { drawChart, readChartData } from '../bench/chart.js';
 import type { Figure } from '../bench/figure.js';
 import { withHeadlines } from './headlines.js';
+import type { Measurements } from './measurements.js';
 import { formatNumber, tableNames, withTable } from './page.js';
-import { type Measurements, TABLES } from './tables.js';
+import { TABLES } from './tables.js';
 
 const PAGE = readPage('docs/reference/performance.md');
 
@@ -32,7 +33,7 @@ it('replaces one table with its stamp, and nothing else', async () => {
   const page = withTable(PAGE, 'failover', table, '*Helios 9.9.9.*');
   const block = /(?<=<!-- table: failover -->\n).*?(?=<!-- end -->)/s;
   expect(block.exec(page)![0]).toBe(`\
-| event | trials | median | maximum |
+| event | runs | median | maximum |
 |---|---|---|---|
 | the leader's process is killed | 20 | 81 ms | 420 ms |
 | the leader's machine is lost | 10 | 750 ms | 1,700 ms |

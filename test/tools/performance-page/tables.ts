@@ -1,47 +1,15 @@
 // The tables of the performance page: what each one measures, and which figures it keeps.
 
 import { bullmq } from '../bench/bullmq.js';
-import type { Bench, Figure } from '../bench/figure.js';
 import { httpJobs } from '../bench/http-jobs.js';
 import { relay } from '../bench/relay.js';
 import { shapes } from '../bench/shapes.js';
 import { tail } from '../bench/tail.js';
 import { reads, writes } from '../bench/throughput.js';
 import { workloads } from '../bench/workloads.js';
+import { capture, figureOf, type Measurements, pair, quantity } from './measurements.js';
 import { formatNumber, type Table } from './page.js';
-
-export interface Measurements {
-  /** Runs a benchmark of `npm run bench`. */
-  benchmark(run: (bench: Bench) => AsyncGenerator<Figure>, rounds: number): Promise<Figure[]>;
-  /** Runs a program below test/tools/, and resolves with its output. */
-  program(path: string, ...args: string[]): Promise<string>;
-  /** Downloads Debian's mail servers, and returns the directory of the packages. */
-  mailPackages(): string;
-}
-
-/** With `offset`, one of the indented figures that follow the named one. */
-function figureOf(figures: readonly Figure[], what: string, offset = 0): Figure {
-  const at = figures.findIndex((figure) => figure.what === what);
-  const figure = at < 0 ? undefined : figures[at + offset];
-  if (figure === undefined) throw new Error(`the benchmark did not report "${what}"`);
-  return figure;
-}
-
-/** The groups of the first match. */
-function capture(output: string, pattern: string): number[] {
-  const match = new RegExp(pattern, 'm').exec(output);
-  if (match === null) throw new Error(`the output has no line like /${pattern}/`);
-  return match.slice(1).map(Number);
-}
-
-function quantity(value: number, unit: string): string {
-  return unit === '/s' ? formatNumber(value) : `${formatNumber(value)} ${unit.replace('us', 'µs')}`;
-}
-
-/** Our value, with the baseline's in parentheses. */
-function pair({ ours, base, unit }: Figure): string {
-  return `${quantity(ours, unit)} (${quantity(base, unit)})`;
-}
+import { mailAcrossZones, otherZone, sameZone } from './zone-tables.js';
 
 async function throughput(measure: Measurements): Promise<Table> {
   const figures = [...(await measure.benchmark(writes, 5)), ...(await measure.benchmark(reads, 3))];
@@ -92,14 +60,14 @@ async function latency(measure: Measurements): Promise<Table> {
 async function failover(measure: Measurements): Promise<Table> {
   const output = await measure.program('chaos/failover/main', '--kills=20', '--others=10');
   const row = (label: string, event: string) => {
-    const [trials, ...times] = capture(
+    const [runs, ...times] = capture(
       output,
       `^${event} +(\\d+) times +(\\d+) ms +\\d+ ms +(\\d+) ms`,
     );
-    return [label, String(trials), ...times.map((ms) => quantity(ms, 'ms'))];
+    return [label, String(runs), ...times.map((ms) => quantity(ms, 'ms'))];
   };
   return [
-    ['event', 'trials', 'median', 'maximum'],
+    ['event', 'runs', 'median', 'maximum'],
     row("the leader's process is killed", 'SIGKILL'),
     row("the leader's machine is lost", 'cut off'),
     row('the leader shuts down', 'SIGTERM'),
@@ -196,6 +164,9 @@ async function limits(measure: Measurements): Promise<Table> {
 }
 
 export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<Table>>> = {
+  'other-zone': otherZone,
+  'same-zone': sameZone,
+  'zone-mail': mailAcrossZones,
   throughput,
   scripts,
   latency,

@@ -7,12 +7,14 @@ export class DelayProxy {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #sockets = new Set<Socket>();
   readonly #targetPort: number;
+  readonly #handshakeMs: number;
   #delayMs: number;
   #isCut = false;
 
-  /** `delayMs` applies to each direction. */
-  constructor(targetPort: number, delayMs: number) {
+  /** `delayMs` applies to each direction. A new connection first waits for `handshakeMs`. */
+  constructor(targetPort: number, delayMs: number, handshakeMs = 0) {
     this.#targetPort = targetPort;
+    this.#handshakeMs = handshakeMs;
     this.#delayMs = delayMs;
   }
 
@@ -47,6 +49,9 @@ export class DelayProxy {
     const target = connect({ host: '127.0.0.1', port: this.#targetPort, noDelay: true });
     this.#forward(client, target);
     this.#forward(target, client);
+    if (this.#handshakeMs === 0) return;
+    client.pause();
+    setTimeout(() => client.resume(), this.#handshakeMs);
   }
 
   #forward(from: Socket, to: Socket): void {

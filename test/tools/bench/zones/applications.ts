@@ -1,0 +1,53 @@
+// The applications of app-rows.ts across three zones. An application uses the Helios member of its
+// zone, or Valkey's primary. Each gives two figures: against `appendfsync always`, and `everysec`.
+
+import { ask } from '../../../harness/resp-client.js';
+import { APPLICATIONS } from '../app-rows.js';
+import { runApplication, TURN_MS, WARM_UP_MS } from '../apps.js';
+import { type Figure, median } from '../figure.js';
+import { createZones, type PrimaryPorts, startHelios, startValkey } from './deployment.js';
+import type { FileSystem } from './network-volume.js';
+import { Teardown } from './teardown.js';
+
+/** Whether the application shares a zone with Helios's leader, and with Valkey's primary. */
+export type Placement = keyof PrimaryPorts;
+
+export async function* zoneApplications(
+  fileSystem: FileSystem,
+  placement: Placement,
+  rounds: number,
+): AsyncGenerator<Figure> {
+  const teardown = new Teardown();
+  try {
+    const zones = await createZones(fileSystem, teardown);
+    const cluster = await startHelios(zones);
+    const primary = await startValkey(zones);
+    for (const application of Object.values(APPLICATIONS)) {
+      const rateAt = async (port: number, otherPort: number, ms: number): Promise<number> =>
+        (await runApplication({ port, otherPort, daemons: [] }, application, ms)).rate;
+      const heliosRate = async (ms: number): Promise<number> => {
+        const leader = (await cluster.leader()).port;
+        const [follower, third] = cluster.ports.filter((port) => port !== leader);
+        return rateAt(placement === 'inside' ? leader : follower!, third!, ms);
+      };
+      const valkeyRate = async (fsync: string): Promise<number> => {
+        await ask(primary.inside, `CONFIG SET appendfsync ${fsync}`);
+        return rateAt(primary[placement], primary.outside, TURN_MS);
+      };
+      await heliosRate(WARM_UP_MS);
+      const helios: number[] = [];
+      const always: number[] = [];
+      const everysec: number[] = [];
+      for (let round = 0; round < rounds; round++) {
+        helios.push(await heliosRate(TURN_MS));
+        always.push(await valkeyRate('always'));
+        everysec.push(await valkeyRate('everysec'));
+      }
+      const ours = median(helios);
+      yield { what: application.what, unit: '/s', ours, base: median(always) };
+      yield { what: '  against everysec', unit: '/s', ours, base: median(everysec) };
+    }
+  } finally {
+    await teardown.run();
+  }
+}
