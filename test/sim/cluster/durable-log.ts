@@ -24,8 +24,8 @@ export class DurableLog {
     this.#disk = disk;
     disk.onSynced = (path, inode) => {
       if (!SEGMENT.test(path)) return;
-      this.#scan(inode);
-      this.#checkTerm(inode);
+      // When a new log syncs its header, `last` may still be from the log that was set aside.
+      if (this.#scan(inode)) this.#checkTerm(inode);
     };
   }
 
@@ -61,11 +61,13 @@ export class DurableLog {
     if (!rejoining || header.includes(identity!.uuid)) this.beforeItsTerm = this.last;
   }
 
-  #scan(inode: Inode): void {
+  /** Returns true if the segment has new records. */
+  #scan(inode: Inode): boolean {
     let at = this.#read.get(inode) ?? 0;
     const bytes = inode.readDurable(at);
     let offset = 0;
     if (at === 0) offset = bytes.indexOf(LINE_FEED) + 1;
+    const start = offset;
     while (offset < bytes.length) {
       const found = decodeRecord(bytes, offset);
       if (found === 'incomplete' || !('record' in found)) break;
@@ -75,5 +77,6 @@ export class DurableLog {
     }
     at += offset;
     this.#read.set(inode, at);
+    return offset > start;
   }
 }
