@@ -28,7 +28,7 @@ function pairOf(cell: string): string[] {
   return cell.replace(')', '').split(' (');
 }
 
-function zoneHeadlines({ version, reference }: ChartData, page: string): string {
+function zoneHeadlines(page: string): string {
   const meansIn = (table: string): string => {
     const [, , always, , everysec] = rowOf(page, table, MEAN);
     const [, , writingAlways, , writingEverysec] = rowOf(page, table, WRITING_MEAN);
@@ -36,12 +36,11 @@ function zoneHeadlines({ version, reference }: ChartData, page: string): string 
   };
   const [acceptTimes, rates] = rowOf(page, 'zone-mail', '10 KB').map(pairOf);
   return `\
-These figures compare Helios ${version} with ${reference} across three zones, emulated on one \
-machine. A round trip between
-zones and a disk write each take ${ZONE_LATENCY_MS} ms, about four times as long as in a cloud. \
-The table gives Helios's throughput
-relative to Valkey's, as the mean of ten applications, and in parentheses without the three \
-read-heavy ones.
+These figures are from three zones that are emulated on one machine. A round trip between zones \
+and a disk write each
+take ${ZONE_LATENCY_MS} ms, about four times as long as in a cloud. The table gives Helios's \
+throughput relative to Valkey's, as the
+geometric mean of ten applications, and in parentheses without the three read-heavy ones.
 
 | the application runs | against \`appendfsync always\` | against \`everysec\` |
 |---|---|---|
@@ -54,7 +53,10 @@ disk, takes ${acceptTimes![1]} and relays ${rates![1]}.
 `;
 }
 
-function loopbackHeadlines({ machine, figures }: ChartData, page: string): string {
+function loopbackHeadlines(
+  { version, reference, machine, figures }: ChartData,
+  page: string,
+): string {
   const rates = applicationRates(figures.apps!).sort(byTimeRatio);
   const costs = applicationCosts(figures.apps!).sort(byTimeRatio);
   const slowest = rates.at(-1)!;
@@ -65,7 +67,7 @@ function loopbackHeadlines({ machine, figures }: ChartData, page: string): strin
   const [, killed] = rowOf(page, 'failover', "the leader's process is killed");
   const [, lost] = rowOf(page, 'failover', "the leader's machine is lost");
   return `\
-Without that latency, the CPU is the limit. All servers and clients share
+Without that latency, the CPU is the limit. Helios ${version}, ${reference} and the clients share
 ${machine}.
 
 - **Applications** reach ${percent(geometricMean(rates))} of their throughput on Valkey with \
@@ -83,6 +85,6 @@ ${lost} if its machine is lost.
 
 export function withHeadlines(readme: string, chart: ChartData, page: string): string {
   if (!BLOCK.test(readme)) throw new Error('the README has no markers for its headline figures');
-  const text = `${zoneHeadlines(chart, page)}\n${loopbackHeadlines(chart, page)}`;
+  const text = `${zoneHeadlines(page)}\n${loopbackHeadlines(chart, page)}`;
   return readme.replace(BLOCK, () => text);
 }
