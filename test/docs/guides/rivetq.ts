@@ -199,11 +199,11 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'recovery from a leader failure in 1 to 2 s',
-    measured: 'at most 150 ms after a crash, and 860 ms after the loss of a machine',
+    measured: 'at most 150 ms after a crash, and 990 ms after the loss of a machine',
   },
   {
     fact: 'linear scaling up to 5 nodes',
-    notMet: 'by the CPU time of the busiest node, two shards scale 1.4 times and four 2.4 times',
+    notMet: 'by the CPU time of the busiest node, two shards scale 1.5 times and four 2.3 times',
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
@@ -214,7 +214,7 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
     measured: 'a mean of 5 to 6 ms on three nodes',
   },
   { fact: 'a latency of 1 to 5 ms on one node', measured: 'a mean of 2 to 3 ms' },
-  { fact: 'about 20% overhead while rebalancing', measured: '14% fewer jobs per second' },
+  { fact: 'about 20% overhead while rebalancing', notMet: '24% fewer jobs per second' },
   { fact: 'clusters of 7 nodes', notChecked: 'only in the drill chaos-7-nodes' },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];
