@@ -82,10 +82,10 @@ it('restore and deploy see the writes that only the ring has', async () => {
   expect(await restore(node.dataDir)).toMatchObject({ count });
 });
 
-it('restore warns if the ring is missing after a power cut', async () => {
+it.each(['data', 'data/appendonlydir/.'])('restore from %s warns of a lost ring', async (from) => {
   await cutPower();
   rmSync(ring);
-  expect((await restore(node.dataDir)).output).toContain(DETACHED_RING_WARNING);
+  expect((await restore(`${directory}/${from}`)).output).toContain(DETACHED_RING_WARNING);
 });
 
 it('restore does not miss the ring after a clean shutdown', async () => {

@@ -93,7 +93,7 @@ export async function loadOwnData(
 
 /** Only the stable store records that a ring was in use, so a copy of the log alone cannot tell. */
 async function lacksRing(disk: Disk, directory: string): Promise<boolean> {
-  if (basename(directory) !== AOF_DIRECTORY) return false;
+  if (basename(resolve(directory)) !== AOF_DIRECTORY) return false;
   if (await disk.exists(`${directory}/${RING_NAME}`)) return false;
   const seal = resolve(directory, '../raft', SEAL_FILE);
   try {
