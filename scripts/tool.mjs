@@ -7,8 +7,8 @@ const COMPILE = `${BUILD} && tsc -p test/tsconfig.programs.json`;
 const CLIENTS = 'test/tools/clients';
 
 /** The shell command that compiles and runs a program below test/. */
-function program(path) {
-  return `${COMPILE} && exec node dist/programs/test/${path}.js`;
+function program(path, launcher = 'node') {
+  return `${COMPILE} && exec ${launcher} dist/programs/test/${path}.js`;
 }
 
 /** `files` selects the tests in test/docs/manual/. */
@@ -31,7 +31,12 @@ const SECTIONS = {
     ['chaos-degraded', 'degrades one member under load', program('tools/chaos/degraded/main')],
     ['chaos-feeds', 'follows a change feed while nodes fail', program('tools/chaos/feeds/main')],
     ['chaos-blocking', 'fails nodes under blocked clients', program('tools/chaos/blocking/main')],
-    ['power-cuts', 'cuts the power of ext4 and XFS under load', program('tools/power-cuts/main')],
+    [
+      'power-cuts',
+      'cuts the power of ext4 and XFS under load',
+      // In its own mount namespace, an interrupted run leaves no volume mounted.
+      program('tools/power-cuts/main', 'unshare --mount node'),
+    ],
     ['soak', 'relays 100,000 messages while nodes are killed', program('tools/soak/main')],
     ['backlog', 'queues 20,000 messages for a throttled smarthost', program('tools/backlog/main')],
     ['disk-backlog', 'queues 3 GB of mail on 1 GB members', program('tools/disk-backlog/main')],
