@@ -53,7 +53,8 @@ class SlotUsage {
     for (const at of routedPositions(row, keyLocatorArgs(row, request))) {
       const slot = slots.slotOf(request.argumentStart(at), request.argumentEnd(at));
       if (this.slot >= 0 && this.slot !== slot) {
-        this.crossing ??= [request.argument(before), request.argument(at)];
+        this.crossing = [request.argument(before), request.argument(at)];
+        return;
       }
       this.slot = slot;
       before = at;
