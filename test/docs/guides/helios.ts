@@ -68,7 +68,7 @@ export const CLUSTER_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'failover takes at most two seconds',
-    measured: 'at most 150 ms after a crash, and 990 ms after the loss of a machine',
+    measured: 'at most 150 ms after a crash, and up to about 2 s after the loss of a machine',
   },
   {
     fact: 'snapshots are taken from followers',

@@ -199,7 +199,7 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'recovery from a leader failure in 1 to 2 s',
-    measured: 'at most 150 ms after a crash, and 990 ms after the loss of a machine',
+    measured: 'at most 150 ms after a crash, and up to about 2 s after the loss of a machine',
   },
   {
     fact: 'linear scaling up to 5 nodes',
