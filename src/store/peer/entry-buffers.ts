@@ -18,10 +18,13 @@ const HELD_BYTES_MAX = 48 * MB;
 const OVERSIZE_MAX = 1.5;
 /** Unused memory is dropped after this many polls without a large entry. */
 const IDLE_POLLS = 20;
+/** A buffer that is too large for the pool has this much space for a record header before it. */
+const HEADROOM_BYTES = 4096;
 
 export class EntryBuffers {
   /** Pooled buffers that callers have not yet passed to `holdUntil` or `release`. */
   readonly #lentBuffers = new WeakSet<ArrayBufferLike>();
+  readonly #withHeadroom = new WeakSet<ArrayBufferLike>();
   #heldBuffers = new RingBuffer<{ memory: ArrayBufferLike; index: number }>();
   #heldBytes = 0;
   /** Oldest first. */
@@ -30,14 +33,27 @@ export class EntryBuffers {
   #idlePolls = 0;
 
   /** An uninitialized buffer. */
-  readonly allocate = (length: number): Buffer => {
-    const isPooled = length >= POOLED_BYTES_MIN && length <= POOLED_BYTES_MAX;
-    if (!isPooled || this.#heldBytes > HELD_BYTES_MAX) return Buffer.allocUnsafe(length);
+  allocate(length: number): Buffer {
+    if (length > POOLED_BYTES_MAX) return this.#allocateWithHeadroom(length);
+    const isPooled = length >= POOLED_BYTES_MIN && this.#heldBytes <= HELD_BYTES_MAX;
+    if (!isPooled) return Buffer.allocUnsafe(length);
     this.#idlePolls = 0;
     const memory = this.#takeFree(length) ?? Buffer.allocUnsafeSlow(sizeClassOf(length)).buffer;
     this.#lentBuffers.add(memory);
     return Buffer.from(memory, 0, length);
-  };
+  }
+
+  /**
+   * A buffer for a record that ends with `payload`. If the payload came in one very large frame,
+   * the record takes over that frame's memory, and overwrites the bytes before the payload.
+   */
+  allocateRecord(length: number, payload: readonly Buffer[]): Buffer {
+    if (length <= POOLED_BYTES_MAX || payload.length !== 1) return this.allocate(length);
+    const { buffer, byteOffset, byteLength } = payload[0]!;
+    const start = byteOffset + byteLength - length;
+    const fitsInPlace = start >= 0 && this.#withHeadroom.delete(buffer);
+    return fitsInPlace ? Buffer.from(buffer, start, length) : this.allocate(length);
+  }
 
   /** The log index whose release frees the oldest held buffer; Infinity if none is held. */
   get oldestHeld(): number {
@@ -78,6 +94,12 @@ export class EntryBuffers {
     this.abandonHeld();
     this.#freeBuffers.length = 0;
     this.#freeBytes = 0;
+  }
+
+  #allocateWithHeadroom(length: number): Buffer {
+    const whole = Buffer.allocUnsafeSlow(HEADROOM_BYTES + length);
+    this.#withHeadroom.add(whole.buffer);
+    return whole.subarray(HEADROOM_BYTES);
   }
 
   #reclaimIfLent(view: Buffer): boolean {

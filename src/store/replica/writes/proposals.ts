@@ -85,6 +85,11 @@ export class Proposals implements ResultSink {
     return this.#batches.peek()?.arrivedAt ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Size of the oldest unapplied batch; 0 if there is none. */
+  get oldestBytes(): number {
+    return this.#batches.peek()?.bytes ?? 0;
+  }
+
   add(write: PendingWrite, now: number): void {
     this.#queue.push(write);
     this.#arrivedAt.push(now);

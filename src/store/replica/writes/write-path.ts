@@ -49,6 +49,8 @@ export interface WritePathParts
 
 /** Unapplied batches are sent again after this time, ms. They may have been lost. */
 const RESEND_MS = 1000;
+/** A large batch gets time to replicate at this rate, because a copy would delay it further. */
+const REPLICATED_BYTES_PER_MS = 16 * 1024;
 
 export class WritePath {
   readonly proposals = new Proposals();
@@ -168,7 +170,7 @@ export class WritePath {
             runs: content.runs,
           },
           content.chunks,
-          buffers.allocate,
+          (length) => buffers.allocateRecord(length, content.chunks),
         ),
       );
       if (entry === null) return;
@@ -177,7 +179,7 @@ export class WritePath {
         if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
       }
       buffers.holdUntil(entry.body.bytes, entry.index);
-      // Frames with forwarded writes have been copied into the entry.
+      // Pooled frames with forwarded writes have been copied into the entry.
       for (const chunk of content.chunks) buffers.release(chunk);
       const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
       this.#pacing.noteEntry(writes, content.bytes, now);
@@ -326,7 +328,8 @@ export class WritePath {
     this.#hasResentSincePoll = false;
     this.#resendRejected();
     const sentAt = Math.max(this.proposals.oldestSent, this.#resentAt);
-    if (now - sentAt > RESEND_MS && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
+    const waitMs = RESEND_MS + Math.floor(this.proposals.oldestBytes / REPLICATED_BYTES_PER_MS);
+    if (now - sentAt > waitMs && !this.#parts.links.isSending(this.#core.leader)) this.resend(0);
   }
 
   /** Call after installing a snapshot. Completes the local writes that it contains. */

@@ -1,8 +1,10 @@
 // When the memory of large entries is reused, and how much of it is kept.
 
+import { randomFillSync } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { EntryBuffers } from '../../../../src/store/peer/entry-buffers.js';
 import { FrameDecoder, FrameKind, frameHead } from '../../../../src/store/peer/frame.js';
+import { encodeRecord } from '../../../../src/store/storage/record.js';
 
 const MB = 2 ** 20;
 
@@ -59,4 +61,27 @@ test.each([
   for (let i = 0; i < polls; i++) buffers.poll();
   const known = new Set(first.map(({ buffer }) => buffer));
   expect(allocateMany().filter(({ buffer }) => known.has(buffer)).length).toBe(expected);
+});
+
+const LARGE_FRAME = { bytes: 9 * MB, isFrame: true, runCount: 1, morePayload: [] as Buffer[] };
+
+test.each([
+  ['a very large frame', true, LARGE_FRAME],
+  ['a pooled frame', false, { ...LARGE_FRAME, bytes: 8 * MB }],
+  ['the input of a client', false, { ...LARGE_FRAME, isFrame: false }],
+  ['a frame with too many runs for its headroom', false, { ...LARGE_FRAME, runCount: 1000 }],
+  ['two frames', false, { ...LARGE_FRAME, morePayload: [Buffer.from('more')] }],
+])('a record with the payload of %s is encoded in place: %s', (_, expected, source) => {
+  const buffers = new EntryBuffers();
+  const memory = source.isFrame ? buffers.allocate(source.bytes) : Buffer.alloc(source.bytes);
+  const payload = randomFillSync(memory).subarray(source.isFrame ? 57 : 1000);
+  const chunks = [payload, ...source.morePayload];
+  const run = { node: 'a', incarnation: 1, firstSeq: 1, count: 1, watchIndex: 0, user: 0 };
+  const runs = Array(source.runCount).fill(run);
+  const head = { index: 1, term: 1, kind: 'batch', time: 1, seed: 1, outOfMemory: false } as const;
+  const record = { ...head, runs, payload };
+  const copied = encodeRecord(record, chunks);
+  const encoded = encodeRecord(record, chunks, (length) => buffers.allocateRecord(length, chunks));
+  expect(encoded.equals(copied)).toBe(true);
+  expect(encoded.buffer === memory.buffer).toBe(expected);
 });

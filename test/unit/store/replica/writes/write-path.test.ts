@@ -152,3 +152,33 @@ test.each([
   isSending = false;
   expect(sentAfter(3, () => writes.poll(100, -1, false))).toBe(20);
 });
+
+test.each([
+  [100, 1500],
+  [32 * BYTES, 3500],
+])('an unapplied write of %i bytes is first resent by the poll at %i ms', (bytes, expected) => {
+  let now = 0;
+  const sentAt: number[] = [];
+  const writes = createWritePath({
+    core: { role: 'follower', leader: 'a', lastIndex: 0, term: 1 },
+    machine: { level: 1 },
+    links: {
+      buffers: new EntryBuffers(),
+      isUp: () => true,
+      isSending: () => false,
+      sendProposal: () => sentAt.push(now),
+    },
+    clock: systemClock,
+    schedule: () => {},
+  });
+  vi.spyOn(writes.absence, 'turn').mockReturnValue();
+  const chunk = Buffer.alloc(bytes);
+  const write = { chunk, start: 0, end: bytes, db: 0, endDb: 0, watchIndex: 0, user: 0 };
+  writes.add(write as PendingWrite);
+  writes.forward();
+  for (; now < 5000; now += 500) {
+    writes.poll(now, -1, false);
+    writes.beginTurn(now, 5000);
+  }
+  expect(sentAt.slice(0, 2)).toEqual([0, expected]);
+});
