@@ -14,9 +14,16 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   {
     name: 'timeout-during-an-attempt',
     file: 'store/server/blocking/blocked-clients.ts',
-    from: 'if (!waiter.busy) {',
-    to: 'if (true) {',
+    from: 'waiter.defer({ reply, cancelsPop });',
+    to: 'this.#abandon(waiter), waiter.client.resolve(reply);',
     profile: 'blocking',
+  },
+  {
+    name: 'timeout-abandons-an-early-pop',
+    file: 'store/server/blocking/blocked-clients.ts',
+    from: 'waiter.defer({ reply, cancelsPop });',
+    to: 'waiter.defer({ reply, cancelsPop }), waiter.pop?.undo && this.#unblockAfterGrace(waiter, reply);',
+    profile: 'order',
   },
 
   // Scripts that scan.

@@ -216,7 +216,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'blocked-clients-stay',
     file: 'store/server/blocking/blocked-clients.ts',
-    from: 'if (elsewhere !== null) this.#end(waiter, elsewhere);',
+    from: 'if (elsewhere !== null) this.#interrupt(waiter, elsewhere);',
     to: 'if (elsewhere !== null) continue;',
     profile,
   },

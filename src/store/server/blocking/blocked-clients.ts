@@ -3,13 +3,12 @@
 // nothing keeps its place in the queue. After a push through this node, they retry before the key
 // has changed (pending-pushes.ts).
 //
-// A pushing client gets its reply before the resulting pops. Its next reads wait for those pops, to
-// match Redis, where they are part of the push.
-//
-// A pop attempt is a write without a timeout, because a late pop would lose the element. A blocking
-// timeout or CLIENT UNBLOCK therefore waits for the attempt's result. If the client disconnects,
-// its attempt is no longer sent or resent. Only an early pop is ever undone (pop-returns.ts).
+// A pop is a write without a timeout, because a late pop would lose the element. A blocking timeout
+// or CLIENT UNBLOCK therefore waits for the pop's result, which also keeps the elements in order.
+// If the client disconnects, its pop is no longer sent or resent. Only an early pop is ever undone
+// (pop-returns.ts). waiter.ts lists the states of a blocked client.
 
+import { assert } from '../../../base/assert.js';
 import type { Rng } from '../../../base/rng.js';
 import type { KeyWait } from '../../commands/key-wait.js';
 import type { Command } from '../../commands/spec.js';
@@ -18,23 +17,19 @@ import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
 import type { GatedCommand } from '../instruments/gates.js';
-import { InternalWrite } from '../internal-write.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
 import { PendingPushes } from './pending-pushes.js';
 import { PopReturns } from './pop-returns.js';
-import {
-  BlockedClient,
-  ReadHold,
-  type WaitLink,
-  type WaitQueue,
-  WaitQueues,
-} from './wait-queues.js';
+import { PopWrite } from './pop-write.js';
+import { ReadHold } from './read-hold.js';
+import { WaitQueues } from './wait-queues.js';
 import { WaitedKeys } from './waited-keys.js';
+import { KeyWaiter, type PendingPop, type WaitLink, type WaitQueue } from './waiter.js';
 
 const KEYS_PER_TURN_MAX = 1000;
-/** How long a timeout waits for an early pop that can be undone. */
+/** How long an unavailable node waits for an early pop before it unblocks the client. */
 const EARLY_POP_GRACE_MS = 250;
 const ANY_POP: GatedCommand = { name: '', isPop: true, usesData: true };
 
@@ -43,7 +38,7 @@ const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK'
 export class BlockedClients {
   readonly #server: Server;
   readonly #queues: WaitQueues;
-  readonly #waiters = new Map<Client, BlockedClient>();
+  readonly #waiters = new Map<Client, KeyWaiter>();
   readonly #waited: WaitedKeys;
   readonly #pushes: PendingPushes;
   readonly #returns: PopReturns;
@@ -69,7 +64,7 @@ export class BlockedClients {
     server.group.machine.slots.onChange(() => server.clock.endOfTurn(() => this.#slotsChanged()));
     server.onClientClosed((client) => {
       const waiter = this.#waiters.get(client);
-      if (waiter !== undefined) this.#remove(waiter);
+      if (waiter !== undefined) this.#abandon(waiter);
     });
   }
 
@@ -77,7 +72,7 @@ export class BlockedClients {
   get #changeCause(): WaitQueue['cause'] {
     const { writer } = this.#server;
     const waiter = writer && this.#waiters.get(writer);
-    return waiter?.hold ?? writer;
+    return waiter?.pop?.hold ?? writer;
   }
 
   /** Serves the clients whose keys have changed. Call after applying entries. */
@@ -114,16 +109,12 @@ export class BlockedClients {
     let hold: ReadHold | null = null;
     for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
       const { waiter } = place;
-      if (waiter.ended || (waiter.busy && !waiter.awaitsReadIndex)) continue;
-      if (waiter.wait.isLossy || waiter.last !== undefined) return;
+      // A pop is linearizable, so it can take the place of a read index.
+      if (waiter.state !== 'waiting' && waiter.state !== 'confirming') continue;
+      if (waiter.wait.isLossy || waiter.deferred !== null) return;
       free--;
-      const { undo } = waiter.wait;
-      if (undo !== undefined) waiter.earlyPop = { queue, undo };
       hold ??= new ReadHold(expected.lastPusher);
-      hold.attempts += 1;
-      waiter.hold = hold;
-      waiter.awaitsReadIndex = false;
-      this.#attempt(waiter, queue, waiter.begun ? waiter.wait.retry(queue.key) : waiter.args);
+      this.#pop(waiter, { queue, hold, undo: waiter.wait.undo });
     }
   }
 
@@ -136,7 +127,7 @@ export class BlockedClients {
     if (slots.isUndecided || this.#waiters.size === 0) return;
     for (const waiter of [...this.#waiters.values()]) {
       const elsewhere = slots.guard.refusal(waiter.command, waiter.args, false);
-      if (elsewhere !== null) this.#end(waiter, elsewhere);
+      if (elsewhere !== null) this.#interrupt(waiter, elsewhere);
       else for (const { queue } of waiter.places) this.#queues.touch(queue);
     }
     this.serve();
@@ -160,9 +151,19 @@ export class BlockedClients {
     if (refusal === null || refusal.code === 'BUSY') return;
     const error = new ErrorReply(`UNBLOCKED ${refusal.text.slice(refusal.code.length + 1)}`);
     for (const waiter of [...this.#waiters.values()]) {
-      waiter.hold?.release();
-      this.#end(waiter, error);
+      const { pop } = waiter;
+      pop?.hold?.release();
+      this.#interrupt(waiter, error);
+      if (pop?.undo !== undefined) this.#unblockAfterGrace(waiter, error);
     }
+  }
+
+  #unblockAfterGrace(waiter: KeyWaiter, error: ErrorReply): void {
+    this.#server.clock.after(EARLY_POP_GRACE_MS, () => {
+      if (waiter.state === 'ended') return;
+      this.#abandon(waiter);
+      waiter.client.resolve(error);
+    });
   }
 
   /**
@@ -174,8 +175,7 @@ export class BlockedClients {
     for (const waiter of [...this.#waiters.values()]) {
       const { timeout } = waiter.wait;
       if (timeout === 0 || now < waiter.arrivedAt + timeout) continue;
-      waiter.isOverdue = true;
-      this.#end(waiter, NULL_ARRAY);
+      this.#interrupt(waiter, NULL_ARRAY, { cancelsPop: true });
     }
   }
 
@@ -196,16 +196,17 @@ export class BlockedClients {
     let hold: ReadHold | null = null;
     for (let place: WaitLink | null = first; place !== null && free > 0; place = place.after) {
       const { waiter } = place;
-      if (waiter.ended) continue;
-      if (waiter.busy) {
+      if (waiter.state !== 'waiting') {
         waiter.missed.add(queue);
         continue;
       }
       free--;
-      if (!waiter.reads) hold ??= takeReadHold(queue);
-      waiter.hold = hold;
-      if (hold !== null) hold.attempts += 1;
-      this.#attempt(waiter, queue, waiter.wait.retry(queue.key));
+      if (waiter.reads) {
+        this.#read(waiter, queue);
+      } else {
+        hold ??= takeReadHold(queue);
+        this.#pop(waiter, { queue, hold });
+      }
     }
   }
 
@@ -222,7 +223,7 @@ export class BlockedClients {
     return true;
   }
 
-  #availableElements({ key }: WaitQueue, { wait, db }: BlockedClient): number | ErrorReply | null {
+  #availableElements({ key }: WaitQueue, { wait, db }: KeyWaiter): number | ErrorReply | null {
     const { keyspace, time } = this.#server.group.machine;
     return wait.supply(key, keyspace.database(db), time);
   }
@@ -230,10 +231,10 @@ export class BlockedClients {
   // One waiter, from its first attempt to its answer.
 
   #blockClient(client: Client, command: Command, args: readonly string[]): void {
-    const waiter = new BlockedClient(client, command, args, this.#waitOf(client, command, args));
-    waiter.arrivedAt = this.#server.clock.monotonic();
+    const wait = this.#waitOf(client, command, args);
+    const waiter = new KeyWaiter(client, command, args, wait, this.#server.clock.monotonic());
     this.#waiters.set(client, waiter);
-    client.onUnblock = (how) => this.#end(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
+    client.onUnblock = (how) => this.#interrupt(waiter, how === 'error' ? UNBLOCKED : NULL_ARRAY);
     this.#longWork.do(this.#queues.add(waiter), () => this.#initialCheck(waiter));
   }
 
@@ -242,41 +243,46 @@ export class BlockedClients {
     return command.waits!(args, keyspace.database(db), time)!;
   }
 
-  #initialCheck(waiter: BlockedClient): void {
+  #initialCheck(waiter: KeyWaiter): void {
+    if (waiter.state === 'ended') return;
     const { client, reads } = waiter;
-    const { group } = this.#server;
-    const nothing = (): void => this.#keepWaiting(waiter);
-    const recheck = (): void => {
-      const onReadable = (): void => {
-        if (waiter.ended || !waiter.awaitsReadIndex) return;
-        waiter.awaitsReadIndex = false;
-        waiter.wait = this.#waitOf(client, waiter.command, waiter.args);
-        this.#makeFirstAttempt(waiter, nothing);
-      };
-      const onFailed = (error: ErrorReply): void => {
-        if (waiter.awaitsReadIndex) this.#answer(waiter, error);
-      };
-      waiter.awaitsReadIndex = true;
-      group.read({ onReadable, onFailed });
-    };
-    if (group.canReadNow || (reads && client.readOnlyMode)) this.#makeFirstAttempt(waiter, nothing);
-    else if (reads) recheck();
-    else this.#makeFirstAttempt(waiter, recheck);
+    if (this.#server.group.canReadNow || (reads && client.readOnlyMode)) {
+      this.#makeFirstAttempt(waiter, () => this.#keepWaiting(waiter));
+    } else if (reads) {
+      this.#checkAfterReadIndex(waiter);
+    } else {
+      this.#makeFirstAttempt(waiter, () => this.#checkAfterReadIndex(waiter));
+    }
   }
 
-  /** Makes the first attempt if any key has data or the wrong type; else calls `otherwise`. */
-  #makeFirstAttempt(waiter: BlockedClient, otherwise: () => void): void {
-    this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
-      if (waiter.ended) return;
-      if (queue === null) otherwise();
-      else if (this.#server.gates.find('shutdown') && !waiter.reads) this.#keepWaiting(waiter);
-      else this.#attempt(waiter, queue, waiter.args);
+  #checkAfterReadIndex(waiter: KeyWaiter): void {
+    waiter.awaitReadIndex();
+    this.#server.group.read({
+      onReadable: () => {
+        if (waiter.state !== 'confirming') return;
+        waiter.checkAgain(this.#waitOf(waiter.client, waiter.command, waiter.args));
+        this.#makeFirstAttempt(waiter, () => this.#keepWaiting(waiter));
+      },
+      onFailed: (error) => {
+        if (waiter.state === 'confirming') this.#answer(waiter, error);
+      },
     });
   }
 
-  *#findReadyQueue(waiter: BlockedClient): Generator<void, WaitQueue | null> {
+  /** Makes the first attempt if any key has data or the wrong type; else calls `otherwise`. */
+  #makeFirstAttempt(waiter: KeyWaiter, otherwise: () => void): void {
+    this.#longWork.do(this.#findReadyQueue(waiter), (queue) => {
+      if (waiter.state === 'ended') return;
+      if (queue === null) otherwise();
+      else if (waiter.reads) this.#read(waiter, queue);
+      else if (this.#server.gates.find('shutdown')) this.#keepWaiting(waiter);
+      else this.#pop(waiter, { queue, hold: null });
+    });
+  }
+
+  *#findReadyQueue(waiter: KeyWaiter): Generator<void, WaitQueue | null> {
     for (const { queue } of waiter.places) {
-      if (waiter.ended) return null;
+      if (waiter.state === 'ended') return null;
       const supply = this.#availableElements(queue, waiter);
       if (typeof supply !== 'number' || supply >= queue.size) return queue;
       // Earlier waiters are served first.
@@ -287,148 +293,96 @@ export class BlockedClients {
     return null;
   }
 
-  #attempt(waiter: BlockedClient, queue: WaitQueue, args: readonly string[]): void {
+  #read(waiter: KeyWaiter, queue: WaitQueue): void {
     const { client, command, db } = waiter;
     const { group } = this.#server;
-    if (waiter.reads) {
-      const reply = group.machine.read(command, args, db, group.now(), 0, client.user.permissions);
-      if (isNilReply(reply)) this.#keepWaiting(waiter);
-      else this.#answer(waiter, reply);
+    const args = attemptArguments(waiter, queue);
+    const reply = group.machine.read(command, args, db, group.now(), 0, client.user.permissions);
+    if (isNilReply(reply)) this.#keepWaiting(waiter);
+    else this.#answer(waiter, reply);
+  }
+
+  #pop(waiter: KeyWaiter, pop: PendingPop): void {
+    waiter.startPop(pop);
+    pop.queue.attempts++;
+    pop.hold?.popStarted();
+    const args = attemptArguments(waiter, pop.queue);
+    const onEnd = (reply: Reply, applied: boolean): void =>
+      this.#popEnded(waiter, pop, reply, applied);
+    this.#server.group.write(new PopWrite(this.#server, this.#returns, waiter, args, onEnd));
+  }
+
+  #popEnded(waiter: KeyWaiter, pop: PendingPop, reply: Reply, applied: boolean): void {
+    const { queue, hold } = pop;
+    queue.attempts--;
+    // Remaining elements may serve the next waiter.
+    this.#queues.touch(queue);
+    this.#pushes.recheck(queue);
+    // Follow-up pops must be able to extend the hold first.
+    if (hold !== null) this.#server.clock.soon(() => hold.popEnded());
+    if (waiter.state === 'ended') {
+      this.#returns.afterPop(pop, reply);
       return;
     }
-    waiter.busy = true;
-    queue.attempts++;
-    const onEnd = (reply: Reply, applied: boolean): void => {
-      const { earlyPop } = waiter;
-      waiter.earlyPop = null;
-      queue.attempts--;
-      // Remaining elements may serve the next waiter.
-      this.#queues.touch(queue);
-      this.#pushes.recheck(queue);
-      this.#endHold(waiter);
-      if (waiter.ended) {
-        if (earlyPop !== null) this.#returns.afterPop(earlyPop, reply);
-        return;
-      }
-      if (applied) client.lastWriteIndex = group.appliedIndex;
-      if (!this.#staysBlocked(waiter, queue, reply, applied)) {
-        this.#answer(waiter, reply);
-        return;
-      }
-      this.#keepWaiting(waiter);
-    };
-    group.write(new PopAttempt(this.#server, this.#returns, waiter, args, onEnd));
+    assert(waiter.pop === pop, 'a result belongs to the pending pop');
+    if (applied) waiter.client.lastWriteIndex = this.#server.group.appliedIndex;
+    if (this.#staysBlocked(waiter, queue, reply, applied)) this.#keepWaiting(waiter);
+    else this.#answer(waiter, reply);
   }
 
-  /** Releases the read hold, after any follow-up attempts have started. */
-  #endHold(waiter: BlockedClient): void {
-    const { hold } = waiter;
-    waiter.hold = null;
-    if (hold !== null) this.#server.clock.soon(() => hold.end());
-  }
-
-  #staysBlocked(waiter: BlockedClient, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
+  #staysBlocked(waiter: KeyWaiter, queue: WaitQueue, reply: Reply, applied: boolean): boolean {
     if (isNilReply(reply) || reply instanceof Undecided) return true;
-    if (!waiter.begun || !(reply instanceof ErrorReply)) return false;
+    if (!waiter.hasWaited || !(reply instanceof ErrorReply)) return false;
     if (!applied) return reply.code !== 'UNKNOWN';
     return this.#availableElements(queue, waiter) instanceof ErrorReply;
   }
 
-  #keepWaiting(waiter: BlockedClient): void {
-    waiter.busy = false;
+  #keepWaiting(waiter: KeyWaiter): void {
     if (waiter.missed.size > 0) {
       for (const queue of waiter.missed) this.#queues.touch(queue);
       waiter.missed.clear();
       this.#serveSoon();
     }
-    if (waiter.last !== undefined) this.#answer(waiter, waiter.last);
-    else if (!waiter.begun) this.#startWaiting(waiter);
+    if (waiter.deferred !== null) this.#answer(waiter, waiter.deferred.reply);
+    else waiter.keepWaiting(this.#server.clock, () => this.#interrupt(waiter, NULL_ARRAY));
   }
 
-  #startWaiting(waiter: BlockedClient): void {
-    waiter.begun = true;
-    const { timeout } = waiter.wait;
-    if (timeout === 0) return;
-    waiter.timer = this.#server.clock.after(timeout, () => this.#end(waiter, NULL_ARRAY));
+  /** Answers now, or when the check or pop under way has found nothing. */
+  #interrupt(waiter: KeyWaiter, reply: Reply, { cancelsPop } = { cancelsPop: false }): void {
+    if (waiter.state === 'waiting') this.#answer(waiter, reply);
+    else if (waiter.state !== 'ended') waiter.defer({ reply, cancelsPop });
   }
 
-  /** Answers now, or when the attempt under way has found nothing. */
-  #end(waiter: BlockedClient, reply: Reply): void {
-    if (!waiter.busy) {
-      this.#answer(waiter, reply);
-      return;
-    }
-    if (waiter.earlyPop !== null && waiter.last === undefined) {
-      waiter.timer?.cancel();
-      waiter.timer = this.#server.clock.after(EARLY_POP_GRACE_MS, () =>
-        this.#answer(waiter, reply),
-      );
-    }
-    waiter.last = reply;
-  }
-
-  #answer(waiter: BlockedClient, reply: Reply): void {
-    if (waiter.ended) return;
+  #answer(waiter: KeyWaiter, reply: Reply): void {
     this.#remove(waiter);
     if (reply instanceof ErrorReply && reply.code === 'NOPERM') this.#noteDenial(waiter);
     waiter.client.resolve(reply);
   }
 
   /** Logs the ACL denial here, because the state machine does not know the attempt's connection. */
-  #noteDenial({ client, command, args }: BlockedClient): void {
+  #noteDenial({ client, command, args }: KeyWaiter): void {
     const { permissions } = client.user;
     const denial = permissions?.denial(command, args, client.db) ?? null;
     if (denial === null) return;
     recordDenial(this.#server, client, permissions!, command, args, denial, 'toplevel');
   }
 
-  #remove(waiter: BlockedClient): void {
-    waiter.ended = true;
-    if (waiter.earlyPop !== null) this.#returns.abandon(waiter.earlyPop);
-    waiter.timer?.cancel();
+  /** Ends a waiter without the result of its pop. */
+  #abandon(waiter: KeyWaiter): void {
+    if (waiter.pop !== null) this.#returns.abandon(waiter.pop);
+    this.#remove(waiter);
+  }
+
+  #remove(waiter: KeyWaiter): void {
+    waiter.end();
     this.#longWork.do(this.#queues.remove(waiter), () => {});
     this.#waiters.delete(waiter.client);
   }
 }
 
-/** A pop attempt. Its client gets notifications about the change after the reply. */
-class PopAttempt extends InternalWrite {
-  readonly #server: Server;
-  readonly #returns: PopReturns;
-  readonly #waiter: BlockedClient;
-
-  constructor(
-    server: Server,
-    returns: PopReturns,
-    waiter: BlockedClient,
-    args: readonly string[],
-    onEnd: (reply: Reply, applied: boolean) => void,
-  ) {
-    super(args, waiter.db, waiter.client.user.number, onEnd, true);
-    this.#server = server;
-    this.#returns = returns;
-    this.#waiter = waiter;
-  }
-
-  get isCancelled(): boolean {
-    return this.#waiter.ended || this.#waiter.isOverdue;
-  }
-
-  override beforeApply(): void {
-    this.#returns.beforePop();
-    if (!this.#waiter.ended) this.#server.writer = this.#waiter.client;
-  }
-
-  override onApplied(reply: Reply): void {
-    this.#server.writer = null;
-    super.onApplied(reply);
-  }
-
-  override onFailed(error: ErrorReply): void {
-    // A cancelled attempt fails after `beforeApply` if a no-op has replaced it.
-    this.#server.writer = null;
-    super.onFailed(error);
-  }
+/** The first attempt runs the whole command, and later ones only the key that has changed. */
+function attemptArguments(waiter: KeyWaiter, { key }: WaitQueue): readonly string[] {
+  return waiter.hasWaited ? waiter.wait.retry(key) : waiter.args;
 }
 
 /** Returns the read hold for the client that changed the key, or null if none is needed. */

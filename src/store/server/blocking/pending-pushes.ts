@@ -7,8 +7,9 @@ import type { Machine } from '../../machine/machine.js';
 import type { Client } from '../client.js';
 import type { PushEnd, PushListener } from '../server.js';
 import type { PopReturns } from './pop-returns.js';
-import type { WaitQueue, WaitQueues } from './wait-queues.js';
+import type { WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
+import type { WaitQueue } from './waiter.js';
 
 export interface ExpectedElements {
   count: number;

@@ -1,5 +1,6 @@
-// Puts back what an early pop has taken for a client that no longer waits. Such a pop is sent
-// before its push has committed, so a stall can keep it pending beyond a client's timeout.
+// Puts back what an early pop has taken for a client that has disconnected, or that an unavailable
+// node has unblocked. Such a pop is sent before its push has committed, so it can span a whole
+// stall. A return is a separate write, which other pops and a DEL can overtake.
 //
 // Until it is back, the element exists only in this node's memory. The push is therefore not
 // acknowledged before that, and its connection is closed if the element cannot return.
@@ -10,7 +11,7 @@ import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import type { EarlyPop } from './wait-queues.js';
+import type { PendingPop } from './waiter.js';
 
 /** The clients whose replies wait for a return, and the functions that release those replies. */
 type HeldPushers = Map<Client, () => void>;
@@ -26,7 +27,7 @@ export class PopReturns {
   #isKept = false;
   readonly #group: Server['group'];
   /** The pending early pops whose clients have left. */
-  readonly #abandoned = new Map<EarlyPop, HeldPushers>();
+  readonly #abandoned = new Map<PendingPop, HeldPushers>();
   readonly #due: PopReturn[] = [];
   readonly #refused: PopReturn[] = [];
 
@@ -35,8 +36,9 @@ export class PopReturns {
     group.machine.on('popKept', () => (this.#isKept = true));
   }
 
-  abandon(pop: EarlyPop): void {
-    this.#abandoned.set(pop, new Map());
+  /** Call when a waiter ends before its pop. */
+  abandon(pop: PendingPop): void {
+    if (pop.undo !== undefined) this.#abandoned.set(pop, new Map());
   }
 
   /** Call when a push is applied, before its reply. */
@@ -52,7 +54,8 @@ export class PopReturns {
   }
 
   /** Call with the result of an abandoned pop. */
-  afterPop(pop: EarlyPop, reply: Reply): void {
+  afterPop(pop: PendingPop, reply: Reply): void {
+    if (pop.undo === undefined) return;
     const pushers = this.#abandoned.get(pop)!;
     this.#abandoned.delete(pop);
     const hasFailed = reply instanceof ErrorReply;

@@ -1,144 +1,11 @@
 // FIFO queues of this node's blocked clients by key, and the set of keys that have changed. It
 // listens to the keyspace only while a client is blocked.
 
-import type { Timer } from '../../../platform/clock.js';
-import type { KeyWait } from '../../commands/key-wait.js';
-import type { Command } from '../../commands/spec.js';
 import type { KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import type { Reply } from '../../resp/reply.js';
-import type { Client } from '../client.js';
+import { KeyQueue } from './key-queue.js';
 import type { WaitedKeys } from './waited-keys.js';
-
-/** Delays a pushing client's reads until the resulting pop attempts have finished. */
-export class ReadHold {
-  readonly release: () => void;
-  /** Attempts under way. */
-  attempts = 0;
-  /** Limits how far the hold follows a chain of attempts, because BLMOVEs can form a cycle. */
-  #extensionsLeft = 8;
-
-  constructor(client: Client) {
-    this.release = client.holdReads();
-  }
-
-  tryExtend(): boolean {
-    return this.#extensionsLeft-- > 0;
-  }
-
-  /** An attempt has ended. */
-  end(): void {
-    this.attempts -= 1;
-    if (this.attempts === 0) this.release();
-  }
-}
-
-/** An attempt that follows a pending push, and can be undone. */
-export interface EarlyPop {
-  readonly queue: WaitQueue;
-  readonly undo: NonNullable<KeyWait['undo']>;
-}
-
-/** A pending blocking command. */
-export class BlockedClient {
-  readonly client: Client;
-  readonly command: Command;
-  readonly args: readonly string[];
-  readonly db: number;
-  /** True if attempts are local reads (XREAD) instead of writes. */
-  readonly reads: boolean;
-  wait: KeyWait;
-  /** True once the first attempt has found nothing, which starts the timeout. */
-  begun = false;
-  /** True during the initial check and during each attempt. */
-  busy = true;
-  /** True while the initial check waits for a read index. An early pop can take its place. */
-  awaitsReadIndex = false;
-  earlyPop: EarlyPop | null = null;
-  /** True once the client has been answered or has disconnected. */
-  ended = false;
-  /** A timeout or unblock reply, deferred until the current attempt finds nothing. */
-  last: Reply | undefined = undefined;
-  timer: Timer | null = null;
-  /** When the command arrived, in monotonic ms. */
-  arrivedAt = 0;
-  /** True if the timeout passed while this node was absent, so the client may be gone. */
-  isOverdue = false;
-  /** The read hold on the client whose write triggered the current attempt, if known. */
-  hold: ReadHold | null = null;
-  readonly places: WaitLink[] = [];
-  /** Queues to recheck, because they had data while this waiter was busy or not yet first. */
-  readonly missed = new Set<WaitQueue>();
-
-  constructor(client: Client, command: Command, args: readonly string[], wait: KeyWait) {
-    this.client = client;
-    this.command = command;
-    this.args = args;
-    this.db = client.db;
-    this.reads = command.flags.includes('readonly');
-    this.wait = wait;
-  }
-}
-
-/** A node of a wait queue's linked list. */
-export class WaitLink {
-  readonly waiter: BlockedClient;
-  readonly queue: WaitQueue;
-  before: WaitLink | null;
-  after: WaitLink | null = null;
-
-  constructor(waiter: BlockedClient, queue: WaitQueue) {
-    this.waiter = waiter;
-    this.queue = queue;
-    this.before = queue.last;
-  }
-}
-
-/** The clients that wait for the same condition on one key. */
-export class WaitQueue {
-  readonly db: number;
-  readonly key: string;
-  /** Distinguishes the queues of one key, for example by consumer group. */
-  readonly name: string;
-  /** True if its clients take elements, and so compete with those of other nodes. */
-  pops = false;
-  /** The next queue of the same key. */
-  sibling: WaitQueue | null;
-  first: WaitLink | null = null;
-  last: WaitLink | null = null;
-  size = 0;
-  /** Attempts under way that are made because of this key. */
-  attempts = 0;
-  /** Fairness delay: `later` while other nodes go first, and `now` once the delay has ended. */
-  turn: 'open' | 'later' | 'now' = 'open';
-  /** The client or pop attempt that last changed the key, if known. */
-  cause: Client | ReadHold | null = null;
-
-  constructor(db: number, key: string, name: string, sibling: WaitQueue | null) {
-    this.db = db;
-    this.key = key;
-    this.name = name;
-    this.sibling = sibling;
-  }
-
-  add(waiter: BlockedClient): WaitLink {
-    const place = new WaitLink(waiter, this);
-    if (this.last === null) this.first = place;
-    else this.last.after = place;
-    this.last = place;
-    this.size++;
-    return place;
-  }
-
-  /** The removed link keeps its `after` pointer, so that iteration can continue. */
-  remove({ before, after }: WaitLink): void {
-    if (before === null) this.first = after;
-    else before.after = after;
-    if (after === null) this.last = before;
-    else after.before = before;
-    this.size--;
-  }
-}
+import type { KeyWaiter, WaitQueue } from './waiter.js';
 
 export class WaitQueues implements KeyspaceListener {
   readonly #keyspace: Keyspace;
@@ -173,9 +40,9 @@ export class WaitQueues implements KeyspaceListener {
   }
 
   /** Enqueues the waiter, yielding after each key. */
-  *add(waiter: BlockedClient): Generator<void, void> {
+  *add(waiter: KeyWaiter): Generator<void, void> {
     for (const key of waiter.wait.keys) {
-      if (waiter.ended) return;
+      if (waiter.state === 'ended') return;
       const queue = this.#getOrCreateQueue(waiter, key);
       // A key may be named twice.
       if (queue.last?.waiter !== waiter) waiter.places.push(queue.add(waiter));
@@ -184,7 +51,7 @@ export class WaitQueues implements KeyspaceListener {
   }
 
   /** Dequeues a finished waiter, yielding after each key. */
-  *remove({ places }: BlockedClient): Generator<void, void> {
+  *remove({ places }: KeyWaiter): Generator<void, void> {
     for (const place of places) {
       const { queue } = place;
       queue.remove(place);
@@ -193,13 +60,13 @@ export class WaitQueues implements KeyspaceListener {
     }
   }
 
-  #getOrCreateQueue({ db, wait, reads }: BlockedClient, key: string): WaitQueue {
+  #getOrCreateQueue({ db, wait, reads }: KeyWaiter, key: string): WaitQueue {
     const byKey = this.#byKey[db]!;
     const first = byKey.get(key) ?? null;
     for (let queue = first; queue !== null; queue = queue.sibling) {
       if (queue.name === wait.queue) return queue;
     }
-    const queue = new WaitQueue(db, key, wait.queue, first);
+    const queue = new KeyQueue(db, key, wait.queue, first);
     if (isConsumerGroup(queue) && !hasGroup(first)) this.groupKeys++;
     byKey.set(key, queue);
     queue.pops = !reads;

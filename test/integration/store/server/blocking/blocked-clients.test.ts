@@ -234,19 +234,6 @@ test('an element pushed while several clients start blocking goes to one of them
   await waiters[0]!.expect(popReply('k', 'a'));
 });
 
-test('a timeout waits for the in-flight pop', async () => {
-  const waiter = await blockedClient('BLPOP k 0.01');
-  const { group } = node;
-  group.automatic = false;
-  group.foreign('RPUSH', 'k', 'a');
-  group.applyNext();
-  const id = [...node.server.clients.keys()][0];
-  await client().lines(`CLIENT UNBLOCK ${id}`).expect(':1\r\n');
-  expect(waiter.received).toBe('');
-  group.step();
-  await waiter.expect(popReply('k', 'a'));
-});
-
 test('an unavailable node turns blocked clients away and proposes no pop', async () => {
   const waiter = await blockedClient('BLPOP k 0');
   const { group } = node;

@@ -156,19 +156,6 @@ test('a pop that reliable_pops keeps is left to its settlement', async () => {
   await pusher.expect(':1\r\n');
 });
 
-test('a stalled push does not keep a waiter from timing out, and serves the next', async () => {
-  const worker = await wait('BLPOP k 1');
-  await push('RPUSH k a');
-  await worker.expect('*-1\r\n');
-  const next = await wait('BLPOP k 0');
-  commitOneEntry();
-  node.group.failWrite(CLUSTER_DOWN);
-  node.blocked.tick();
-  commitOneEntry();
-  commitOneEntry();
-  await next.expect(resp('k', 'a'));
-});
-
 test('as in Redis, the pop precedes the rest of a pipeline', async () => {
   await wait('BLPOP k 0');
   const pusher = await push('RPUSH k a', 'LLEN k');
