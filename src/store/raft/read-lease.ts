@@ -21,6 +21,26 @@ export interface LeaseConfig {
   readonly startedAt: number;
 }
 
+/** The clock of one member may run this much faster than that of another. */
+const CLOCK_DRIFT_MAX = 0.1;
+/**
+ * No lease relies on a longer promise, and no member makes a shorter one, so members may have any
+ * election timeouts and change them at a restart. All versions must use the same value.
+ */
+const COMMON_PROMISE_MS = 500;
+
+/**
+ * Members before version 0.10.0 derive both times from the election timeout alone. Beside them, a
+ * lease must not exceed that timeout either, and a promise must not fall below it.
+ */
+export function leaseConfigOf(electionMs: number, startedAt: number): LeaseConfig {
+  return {
+    durationMs: Math.min(electionMs, COMMON_PROMISE_MS) / (1 + CLOCK_DRIFT_MAX),
+    promiseMs: Math.max(electionMs, COMMON_PROMISE_MS),
+    startedAt,
+  };
+}
+
 export class ReadLease {
   readonly #config: LeaseConfig | null;
   /** Monotonic time in ms, as set by advance(). */

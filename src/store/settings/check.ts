@@ -198,7 +198,7 @@ export function checkElectionTimeout(values: AtlasValues, changed: readonly Sett
   if (values.raftLeaseReads) {
     throw new OperationalError(
       'E_CONFIG',
-      'with lease_reads the election timeout changes only when all members are stopped',
+      'with lease_reads the election timeout changes only at a restart',
     );
   }
   if (election > heartbeat) return;

@@ -6,7 +6,7 @@ import { Rng } from '../../../base/rng.js';
 import type { Platform } from '../../../platform/platform.js';
 import { RaftCore } from '../../raft/core.js';
 import { membershipOf } from '../../raft/membership.js';
-import type { LeaseConfig } from '../../raft/read-lease.js';
+import { leaseConfigOf } from '../../raft/read-lease.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import { givenClusterSettings, levelOfSetting } from '../../settings/cluster-settings.js';
 import type { Config } from '../../settings/load.js';
@@ -45,8 +45,6 @@ export const REPLICATION_LIMITS: ReplicationLimits = {
 };
 
 export const TICKS_PER_HEARTBEAT = 10;
-/** The clock of one member may run this much faster than that of another; see read-lease.ts. */
-const CLOCK_DRIFT_MAX = 0.1;
 
 /** Duration of one Raft tick. */
 export function tickMsOf(config: Config): number {
@@ -80,7 +78,9 @@ export function startCore(parts: CoreParts): RaftCore<LoggedRecord> {
       electionTicks: electionTicksOf(config),
       heartbeatTicks: TICKS_PER_HEARTBEAT,
       ...limits,
-      ...(config.raftLeaseReads ? { lease: leaseConfigOf(config, platform) } : {}),
+      ...(config.raftLeaseReads
+        ? { lease: leaseConfigOf(config.raftElectionTimeout, platform.clock.monotonic()) }
+        : {}),
     },
     {
       hardState,
@@ -109,12 +109,4 @@ function firstSettings(config: Config, membership: Membership | null): string[] 
   return givenClusterSettings(config)
     .filter(([name]) => levelOfSetting(name) <= level)
     .flat();
-}
-
-function leaseConfigOf(
-  { raftElectionTimeout: promiseMs }: Config,
-  { clock }: Platform,
-): LeaseConfig {
-  const durationMs = promiseMs / (1 + CLOCK_DRIFT_MAX);
-  return { durationMs, promiseMs, startedAt: clock.monotonic() };
 }

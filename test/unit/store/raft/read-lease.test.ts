@@ -1,7 +1,7 @@
 // Leases of the leader and promises of the members, with explicit times.
 
 import { describe, expect, it } from 'vitest';
-import { ReadLease } from '../../../../src/store/raft/read-lease.js';
+import { leaseConfigOf, ReadLease } from '../../../../src/store/raft/read-lease.js';
 import type { RaftConfig } from '../../../../src/store/raft/types.js';
 import { ELECTION_TICKS, Group, Member, voters } from './group.js';
 
@@ -19,6 +19,19 @@ describe('a lease', () => {
     none.begin(1);
     none.roundOpened();
     expect([none.enabled, none.promised, none.msLeft(1)]).toEqual([false, false, 0]);
+  });
+
+  it.each([10, 300, 500, 5000, 600_000])('ends before any promise at a timeout of %i ms', (ms) => {
+    const { durationMs, promiseMs } = leaseConfigOf(ms, 0);
+    const onFastClock = Math.round(1.1 * durationMs);
+    expect(onFastClock).toBeLessThanOrEqual(leaseConfigOf(10, 0).promiseMs);
+    // Version 0.9.0 promises its election timeout, and relies on the same from the others.
+    expect(onFastClock).toBeLessThanOrEqual(ms);
+    expect(promiseMs).toBeGreaterThanOrEqual(ms);
+  });
+
+  it('has its full length and delays no election at the default timeout', () => {
+    expect(leaseConfigOf(500, 7)).toEqual({ durationMs: 500 / 1.1, promiseMs: 500, startedAt: 7 });
   });
 
   it('is measured from the start of its heartbeat round, not from the responses', () => {
