@@ -210,6 +210,20 @@ export const MUTANTS: readonly Mutant[] = [
     to: '    this.#revoked = this.#config === null;',
     profile: 'lease',
   },
+  {
+    name: 'lease-without-a-cap',
+    file: 'store/raft/read-lease.ts',
+    from: 'Math.min(electionMs, COMMON_PROMISE_MS)',
+    to: 'electionMs',
+    profile: 'timeouts',
+  },
+  {
+    name: 'promise-without-a-floor',
+    file: 'store/raft/read-lease.ts',
+    from: 'Math.max(electionMs, COMMON_PROMISE_MS)',
+    to: 'electionMs',
+    profile: 'timeouts',
+  },
   // Exactly-once writes, and replies to clients.
   {
     name: 'incarnation-not-counted',

@@ -293,8 +293,11 @@ export class SimHost {
       if (process.alive) this.#hooks.onLog(process, level, event, fields);
     });
     const fatal = (error: unknown): never => this.#fatal(process, error);
+    const choices = this.#options.electionChoicesMs;
+    const raftElectionTimeout =
+      choices?.[this.rng.below(choices.length)] ?? this.#config.raftElectionTimeout;
     const node = new Node({
-      config: this.#config,
+      config: { ...this.#config, raftElectionTimeout },
       version: 'simulated',
       logger,
       fatal,

@@ -127,6 +127,8 @@ export interface Options {
   /** Simulated duration of the phase with faults, ms. */
   readonly durationMs: number;
   readonly electionMs: number;
+  /** If set, a member draws one of these at each start, instead of using `electionMs`. */
+  readonly electionChoicesMs?: readonly number[];
   readonly heartbeatMs: number;
   readonly writeTimeoutMs: number;
   /** Members that lost their keys rejoin with the cluster secret instead of being readmitted. */

@@ -76,8 +76,9 @@ const reliablePops: ProfileOverrides = (options, rng) => ({
 });
 
 const PROFILES = {
-  /** All options as drawn. */
-  swarm: () => ({}),
+  /** All options as drawn. In half of the runs, the members have different election timeouts. */
+  swarm: ({ electionMs }, rng) =>
+    pick(rng, {}, { electionChoicesMs: [electionMs, 2 * electionMs, 4 * electionMs] }),
   /** No faults: what fails here is an ordinary bug. */
   calm: () => ({ faults: [] }),
   /** Leaders in a minority, lost updates. */
@@ -126,6 +127,20 @@ const PROFILES = {
     faultEveryMs: 3 * options.electionMs,
     workload: hotKeyWorkload(options, rng),
     pauseMaxMs: 4 * options.electionMs,
+  }),
+  /** Stale reads from a leader whose election timeout is longer than those of its followers. */
+  timeouts: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: 3,
+    leases: true,
+    drift: pick(rng, 0, 0.04),
+    heartbeatMs: 50,
+    electionMs: 300,
+    electionChoicesMs: [120, 120, 500, 3000],
+    disk: { ...options.disk, syncMax: 3000, otherMax: 200 },
+    faults: ['transfer', 'isolateLeader', 'isolateLeader', 'restart', 'kill'],
+    faultEveryMs: 800,
+    workload: hotKeyWorkload(options, rng),
   }),
   /** Power cuts in the middle of operations, on one host or on all. */
   crash: (_, rng) => ({
@@ -560,6 +575,16 @@ const PROFILES = {
   pops: reliablePops,
   /** An episode for each rule of `reliable_pops`. */
   'pop-rules': (options, rng) => ({ ...reliablePops(options, rng), snapshotWrites: 0 }),
+  /** The timeouts of a list's only consumer fall into stalls. */
+  order: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: pick(rng, 1, 3, 3, 3, 5),
+    electionChoicesMs: [500, 1000, 2000],
+    heartbeatMs: 100,
+    writeTimeoutMs: 10_000,
+    pauseMaxMs: pick(rng, 900, 900, 2500),
+    disk: { ...options.disk, syncMax: Math.min(options.disk.syncMax, 20_000) },
+  }),
 } satisfies Record<string, ProfileOverrides>;
 
 export type ProfileName = keyof typeof PROFILES;

@@ -11,6 +11,7 @@ import { FollowerCommitsRun } from './follower-commits.js';
 import { FormationRun } from './formation.js';
 import { withoutRealIo } from './guard.js';
 import { preloadLua } from './host.js';
+import { ListOrderRun } from './list-order.js';
 import { LostWritesRun } from './lost-writes.js';
 import { MailBodiesRun } from './mail-bodies.js';
 import { MovingSlotsRun } from './moving-slots.js';
@@ -62,6 +63,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'feeds') return new ChangeFeedsRun(seed, durationMs);
   if (profile === 'pops') return new ReliablePopsRun(seed, profile, durationMs);
   if (profile === 'pop-rules') return new PopRulesRun(seed, profile, durationMs);
+  if (profile === 'order') return new ListOrderRun(seed, profile, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 
