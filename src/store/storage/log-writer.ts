@@ -162,6 +162,7 @@ export class LogWriter {
   /** Only allowed in the step of a barrier. */
   set ring(ring: CommitRing | null) {
     assert(this.#busy, 'the ring changes only inside a barrier');
+    assert(this.#segmentSync.isSynced, 'no commit depends on a ring that is replaced');
     this.#segmentSync.ring = ring;
   }
 

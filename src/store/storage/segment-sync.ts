@@ -50,6 +50,7 @@ export class SegmentSync {
   /** Call after a round was appended at `offset`. */
   noteWritten(offset: number, firstRecord: Uint8Array): void {
     const { size } = this.#segment.file;
+    assert(offset === (this.#written?.size ?? offset), 'a round begins where the last one ended');
     this.#written = { size, anchorOffset: offset, anchorCrc: anchorCrcOf(firstRecord) };
   }
 
@@ -75,6 +76,7 @@ export class SegmentSync {
     ring.file.sync((error) => {
       if (error !== null) return this.#onError(error);
       this.#durable = this.#written;
+      assert(this.#durable?.size === size, 'nothing is appended while a frame is synced');
       if (ring.isHalfFull && !this.#isSyncing) this.#syncSegment(() => this.#startQueuedSync());
       done();
     });
@@ -83,10 +85,12 @@ export class SegmentSync {
   /** Syncs the segment itself. */
   sync(done: () => void): void {
     if (this.#isSyncing) {
+      assert(this.#queuedSync === null, 'at most one sync waits for the background sync');
       this.#queuedSync = done;
       return;
     }
     this.#syncSegment(() => {
+      assert(this.isSynced, 'nothing is appended while a caller waits for a sync');
       this.#durable = this.#written;
       done();
     });
@@ -100,6 +104,7 @@ export class SegmentSync {
 
   /** A sync covers only what was written before it began. */
   #syncSegment(done: () => void): void {
+    assert(!this.#isSyncing, 'a segment has one sync at a time');
     const written = this.#written;
     const position = this.ring?.position ?? 0;
     this.#isSyncing = true;

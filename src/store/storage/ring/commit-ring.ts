@@ -3,6 +3,7 @@
 // Invariants: a frame is overwritten only after it was freed; each start fills a new file, so the
 // ring never has frames of two runs.
 
+import { assert } from '../../../base/assert.js';
 import { appendTo, type Disk, type DiskFile, syncFile } from '../../../platform/disk.js';
 import {
   encodeFrame,
@@ -37,8 +38,9 @@ export class CommitRing {
     this.#room = Buffer.allocUnsafeSlow(this.#frameSectorsMax * SECTOR_BYTES);
   }
 
-  /** `bytes` must be a multiple of 16 KB. Rejects with DiskError. */
+  /** Rejects with DiskError. */
   static async create(disk: Disk, directory: string, bytes: number): Promise<CommitRing> {
+    assert(bytes > 0 && bytes % 2 ** 14 === 0, 'a quarter of the ring is a whole number of blocks');
     const path = `${directory}/${RING_NAME}`;
     const temporary = `${directory}/temp-${RING_NAME}`;
     try {
@@ -63,16 +65,22 @@ export class CommitRing {
 
   /** Frees the frames before `position`, whose bytes are now synced in their segment. */
   free(position: number): void {
+    assert(position >= this.#freedPosition, 'frames are freed in order');
+    assert(position <= this.position, 'only written frames are freed');
     this.#freedPosition = position;
   }
 
   /** Writes a frame without syncing it. After a DiskError, the next frame takes the same place. */
   write(target: FrameTarget, buffers: readonly Uint8Array[]): void {
+    assert(this.hasRoomFor(target.length), 'a frame overwrites only freed frames');
+    assert(target.offset >= target.synced.size, 'a frame follows the synced part of its segment');
     const sectors = sectorsFor(target.length);
     const firstSector = this.#nextSector;
     const nextSector = firstSector + sectors < this.#capacity ? firstSector + sectors : 0;
     const place = { seq: ++this.#lastSeq, firstSector, nextSector };
     const bytes = buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers);
+    assert(bytes.length === target.length, 'a frame holds its whole round');
+    assert((firstSector + sectors) * SECTOR_BYTES <= this.file.size, 'the ring never grows');
     this.file.overwrite(firstSector * SECTOR_BYTES, encodeFrame(this.#room, place, target, bytes));
     this.#nextSector = nextSector;
     this.position += sectors;
