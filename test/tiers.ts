@@ -82,7 +82,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
 
   'sim/': ['ci', 'in-process', 'computes'],
   'sim/client/': ['standard', 'isolated'],
-  'sim/cluster.': ['ci', 'first'],
+  'sim/cluster.': ['standard', 'first'],
   'sim/deploy/': ['ci', 'isolated'],
   'sim/disk.': ['standard'],
   'sim/hunt.': ['standard'],

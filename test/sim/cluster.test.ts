@@ -1,29 +1,39 @@
-// The subset of the whole-node simulation in the test suite: every fault of every profile, and one
-// seed run twice.
+// The subset of the whole-node simulation in the test suite. CI injects every fault of every
+// profile, and `npm test` runs about one seed of the profiles behind the guarantees.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { IS_SAMPLING } from '../harness/scale.js';
 import { MUTANTS } from './mutants.js';
 import { PLACES, probeHits } from './probes.mjs';
 import { sim } from './run-sim.js';
 
+const SMOKE_PROFILES = [
+  ['crash', 'single', 'election', 'disk', 'ring', 'restart', 'bodies'],
+  ['partition', 'rotate', 'pause', 'transfer', 'announcements', 'abandoned', 'clocks'],
+  ['snapshot', 'stream', 'history', 'memory', 'amnesia', 'witness', 'rotten', 'rollback'],
+  ['spares', 'joining', 'zones', 'recovery', 'blocking', 'pop-rules'],
+].flat();
+
 // CI gives these tests only the CPU time that other tests leave.
 describe('simulated clusters', { timeout: 3_600_000 }, () => {
-  it('recover from every fault profile without lost, duplicated or phantom writes', async () => {
-    const args = ['--profile', 'all', '--cover', '--seeds', '40', '--ms', '5000', '--jobs', '2'];
-    const { code, output } = await sim(...args);
+  it('recover from faults without lost, duplicated or phantom writes', async () => {
+    const args = IS_SAMPLING
+      ? ['--profile', SMOKE_PROFILES.join(), '--smoke', '--ms', '4000', '--jobs', '1']
+      : ['--profile', 'all', '--cover', '--ms', '5000', '--jobs', '2'];
+    const { code, output } = await sim(...args, '--seeds', '40');
     expect(output).toContain('lost 0, duplicated 0, stale 0, wrong 0\nfailed seeds: 0\n');
     expect(code).toBe(0);
   });
 
-  it('produce identical runs for the same seed', async () => {
+  it.skipIf(IS_SAMPLING)('produce identical runs for the same seed', async () => {
     const args = ['--seed', '7', '--profile', 'snapshot', '--ms', '3000', '--twice'];
     const { code, output } = await sim(...args);
     expect(output).toContain('failed seeds: 0');
     expect(code).toBe(0);
   });
 
-  it('fail if a profile has no time to inject its faults', async () => {
+  it.skipIf(IS_SAMPLING)('fail if a profile has no time to inject its faults', async () => {
     const { code, output } = await sim(
       '--profile',
       'tails',
@@ -69,7 +79,7 @@ describe('probes', () => {
   });
 });
 
-describe('npm run sim', () => {
+describe.skipIf(IS_SAMPLING)('npm run sim', () => {
   it('explains invalid arguments', async () => {
     const cases = [
       [['--seeds', 'many'], '--seeds is "many"; expected a whole number from 1 on'],

@@ -17,12 +17,13 @@ const HELP = `usage: npm run sim -- [--seeds N] [--seed S] [--profile P] [--muta
   --seeds N     run seeds 1 to N (default 100; with --mutants at most N for each, default 1000)
   --seed S      run this seed only
   --from F      with --seeds: begin at seed F
-  --profile P   the fault profile, or "all" in turn (default swarm)
+  --profile P   the fault profile (default swarm); A,B or "all" take turns
   --ms T        simulated ms of the phase with faults (default 20000, with --mutants 5000)
   --mutant M    build with this mutant (a one-line bug)
   --mutants     every mutant with its profile (or those of --mutant A,B), until each is caught
   --cover       for each profile, run seeds until it has injected each of its faults and has
                 acknowledged writes meanwhile; fails if --seeds are not enough
+  --smoke       like --cover, but one fault of each profile is enough; stops at a failure
   --jobs N      processes at a time (default: one for each core)
   --twice       run each seed twice and compare the traces
   --nightly     many seeds of every profile (default 5000), a sample of them twice, every mutant;
@@ -60,6 +61,7 @@ function options() {
         mutants: { type: 'boolean', default: false },
         verbose: { type: 'boolean', default: false },
         cover: { type: 'boolean', default: false },
+        smoke: { type: 'boolean', default: false },
         twice: { type: 'boolean', default: false },
         nightly: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
@@ -116,12 +118,13 @@ function jobsFor(seeds, profiles, ms, processes, { verbose, twice }) {
 }
 
 /** Divides the profiles among the processes. Each profile may use all seeds. */
-function coverJobs(seeds, profiles, ms, processes) {
+function coverJobs(seeds, profiles, ms, processes, cover) {
   return Array.from({ length: processes }, (_, job) => ({
     seeds,
     profiles: profiles.filter((_, at) => at % processes === job),
     durationMs: ms,
-    cover: true,
+    cover,
+    untilFailure: cover === 'one fault',
   }));
 }
 
@@ -170,7 +173,7 @@ function commit() {
 async function sweep(directory, { seeds, profiles, ms, processes, verbose, twice, probes, cover }) {
   const summary = new Summary(commit());
   const jobs = cover
-    ? coverJobs(seeds, profiles, ms, processes)
+    ? coverJobs(seeds, profiles, ms, processes, cover)
     : jobsFor(seeds, profiles, ms, processes, { verbose, twice });
   let done = 0;
   const broken = await runSeeds(directory, jobs, processes, (outcome) => {
@@ -215,7 +218,7 @@ async function main() {
   const processes = count(values.jobs, 'jobs');
   const base = build('base', probePatches());
   const { PROFILE_NAMES } = await import(join(base, 'test/sim/cluster/profiles.js'));
-  const profiles = values.profile === 'all' ? PROFILE_NAMES : [values.profile];
+  const profiles = values.profile === 'all' ? PROFILE_NAMES : values.profile.split(',');
   if (!profiles.every((name) => PROFILE_NAMES.includes(name))) {
     fail(`no profile "${values.profile}"; there are: ${PROFILE_NAMES.join(', ')}, all`);
   }
@@ -227,7 +230,8 @@ async function main() {
   if (values.nightly) return nightly(base, MUTANTS, { ...common, profiles: PROFILE_NAMES });
   const mutant = chosen?.[0];
   const directory = mutant === undefined ? base : build(`mutant-${mutant.name}`, [patchOf(mutant)]);
-  return sweep(directory, { ...common, profiles, cover: values.cover });
+  const cover = (values.cover && 'each fault') || (values.smoke && 'one fault');
+  return sweep(directory, { ...common, profiles, cover });
 }
 
 process.exitCode = await main();

@@ -40,7 +40,7 @@ interface Job {
   /** Do not run a failing seed again. */
   readonly once: boolean;
   /** Run the seeds with each profile, until its faults are covered (fault-coverage.ts). */
-  readonly cover: boolean;
+  readonly cover?: 'each fault' | 'one fault';
 }
 
 function profileOf(seed: number, { profiles }: Job): ProfileName {
@@ -85,7 +85,7 @@ async function runSeed(seed: number, job: Job, coverage?: FaultCoverage): Promis
     throw new Error(`the simulator crashed: --seed ${seed} --profile ${profile}`, { cause });
   });
   for (const line of lines) process.stderr.write(`${line}\n`);
-  coverage?.add(simulation.options.faults, outcome);
+  coverage?.add(job.cover === 'each fault' ? simulation.options.faults : [], outcome);
   if (escaped !== '') return { ...outcome, failure: `used the real ${escaped}` };
   return outcome;
 }
@@ -119,7 +119,8 @@ async function report(outcome: Outcome, job: Job): Promise<void> {
   );
 }
 
-async function cover(profile: ProfileName, whole: Job): Promise<void> {
+/** Resolves with false at the first seed that fails. */
+async function cover(profile: ProfileName, whole: Job): Promise<boolean> {
   const job = { ...whole, profiles: [profile], once: true };
   const coverage = new FaultCoverage(profile);
   // A seed draws the same network and disks in every profile, so each profile gets its own seeds.
@@ -130,15 +131,19 @@ async function cover(profile: ProfileName, whole: Job): Promise<void> {
     const missing =
       seed === seeds.at(-1) && gaps.length > 0 ? `never happened: ${gaps.join(', ')}` : '';
     await report({ ...outcome, failure: outcome.failure || missing }, job);
-    if (gaps.length === 0) return;
+    if (outcome.failure !== '') return false;
+    if (gaps.length === 0) return true;
   }
+  return false;
 }
 
 async function main(job: Job): Promise<void> {
   preloadLua();
   disableParserTimer();
   if (job.cover) {
-    for (const profile of job.profiles) await cover(profile, job);
+    for (const profile of job.profiles) {
+      if (!(await cover(profile, job)) && job.untilFailure) return;
+    }
     return;
   }
   for (const seed of job.seeds) {
