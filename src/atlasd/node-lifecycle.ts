@@ -43,6 +43,7 @@ import { BlockedClients } from '../store/server/blocking/blocked-clients.js';
 import { ClientTls } from '../store/server/client-tls.js';
 import { allCommands } from '../store/server/commands/registry.js';
 import { drainClients } from '../store/server/connection/drain.js';
+import { HandoverHold } from '../store/server/connection/handover-hold.js';
 import { listenOnAll } from '../store/server/connection/listener.js';
 import { limitStaleness } from '../store/server/connection/local-reads.js';
 import { MovedConnection } from '../store/server/connection/moved-connection.js';
@@ -133,6 +134,7 @@ export class NodeLifecycle {
   #blockedClients: BlockedClients | null = null;
   #popSettler: PopSettler | null = null;
   #maintenance: MaintenanceNotifications | null = null;
+  #handoverHold: HandoverHold | null = null;
   #shards: Shards | null = null;
   #tickTimer: Timer | null = null;
   #sharedSettings: SharedSettings | null = null;
@@ -409,6 +411,7 @@ export class NodeLifecycle {
     this.#shards?.stop();
     // Keep the ports open during the transfer: clients are still told that this node is the master.
     await this.#member.handOver();
+    await this.#handoverHold?.released();
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
     if (clusterEnabled) await this.#maintenance?.moveClients();
@@ -520,6 +523,8 @@ export class NodeLifecycle {
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
     announceLeaders(server);
+    this.#handoverHold = new HandoverHold(server, (ms) => this.#member.awaitAcceptedWrites(ms));
+    parts.leadership.clientHold = this.#handoverHold;
     this.#maintenance = new MaintenanceNotifications(server);
     this.#shards = new Shards({
       server,

@@ -276,23 +276,22 @@ export class GroupMember {
     this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();
     if (this.parts === null) return;
-    const { core, replica, clock, administration, leadership } = this.parts;
+    const { core, clock, administration, leadership } = this.parts;
     administration.announceShutdown();
-    if (core.role !== 'leader' || leadership.transfer(null) !== null) return;
-    replica.schedule();
+    if (core.role !== 'leader' || (await leadership.transfer(null)) !== null) return;
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
     const given = await waitUntil(clock, HAND_OVER_MS_MAX, followsOther);
     if (given) this.#options.logger.child('raft').info('Leadership transferred');
   }
 
   /** Waits for the writes that are pending now, while later ones are still accepted. */
-  async awaitAcceptedWrites(): Promise<void> {
+  async awaitAcceptedWrites(limitMs = ACCEPTED_WRITES_MS_MAX): Promise<void> {
     if (this.parts === null) return;
     const { clock, writes } = this.parts;
     const { proposals } = writes;
     const last = proposals.numbered + proposals.queued;
     const isDone = (): boolean => proposals.bytes === 0 || proposals.firstUnapplied > last;
-    await waitUntil(clock, ACCEPTED_WRITES_MS_MAX, isDone);
+    await waitUntil(clock, limitMs, isDone);
   }
 
   /**

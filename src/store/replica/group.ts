@@ -311,6 +311,8 @@ export interface GroupView {
   /** These two are much cheaper than `membership`, and meant for each request. */
   readonly clusterId: string;
   hasMemberWithKey(key: string): boolean;
+  /** The run ID of each other member that is connected and not stopping. A restart changes it. */
+  peerRuns(): ReadonlyMap<string, string>;
   persistence(): PersistenceStatus;
   /** Expensive: sorts thousands of samples. */
   latencies(): Latencies;

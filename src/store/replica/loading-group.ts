@@ -49,6 +49,7 @@ function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> 
     leaderId: '',
     clusterId: '',
     hasMemberWithKey: () => false,
+    peerRuns: () => new Map(),
     capacities: { own: 0, ownDisk: 0, hardLimit: 0 },
     valueFileBytes: 0,
     reports: { own: () => '', ask: async () => new Map(), awaitApplied: async () => null },

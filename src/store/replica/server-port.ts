@@ -235,6 +235,10 @@ export class ServerPort implements Group {
     return this.#members.hasMemberWithKey(key);
   }
 
+  peerRuns(): ReadonlyMap<string, string> {
+    return this.#members.peerRuns();
+  }
+
   persistence(): PersistenceStatus {
     return this.#parts.own.status();
   }

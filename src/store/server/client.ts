@@ -12,6 +12,14 @@ export interface SubscriptionCounts {
   readonly shardChannels: number;
 }
 
+/** The shard when a client sent READONLY. A Cluster client may never learn of later changes. */
+export interface ShardAtReadOnly {
+  /** Monotonic ms. */
+  readonly at: number;
+  readonly leaderId: string;
+  readonly peerRuns: ReadonlyMap<string, string>;
+}
+
 /** A client's CLIENT TRACKING options and state. */
 export interface TrackingState {
   /** `bcast` tracks keys by prefix; the other modes track keys that the client reads. */
@@ -77,8 +85,8 @@ export interface Client {
   /** Set by CLIENT CAPA REDIRECT. */
   followsRedirects: boolean;
   readOnlyMode: boolean;
-  /** This node's role when the client sent READONLY; null without READONLY, or after READWRITE. */
-  readOnlySentTo: 'leader' | 'follower' | null;
+  /** Null without READONLY, or after READWRITE. */
+  shardAtReadOnly: ShardAtReadOnly | null;
   /** True once the client has used a key or published a message. */
   hasSentRoutedCommand: boolean;
   replyMode: 'on' | 'off' | 'skip';
@@ -136,7 +144,7 @@ export interface Client {
   sendBytes(parts: readonly Buffer[]): void;
   /** Closes the connection after the current reply, as when a client kills itself. */
   closesAfterReply: boolean;
-  /** Closes the connection once all received commands are answered. Used during shutdown. */
+  /** Closes the connection once all received commands are answered, and no WATCH is open. */
   closesWhenAnswered: boolean;
   /** Closes the connection immediately, and logs `why`. */
   disconnect(why: string): void;

@@ -38,7 +38,7 @@ async function startWithSubscribers(flags: string[]) {
   onTestFinished(() => cluster.stop());
   await cluster.ready();
   for (const port of cluster.ports.slice(1)) {
-    const subscriber = new Redis(port, '127.0.0.1');
+    const subscriber = new Redis(port, '127.0.0.1').on('error', () => {});
     onTestFinished(() => subscriber.disconnect());
     await subscriber.subscribe('news');
     await subscriber.ssubscribe('news');
@@ -57,7 +57,7 @@ it('without cluster_enabled, a follower reports the total to every connection', 
   for (const [lines] of CONNECTIONS) expect(await countsAfter(follower.port, lines)).toEqual(TOTAL);
 });
 
-it('with cluster_enabled, one member reports the total, even after a transfer', async () => {
+it('with cluster_enabled, one member reports the total, even after a transfer or restart', async () => {
   const { cluster, leader, follower } = await startWithSubscribers(['-cluster-enabled=yes']);
   for (const [lines, expected] of CONNECTIONS) {
     expect(await countsAfter(leader.port, lines), String(lines)).toEqual(TOTAL);
@@ -77,4 +77,15 @@ it('with cluster_enabled, one member reports the total, even after a transfer', 
   expect(await counts()).toEqual([0, 0, 2]);
   await new Promise((resolve) => client.refreshSlotsCache(resolve));
   expect(await counts()).toEqual([0, 0, 2]);
+
+  const primary = await cluster.leader();
+  await primary.end('SIGTERM');
+  await primary.start();
+  await cluster.ready();
+  await expect.poll(counts, { timeout: 20_000 }).toEqual([0, 2]);
+  // The client has forgotten this node.
+  await ask(primary.port, `RAFT.TRANSFER ${primary.id}`);
+  expect(await cluster.leader()).toBe(primary);
+  expect(await counts()).toEqual([0, 2]);
+  await expect.poll(counts, { timeout: 20_000 }).toEqual([0, 0, 2]);
 });

@@ -20,7 +20,8 @@ import type { DiskMonitor } from './disk-monitor.js';
 import type { GroupHealth } from './group-health.js';
 import { STEADY_MS } from './standing-times.js';
 
-export interface LeadershipParts extends Pick<GroupContext, 'core' | 'clock' | 'logger'> {
+export interface LeadershipParts
+  extends Pick<GroupContext, 'core' | 'clock' | 'logger' | 'schedule'> {
   readonly health: GroupHealth;
   readonly disks: Pick<DiskMonitor, 'fasterVoters'>;
   readonly facts: MemberLookup;
@@ -29,6 +30,13 @@ export interface LeadershipParts extends Pick<GroupContext, 'core' | 'clock' | '
   readonly appendProbe: () => number;
 }
 
+/** Keeps local clients from having a command in progress when they learn of a new leader. */
+export interface ClientHold {
+  /** `transfer` must begin the transfer synchronously. It may run after this node was deposed. */
+  around<T>(transfer: () => Promise<T>): Promise<T>;
+}
+
+const NO_SUCCESSOR = 'no other voter can be reached';
 /** In election timeouts: how long a flush must hang beside working voters, with and without proof. */
 const PROVEN_STALL_TIMEOUTS = 0.5;
 const LASTING_STALL_TIMEOUTS = 3;
@@ -47,6 +55,8 @@ interface Backoff {
 }
 
 export class Leadership {
+  /** Set by the server. */
+  clientHold: ClientHold = { around: (transfer) => transfer() };
   readonly #parts: LeadershipParts;
   readonly #backoffs = new Map<string, Backoff>();
   /** The last known leader, and since when it has led. */
@@ -54,6 +64,8 @@ export class Leadership {
   #leaderSince = 0;
   /** The target of this node's transfer until the outcome is known; otherwise empty. */
   #transferTarget = '';
+  /** True while an automatic transfer waits for `clientHold`. */
+  #isTransferPending = false;
   /** Set while this leader's flush hangs and a quorum of the others reports no such problem. */
   #loneStall: { readonly probeIndex: number; ms: number } | null = null;
   /** Monotonic ms. */
@@ -84,20 +96,31 @@ export class Leadership {
   }
 
   /** Starts a transfer to `to`, or to the best voter if that is null. Returns a refusal, or null. */
-  transfer(to: string | null): string | null {
+  async transfer(to: string | null): Promise<string | null> {
+    return this.#transferRefusal(to) ?? this.clientHold.around(async () => this.#beginTransfer(to));
+  }
+
+  #beginTransfer(to: string | null): string | null {
+    const { core, health, schedule } = this.#parts;
+    if (core.role !== 'leader') {
+      return to === null || to === core.leader ? null : 'the leader has just changed; retry';
+    }
     const refusal = this.#transferRefusal(to);
     if (refusal !== null) return refusal;
-    const { core, health } = this.#parts;
     const successors = this.#successors();
     const target = to ?? successors.find((id) => health.standingOf(id).mayLead) ?? successors[0];
     const hasBegun = target !== undefined && core.transferLeadership(target);
-    return hasBegun ? null : 'no other voter can be reached';
+    schedule();
+    return hasBegun ? null : NO_SUCCESSOR;
   }
 
   #transferRefusal(to: string | null): string | null {
     const { core, facts } = this.#parts;
     const { voters, learners } = core.membership;
-    if (to === null) return voters.some((id) => id !== core.id) ? null : 'there is no other voter';
+    if (to === null) {
+      if (voters.every((id) => id === core.id)) return 'there is no other voter';
+      return this.#successors().length > 0 ? null : NO_SUCCESSOR;
+    }
     if (to === core.id) return `${to} is the leader already`;
     if (learners.includes(to)) return `${to} is a learner, which cannot lead`;
     if (!voters.includes(to)) return `${to} is not a member; the voters are ${voters.join(', ')}`;
@@ -152,15 +175,27 @@ export class Leadership {
   }
 
   #tryTransfer(to: string): boolean {
-    const { core } = this.#parts;
-    return core.membershipSettled && core.status().transferee === '' && core.transferLeadership(to);
+    const { core, schedule } = this.#parts;
+    const mayBegin = (): boolean =>
+      core.role === 'leader' && core.membershipSettled && core.status().transferee === '';
+    if (this.#isTransferPending || !mayBegin()) return false;
+    this.#isTransferPending = true;
+    void this.clientHold.around(async () => {
+      this.#isTransferPending = false;
+      if (mayBegin() && core.transferLeadership(to)) schedule();
+    });
+    return true;
   }
 
   #trackTenure(): void {
     const { core, clock } = this.#parts;
     const { leader } = core;
     if (leader === '') return;
-    if (this.#transferTarget !== '' && core.status().transferee === '') {
+    if (
+      this.#transferTarget !== '' &&
+      !this.#isTransferPending &&
+      core.status().transferee === ''
+    ) {
       if (leader !== this.#transferTarget) this.#backOff(this.#transferTarget);
       this.#transferTarget = '';
     }

@@ -76,6 +76,8 @@ const DEPOSED_WAIT_MS = 1000;
 /** How long a change waits to hear from all members, which a new leader has not done yet. */
 const ALL_ALIVE_WAIT_MS = 1000;
 
+type Planner = (membership: Membership, facts: MemberLookup) => Plan;
+
 interface Operation {
   /** Minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
@@ -430,12 +432,25 @@ export class Administration {
     return capacities.refusal(to.id, answer) ?? answer;
   }
 
-  async change(plan: (membership: Membership, facts: MemberLookup) => Plan): Promise<AdminOutcome> {
-    const { core, changes, schedule, clock } = this.#parts;
+  async change(plan: Planner): Promise<AdminOutcome> {
+    const { core, changes, clock, leadership } = this.#parts;
     const isDependable = (id: string): boolean => changes.facts(id).standing.dependable;
     await waitUntil(clock, ALL_ALIVE_WAIT_MS, () =>
       allMembers(core.membership).every(isDependable),
     );
+    const commit = (): Promise<AdminOutcome> => this.#commitChange(plan);
+    return this.#deposesLeader(plan) ? leadership.clientHold.around(commit) : commit();
+  }
+
+  #deposesLeader(plan: Planner): boolean {
+    const { core, changes, nodeId } = this.#parts;
+    if (core.role !== 'leader' || !core.membershipSettled) return false;
+    const planned = plan(core.membership, changes.facts);
+    return typeof planned !== 'string' && !planned.voters.includes(nodeId);
+  }
+
+  async #commitChange(plan: Planner): Promise<AdminOutcome> {
+    const { core, changes, schedule } = this.#parts;
     if (core.role !== 'leader') return NOT_LEADER;
     if (isJoint(core.membership)) return refused(CORE_REFUSALS['another change is in progress']);
     const planned = plan(core.membership, changes.facts);
@@ -465,12 +480,11 @@ export class Administration {
   }
 
   async transfer(to: string | null): Promise<AdminOutcome> {
-    const { core, clock, schedule, nodeId, leadership } = this.#parts;
-    const fault = leadership.transfer(to);
+    const { core, clock, nodeId, leadership } = this.#parts;
+    const fault = await leadership.transfer(to);
     if (fault !== null) return refused(fault);
     const { term } = core;
     const target = core.status().transferee;
-    schedule();
     await waitUntil(clock, COMMIT_WAIT_MS, () => {
       return core.role !== 'leader' || core.status().transferee === '';
     });

@@ -154,6 +154,13 @@ export class Members {
     return allMembers(membership).some((id) => rosterMember(membership.roster, id)?.key === key);
   }
 
+  peerRuns(): Map<string, string> {
+    const { core, links } = this.#parts;
+    const isRunning = (id: string): boolean => links.isUp(id) && !this.stopping.has(id);
+    const running = allMembers(core.membership).filter(isRunning);
+    return new Map(running.map((id) => [id, links.identityOf(id)?.runId ?? '']));
+  }
+
   status(): MembershipStatus {
     const { core, uuid, level, profile, timelines, fence } = this.#parts;
     const { roster } = core.membership;

@@ -179,7 +179,7 @@ function* resetIncrementally(client: Client, server: Server): Generator<void, Re
   client.noTouch = false;
   client.followsRedirects = false;
   client.readOnlyMode = server.settings.values.readLevel === 'local';
-  client.readOnlySentTo = null;
+  client.shardAtReadOnly = null;
   stopMonitoring(client, server);
   Tracking.of(server).stop(client);
   MaintenanceNotifications.of(server).forget(client);
@@ -193,9 +193,10 @@ function quit(client: Client): ServerResult {
 }
 
 function readOnlyMode(on: boolean): Serve {
-  return (client, _args, { group }) => {
-    const role = group.leads ? 'leader' : 'follower';
-    client.readOnlySentTo = on ? role : null;
+  return (client, _args, { group, clock }) => {
+    client.shardAtReadOnly = on
+      ? { at: clock.monotonic(), leaderId: group.leaderId, peerRuns: group.peerRuns() }
+      : null;
     client.readOnlyMode = on;
     return OK;
   };

@@ -10,12 +10,17 @@ import { HOLD } from './hold.js';
 
 /** A client with a full input buffer is disconnected after reading nothing for this long. */
 const DEADLOCK_TIMEOUT_MS = 60_000;
+/** During a handover, the node reads this far ahead to see whether a client has left. */
+const HANDOVER_BYTES_MAX = 4 * 2 ** 20;
 
 /** What Intake needs from its connection. */
 export interface IntakeOwner {
   readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
   /** True while a command's reply is deferred. */
   readonly answersLater: boolean;
+  /** True while the end of the connection may drop its held commands. */
+  readonly mayResend: boolean;
+  readonly inputBytes: number;
   /** True if more input may be buffered. */
   readonly hasRoom: boolean;
 }
@@ -49,6 +54,9 @@ export class Intake {
   get #mayBufferInput(): boolean {
     const owner = this.#owner;
     if (owner.backpressure.isHeld(HOLD.SLICE)) return false;
+    if (owner.mayResend && owner.backpressure.isHeld(HOLD.GATE)) {
+      return owner.inputBytes < HANDOVER_BYTES_MAX && owner.hasRoom;
+    }
     return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
   }
 

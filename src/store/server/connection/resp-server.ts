@@ -99,6 +99,7 @@ export class RespServer implements SessionServer {
   tooFewReplicas: ErrorReply | null = null;
   redirects = false;
   writer: Session | null = null;
+  onReset: SessionServer['onReset'] = null;
   onCommand: Server['onCommand'] = null;
   onAction: Server['onAction'] = null;
   onWait: Server['onWait'] = null;

@@ -33,6 +33,8 @@ import type { WatchTable } from './watches.js';
 
 /** How long a closing connection may take to accept its remaining output. */
 const LINGER_MS = 5000;
+/** How long a begun pipeline or transaction may delay the closing of its connection. */
+export const FINISH_MS_MAX = 1000;
 /** A full TLS record has this size, and a full socket read a multiple of it. */
 const FULL_READ_BYTES = 16 * 1024;
 
@@ -49,6 +51,8 @@ export interface SessionServer extends Server {
   readonly returns: number;
   /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
+  /** Called before the input of a broken connection is discarded. */
+  readonly onReset: ((session: Session) => void) | null;
   /** The current size limits for requests. */
   readonly requestLimits: RequestLimits;
   /** True if this session may buffer more input. */
@@ -90,13 +94,15 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   noTouch = false;
   followsRedirects = false;
   readOnlyMode: boolean;
-  readOnlySentTo: Client['readOnlySentTo'] = null;
+  shardAtReadOnly: Client['shardAtReadOnly'] = null;
   hasSentRoutedCommand = false;
   replyMode: 'on' | 'off' | 'skip' = 'on';
   monitoring = false;
   isReplica = false;
   closesAfterReply = false;
   closesWhenAnswered = false;
+  /** True while the end of the connection may drop its held commands (handover-hold.ts). */
+  mayResend = false;
   /** Replies that count as lost if the connection ends now (reply-delivery.ts). */
   repliesInDoubt = 0;
   /** Bytes of the server command that runs now. */
@@ -139,6 +145,9 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** Null unless the connection was open when this node returned from an absence. */
   #departure: Departure | null = null;
   #lingerTimer: Timer | null = null;
+  /** Limits how long `leave` waits for the EXEC after a WATCH. */
+  #watchTimer: Timer | null = null;
+  #isWatchOverdue = false;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
     this.id = id;
@@ -166,6 +175,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     connection.onEnd?.(() => this.#onHalfClose());
     connection.onClose(() => {
       this.#lingerTimer?.cancel();
+      if (!this.closed) server.onReset?.(this);
       this.#dispose();
     });
   }
@@ -184,6 +194,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   get inMulti(): boolean {
     return this.multi.transaction !== null || this.inExec;
+  }
+
+  get isWatching(): boolean {
+    return this.multi.watch !== null;
   }
 
   get subscribed(): boolean {
@@ -502,20 +516,27 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
       db,
       loadWaitStartedAt,
       readOnlyMode,
-      readOnlySentTo: previous.readOnlySentTo,
+      shardAtReadOnly: previous.shardAtReadOnly,
     });
   }
 
   /** Ends the connection as soon as everything is answered. */
   leave(): void {
     this.closesWhenAnswered = true;
-    this.server.needsFlush(this);
+    this.needsFlush();
+    if (!this.isWatching) return;
+    this.#watchTimer ??= this.server.clock.after(FINISH_MS_MAX, () => {
+      this.#isWatchOverdue = true;
+      this.needsFlush();
+    });
   }
 
   /** True if every command that this node will take from the connection has its reply. */
   get #isAnswered(): boolean {
     if (this.#outputHolds > 0) return false;
     if (this.backpressure.gate === 'drain') return this.replies.length === 0;
+    // On a new connection, ioredis would continue the transaction without its WATCH.
+    if (this.isWatching && !this.#isWatchOverdue) return false;
     return !this.#hasPendingReplies && !this.hasUnfinishedInput;
   }
 
@@ -567,6 +588,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   #dispose(): void {
     if (this.closed) return;
     this.backpressure.hold(HOLD.CLOSED);
+    this.#watchTimer?.cancel();
     this.#output.clear();
     this.replies.clear();
     this.#deferred = null;

@@ -11,6 +11,8 @@ export type GateName =
   | 'migration'
   /** The age of the local data is being measured (connection/local-reads.ts). */
   | 'staleness'
+  /** The leader is passing leadership on (connection/handover-hold.ts). */
+  | 'handover'
   /** No pop may start; see SHUTDOWN_GATE. */
   | 'shutdown'
   /** The node is stopping, and closes the connection instead (connection/drain.ts). */
@@ -28,8 +30,11 @@ export interface GatedCommand {
 }
 
 export interface GatedClient {
-  /** True if the command belongs to a pipeline or transaction that has already begun. */
+  /** True if the command belongs to a pipeline or MULTI that has already begun. */
   readonly continuesPipeline: boolean;
+  readonly isWatching: boolean;
+  readonly lastCommand: string;
+  readonly commandsProcessed: number;
   readonly isInProcess: boolean;
 }
 
@@ -43,12 +48,13 @@ export interface Gate {
 
 /**
  * A load balancer cuts a node's connections soon after its port closes, and a popped element is
- * lost if its reply is cut. A begun pipeline finishes, because clients do not resend a part of one.
+ * lost if its reply is cut. A begun pipeline or transaction finishes (connection/quiesce.ts).
  */
 export const SHUTDOWN_GATE: Gate = {
   name: 'shutdown',
   until: Number.POSITIVE_INFINITY,
-  holds: ({ isPop }, _mayWrite, client) => isPop && !client?.continuesPipeline,
+  holds: ({ isPop }, _mayWrite, client) =>
+    isPop && !client?.continuesPipeline && !client?.isWatching,
 };
 
 export interface GateEvents {

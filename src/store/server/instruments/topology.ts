@@ -46,6 +46,8 @@ export class Topology {
   #notifiedLeaderId = '';
   /** The most recent leader with a known address. */
   #lastLeader: TopologyMember | null = null;
+  /** When each member last became the leader, in monotonic ms. */
+  readonly #electedAt = new Map<string, number>();
   /** When a quorum last confirmed this node's leadership, in monotonic ms. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #nextCheckAt = Number.NEGATIVE_INFINITY;
@@ -65,9 +67,15 @@ export class Topology {
     // The leader's address is unknown until its link is up.
     if (leader !== null && leader.id !== leaderId) return;
     this.#notifiedLeaderId = leaderId;
+    if (leader !== null) this.#electedAt.set(leaderId, this.#clock.monotonic());
     const before = this.#lastLeader;
     this.#lastLeader = leader ?? before;
     for (const run of this.#listeners) run(leader, before);
+  }
+
+  /** The members that have become the leader after `time`, in monotonic ms. */
+  electedSince(time: number): string[] {
+    return [...this.#electedAt].filter(([, at]) => at > time).map(([id]) => id);
   }
 
   /** Calls `run` whenever the leader is lost or changes. */

@@ -7,10 +7,17 @@ import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { PubSub } from './pubsub.js';
 
+const CHANNEL = '+switch-master';
+
 interface Failover {
   readonly from: TopologyMember;
   readonly to: TopologyMember;
   readonly announcedNames: Set<string>;
+}
+
+/** True if a client of any member has subscribed by name. A pattern such as `*` does not count. */
+export function hasFailoverSubscribers(server: Server): boolean {
+  return PubSub.of(server).countOf('channels', CHANNEL) > 0;
 }
 
 export function announceLeaders(server: Server): void {
@@ -33,7 +40,7 @@ function announce(server: Server, { from, to, announcedNames }: Failover): void 
   for (const name of [settings.values.sentinelMaster, ...masterNames.all]) {
     if (announcedNames.has(name)) continue;
     announcedNames.add(name);
-    PubSub.of(server).publishEach('+switch-master', (client) => {
+    PubSub.of(server).publishEach(CHANNEL, (client) => {
       const members = [from, to].map((member) => asSeenByClient(client, settings, member));
       return [name, ...members.map(({ host, port }) => `${host} ${port}`)].join(' ');
     });

@@ -378,6 +378,10 @@ export class FakeGroup implements Group {
     return this.membership().members.some((member) => member.key === key);
   }
 
+  peerRuns(): ReadonlyMap<string, string> {
+    return new Map();
+  }
+
   membership(): MembershipStatus {
     return MEMBERSHIP;
   }

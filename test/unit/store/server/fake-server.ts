@@ -107,7 +107,7 @@ export class FakeClient implements Client {
   noTouch = false;
   followsRedirects = false;
   readOnlyMode = false;
-  readOnlySentTo = null;
+  shardAtReadOnly = null;
   hasSentRoutedCommand = false;
   replyMode: 'on' | 'off' | 'skip' = 'on';
   monitoring = false;

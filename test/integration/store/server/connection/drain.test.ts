@@ -5,8 +5,9 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { DataClient } from '../../../../../src/gateway/data-client.js';
 import { drainClients } from '../../../../../src/store/server/connection/drain.js';
 import { SHUTDOWN_GATE } from '../../../../../src/store/server/instruments/gates.js';
+import { MaintenanceNotifications } from '../../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { RawClient } from '../../../../harness/raw-client.js';
-import { eventually } from '../../../../harness/waiting.js';
+import { eventually, sleep } from '../../../../harness/waiting.js';
 import { startServer, type TestServer } from '../test-server.js';
 
 let node: TestServer;
@@ -64,6 +65,34 @@ test('a transaction that stays open does not stop the drain, and is not executed
   await client.lines('MULTI', 'INCR n').expect('+OK\r\n+QUEUED\r\n');
   await drainClients(node.server);
   expect(await client.lines('EXEC').closed()).toBe('');
+  expect(await counter()).toBe(null);
+});
+
+const TRANSACTION = ['MULTI', 'INCR n', 'EXEC'];
+
+test.each([
+  ['the drain', () => drainClients(node.server), []],
+  ['the drain of back-to-back transactions', () => drainClients(node.server), ['WATCH n']],
+  ['the close after a reply', () => MaintenanceNotifications.of(node.server).moveClients(), []],
+])('%s waits from WATCH to EXEC', async (_, stop, next) => {
+  await client.lines('WATCH n').expect('+OK\r\n');
+  node.server.gates.close(SHUTDOWN_GATE);
+  const stopped = stop();
+  await sleep(20);
+  await client.lines('LPOP q').expect('$-1\r\n');
+  await client.lines(...TRANSACTION, ...next).expect('+OK\r\n+QUEUED\r\n*1\r\n:1\r\n');
+  expect(await client.lines('WATCH n').closed()).toBe('');
+  await stopped;
+});
+
+test('leftover watches stop neither the drain nor the close on a removed node', async () => {
+  const other = new RawClient(node.port);
+  for (const each of [client, other]) await each.lines('WATCH n').expect('+OK\r\n');
+  node.group.removed = true;
+  node.server.noteGap();
+  await drainClients(node.server);
+  expect(await client.lines(...TRANSACTION).closed()).toBe('');
+  expect(await other.closed()).toBe('');
   expect(await counter()).toBe(null);
 });
 

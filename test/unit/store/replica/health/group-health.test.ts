@@ -48,6 +48,7 @@ function setup(voters = ['a', 'b', 'c']) {
     core,
     clock: { monotonic: () => state.now },
     logger: silentLogger,
+    schedule: () => {},
     links: {
       isUp: (id: string) => !state.down.has(id),
       broadcastHealth: ({ conditions }: HealthReport) =>
@@ -255,13 +256,13 @@ it('a leader that is short of space hands over to a voter that has caught up, wi
   expect(successors).toEqual(['c']);
 });
 
-it('a requested transfer prefers an eligible voter, and refuses one that cannot lead', () => {
+it('a requested transfer prefers an eligible voter, and refuses one that cannot lead', async () => {
   const { leadership, successors, report } = setup();
   report('b', ['disk-low']);
-  leadership.transfer(null);
+  await leadership.transfer(null);
   report('c', ['disk-stalled']);
-  leadership.transfer(null);
-  expect(leadership.transfer('c')).toBe('c cannot lead: disk-stalled');
+  await leadership.transfer(null);
+  expect(await leadership.transfer('c')).toBe('c cannot lead: disk-stalled');
   expect(successors).toEqual(['c', 'b']);
 });
 
