@@ -11,6 +11,7 @@ import {
 import { isOutOfConnections } from '../base/error-replies.js';
 import type { InfoName } from '../base/info-names.js';
 import { bytesText, countText, formatDuration } from '../base/quantities.js';
+import { compareVersions } from '../base/versions.js';
 import {
   type InfoFields,
   type MemberView,
@@ -648,7 +649,7 @@ function checkMixedVersions({ members }: StoreView): Finding[] {
   const found = members.flatMap(({ id, info }) =>
     info === null ? [] : [[info.get('helios_version') ?? '?', id] as const],
   );
-  const all = [...new Set(found.map(([version]) => version))].sort();
+  const all = [...new Set(found.map(([version]) => version))].sort(compareVersions);
   if (all.length < 2) return [];
   const text = all.map((version) => {
     const ids = found.filter(([one]) => one === version).map(([, id]) => id);

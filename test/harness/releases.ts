@@ -19,6 +19,7 @@ const COMMITS = {
   '0.6.0': 'fdb2248',
   '0.7.0': 'd19ef15',
   '0.8.0': '19818e9',
+  '0.9.0': '41228ea',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -38,8 +39,12 @@ export function hasRelease(release: Release): boolean {
   return existsSync(join(releaseDirectory(release), COMPLETION_MARKER));
 }
 
+export function releasesSince(first: Release): Release[] {
+  return RELEASES.slice(RELEASES.indexOf(first));
+}
+
 export function supportsShards(release: Release): boolean {
-  return RELEASES.indexOf(release) >= RELEASES.indexOf('0.3.0');
+  return releasesSince('0.3.0').includes(release);
 }
 
 /** Options for `startAlone`, `Cluster.start` and `Daemon.restartAs` that select a version. */

@@ -2,6 +2,7 @@
 // upgrade is final, every host keeps its package, and the store stays at its feature level.
 
 import { bytesText } from '../../base/quantities.js';
+import { compareVersions } from '../../base/versions.js';
 import { numberIn } from '../../diagnostics/cluster-view.js';
 import { KeptMail } from '../../mail/queue/kept-mail.js';
 import { mailSettings } from '../../mail/settings/settings.js';
@@ -9,7 +10,7 @@ import { systemClock } from '../../platform/clock.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import type { LockedHost } from './locks.js';
-import { compareVersions, type HostRelease, versionOf } from './release.js';
+import { type HostRelease, versionOf } from './release.js';
 import { levelOf, type ReleasePlan } from './release-plan.js';
 import {
   type DeployContext,

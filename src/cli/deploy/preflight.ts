@@ -1,6 +1,7 @@
 // Checks and prepares all hosts before any service is changed.
 
 import { formatDuration } from '../../base/quantities.js';
+import { compareVersions } from '../../base/versions.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { BACKUP_KEY_FILE } from '../admin/backup-keys.js';
 import { CliError } from '../admin/errors.js';
@@ -11,7 +12,6 @@ import type { HostLocks, LockedHost } from './locks.js';
 import type { NodeFolder } from './node-folder.js';
 import { dataDirectoryOf, NodeSettings } from './node-settings.js';
 import { configFileOf, type HostFacts, SERVICE_USER, textIn } from './protocol.js';
-import { compareVersions } from './release.js';
 import { levelOf } from './release-plan.js';
 import { type DeployRun, forEachNode, isSelected, type TargetNode } from './run.js';
 

@@ -2,8 +2,9 @@
 // `deploy` and a rollback change the release.
 
 import { featureLevelOf } from '../../base/feature-levels.js';
+import { compareVersions } from '../../base/versions.js';
 import { CliError } from '../admin/errors.js';
-import { compareVersions, versionOf } from './release.js';
+import { versionOf } from './release.js';
 import { type DeployOptions, isSelected, type PlanVerdict } from './run.js';
 import type { SurveyedNode } from './survey.js';
 

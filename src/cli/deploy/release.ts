@@ -94,8 +94,3 @@ function findPackage(name: string, from: string): string {
   if (found === undefined) throw new CliError(`the package ${name} is missing; reinstall Helios`);
   return realpathSync(found);
 }
-
-/** Compares release numbers, and ignores the commit. An empty version is the lowest. */
-export function compareVersions(a: string, b: string): number {
-  return a.split('+')[0]!.localeCompare(b.split('+')[0]!, 'en', { numeric: true });
-}

@@ -5,7 +5,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import * as coordination from '../../../src/client/coordination/exports.js';
 import * as jobs from '../../../src/client/jobs/jobs.js';
-import { hasRelease, jobsLibraryOf, releaseDirectory } from '../../harness/releases.js';
+import {
+  hasRelease,
+  jobsLibraryOf,
+  releaseDirectory,
+  releasesSince,
+} from '../../harness/releases.js';
 import { eventually } from '../../harness/waiting.js';
 import { SERVERS, type TestServer } from './jobs/test-store.js';
 
@@ -23,7 +28,7 @@ describe.each(SERVERS)('on %s', (_, start) => {
     await server.store.setTime(START);
   });
 
-  for (const version of ['0.6.0', '0.7.0', '0.8.0'] as const) {
+  for (const version of releasesSince('0.6.0')) {
     describe.skipIf(!hasRelease(version))(`beside ${version}`, () => {
       async function members(): Promise<[coordination.Cluster, coordination.Cluster]> {
         const require = createRequire(join(releaseDirectory(version), 'package.json'));
@@ -53,7 +58,7 @@ describe.each(SERVERS)('on %s', (_, start) => {
         expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
       });
 
-      if (version === '0.8.0') {
+      if (releasesSince('0.8.0').includes(version)) {
         it('waiters of both versions are served in order', async () => {
           const [current, released] = await members();
           const lock = await current.locks.acquire('x', 60_000);

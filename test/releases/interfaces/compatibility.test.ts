@@ -4,18 +4,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { readPage } from '../../harness/manual.js';
-import { RELEASES } from '../../harness/releases.js';
+import { RELEASES, type Release } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { HAS_PROC } from '../../harness/system-features.js';
 import { readExceptions } from '../exceptions.js';
 import { type ApiEntry, breakingChanges, parseEntries } from './api-entry.js';
 import { listInterfaces } from './list.js';
-
-const DIRECTORY = join(REPOSITORY, 'test/releases/fixtures');
-
-function read(name: string): string {
-  return readFileSync(join(DIRECTORY, `${name}.txt`), 'utf8');
-}
+import { releasedList } from './released-lists.js';
 
 /** Maps each accepted breaking change to its reason. */
 const exceptions = new Map(
@@ -26,12 +21,16 @@ const ACCEPTED_REASON = /^(?:Wrong result|Unsafe default|Superseded): /;
 const LINUX_METRIC = / metric process_(?:heap_bytes|max_fds|open_fds|virtual_memory_bytes)$/;
 let current: readonly ApiEntry[];
 
+function changesSince(release: Release): string[] {
+  return breakingChanges(parseEntries(releasedList(release).join('\n')), current);
+}
+
 beforeAll(async () => {
   current = parseEntries((await listInterfaces(REPOSITORY)).join('\n'));
 });
 
 it.each(RELEASES)('keeps every interface of %s', (version) => {
-  const changes = breakingChanges(parseEntries(read(version)), current);
+  const changes = changesSince(version);
   const applicable = changes.filter((change) => HAS_PROC || !LINUX_METRIC.test(change));
   expect(applicable.filter((change) => !exceptions.has(change))).toEqual([]);
 });
@@ -42,14 +41,12 @@ it('the package version differs from every released version', () => {
 });
 
 it('exceptions.txt has no unused entries', () => {
-  const changes = RELEASES.flatMap((version) =>
-    breakingChanges(parseEntries(read(version)), current),
-  );
+  const changes = RELEASES.flatMap((version) => changesSince(version));
   expect([...exceptions.keys()].filter((change) => !changes.includes(change))).toEqual([]);
 });
 
 it('exceptions.txt gives only accepted kinds of reason', () => {
-  const latest = breakingChanges(parseEntries(read(RELEASES.at(-1)!)), current);
+  const latest = changesSince(RELEASES.at(-1)!);
   for (const [change, why] of exceptions) {
     expect(why, change).toMatch(ACCEPTED_REASON);
     if (why.startsWith('Superseded')) expect(latest).not.toContain(change);

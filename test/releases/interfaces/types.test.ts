@@ -6,10 +6,16 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run } from '../../harness/programs.js';
-import { hasRelease, RELEASES, type Release, releaseDirectory } from '../../harness/releases.js';
+import {
+  hasRelease,
+  type Release,
+  releaseDirectory,
+  releasesSince,
+} from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { exportedModules } from './exports.js';
+import { releasedList } from './released-lists.js';
 
 type Edit = readonly [from: string | RegExp, to: string];
 
@@ -61,7 +67,7 @@ function entryOf(checkout: string, library: string): string {
 /** Generates one line of code per use of an export. It compiles only if that use still works. */
 function compatibilityChecks(release: Release, declarations: string): string[] {
   const checkout = releaseDirectory(release);
-  const list = readFileSync(join(REPOSITORY, `test/releases/fixtures/${release}.txt`), 'utf8');
+  const list = releasedList(release).join('\n');
   const exported = [...list.matchAll(/^helios-atlas(\S+) (\w+) {2}is (\w+)/gm)];
   const assigns = (from: string, to: string): string => `(value: ${from}): ${to} => value;`;
   return exported.flatMap(([, library = '', name, kind]) => {
@@ -113,7 +119,7 @@ async function compilerErrors(release: Release, edits: readonly Edit[]): Promise
   }
 }
 
-for (const release of RELEASES.slice(RELEASES.indexOf('0.3.0'))) {
+for (const release of releasesSince('0.3.0')) {
   it.skipIf(!hasRelease(release))(`the types of ${release} are compatible`, async () => {
     expect(await compilerErrors(release, [])).toBe('');
   });

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { builtRelease, RELEASES } from '../../harness/releases.js';
+import { builtRelease, RELEASES, releasesSince } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { readResults } from '../../tools/ci/results.js';
 import { readExceptions } from '../exceptions.js';
@@ -15,7 +15,7 @@ import { isPublicTest } from './selection.js';
 import { judgeResults } from './verdict.js';
 
 /** Earlier releases arranged their tests differently. */
-const SUPPORTED = RELEASES.slice(RELEASES.indexOf('0.6.0'));
+const SUPPORTED = releasesSince('0.6.0');
 
 const { values, positionals: filters } = parseArgs({
   options: {

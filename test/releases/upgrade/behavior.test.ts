@@ -23,14 +23,14 @@ import { randomCollectionCommand } from '../../harness/collection-commands.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { readPage } from '../../harness/manual.js';
-import { hasRelease, RELEASES, versionOptions } from '../../harness/releases.js';
+import { hasRelease, RELEASES, type Release, versionOptions } from '../../harness/releases.js';
 import { raftInfo } from '../../harness/resp-client.js';
 import { tries } from '../../harness/scale.js';
 import { eventually } from '../../harness/waiting.js';
 import { INTENDED_DIFFERENCES } from './intended-differences.js';
-import { releasedMember, releasedModule, type ScriptingRelease } from './released-member.js';
+import { releasedMember, releasedModule } from './released-member.js';
 
-const RELEASE = RELEASES.at(-1) as ScriptingRelease;
+const RELEASE = RELEASES.at(-1)!;
 
 /** Two clusters have different clocks and seeds. The state machines cover these commands. */
 const CLOCK_OR_SEED =
@@ -126,7 +126,7 @@ describe.skipIf(!hasRelease(RELEASE))(`a follower, beside a follower of ${RELEAS
   const clusters: Cluster[] = [];
   const clients: Oracle[] = [];
 
-  async function connectToFollower(version: ScriptingRelease | 'current'): Promise<void> {
+  async function connectToFollower(version: Release | 'current'): Promise<void> {
     const cluster = await Cluster.start(3, [], versionOptions(version));
     clusters.push(cluster);
     const { port } = cluster.others(await cluster.leader())[0]!;

@@ -2,12 +2,12 @@
 // scripts on the state machine of a release and on this one, and compare replies and counted work.
 
 import { describe, expect, test } from 'vitest';
-import { TERM_HISTORY_LEVEL } from '../../../src/base/feature-levels.js';
+import { featureLevelOf, TERM_HISTORY_LEVEL } from '../../../src/base/feature-levels.js';
 import { Rng } from '../../../src/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
-import { hasRelease } from '../../harness/releases.js';
+import { hasRelease, releasesSince } from '../../harness/releases.js';
 import {
   CALL_AND_FLUSH_WORK,
   createComparer,
@@ -17,14 +17,10 @@ import {
 } from './released-member.js';
 
 /** The last of `levels` is the highest feature level that the release supports. */
-const RELEASES = [
-  { release: '0.3.0', levels: [2, 3] },
-  { release: '0.4.0', levels: [4] },
-  { release: '0.5.0', levels: [5] },
-  { release: '0.6.0', levels: [6] },
-  { release: '0.7.0', levels: [7] },
-  { release: '0.8.0', levels: [8] },
-] as const;
+const RELEASES = releasesSince('0.3.0').map((release) => ({
+  release,
+  levels: release === '0.3.0' ? [2, 3] : [featureLevelOf(release)!],
+}));
 const CALLS_PER_COMMAND = 8;
 
 /** Syntax of level 4. Both versions refuse it at level 3, which other tests check. */
@@ -191,7 +187,7 @@ for (const { release, levels } of RELEASES.slice(1)) {
     const released = releasedMember(release);
     const current = new LoneMachine();
     for (const member of [released, current]) {
-      member.raise(levels[0]);
+      member.raise(levels[0]!);
       for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);
       member.write('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
       member.write('EVAL', PROGRAMS[0]!, '0');
@@ -210,7 +206,7 @@ for (const { release, levels } of RELEASES.slice(1)) {
     const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
     while (!writer.step(1000));
     // Versions before 0.6.0 do not record the history of terms.
-    const omitted = levels[0] >= TERM_HISTORY_LEVEL ? undefined : 'helios-terms';
+    const omitted = levels[0]! >= TERM_HISTORY_LEVEL ? undefined : 'helios-terms';
     const { file, digest } = current.beginSnapshot(omitted)();
     expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
     expect(digest).toBe(code.withState(release === '0.4.0' ? writer.digest : writer, aux));

@@ -7,6 +7,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Redis } from 'ioredis';
+import { featureLevelOf } from '../../../src/base/feature-levels.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { sendOne } from '../../e2e/smtp/client.js';
 import { type Sink, startSink } from '../../e2e/smtp/next-hop.js';
 import { endProcess } from '../../e2e/smtp/node.js';
@@ -172,7 +174,13 @@ async function rollingUpgrade(release: Release): Promise<void> {
   console.log(
     `  ${load.acknowledged} writes, ${jobs.done} jobs, ${deployment.sink.received.length} mails`,
   );
-  await checkRollbackIsRefused(deployment, old);
+  if (featureLevelOf(release) === FEATURE_LEVEL) {
+    for (const at of [0, 1, 2]) await deployment.run(at, old);
+    await checkData(deployment, expectedData);
+    assertEqual(await load.faults(deployment.ports[1]!), [], 'writes after the rollback');
+  } else {
+    await checkRollbackIsRefused(deployment, old);
+  }
   await deployment.stop(/E_FEATURE_LEVEL/);
 }
 

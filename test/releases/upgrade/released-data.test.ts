@@ -10,12 +10,12 @@ import { startSink } from '../../e2e/smtp/next-hop.js';
 import { startNode } from '../../e2e/smtp/node.js';
 import { allocateNodes, Cluster } from '../../harness/cluster.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
-import { run } from '../../harness/programs.js';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { cli } from '../../integration/cli/run-cli.js';
 import { createMember } from './released-nodes.js';
 import { hasScript, readSampleData } from './stored-data.js';
 
@@ -28,7 +28,7 @@ const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
 /** Unpacks the data into a new directory. */
-function unpack(release: string, name: 'one' | 'three'): string {
+function unpack(release: string, name: 'one' | 'three' | 'ring'): string {
   const target = join(directory, `${release}-${name}-${Math.random()}`);
   execFileSync('mkdir', [target]);
   const file = join(REPOSITORY, `test/releases/fixtures/${release}-${name}.tgz`);
@@ -86,12 +86,32 @@ describe.each(RELEASES)('data of version %s', (release) => {
   it('can be restored', async () => {
     const target = join(directory, `restored-${release}`);
     const restore = ['restore', '--from', unpack(release, 'one'), '--data-dir', target];
-    const { code, output } = await run(join(REPOSITORY, 'bin/helios-cli'), restore);
-    expect([code, output]).toEqual([0, expect.stringContaining('keys')]);
+    const { code, out } = await cli(restore);
+    expect([code, out]).toEqual([0, expect.stringContaining('keys')]);
     const node = await startAlone(target);
     expect(await contentsAt(node.port)).toEqual(expected.one);
     await node.kill();
   });
+});
+
+// The segment ends in a torn record, as after a power cut. The ring has wrapped, and holds the last
+// 150 increments, a value of several blocks, a transaction and a write to database 3.
+it('keeps the commits that only the ring of 0.9.0 holds, in two starts and a restore', async () => {
+  const data = unpack('0.9.0', 'ring');
+  const restored = `${data}-restored`;
+  expect(await cli(['restore', '--from', data, '--data-dir', restored])).toMatchObject({ code: 0 });
+  const numbers = Array.from({ length: 5000 }, (_, at) => `${at + 1}\n`).join('');
+  for (const dataDir of [data, data, restored]) {
+    const node = await startAlone(dataDir);
+    const redis = new Redis({ port: node.port, protocol: 2 });
+    expect(await redis.mget('count', 'deleted', 'several-blocks')).toEqual(['550', null, numbers]);
+    expect(await redis.lrange('places', 0, -1)).toEqual(['in-snapshot', 'in-log', 'in-ring']);
+    await redis.select(3);
+    expect(await redis.pexpiretime('last')).toBe(Date.UTC(2100, 0));
+    redis.disconnect();
+    await node.kill();
+    expect(node.errorLines).toEqual([]);
+  }
 });
 
 it('loads the latest users from 0.2.0 data, even without a leader', async () => {

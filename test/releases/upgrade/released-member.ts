@@ -5,26 +5,16 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
-import { releaseDirectory } from '../../harness/releases.js';
+import { type Release, releaseDirectory } from '../../harness/releases.js';
 
-const STORE_FOLDERS = {
-  '0.3.0': 'dist',
-  '0.4.0': 'dist/store',
-  '0.5.0': 'dist/store',
-  '0.6.0': 'dist/store',
-  '0.7.0': 'dist/store',
-  '0.8.0': 'dist/store',
-} as const;
 const load = createRequire(import.meta.url);
 
-export type ScriptingRelease = keyof typeof STORE_FOLDERS;
-
 /** `path` is relative to the store's source folder. */
-export function releasedModule(release: ScriptingRelease, path: string) {
-  return load(join(releaseDirectory(release), STORE_FOLDERS[release], path));
+export function releasedModule(release: Release, path: string) {
+  return load(join(releaseDirectory(release), release === '0.3.0' ? 'dist' : 'dist/store', path));
 }
 
-export function releasedMember(release: ScriptingRelease): LoneMachine {
+export function releasedMember(release: Release): LoneMachine {
   const { Machine } = releasedModule(release, 'machine/machine.js');
   const { LuaInterpreter } = releasedModule(release, 'lua/lua-vm.js');
   const { allCommands } = releasedModule(release, 'server/commands/registry.js');
@@ -40,7 +30,7 @@ export const FLUSH_WORK = `redis.sha1hex('${'x'.repeat(2048)}')`;
 export const CALL_AND_FLUSH_WORK = `local reply = redis.pcall(unpack(ARGV)); ${FLUSH_WORK}; return reply`;
 
 /** Returns a function that runs a command on both versions, compares them and returns the reply. */
-export function createComparer(release: ScriptingRelease, level: number) {
+export function createComparer(release: Release, level: number) {
   const members = [releasedMember(release), new LoneMachine()];
   for (const member of members) member.raise(level);
   const encoders = [releasedModule(release, 'resp/encoder.js').encodeReply, encodeReply];

@@ -44,6 +44,12 @@ it.each([
     choices: '0a21b8d6418d2e16aa732b23a49783379fc09519c461318db8bb5cf1ffaba575',
     events: 'de40e78c35d0db247bd1ac222a7ba83c6148bd3d3587a2866540ea5694f4c60c',
   },
+  {
+    release: '0.9.0',
+    sessions: 12066,
+    choices: '631df9088fbabdba35028e734def393945db933976c1bd7c4caf89bfa99408e6',
+    events: 'c35c75db861d8db940995f40aa69ef511b35163e4c05a441c5e3d345f505e7aa',
+  },
 ])('a replay of a $release log makes the same choices and refuses the same writes', async (log) => {
   const directory = temporaryDirectory();
   const archive = join(REPOSITORY, `test/releases/fixtures/${log.release}-replay.tgz`);

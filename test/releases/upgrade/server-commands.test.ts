@@ -2,11 +2,12 @@
 // every server command must therefore look to scripts exactly as it does in that release.
 
 import { describe, expect, it } from 'vitest';
+import { featureLevelOf } from '../../../src/base/feature-levels.js';
 import type { Command } from '../../../src/store/commands/spec.js';
 import { currentTexts } from '../../../src/store/server/commands/command-reply.js';
 import { allCommands, serverRows } from '../../../src/store/server/commands/registry.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
-import { hasRelease } from '../../harness/releases.js';
+import { hasRelease, releasesSince } from '../../harness/releases.js';
 import { CALL_AND_FLUSH_WORK, createComparer, releasedModule } from './released-member.js';
 
 const HEADER = `\
@@ -34,15 +35,9 @@ describe.skipIf(!hasRelease('0.4.0'))('at feature level 4', () => {
   });
 });
 
-describe.each([
-  { release: '0.4.0', level: 4 },
-  { release: '0.5.0', level: 5 },
-  { release: '0.6.0', level: 6 },
-  { release: '0.7.0', level: 7 },
-  { release: '0.8.0', level: 8 },
-] as const)('scripts get the replies of $release', ({ release, level }) => {
+describe.each(releasesSince('0.4.0'))('scripts get the replies of %s', (release) => {
   it.skipIf(!hasRelease(release))('from COMMAND, INFO and every other server command', () => {
-    const run = createComparer(release, level);
+    const run = createComparer(release, featureLevelOf(release)!);
     const call = (...args: string[]) => run('EVAL', CALL_AND_FLUSH_WORK, '0', ...args);
     run('SET', 'key', 'value', 'EX', '100');
     for (const { name } of allCommands.firstWords) {

@@ -1,11 +1,11 @@
 // The decisions of helios-cli deploy. test/docs/manual/production.test.ts runs it on hosts.
 
 import { describe, expect, it } from 'vitest';
+import { compareVersions } from '../../../src/base/versions.js';
 import { newerKeysIn, withLevelCap, withoutKeys } from '../../../src/cli/deploy/config-edits.js';
 import { NodeSettings } from '../../../src/cli/deploy/node-settings.js';
 import { chooseUserId } from '../../../src/cli/deploy/preflight.js';
 import { textIn } from '../../../src/cli/deploy/protocol.js';
-import { compareVersions } from '../../../src/cli/deploy/release.js';
 import { fallbackAfter } from '../../../src/cli/deploy/release-plan.js';
 import { adoptedLimit, replicatedChanges } from '../../../src/cli/deploy/replicated-settings.js';
 import { restartVerdict } from '../../../src/cli/deploy/restart-gate.js';

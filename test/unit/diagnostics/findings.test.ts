@@ -256,12 +256,12 @@ describe('findingsIn', () => {
   });
 
   it('finds members of different versions', () => {
-    const versions = ['1.0', '1.1', '1.0'].map((version, i) =>
+    const versions = ['0.10.0', '0.9.0', '0.10.0'].map((version, i) =>
       member(`node-${i}`, { helios_version: version }),
     );
     const view: StoreView = { members: versions, leader: 'node-0', term: 1, at: 0 };
     expect(findingsIn(view).map(({ what }) => what)).toEqual([
-      'members run 1.0 (node-0, node-2) and 1.1 (node-1)',
+      'members run 0.9.0 (node-1) and 0.10.0 (node-0, node-2)',
     ]);
   });
 
