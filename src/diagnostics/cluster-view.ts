@@ -1,6 +1,7 @@
 // The collected state of all members, which the checks of `doctor` take as their input.
 
 import type { InfoListName, InfoName } from '../base/info-names.js';
+import { parseInfo } from '../base/info-reply.js';
 
 /** A parsed INFO reply. Iterating yields all fields, including those that have no InfoName. */
 export interface InfoFields extends Iterable<readonly [string, string]> {
@@ -51,15 +52,7 @@ export interface StoreView {
 }
 
 export function infoOf(reply: unknown): InfoFields {
-  const lines = String(reply).split('\r\n');
-  return new Map(
-    lines
-      .filter((line) => /^[^#].*:/.test(line))
-      .map((line) => {
-        const at = line.indexOf(':');
-        return [line.slice(0, at), line.slice(at + 1)] as const;
-      }),
-  );
+  return new Map(Object.entries(parseInfo(reply)));
 }
 
 /** Reads a numeric INFO field, defaulting to 0. */

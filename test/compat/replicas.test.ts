@@ -5,10 +5,10 @@ import { rmSync } from 'node:fs';
 import fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseInfo } from '../../src/base/info-reply.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { databaseContents } from '../harness/database-contents.js';
 import { HAS_FIELD_TIMES, HAS_REDIS, RedisServer } from '../harness/redis-server.js';
-import { fieldsOf } from '../harness/resp-client.js';
 import { sampled } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { eventually } from '../harness/waiting.js';
@@ -123,8 +123,8 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
         client.info('replication'),
         replica.client.info(),
       ]);
-      expect(fieldsOf(replicaInfo).slave_repl_offset).toBe(
-        fieldsOf(primaryInfo).master_repl_offset,
+      expect(parseInfo(replicaInfo).slave_repl_offset).toBe(
+        parseInfo(primaryInfo).master_repl_offset,
       );
       for (const db of [0, 1, 2]) {
         const replicaContents = await databaseContents(replica.client, db);
@@ -150,7 +150,7 @@ describe.skipIf(!HAS_REDIS)('a redis-server replica of a node', () => {
   });
 
   it('gets the same change feeds, through trimming, expiry, swaps and flushes', async () => {
-    const fullSyncs = async () => fieldsOf(await client.info('stats')).sync_full;
+    const fullSyncs = async () => parseInfo(await client.info('stats')).sync_full;
     await expectSame();
     const syncsBefore = await fullSyncs();
     for (const db of [1, 0]) {

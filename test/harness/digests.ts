@@ -1,7 +1,8 @@
 // Compares the data of several servers. Expiry of a key is an entry of the log like any other and
 // can happen at any moment, so digests are comparable only at the same index.
 
-import { fieldsOf, RespClient } from './resp-client.js';
+import { parseInfo } from '../../src/base/info-reply.js';
+import { RespClient } from './resp-client.js';
 import { eventually } from './waiting.js';
 
 interface Address {
@@ -25,7 +26,7 @@ async function sample({ host, port }: Address): Promise<Sample> {
       ['INFO', 'raft'],
       ['DEBUG', 'DIGEST'],
     ]);
-    const { raft_applied_index, raft_last_log_index } = fieldsOf(String(replies![0]));
+    const { raft_applied_index, raft_last_log_index } = parseInfo(String(replies![0]));
     return {
       digest: String(replies![1]),
       applied: raft_applied_index!,

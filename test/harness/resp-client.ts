@@ -3,6 +3,7 @@
 
 import { createConnection, type Socket } from 'node:net';
 import RedisParser from 'redis-parser';
+import { type InfoReply, parseInfo } from '../../src/base/info-reply.js';
 
 export type Command = readonly string[];
 
@@ -158,14 +159,10 @@ export async function ask(port: number, line: string, timeoutMs = ASK_MS_MAX): P
   }
 }
 
-/** The fields of an INFO reply. */
-export function fieldsOf(info: string): Record<string, string> {
-  const lines = info.split('\r\n').filter((line) => line.includes(':'));
-  return Object.fromEntries(
-    lines.map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1)]),
-  );
+export async function infoAt(port: number, section = 'default'): Promise<InfoReply> {
+  return parseInfo(await ask(port, `INFO ${section}`));
 }
 
-export async function raftInfo(port: number): Promise<Record<string, string>> {
-  return fieldsOf(await ask(port, 'INFO raft'));
+export function raftInfo(port: number): Promise<InfoReply> {
+  return infoAt(port, 'raft');
 }

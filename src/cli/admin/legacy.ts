@@ -1,5 +1,6 @@
 // Legacy subcommands. The read-only ones still work; the others fail and name their replacement.
 
+import { keyCounts, parseInfo } from '../../base/info-reply.js';
 import { keySlot } from '../../base/key-slot.js';
 import { peerFields } from '../../diagnostics/cluster-view.js';
 import { CliError } from './errors.js';
@@ -74,8 +75,8 @@ async function nodesForKey(session: CliSession, [key = '']: readonly string[]): 
 
 async function showClusterStats(session: CliSession): Promise<Answer> {
   const all = await listPeers(session);
-  const info = String(await session.ask(['INFO', 'keyspace']));
-  const counts = [...info.matchAll(/^db\d+:keys=(\d+)/gm)].map(([, count]) => Number(count));
+  const info = parseInfo(await session.ask(['INFO', 'keyspace']));
+  const counts = [...keyCounts([info]).values()];
   const data = {
     total_nodes: all.length,
     online_nodes: all.filter(({ connected }) => connected === 'yes').length,

@@ -1,5 +1,6 @@
 // Subcommands that list and change the members of a cluster.
 
+import { parseInfo } from '../../base/info-reply.js';
 import { peerFields } from '../../diagnostics/cluster-view.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -97,8 +98,8 @@ async function peerLines(session: CliSession): Promise<string[]> {
 
 /** Rejects if the node is too old to know replication factors and roles. */
 async function replicationFactor(session: CliSession, feature: string): Promise<number> {
-  const found = /^raft_replication_factor:(\d+)/m.exec(String(await session.ask(['RAFT.STATUS'])));
-  if (found !== null) return Number(found[1]);
+  const factor = parseInfo(await session.ask(['RAFT.STATUS'])).raft_replication_factor;
+  if (factor !== undefined) return Number(factor);
   throw new CliError(`${feature} needs version 0.4.0 or later on all members`);
 }
 

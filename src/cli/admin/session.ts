@@ -3,6 +3,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import { hasErrorCode, type NotExecutedCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { parseInfo } from '../../base/info-reply.js';
 import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
 import { isCommandTimeout, Store } from '../../client/connection/store.js';
 import {
@@ -154,9 +155,9 @@ export class CliSession {
     if (this.#store !== null) return this.#store;
     const client = await this.connected();
     const hosts = [client.at, ...this.#hosts.filter((at) => at !== client.at)];
-    const info = String(await client.ask(['INFO']));
+    const info = parseInfo(await client.ask(['INFO']));
     // An unsharded Helios node serves all keys, even with `cluster-enabled`.
-    const cluster = /^cluster_enabled:1/m.test(info) && !/^server_name:helios/m.test(info);
+    const cluster = info.cluster_enabled === '1' && info.server_name !== 'helios';
     const { tls, discoverySecrets = [] } = this.access;
     this.#store = new Store({
       address: { ...this.#address, hosts },

@@ -1,6 +1,7 @@
 // Compares keys of the paused source with the target. Only replicated state counts, so a correct
 // Redis replica would pass too.
 
+import { parseInfo } from '../../base/info-reply.js';
 import { Registers } from '../../store/commands/hyperloglog/registers.js';
 import { textOf } from '../../store/commands/typed-lookup.js';
 import { Digest } from '../../store/keyspace/digest.js';
@@ -10,7 +11,7 @@ import { formatId } from '../../store/keyspace/stream-id.js';
 import { ErrorReply } from '../../store/resp/reply.js';
 import { restoreValue } from '../../store/storage/rdb/dump.js';
 import type { NodeClient } from '../admin/node-client.js';
-import { parseInfo, serverTime } from './info.js';
+import { serverTime } from './info.js';
 import type { Source } from './source.js';
 
 /** Keys per pipeline. Small, because the time budget is only checked between pipelines. */

@@ -2,10 +2,10 @@
 // fences the source and opens the target. At no time do both sides accept writes.
 
 import { reasonOf } from '../../base/errors.js';
+import { keyCounts } from '../../base/info-reply.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import { findDifference } from './comparison.js';
 import type { Feed } from './feed.js';
-import { keyCounts } from './info.js';
 import { quoteKey } from './large-values.js';
 import type { Primaries } from './primaries.js';
 import type { ImportTarget } from './target.js';

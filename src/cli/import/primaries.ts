@@ -1,8 +1,8 @@
 // Finds the servers to import from: one standalone primary, or every primary of a Redis Cluster.
 
+import { keyCounts } from '../../base/info-reply.js';
 import { CliError } from '../admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
-import { keyCounts } from './info.js';
 import { Source } from './source.js';
 
 type SlotRange = readonly [first: number, last: number, [string | null, number, id: string]];

@@ -2,13 +2,14 @@
 // the source's command statistics reveal whether they were.
 
 import { isErrorReply } from '../../base/error-replies.js';
+import { keyCounts, parseInfo } from '../../base/info-reply.js';
 import { STRING_BYTES_MAX } from '../../base/latin1.js';
 import { dataCommands } from '../../store/commands/registry.js';
 import { restoreLibraries } from '../../store/storage/rdb/dump.js';
 import { CliError } from '../admin/errors.js';
 import type { NodeClient } from '../admin/node-client.js';
 import type { CutoverReport } from './cutover.js';
-import { keyCounts, parseInfo, serverTime } from './info.js';
+import { serverTime } from './info.js';
 import { decodeDump, quoteKey, valueCommands } from './large-values.js';
 import type { ImportJob } from './live-import.js';
 import type { Source } from './source.js';

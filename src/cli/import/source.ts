@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { hasErrorCode, isErrorReply } from '../../base/error-replies.js';
+import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { CliError, LoginRejectedError, UnreachableError } from '../admin/errors.js';
 import {
@@ -10,7 +11,7 @@ import {
   NodeClient,
   type NodeCredentials,
 } from '../admin/node-client.js';
-import { configNumber, parseInfo, type SourceInfo } from './info.js';
+import { configNumber } from './info.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long the source may be busy with a script. */
@@ -86,7 +87,7 @@ export class Source {
     });
   }
 
-  async info(): Promise<SourceInfo> {
+  async info(): Promise<InfoReply> {
     return parseInfo(await this.ask(['INFO']));
   }
 

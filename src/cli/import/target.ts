@@ -5,13 +5,14 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ErrorCode, hasErrorCode, isErrorReply } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { type InfoReply, keyCounts, parseInfo } from '../../base/info-reply.js';
 import type { ImportStatus } from '../../store/commands/spec.js';
 import type { DataSize } from '../../store/keyspace/data-size.js';
 import { DATABASE_COUNT } from '../../store/keyspace/keyspace.js';
 import { CliError, UnreachableError } from '../admin/errors.js';
 import type { CommandWords, NodeClient } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
-import { configNumber, keyCounts, parseInfo, type SourceInfo } from './info.js';
+import { configNumber } from './info.js';
 import { quoteKey, requestBytes, splitCommand } from './large-values.js';
 
 export type KeyCommand = readonly [db: number, args: readonly string[]];
@@ -62,7 +63,7 @@ export class ImportTarget {
     return JSON.parse(String(await this.ask(['IMPORT', 'STATUS']))) as ImportStatus | null;
   }
 
-  async info(): Promise<SourceInfo> {
+  async info(): Promise<InfoReply> {
     return parseInfo(await this.ask(['INFO']));
   }
 

@@ -4,6 +4,7 @@
 import { Cluster } from 'ioredis';
 import { hasErrorCode } from '../../base/error-replies.js';
 import { splitHostPort } from '../../base/host-port.js';
+import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { StoreClient, StoreClients } from './store-clients.js';
@@ -24,21 +25,23 @@ export interface LearnedMembersParts {
 
 const REFRESH_MS = 5_000;
 
-function fieldIn(info: string, name: string): string {
-  return new RegExp(`^${name}:(.*)$`, 'm').exec(info)?.[1] ?? '';
-}
-
 /** Identifies a member and its cluster. The default is the node that sent this reply to INFO. */
-export function identityIn(info: string, uuid = fieldIn(info, 'raft_node_uuid')): string {
-  return `${fieldIn(info, 'raft_cluster_id')} ${uuid}`;
+export function identityIn(info: InfoReply, uuid = info.raft_node_uuid ?? ''): string {
+  return `${info.raft_cluster_id ?? ''} ${uuid}`;
 }
 
-function membersIn(info: string): LearnedMember[] {
-  return [...info.matchAll(/^raft_endpoint\d+:uuid=([^,]+),addr=(\S+)/gm)].map(
-    ([, uuid, address = '']) => {
-      const { host, port } = splitHostPort(address);
-      return { host, port: Number(port), identity: identityIn(info, uuid) };
-    },
+function membersIn(info: InfoReply): LearnedMember[] {
+  return Object.entries(info).flatMap(([name, value]) => {
+    const [, uuid, address] = /^uuid=([^,]+),addr=(\S+)/.exec(value) ?? [];
+    if (!/^raft_endpoint\d+$/.test(name) || address === undefined) return [];
+    const { host, port } = splitHostPort(address);
+    return [{ host, port: Number(port), identity: identityIn(info, uuid) }];
+  });
+}
+
+function hasDisconnectedPeer(info: InfoReply): boolean {
+  return Object.entries(info).some(
+    ([name, value]) => /^raft_peer\d+$/.test(name) && value.includes('connected=false'),
   );
 }
 
@@ -80,21 +83,21 @@ export class LearnedMembers {
     // The address of a node that was always alone is only another route, which nobody has chosen.
     if (members.length > (this.others.length > 0 ? 0 : 1)) {
       this.others = members.filter((member) => this.#parts.clients.hosts.indexOf(member) < 0);
-      const isDegraded = infos.some((info) => /^raft_peer\d+:.*connected=false/m.test(info));
+      const isDegraded = infos.some(hasDisconnectedPeer);
       await this.#checkHosts(members.map(describeHost).sort(), isDegraded);
     }
     this.#isRefreshing = false;
   }
 
   /** Empty unless every shard has a leader, since other nodes may have an outdated membership. */
-  async #readInfos(): Promise<string[]> {
+  async #readInfos(): Promise<InfoReply[]> {
     const client = this.#parts.reader();
     if (client.status !== 'ready') return [];
     const nodes = client instanceof Cluster ? client.nodes('master') : [client];
     try {
-      const infos = await Promise.all(nodes.map((node) => node.info('raft')));
-      this.#isUnsupported = infos.some((info) => fieldIn(info, 'raft_enabled') === '');
-      return infos.every((info) => fieldIn(info, 'raft_leader') !== '') ? infos : [];
+      const infos = (await Promise.all(nodes.map((node) => node.info('raft')))).map(parseInfo);
+      this.#isUnsupported = infos.some((info) => info.raft_enabled === undefined);
+      return infos.every((info) => info.raft_leader) ? infos : [];
     } catch (error) {
       this.#isUnsupported = hasErrorCode(error, 'NOPERM');
       return [];

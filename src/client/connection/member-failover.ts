@@ -4,6 +4,7 @@
 import { Cluster, type Redis } from 'ioredis';
 import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -175,7 +176,8 @@ export class MemberFailover {
   async #connectIfConfirmed(member: LearnedMember): Promise<Redis> {
     if (!(await this.#isReadyNode(member))) throw new Error('not a ready Helios node');
     const probe = await this.#connectIfReady(member);
-    if (identityIn(await probe.info('raft').catch(() => '')) === member.identity) return probe;
+    const info = parseInfo(await probe.info('raft').catch(() => ''));
+    if (identityIn(info) === member.identity) return probe;
     this.#closeProbe(probe);
     throw new Error('not the expected member');
   }

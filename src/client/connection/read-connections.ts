@@ -4,6 +4,7 @@
 
 import { Cluster, type Redis } from 'ioredis';
 import { isErrorReply } from '../../base/error-replies.js';
+import { parseInfo } from '../../base/info-reply.js';
 import { keySlot } from '../../base/key-slot.js';
 import type { Clock } from '../../platform/clock.js';
 import type { StoreClient } from './store-clients.js';
@@ -33,7 +34,7 @@ function nodeOf(client: StoreClient, key: string): Redis | undefined {
 
 /** Undefined if the node does not say, as for a user who may not run INFO. */
 async function processIdOf(node: Redis): Promise<string | undefined> {
-  return /^run_id:(.+)$/m.exec(await node.info('server').catch(() => ''))?.[1];
+  return parseInfo(await node.info('server').catch(() => '')).run_id;
 }
 
 interface MainConnection {

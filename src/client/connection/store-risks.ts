@@ -1,15 +1,18 @@
 // Detects store settings that can lose queued mail. A Redis or Valkey server that is configured as
 // a cache evicts keys when memory is full, or loses them on restart.
 
-/** `info` is the store's reply to INFO. */
-export function storeRisks(info: string): string[] {
+import { parseInfo } from '../../base/info-reply.js';
+
+/** `reply` is the store's reply to INFO. */
+export function storeRisks(reply: string): string[] {
+  const info = parseInfo(reply);
   const risks: string[] = [];
-  const evicts = !/^maxmemory:0\r?$/m.test(info) && /^maxmemory_policy:allkeys/m.test(info);
+  const evicts = info.maxmemory !== '0' && info.maxmemory_policy?.startsWith('allkeys');
   // The versions of Helios that report this field never evict a queue.
-  if (evicts && !/^effective_maxmemory:/m.test(info)) {
+  if (evicts && info.effective_maxmemory === undefined) {
     risks.push('it evicts keys when its memory is full; expected maxmemory-policy noeviction');
   }
-  if (/^aof_enabled:0\r?$/m.test(info)) {
+  if (info.aof_enabled === '0') {
     risks.push('it does not write each change to its disk; expected appendonly yes');
   }
   return risks;

@@ -4,6 +4,7 @@
 
 import { Cluster, type Redis } from 'ioredis';
 import { reasonOf } from '../../base/errors.js';
+import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
@@ -86,7 +87,7 @@ export class ZonePreference {
 
   async #checkNode(client: Redis): Promise<void> {
     const { clients, zone } = this.#deps;
-    const info = await client.info('server').catch(() => '');
+    const info = parseInfo(await client.info('server').catch(() => ''));
     if (zoneIn(info) === zone) {
       this.#healthyNodes = new Set();
       return;
@@ -165,14 +166,14 @@ export class ZonePreference {
     probe.options.retryStrategy = () => null;
     try {
       if (!(await waitForReady(probe, clock, CONNECT_TIMEOUT_MS))) return false;
-      const info = await probe.info();
+      const info = parseInfo(await probe.info());
       if (zoneIn(info) !== zone) {
         this.#remoteUntil.set(nodeKey(host), clock.monotonic() + REMOTE_ZONE_CACHE_MS);
         return false;
       }
-      if (/^server_name:helios/m.test(info)) return (await probe.call('raft.ready')) === 'OK';
+      if (info.server_name === 'helios') return (await probe.call('raft.ready')) === 'OK';
       // Valkey accepts writes only at a primary, which a cluster client uses anyway.
-      return !isSharded && /^role:master/m.test(info);
+      return !isSharded && info.role === 'master';
     } catch {
       return false;
     } finally {
@@ -181,8 +182,8 @@ export class ZonePreference {
   }
 }
 
-function zoneIn(info: string): string {
-  return /^availability_zone:(.*)$/m.exec(info)?.[1] ?? '';
+function zoneIn(info: InfoReply): string {
+  return info.availability_zone ?? '';
 }
 
 /** The form in which ioredis names a node. */

@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { guardErrorCallback } from '../../base/error-callback.js';
 import { OperationalError } from '../../base/errors.js';
+import { parseInfo } from '../../base/info-reply.js';
 import {
   aFunction,
   aSignal,
@@ -266,8 +267,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
   /** Helios reports its voters. Redis omits disconnected replicas, so it needs `copies`. */
   async #countStoreNodes(): Promise<number> {
     if (this.#configuredCopies !== null) return this.#configuredCopies;
-    const info = String(await this.#store.command('info', 'raft'));
-    const [, voters] = /^raft_voters:(\d+)/m.exec(info) ?? [];
+    const voters = parseInfo(await this.#store.command('info', 'raft')).raft_voters;
     if (voters !== undefined) return Number(voters);
     const text = 'the store does not report its number of replicas; expected the option copies';
     throw new OperationalError('E_COPIES', text);

@@ -1,6 +1,7 @@
 // The store interface that queues use, and its implementation for ioredis.
 
 import { hasErrorCode } from '../../base/error-replies.js';
+import { parseInfo } from '../../base/info-reply.js';
 import type { Clock } from '../../platform/clock.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { libraryClock } from '../../platform/library-clock.js';
@@ -68,7 +69,7 @@ export async function storeTime(store: Pick<JobStore, 'command' | 'clock'>): Pro
     return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
   }
   const info = await store.command('info', 'server').catch(nullIfDenied);
-  const micros = /^server_time_usec:(\d+)/m.exec(String(info))?.[1];
+  const micros = parseInfo(info).server_time_usec;
   return micros === undefined ? clockOf(store).now() : Math.floor(Number(micros) / 1_000);
 }
 

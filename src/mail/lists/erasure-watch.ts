@@ -5,6 +5,7 @@
 
 import { isErrorReply } from '../../base/error-replies.js';
 import { FLUSHED_MAIL_LEVEL } from '../../base/feature-levels.js';
+import { parseInfo } from '../../base/info-reply.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import { mailKeys } from '../keys.js';
@@ -79,6 +80,6 @@ export class ErasureWatch {
     const info = await this.#store
       .command('info', 'raft')
       .catch((error: unknown) => (isErrorReply(error) ? '' : Promise.reject(error)));
-    return Number(/^raft_feature_level:(\d+)/m.exec(String(info))?.[1]) >= FLUSHED_MAIL_LEVEL;
+    return Number(parseInfo(info).raft_feature_level) >= FLUSHED_MAIL_LEVEL;
   }
 }

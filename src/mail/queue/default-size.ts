@@ -1,6 +1,7 @@
 // The default of queue.max_size, derived from the memory limit and the disk of the store.
 
 import { Cluster } from 'ioredis';
+import { parseInfo } from '../../base/info-reply.js';
 import type { Store } from '../../client/connection/store.js';
 import type { QueueSize } from './queue-size.js';
 
@@ -41,8 +42,10 @@ export async function readStoreBudget(store: Pick<Store, 'run'>): Promise<StoreB
 
 /** `info` is a reply to INFO. Only Helios reports its disk and its effective memory limit. */
 export function budgetOf(info: string): StoreBudget {
+  const fields = parseInfo(info);
+  // An unknown size is reported as -1.
   const field = (name: string, fallback = 0): number =>
-    Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)?.[1] ?? fallback);
+    Number(fields[name]) >= 0 ? Number(fields[name]) : fallback;
   const memory = field('effective_maxmemory') || field('maxmemory') || Number.POSITIVE_INFINITY;
   const ownFiles =
     field('aof_current_size') + field('log_history_size') + field('value_file_bytes');

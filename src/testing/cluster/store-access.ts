@@ -1,6 +1,7 @@
 // The supervisor's own commands to the store of a test cluster.
 
 import { connect } from 'node:net';
+import { keyCounts, parseInfo } from '../../base/info-reply.js';
 import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/queue-rules.js';
 import { QueueKeys } from '../../client/jobs/keys.js';
 import { type Argument, type RawReply, RespPipeline } from '../../gateway/resp-pipeline.js';
@@ -57,8 +58,8 @@ export function runDueWork(login: StoreLogin): Promise<void> {
 }
 
 export async function databasesInUse(send: NodeCommand): Promise<string[]> {
-  const keyspace = String(await send('INFO', 'keyspace'));
-  return [...keyspace.matchAll(/^db(\d+):/gm)].map(([, database]) => database!);
+  const keyspace = parseInfo(await send('INFO', 'keyspace'));
+  return [...keyCounts([keyspace]).keys()].map(String);
 }
 
 async function wakeWorkers(send: NodeCommand, countsKey: Buffer): Promise<void> {

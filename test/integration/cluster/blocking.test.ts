@@ -2,10 +2,11 @@
 // `npm run tool -- chaos-blocking` tests thousands of blocked clients.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { RawClient } from '../../harness/raw-client.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
 let cluster: Cluster;
@@ -41,7 +42,7 @@ it('blocked clients are served exactly once after a failover, and WAIT counts re
   const unserved = new RawClient(last.port).lines('BLPOP other 0');
   await eventually('all wait', async () => {
     const infos = await Promise.all(others.map(({ port }) => ask(port, 'INFO clients')));
-    return infos.map((info) => fieldsOf(info).blocked_clients).join() === '20,21';
+    return infos.map((info) => parseInfo(info).blocked_clients).join() === '20,21';
   });
   await leader.kill();
   const elements = waiters.slice(1).map((_, i) => `e${100 + i}`);

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { databaseContents } from '../../harness/database-contents.js';
 import { HAS_FIELD_TIMES, HAS_REDIS, type RedisServer } from '../../harness/redis-server.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { importStatus, type Outcome, Rig } from '../../tools/migration/rig.js';
 
@@ -59,7 +59,7 @@ function proxyWithHook(
 }
 
 async function fullSyncs(source: RedisServer): Promise<number> {
-  return Number(fieldsOf(await ask(source.port, 'INFO stats')).sync_full);
+  return Number((await infoAt(source.port, 'stats')).sync_full);
 }
 
 const FILL_SCRIPT = `

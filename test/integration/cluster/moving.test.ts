@@ -7,13 +7,14 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { certificate } from '../../harness/certificates.js';
 import { Cluster } from '../../harness/cluster.js';
 import { databaseContents } from '../../harness/database-contents.js';
 import { freePort } from '../../harness/ports.js';
 import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
 import { REPOSITORY } from '../../harness/repository.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
@@ -149,8 +150,8 @@ describe.skipIf(!HAS_REDIS)('moving from Redis to Helios', () => {
     writer.next(next.port);
     await Promise.all(others.map(({ port }) => ask(port, 'CLIENT PAUSE 60000 WRITE')));
     await eventually('the replica has caught up', async () => {
-      const replicaInfo = fieldsOf(await next.client.info('replication'));
-      const own = fieldsOf(await ask(survivor.port, 'INFO replication'));
+      const replicaInfo = parseInfo(await next.client.info('replication'));
+      const own = await infoAt(survivor.port, 'replication');
       return replicaInfo.master_repl_offset === own.master_repl_offset;
     });
     await next.client.call('REPLICAOF', 'NO', 'ONE');

@@ -4,14 +4,14 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, infoAt, RespClient } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 
 /** More than the kernel buffers on both sides. */
 const LARGE_BYTES = 24 * 2 ** 20;
 
 async function popCounts(port: number): Promise<{ unconfirmed: number; returned: number }> {
-  const fields = fieldsOf(await ask(port, 'INFO stats'));
+  const fields = await infoAt(port, 'stats');
   return { unconfirmed: Number(fields.pops_unconfirmed), returned: Number(fields.pops_returned) };
 }
 
@@ -87,7 +87,7 @@ it('a configured reliable_pops waits for its feature level, and keeps other sett
   expect(await ask(port, 'CONFIG GET maxmemory-samples')).toContain('9');
   expect(await ask(port, 'CONFIG GET reliable-pops')).toContain('no');
   // Neither doctor nor the log may advise a CONFIG SET, which this level refuses.
-  expect(fieldsOf(await ask(port, 'INFO server')).config_overridden).toBe('');
+  expect((await infoAt(port, 'server')).config_overridden).toBe('');
   const [daemon] = cluster.daemons;
   await eventually('the node logs why', () =>
     daemon!.output.includes('when the feature level rises'),

@@ -10,7 +10,7 @@ import { IdleConnections } from '../../harness/idle-connections.js';
 import { freePorts } from '../../harness/ports.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { infoAt, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { startMailProgram } from './mail-program.js';
 
@@ -43,7 +43,7 @@ describe.skipIf(!existsSync('/proc/self/fd'))('under a low limit of open files',
 
   async function awaitRelease(): Promise<void> {
     await eventually('the descriptors are released', async () => {
-      return Number(fieldsOf(await ask(store.port, 'INFO clients')).client_descriptors) < 3;
+      return Number((await infoAt(store.port, 'clients')).client_descriptors) < 3;
     });
   }
 

@@ -1,8 +1,9 @@
 // Eviction keeps up with pipelined writes to all members of a cache at maxmemory.
 
 import { afterEach, expect, it } from 'vitest';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { Cluster } from '../../harness/cluster.js';
-import { fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
 const MIB = 2 ** 20;
@@ -19,7 +20,7 @@ it('a pipelined load above maxmemory gets no error, and all members evict the sa
     RespClient.connect('127.0.0.1', port, 30_000);
   let peakBytes = 0;
   const datasetBytes = async (client: RespClient): Promise<number> => {
-    const bytes = Number(fieldsOf(String(await client.call(['INFO']))).used_memory_dataset);
+    const bytes = Number(parseInfo(String(await client.call(['INFO']))).used_memory_dataset);
     peakBytes = Math.max(peakBytes, bytes);
     return bytes;
   };

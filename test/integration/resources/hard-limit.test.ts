@@ -5,7 +5,7 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, infoAt, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
 const MB = 2 ** 20;
@@ -31,7 +31,7 @@ async function allocate(daemon: Daemon, count: number): Promise<number> {
 }
 
 async function waitForMemoryField({ port }: Daemon, field: string, value: number): Promise<void> {
-  const read = async () => fieldsOf(await ask(port, 'INFO memory'))[field];
+  const read = async () => (await infoAt(port, 'memory'))[field];
   await eventually(`${field} is ${value}`, async () => (await read()) === String(value));
 }
 

@@ -8,7 +8,7 @@ import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { addPeer } from '../../harness/membership.js';
 import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { addressOf, call, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -24,7 +24,7 @@ async function fill(node: Daemon, megabytes: number): Promise<void> {
 }
 
 async function field({ port }: Daemon, name: string): Promise<number> {
-  return Number(fieldsOf(await ask(port, 'INFO memory'))[name]);
+  return Number((await infoAt(port, 'memory'))[name]);
 }
 
 async function expectOnDisk(node: Daemon, megabytes: number): Promise<void> {

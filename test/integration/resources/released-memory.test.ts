@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { startAlone } from '../../harness/daemon.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, infoAt, RespClient } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -15,7 +15,7 @@ it('gives memory back after large values and FLUSHALL', { timeout: 60_000 }, asy
   const flags = ['-slowlog-log-slower-than=0', '-slowlog-max-len=100000'];
   const server = await startAlone(`${directory}/data`, flags);
   const used = async (): Promise<number> =>
-    Number(fieldsOf(await ask(server.port, 'INFO memory')).allocator_allocated);
+    Number((await infoAt(server.port, 'memory')).allocator_allocated);
   try {
     const before = await used();
     const client = await RespClient.connect('127.0.0.1', server.port, 30_000);

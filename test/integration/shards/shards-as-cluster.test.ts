@@ -2,10 +2,11 @@
 // and shards find each other at new addresses. The tests share three shards and run in order.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { hasRelease, versionOptions } from '../../harness/releases.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, RespClient } from '../../harness/resp-client.js';
 import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../cli/run-cli.js';
@@ -145,7 +146,7 @@ it('after all shards change address, CLUSTER INFO reports a failure until they a
   [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
   await waitForReply(b, 'CLUSTER INFO', /state:fail.*slots_ok:5000\r.*slots_fail:11384\r/s);
   await ask(b.port, 'CONFIG SET helios-write-timeout-ms 200 cluster-require-full-coverage no');
-  expect(fieldsOf(await ask(b.port, 'CLUSTER INFO')).cluster_state).toBe('ok');
+  expect(parseInfo(await ask(b.port, 'CLUSTER INFO')).cluster_state).toBe('ok');
   expect(await ask(b.port, 'FUNCTION FLUSH')).toMatch(/^CLUSTERDOWN .* not executed$/);
   await ask(b.port, 'CONFIG SET helios-write-timeout-ms 10000');
 

@@ -16,12 +16,13 @@ import {
   onTestFinished,
   vi,
 } from 'vitest';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
 import { JobQueue, JobWorker, RedisJobStore } from '../../../src/client/jobs/jobs.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { type HeliosCluster, startHelios } from '../../../src/testing/cluster/exports.js';
 import { run } from '../../harness/programs.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -149,7 +150,7 @@ describe('a single node', () => {
     await using helios = await startHelios({ password: 'first', fullReset: true });
     const redis = connect(helios.url);
     await redis.acl('SETUSER', 'default', '>second');
-    const runId = async (): Promise<unknown> => fieldsOf(await redis.info('server')).run_id;
+    const runId = async (): Promise<unknown> => parseInfo(await redis.info('server')).run_id;
     const before = await runId();
     await helios.reset();
     await expect(redis.auth('second')).rejects.toThrow('WRONGPASS');
@@ -198,7 +199,7 @@ describe('three nodes with mail', () => {
     const redis = connect(helios.url);
     expect(await redis.incr('n')).toBe(1);
     const old = await helios.leader();
-    expect(fieldsOf(await ask(old.port, 'INFO replication')).role).toBe('master');
+    expect((await infoAt(old.port, 'replication')).role).toBe('master');
     await old[fault]();
     expect(await helios.leader()).not.toBe(old);
     expect(await redis.incr('n')).toBe(2);
@@ -329,7 +330,7 @@ describe('three nodes with mail', () => {
       await redis.incr('n');
       expect(await hoursAhead(redis)).toBe(10_000);
       expect(Math.round((await redis.pttl('long')) / HOUR_MS)).toBe(10_000);
-      expect(fieldsOf(await redis.info('raft')).raft_clocks_ahead_ms).toBe('0');
+      expect(parseInfo(await redis.info('raft')).raft_clocks_ahead_ms).toBe('0');
     }
     await send('bob@example.net');
     expect((await helios.mailbox.all()).flatMap(({ to }) => to)).toEqual([

@@ -1,8 +1,9 @@
 // `npm run bench -- --only flush`: memory retained after large values. Writes and reads values of
 // up to 3 MB, deletes them, and compares each node before and after.
 
+import { parseInfo } from '../../../src/base/info-reply.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 import { atMost, type Figure } from './figure.js';
 import { residentMegabytes, startHeliosCluster, startHeliosNode, type Target } from './targets.js';
@@ -40,7 +41,7 @@ function largest(daemons: readonly Daemon[]): number {
 
 async function largestUsed(daemons: readonly Daemon[]): Promise<number> {
   const infos = await Promise.all(daemons.map(({ port }) => ask(port, 'INFO memory')));
-  return Math.max(...infos.map((info) => Number(fieldsOf(info).allocator_allocated))) / 2 ** 20;
+  return Math.max(...infos.map((info) => Number(parseInfo(info).allocator_allocated))) / 2 ** 20;
 }
 
 /** Writes and reads this client's part of the values, of the same sizes in each run. */

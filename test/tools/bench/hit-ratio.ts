@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { Rng } from '../../../src/base/rng.js';
 import { Cluster } from '../../harness/cluster.js';
 import { RedisServer } from '../../harness/redis-server.js';
-import { ask, fieldsOf, RespClient } from '../../harness/resp-client.js';
+import { ask, infoAt, RespClient } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sleep } from '../../harness/waiting.js';
 
@@ -41,7 +41,7 @@ async function measure(title: string, port: number): Promise<number> {
 async function measureReference(policy: string, keys: number): Promise<void> {
   const server = await RedisServer.start(temporaryDirectory(), '--maxmemory-policy', policy);
   await Promise.all(Array.from({ length: keys }, (_, i) => server.client.set(`key:${i}`, VALUE)));
-  const { used_memory: bytes } = fieldsOf(await ask(server.port, 'INFO memory'));
+  const { used_memory: bytes } = await infoAt(server.port, 'memory');
   await ask(server.port, `CONFIG SET maxmemory ${bytes}`);
   await measure(`${policy} reference`, server.port);
   await server.kill();

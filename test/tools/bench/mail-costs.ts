@@ -12,7 +12,7 @@ import { refuse, startSink } from '../../e2e/smtp/next-hop.js';
 import { certificate } from '../../harness/certificates.js';
 import { BUILD_UNDER_TEST, type Daemon } from '../../harness/daemon.js';
 import { builtRelease } from '../../harness/releases.js';
-import { ask } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { atMost, type Bench, type Figure, type Goal, median, medianPair } from './figure.js';
 import { prepareNode } from './relay.js';
@@ -94,7 +94,7 @@ async function measureVersion(
 }
 
 async function infoNumber(port: number, field: string): Promise<number> {
-  return Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(await ask(port, 'INFO everything'))?.[1]);
+  return Number((await infoAt(port, 'everything'))[field]);
 }
 
 async function idleFsyncs({ store, start }: Setup): Promise<number> {

@@ -2,6 +2,7 @@
 // searched. `--only history/PART` selects one of PARTS.
 
 import { join } from 'node:path';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import {
   connectStore,
   type StoreConnection,
@@ -80,7 +81,7 @@ async function* search(rounds: number): AsyncGenerator<Figure> {
   let probe: LatencyProbe | undefined;
   try {
     await fill(store);
-    const used = /^used_memory:(\d+)/m.exec(String(await store.command('info', 'memory')))![1];
+    const used = parseInfo(await store.command('info', 'memory')).used_memory;
     yield {
       what: 'memory per message / 1 KB',
       unit: 'B',

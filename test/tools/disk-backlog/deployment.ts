@@ -9,7 +9,7 @@ import { addPeer } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { addressOf } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { Sender, Smarthost } from './mail.js';
@@ -25,7 +25,7 @@ const QUEUE = 'helios:mail:{q}:';
 const SECRET_ENV = { HELIOS_CLUSTER_SECRET: 'secret of the drill' };
 
 export async function infoOf({ port }: Daemon): Promise<Record<string, string>> {
-  return fieldsOf(await ask(port, 'INFO'));
+  return infoAt(port);
 }
 
 export class Deployment {

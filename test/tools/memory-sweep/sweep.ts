@@ -3,8 +3,9 @@
 
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { parseInfo } from '../../../src/base/info-reply.js';
 import { type Daemon, END_WITH_PARENT, startAlone } from '../../harness/daemon.js';
-import { ask, type Command, fieldsOf } from '../../harness/resp-client.js';
+import { ask, type Command } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import type { SweepCall } from './calls.js';
@@ -245,7 +246,7 @@ class ShapeSweep {
 
   async #dataBytes(): Promise<number> {
     return Number(
-      fieldsOf(await ask(this.#node.port, 'INFO memory', WAIT_MS_MAX)).used_memory_dataset,
+      parseInfo(await ask(this.#node.port, 'INFO memory', WAIT_MS_MAX)).used_memory_dataset,
     );
   }
 

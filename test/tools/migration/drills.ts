@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import type { Redis } from 'ioredis';
 import { databaseContents } from '../../harness/database-contents.js';
-import { ask, fieldsOf } from '../../harness/resp-client.js';
+import { ask, infoAt } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { Load } from './load.js';
 import { COPY_MS_MAX, type Importer, type Rig, SHARDS } from './rig.js';
@@ -64,7 +64,7 @@ async function migrateOut(
     '--loading-process-events-interval-bytes',
     '1024',
   );
-  const infoOf = async (at: number) => fieldsOf(await ask(at, 'INFO replication'));
+  const infoOf = (at: number) => infoAt(at, 'replication');
   const ended = load.run(rig.client(ports.at(-1)!));
   const begun = Date.now();
   await ask(next.port, `REPLICAOF 127.0.0.1 ${port}`);

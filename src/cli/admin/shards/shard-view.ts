@@ -1,6 +1,7 @@
 // Discovers the shards through any node, and keeps a connection to each.
 
 import { hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
+import { parseInfo } from '../../../base/info-reply.js';
 import { parseSlots } from '../../../base/key-slot.js';
 import { parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
@@ -61,8 +62,8 @@ export async function askAboutShards(
 
 /** For users who may run INFO but not GROUPS, such as those with the role `readonly`. */
 export async function isUnsharded(session: CliSession): Promise<boolean> {
-  const info = await session.ask(['INFO', 'cluster']).catch(() => '');
-  return /^(?:cluster_enabled|helios_sharded):0/m.test(String(info));
+  const info = parseInfo(await session.ask(['INFO', 'cluster']).catch(() => ''));
+  return info.cluster_enabled === '0' || info.helios_sharded === '0';
 }
 
 /** The short form of a shard ID. */

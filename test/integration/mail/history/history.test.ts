@@ -1,6 +1,7 @@
 // The history's journal, index, bounds and webhooks, on Helios and on Redis or Valkey.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { parseInfo } from '../../../../src/base/info-reply.js';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
 import { encodeEvent } from '../../../../src/mail/history/events.js';
 import type { MailEventData, MailEventType } from '../../../../src/mail/history/history-types.js';
@@ -350,7 +351,7 @@ for (const { name, start, isMissing } of STORES) {
         eventsOf('delivered', 3_000, 10).map((event) => ({ ...event, reply, server: reply })),
       );
       await openRecorder().maintain();
-      const used = /^used_memory:(\d+)/m.exec(String(await store.command('info', 'memory')))![1];
+      const used = parseInfo(await store.command('info', 'memory')).used_memory;
       onTestFinished(async () => void (await store.command('config', 'set', 'maxmemory', 0)));
       await store.command('config', 'set', 'maxmemory', Number(used) - 1_500_000);
       await expect(store.command('set', 'other', 'x')).rejects.toThrow('OOM');

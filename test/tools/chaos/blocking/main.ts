@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { fieldsOf } from '../../../harness/resp-client.js';
+import { parseInfo } from '../../../../src/base/info-reply.js';
 import { sleep } from '../../../harness/waiting.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
@@ -199,7 +199,7 @@ class BlockingRun implements IsolatedRun {
 
 /** Number of clients that wait at a node. */
 async function waitingAt(node: ChaosNode): Promise<number> {
-  return Number(fieldsOf(String(await node.ask('INFO', 'clients'))).blocked_clients);
+  return Number(parseInfo(String(await node.ask('INFO', 'clients'))).blocked_clients);
 }
 
 function parse(args: readonly string[]): Options {

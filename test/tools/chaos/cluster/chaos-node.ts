@@ -1,8 +1,9 @@
 // One daemon at its address in the test network, with a connection from the test to it.
 
 import { join } from 'node:path';
+import { parseInfo } from '../../../../src/base/info-reply.js';
 import { Daemon, type DaemonOptions, memberFlags } from '../../../harness/daemon.js';
-import { fieldsOf, type Reply, RespClient } from '../../../harness/resp-client.js';
+import { type Reply, RespClient } from '../../../harness/resp-client.js';
 import type { Network } from './network.js';
 
 export interface ChaosNodeSpec {
@@ -49,6 +50,6 @@ export class ChaosNode extends Daemon {
 
   /** The fields of INFO raft. */
   async raftInfo(): Promise<Record<string, string>> {
-    return fieldsOf(String(await this.ask('INFO', 'raft')));
+    return parseInfo(String(await this.ask('INFO', 'raft')));
   }
 }

@@ -2,6 +2,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { parseInfo } from '../../../../../src/base/info-reply.js';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import type { StoreView } from '../../../../../src/diagnostics/cluster-view.js';
 import { recoveryFindings } from '../../../../../src/diagnostics/recovery-findings.js';
@@ -9,7 +10,6 @@ import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { listBackups } from '../../../../../src/store/backup/catalogue.js';
 import { DESCRIPTION } from '../../../../../src/store/backup/names.js';
 import { openTarget } from '../../../../../src/store/backup/open-target.js';
-import { fieldsOf } from '../../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { cli } from '../../../cli/run-cli.js';
@@ -37,7 +37,7 @@ function uuidOf(nodes: PartitionedNodes, number: number): string {
 }
 
 async function recoveryFinding(nodes: PartitionedNodes, number: number): Promise<string> {
-  const info = new Map(Object.entries(fieldsOf(await nodes.ask(number, 'INFO raft'))));
+  const info = new Map(Object.entries(parseInfo(await nodes.ask(number, 'INFO raft'))));
   const view = { members: [{ id: `node-${number}`, info }] } as unknown as StoreView;
   return recoveryFindings(view)[0]?.what ?? '';
 }

@@ -3,6 +3,7 @@
 // directly.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { parseInfo } from '../../../../../src/base/info-reply.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from '../in-process-nodes.js';
 
@@ -44,8 +45,7 @@ async function writeUntil<T>(
 }
 
 async function info(node: TestNode, field: string): Promise<string> {
-  const text = await node.client.info('raft');
-  return new RegExp(`^${field}:(.*)\r?$`, 'm').exec(text)?.[1]?.trim() ?? '';
+  return parseInfo(await node.client.info('raft'))[field] ?? '';
 }
 
 /** Changes a value without a log entry. */
