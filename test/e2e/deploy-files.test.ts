@@ -5,8 +5,7 @@ import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { SMTPServer } from 'smtp-server';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { parseDuration } from '../../src/config/duration.js';
 import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
@@ -15,6 +14,7 @@ import { loadConfig } from '../../src/store/settings/load.js';
 import { freePort } from '../harness/ports.js';
 import { HAS_REDIS, RedisServer } from '../harness/redis-server.js';
 import { mailConfigOf } from '../harness/settings.js';
+import { serveSmtp } from '../harness/smtp-server.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 
 const directory = temporaryDirectory();
@@ -72,17 +72,12 @@ describe('examples', () => {
   });
 
   it('send-mail.mjs prints the SMTP reply', async () => {
-    const port = await freePort();
-    const received: string[] = [];
-    const node = await startSmtpServer('node', port, received);
-    try {
-      const address = `127.0.0.1:${port}`;
-      const output = await run(process.execPath, ['examples/send-mail.mjs', address]);
-      expect(output).toContain(`${address} answered: 250`);
-      expect(received).toEqual(['node']);
-    } finally {
-      await new Promise<void>((done) => node.close(done));
-    }
+    // The server offers STARTTLS with a self-signed certificate.
+    const server = await serveSmtp();
+    onTestFinished(server.close);
+    const address = `127.0.0.1:${server.port}`;
+    const output = await run(process.execPath, ['examples/send-mail.mjs', address]);
+    expect(output).toMatch(new RegExp(`${address} answered: 250 (encrypted|readable)`));
   });
 
   it('fail with a reason when the server is unreachable', async () => {
@@ -160,20 +155,3 @@ describe('docker-compose.yml', () => {
     expect(new Set(hostPorts).size).toBe(hostPorts.length);
   });
 });
-
-function startSmtpServer(name: string, port: number, received: string[]): Promise<SMTPServer> {
-  const server = new SMTPServer({
-    authOptional: true,
-    // The node offers STARTTLS with a self-signed certificate.
-    disabledCommands: ['AUTH'],
-    disableReverseLookup: true,
-    onData(stream, _session, done) {
-      stream.resume().once('end', () => {
-        received.push(name);
-        done();
-      });
-    },
-  });
-  server.on('error', () => {});
-  return new Promise((done) => server.listen(port, '127.0.0.1', () => done(server)));
-}

@@ -1,8 +1,6 @@
 // Mail nodes admit ordinary users: logins, greylisting of server pools, verification probes and
 // limit overrides. They also notice a load balancer that makes them an open relay.
 
-import type { AddressInfo } from 'node:net';
-import { SMTPServer } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { readFiles } from '../../../src/mail/settings/key-files.js';
@@ -10,6 +8,7 @@ import { SmtpReply } from '../../../src/mail/smtp-reply.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { mailConfigOf } from '../../harness/settings.js';
+import { serveSmtp, WITHOUT_TLS_OR_LOGIN } from '../../harness/smtp-server.js';
 import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
@@ -146,18 +145,16 @@ it('warns about a domain in smtp.allow', async () => {
 
 it('recipient verification uses the configured sender, and repeats after its cache is cleared', async () => {
   const senders: string[] = [];
-  const mailboxes = new SMTPServer({
-    disabledCommands: ['AUTH', 'STARTTLS'],
-    disableReverseLookup: true,
+  const mailboxes = await serveSmtp({
+    ...WITHOUT_TLS_OR_LOGIN,
     onMailFrom({ address }, _session, done) {
       senders.push(address);
       done();
     },
     onRcptTo: (_address, _session, done) => done(new SmtpReply(550, '5.1.1 User unknown')),
   });
-  await new Promise<void>((resolve) => mailboxes.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => mailboxes.close());
-  const hop = `{ host: 127.0.0.1, port: ${(mailboxes.server.address() as AddressInfo).port} }`;
+  const hop = `{ host: 127.0.0.1, port: ${mailboxes.port} }`;
   const forget = async (...who: string[]) =>
     (await at(store, 'smtp', 'forget-recipients', ...who)).out;
   for (const [recipients, who] of [

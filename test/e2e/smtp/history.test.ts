@@ -6,7 +6,6 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { createTransport } from 'nodemailer';
-import { SMTPServer } from 'smtp-server';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import type { HistoryPage } from '../../../src/mail/history/history-types.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -15,6 +14,7 @@ import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
 import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
+import { serveSmtp } from '../../harness/smtp-server.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { WebhookReceiver } from '../../harness/webhook-receiver.js';
@@ -225,11 +225,9 @@ it('records the refusals of relay clients only', async () => {
 it('records the TLS version of a delivery, and logs both handshakes', async () => {
   const files = certificate(dirname(store.dataDir), 'localhost');
   const tls = { cert: readFileSync(files.cert, 'utf8'), key: readFileSync(files.key, 'utf8') };
-  const server = new SMTPServer({ ...tls, authOptional: true, disableReverseLookup: true });
-  server.on('error', () => {});
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const server = await serveSmtp(tls);
   const lines: LogLine[] = [];
-  const nextHopPort = (server.server.address() as AddressInfo).port;
+  const nextHopPort = server.port;
   const yaml = testYaml({ next_hop: '{ tls: opportunistic }' });
   const node = await startNode(
     { id: 'mx1', storeUrl: urlOf(store), nextHopPort, yaml, log: recordingLogger(lines) },

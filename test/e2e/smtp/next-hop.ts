@@ -1,7 +1,12 @@
 // An SMTP server that acts as the next hop. It records messages, or rejects them by a test's rules.
 
-import { SMTPServer } from 'smtp-server';
+import type { SMTPServerOptions } from 'smtp-server';
 import { SmtpReply } from '../../../src/mail/smtp-reply.js';
+import {
+  type ListeningServer,
+  serveSmtp,
+  WITHOUT_TLS_OR_LOGIN,
+} from '../../harness/smtp-server.js';
 
 export interface Received {
   readonly queueId: string;
@@ -10,14 +15,12 @@ export interface Received {
   readonly text: string;
 }
 
-export interface Sink {
-  readonly port: number;
+export interface Sink extends ListeningServer {
   readonly received: Received[];
   /** Number of deliveries per queue ID. */
   counts(): Map<string, number>;
   /** Resolves when `condition` returns true. It is checked after each message. */
   until(condition: () => boolean): Promise<void>;
-  close(): Promise<void>;
 }
 
 export interface SinkRules {
@@ -32,11 +35,9 @@ export interface SinkRules {
 export async function startSink(rules: SinkRules = {}): Promise<Sink> {
   const received: Received[] = [];
   const watchers = new Set<() => void>();
-  const server = new SMTPServer({
-    disabledCommands: ['AUTH', 'STARTTLS'],
-    disableReverseLookup: true,
+  const options: SMTPServerOptions = {
+    ...WITHOUT_TLS_OR_LOGIN,
     lenientAddressParsing: true,
-    logger: false,
     async onRcptTo(address, _session, done) {
       try {
         await rules.rcpt?.(address.address);
@@ -70,14 +71,10 @@ export async function startSink(rules: SinkRules = {}): Promise<Sink> {
         for (const check of watchers) check();
       });
     },
-  });
-  server.on('error', () => undefined);
-  await new Promise<void>((resolve) => {
-    server.listen(rules.at?.port ?? 0, rules.at?.host ?? '127.0.0.1', resolve);
-  });
-  const address = server.server.address();
+  };
+  const { port, close } = await serveSmtp(options, rules.at);
   return {
-    port: typeof address === 'object' && address !== null ? address.port : 0,
+    port,
     received,
     counts() {
       const counts = new Map<string, number>();
@@ -95,11 +92,7 @@ export async function startSink(rules: SinkRules = {}): Promise<Sink> {
         check();
       });
     },
-    close: () =>
-      new Promise((resolve) => {
-        for (const connection of server.connections) connection.close();
-        server.close(() => resolve());
-      }),
+    close,
   };
 }
 

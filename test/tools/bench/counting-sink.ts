@@ -7,12 +7,24 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 const DATA_END = '\r\n.\r\n';
 const WAIT_MS_MAX = 60_000;
 
+export interface SinkChecks {
+  /** The reply to RCPT. */
+  readonly recipientReply: () => string;
+  /** Gets the last RCPT command, and the message with its final dot. */
+  readonly verify: (recipient: string, data: string) => void;
+}
+
 export class CountingSink {
   messages = 0;
   /** When the latest message arrived, by performance.now(). */
   latestAt = 0;
   readonly #arrivals = new EventEmitter();
   readonly #server = createServer((socket) => this.#serve(socket));
+  readonly #checks: SinkChecks | undefined;
+
+  constructor(checks?: SinkChecks) {
+    this.#checks = checks;
+  }
 
   /** Resolves with the port. */
   async listen(): Promise<number> {
@@ -34,13 +46,17 @@ export class CountingSink {
   #serve(socket: Socket): void {
     let isInData = false;
     let received = '';
+    let recipient = '';
     socket.on('error', () => {});
     socket.write('220 sink.test\r\n');
     socket.on('data', (chunk: Buffer) => {
-      received += (isInData ? chunk.subarray(-DATA_END.length) : chunk).toString('latin1');
+      const discards = isInData && this.#checks === undefined;
+      received += (discards ? chunk.subarray(-DATA_END.length) : chunk).toString('latin1');
       if (!received.endsWith(isInData ? DATA_END : '\r\n')) return;
       const command = isInData ? '' : received.trimEnd();
+      if (command.startsWith('RCPT')) recipient = command;
       if (isInData) {
+        this.#checks?.verify(recipient, received);
         this.messages += 1;
         this.latestAt = performance.now();
         this.#arrivals.emit('message');
@@ -48,6 +64,8 @@ export class CountingSink {
       received = '';
       isInData = command === 'DATA';
       if (command === 'QUIT') socket.end('221 Bye\r\n');
+      else if (command === recipient && this.#checks)
+        socket.write(`${this.#checks.recipientReply()}\r\n`);
       else socket.write(isInData ? '354 Continue\r\n' : '250 Ok\r\n');
     });
   }

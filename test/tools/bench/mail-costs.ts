@@ -1,18 +1,16 @@
 // `npm run bench -- --only mail`: the fixed costs of a mail node, beside those of version 0.4.0 on
 // the same store. `--only mail/PART` selects one of PARTS.
 
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SMTPServer } from 'smtp-server';
 import { largeMessage, SmtpClient, sendOne } from '../../e2e/smtp/client.js';
 import { refuse, startSink } from '../../e2e/smtp/next-hop.js';
 import { certificate } from '../../harness/certificates.js';
 import { BUILD_UNDER_TEST, type Daemon } from '../../harness/daemon.js';
 import { builtRelease } from '../../harness/releases.js';
 import { ask, infoAt } from '../../harness/resp-client.js';
+import { serveSmtp } from '../../harness/smtp-server.js';
 import { eventually } from '../../harness/waiting.js';
 import { atMost, type Bench, type Figure, type Goal, median, medianPair } from './figure.js';
 import { prepareNode } from './relay.js';
@@ -155,19 +153,15 @@ async function greetingMs({ start }: Setup): Promise<number> {
 async function tlsCaFactor({ store, start }: Setup): Promise<number> {
   const files = certificate(dirname(store.daemons[0]!.logFile), 'localhost');
   let received = 0;
-  const server = new SMTPServer({
+  const server = await serveSmtp({
     cert: readFileSync(files.cert),
     key: readFileSync(files.key),
-    authOptional: true,
-    disableReverseLookup: true,
     onData(stream, { secure }, done) {
       if (secure) received += 1;
       stream.resume().on('end', () => done());
     },
   });
-  server.on('error', () => {});
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const host = `127.0.0.1:${(server.server.address() as AddressInfo).port}`;
+  const host = `127.0.0.1:${server.port}`;
   const limits = [{ mx: '127.0.0.1', messages_per_connection: 1 }];
   const relay = async (node: Daemon): Promise<number> => {
     const before = cpuMs([node]);
@@ -184,6 +178,6 @@ async function tlsCaFactor({ store, start }: Setup): Promise<number> {
   try {
     return (await warmCost({ tls_ca: files.cert })) / (await warmCost({}));
   } finally {
-    server.close();
+    await server.close();
   }
 }

@@ -33,7 +33,7 @@ export class Deployment {
   readonly sender = new Sender();
   readonly smarthost = new Smarthost();
   readonly #plan: DeploymentPlan;
-  readonly #smarthostPort = this.smarthost.listen();
+  readonly #smarthostPort = this.smarthost.sink.listen();
   #mailNode: Daemon | null = null;
   #secondShard: Daemon | null = null;
 
@@ -50,7 +50,7 @@ export class Deployment {
   async stop(): Promise<void> {
     await this.#mailNode?.kill();
     await this.#secondShard?.kill();
-    this.smarthost.close();
+    this.smarthost.sink.close();
     await this.cluster.stop(/./);
   }
 

@@ -1,8 +1,9 @@
 // The next hop for all mail. It counts and discards messages, rejects gone.test permanently, defers
 // some other mail, and detects truncated messages.
 
-import { SMTPServer, type SMTPServerSession } from 'smtp-server';
+import type { SMTPServerSession } from 'smtp-server';
 import { SmtpReply } from '../../../src/mail/smtp-reply.js';
+import { serveSmtp, WITHOUT_TLS_OR_LOGIN } from '../../harness/smtp-server.js';
 import type { Ledger } from './ledger.js';
 
 export interface Sink {
@@ -18,10 +19,8 @@ export const LENGTH_HEADER = 'X-Length';
 const DEFERRAL_RATE = 0.02;
 
 export async function startSink(ledger: Ledger): Promise<Sink> {
-  const server = new SMTPServer({
-    disabledCommands: ['AUTH', 'STARTTLS'],
-    disableReverseLookup: true,
-    logger: false,
+  const server = await serveSmtp({
+    ...WITHOUT_TLS_OR_LOGIN,
     onRcptTo({ address }, _session, done) {
       if (address.endsWith('@gone.test')) done(new SmtpReply(550, '5.1.1 no such user'));
       else if (Math.random() < DEFERRAL_RATE) done(new SmtpReply(450, '4.2.0 later'));
@@ -46,10 +45,7 @@ export async function startSink(ledger: Ledger): Promise<Sink> {
       });
     },
   });
-  server.on('error', () => undefined);
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.server.address() as { port: number };
-  const sink: Sink = { port, damaged: [], bytes: 0, close: () => server.close() };
+  const sink: Sink = { ...server, damaged: [], bytes: 0 };
   return sink;
 }
 

@@ -4,7 +4,6 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Dane } from '../../../../../src/mail/deliver/dns/dane.js';
 import { MtaSts, parsePolicy } from '../../../../../src/mail/deliver/dns/mta-sts.js';
@@ -22,6 +21,7 @@ import { type LogLine, recordingLogger } from '../../../../e2e/smtp/node.js';
 import { certificate } from '../../../../harness/certificates.js';
 import { DnsServer, type Zone } from '../../../../harness/dns-server.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
+import { type ListeningServer, serveSmtp } from '../../../../harness/smtp-server.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 
 const directory = temporaryDirectory();
@@ -62,26 +62,8 @@ function tlsa(usage: number, selector: number, text: string): Tlsa {
   return [usage, selector, 1, createHash('sha256').update(bytes).digest()];
 }
 
-/** Starts an SMTP server whose final reply says whether the message arrived over TLS. */
-async function serveMail(options: SMTPServerOptions): Promise<SMTPServer> {
-  const server = new SMTPServer({
-    ...options,
-    authOptional: true,
-    disableReverseLookup: true,
-    onData(stream, session, done) {
-      stream.resume();
-      stream.on('end', () => done(null, session.secure ? 'encrypted' : 'readable'));
-    },
-  });
-  server.on('error', () => undefined);
-  await new Promise<void>((resolve) => {
-    server.listen(0, '127.0.0.1', resolve);
-  });
-  return server;
-}
-
 let dns: DnsServer;
-let mail: SMTPServer | null = null;
+let mail: ListeningServer | null = null;
 let opened: { close(): unknown }[] = [];
 const lines: LogLine[] = [];
 const web = { policy: '', type: 'text/plain', asked: 0, port: 0 };
@@ -127,15 +109,15 @@ beforeEach(async () => {
   Object.assign(web, { policy: '', type: 'text/plain', asked: 0 });
 });
 afterEach(() => {
-  mail?.close();
+  void mail?.close();
   for (const one of opened) one.close();
 });
 
 /** Sends a message to x.test from a fresh node. Returns the server's reply or the error. */
 async function send(chain: keyof typeof CHAINS | null, nextHop = ''): Promise<string> {
-  mail?.close();
-  mail = await serveMail(chain === null ? { disabledCommands: ['STARTTLS'] } : CHAINS[chain]);
-  const { port } = mail.server.address() as AddressInfo;
+  void mail?.close();
+  mail = await serveSmtp(chain === null ? { disabledCommands: ['STARTTLS'] } : CHAINS[chain]);
+  const { port } = mail;
   const { tlsa = [], ...rest } = dns.zones.tlsa ?? {};
   dns.zones[`_${port}._tcp.mx.x.test`] = { tlsa, ...rest };
   dns.zones[`_${port}._tcp.mx.other.test`] = dns.zones.targetTlsa ?? {};

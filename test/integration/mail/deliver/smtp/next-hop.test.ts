@@ -2,7 +2,7 @@
 
 import { readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
+import type { SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
 import { NO_TLS_REQUIREMENT } from '../../../../../src/mail/deliver/dns/published-tls.js';
@@ -22,6 +22,7 @@ import { systemMailPlatform } from '../../../../../src/mail/platform.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { certificate } from '../../../../harness/certificates.js';
 import { freePort } from '../../../../harness/ports.js';
+import { serveSmtp, WITHOUT_TLS_OR_LOGIN } from '../../../../harness/smtp-server.js';
 import { temporaryDirectory } from '../../../../harness/temporary-directory.js';
 
 const directory = temporaryDirectory();
@@ -77,21 +78,9 @@ async function serve(
 
 /** Starts a server whose final reply says whether TLS was used. Resolves with its port. */
 async function serveTls(options: SMTPServerOptions): Promise<number> {
-  const server = new SMTPServer({
-    ...options,
-    authOptional: true,
-    disableReverseLookup: true,
-    onData(stream, session, done) {
-      stream.resume();
-      stream.on('end', () => done(null, session.secure ? 'encrypted' : 'readable'));
-    },
-  });
-  server.on('error', () => undefined);
+  const server = await serveSmtp(options);
   opened.push(server);
-  await new Promise<void>((resolve) => {
-    server.listen(0, '127.0.0.1', resolve);
-  });
-  return (server.server.address() as AddressInfo).port;
+  return server.port;
 }
 
 const IMPLICIT: SMTPServerOptions = { secure: true };
@@ -325,8 +314,8 @@ describe('a delivery error', () => {
 
   it('is reported per recipient if all recipients are rejected', async () => {
     let count = 0;
-    const server = new SMTPServer({
-      disabledCommands: ['AUTH', 'STARTTLS'],
+    const server = await serveSmtp({
+      ...WITHOUT_TLS_OR_LOGIN,
       onRcptTo(_address, _session, done) {
         count += 1;
         const responseCode = count === 1 ? 450 : 550;
@@ -334,9 +323,7 @@ describe('a delivery error', () => {
       },
     });
     opened.push(server);
-    const port = await freePort();
-    await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
-    const hop = nextHop({ port, timeoutMs: 5_000 });
+    const hop = nextHop({ port: server.port, timeoutMs: 5_000 });
     expect(await hop.send(message('one@x.test', 'two@x.test'))).toMatchObject({
       accepted: [],
       refused: [
