@@ -2,8 +2,8 @@
 // builds them from the git history into the user's cache directory. Tests never build one, since
 // that needs the registry: they use `skipIf(!hasRelease(release))`.
 
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -57,6 +57,31 @@ export function versionOptions(version: Release | 'current'): DaemonOptions {
   };
 }
 
+function readJson(directory: string, name: string) {
+  return JSON.parse(readFileSync(join(directory, name), 'utf8'));
+}
+
+type LockedPackages = Record<string, { integrity?: string; optional?: boolean }>;
+
+/** Hard-links our packages if they include exactly those that the release locks. */
+function linkPackages(directory: string): boolean {
+  const installed: LockedPackages = readJson(
+    REPOSITORY,
+    'node_modules/.package-lock.json',
+  ).packages;
+  const locked: LockedPackages = readJson(directory, 'package-lock.json').packages;
+  const areInstalled = Object.entries(locked).every(([path, { integrity, optional }]) =>
+    path in installed ? installed[path]!.integrity === integrity : path === '' || optional,
+  );
+  if (!areInstalled) return false;
+  const link =
+    'mkdir node_modules && cp -RPl "$0"/node_modules/* "$0"/node_modules/.bin node_modules';
+  // This fails if the cache is on another file system.
+  return (
+    spawnSync('sh', ['-c', link, REPOSITORY], { cwd: directory, stdio: 'ignore' }).status === 0
+  );
+}
+
 /** Builds the release unless it is cached. Returns its directory. */
 export function builtRelease(release: Release): string {
   const directory = releaseDirectory(release);
@@ -70,14 +95,13 @@ export function builtRelease(release: Release): string {
   const env = { ...process.env, HELIOS_COMMIT: COMMITS[release] };
   const npm = (...args: string[]) =>
     execFileSync('npm', args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'inherit'] });
-  npm(
-    'ci',
-    '--include=dev',
-    '--ignore-scripts',
-    '--prefer-offline',
-    '--no-progress',
-    '--loglevel=error',
-  );
+  if (!linkPackages(directory)) {
+    npm('ci', '--include=dev', '--ignore-scripts', '--prefer-offline', '--loglevel=error');
+  }
+  // The types were checked before the release, and the check does not change the output.
+  const config = readJson(directory, 'tsconfig.build.json');
+  config.compilerOptions.noCheck = true;
+  writeFileSync(join(directory, 'tsconfig.build.json'), JSON.stringify(config));
   npm('run', '--silent', 'build');
   writeFileSync(join(directory, COMPLETION_MARKER), '');
   return directory;
