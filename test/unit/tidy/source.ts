@@ -108,8 +108,7 @@ const DYNAMIC = /\bimport\(\s*['"]([^'"]+)['"]/;
 const IMPORT = new RegExp(`${STATIC.source}|${DYNAMIC.source}`, 'gm');
 
 /** Static and dynamic imports and re-exports with a literal specifier. */
-export function importsOf(source: string): Import[] {
-  const code = codeOnly(source);
+export function importsOf(source: string, code = codeOnly(source)): Import[] {
   const found: Import[] = [];
   for (const match of source.matchAll(IMPORT)) {
     const keyword = match.index + match[0].search(/import|export/);
@@ -131,8 +130,7 @@ const HEAD = new RegExp(`${FUNCTION.source}|${METHOD.source}|${ARROW.source}`, '
 const CONTROL = /^[ \t]*(?:if|for|while|switch|catch|return|await|super|expect|throw)\b/;
 
 /** Every function, method and arrow function with a block body: first line and number of lines. */
-export function functionsOf(source: string): FunctionSpan[] {
-  const code = codeOnly(source);
+export function functionsOf(source: string, code = codeOnly(source)): FunctionSpan[] {
   const spans: FunctionSpan[] = [];
   for (const match of code.matchAll(HEAD)) {
     if (CONTROL.test(match[0])) continue;

@@ -54,7 +54,7 @@ function importViolations(
   wrong: (specifier: string, source: Source, typeOnly: boolean) => boolean,
 ): string[] {
   return sources.flatMap((source) =>
-    importsOf(source.text)
+    importsOf(source.text, source.code)
       .filter((each) => wrong(each.specifier, source, each.typeOnly))
       .map((each) => `${source.path}:${each.line}: imports ${each.specifier}`),
   );
@@ -64,7 +64,9 @@ function importViolations(
 function cyclesIn(sources: readonly Source[]): string[] {
   const targets = new Map(
     sources.map((source) => {
-      const relative = importsOf(source.text).filter(({ specifier }) => specifier.startsWith('.'));
+      const relative = importsOf(source.text, source.code).filter(({ specifier }) =>
+        specifier.startsWith('.'),
+      );
       return [source.path, relative.map(({ specifier }) => targetOf(specifier, source))] as const;
     }),
   );
@@ -324,7 +326,7 @@ describe('every file', () => {
 
   it('has functions of at most 70 lines', () => {
     const wrong = src.flatMap((source) =>
-      functionsOf(source.text)
+      functionsOf(source.text, source.code)
         .filter((each) => each.lines > 70)
         .map((each) => `${source.path}:${each.line}: a function of ${each.lines} lines`),
     );

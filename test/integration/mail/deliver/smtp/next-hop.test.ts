@@ -331,7 +331,7 @@ describe('a delivery error', () => {
         { to: 'one@x.test', code: 450, reason: '450 number 1' },
       ],
       reply: '',
-      server: `127.0.0.1:${port}`,
+      server: `127.0.0.1:${server.port}`,
     });
   });
 });
