@@ -4,6 +4,8 @@ import { relative } from 'node:path';
 import { defineConfig, type TestProjectConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import './scripts/embed-lua.mjs';
+import { COMPILED_MODULES, compiledSource } from './test/harness/compiled-source.js';
+import { isBuildStale } from './test/harness/fresh-build.js';
 import { createRunDirectory } from './test/harness/run-directory.mjs';
 import { hasTrait, isSelected } from './test/tiers.js';
 
@@ -39,6 +41,12 @@ const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
   (file) =>
     file.endsWith('.test.ts') && !file.startsWith('tools/clients/') && isSelected(file, tier),
 );
+// Coverage and watch mode need Vitest's own loader.
+const usesCompiled =
+  tier !== undefined &&
+  process.argv.includes('run') &&
+  !process.argv.includes('--coverage') &&
+  !isBuildStale();
 
 function project(
   name: string,
@@ -46,12 +54,14 @@ function project(
   { retry = 0, isolate = false } = {},
 ): TestProjectConfiguration {
   return {
+    plugins: usesCompiled && !isolate ? [compiledSource] : [],
     test: {
       name,
       include: selected.map((file) => `test/${file}`),
       retry,
       // A new process for each file would take longer than most of the files.
       isolate,
+      server: { deps: { external: [COMPILED_MODULES] } },
       pool: 'forks',
       env: { TMPDIR: runDirectory, ...certificates },
       // Tests take long on a busy machine.
@@ -67,7 +77,7 @@ export default defineConfig({
       // On a busy CI machine a real process may miss a timeout. The summary names each retry.
       project(
         'processes',
-        files.filter((file) => !hasTrait(file, 'in-process')),
+        files.filter((file) => !hasTrait(file, 'in-process') && !hasTrait(file, 'isolated')),
         { retry: retries },
       ),
       project(

@@ -10,7 +10,8 @@ export type Tier = (typeof TIERS)[number];
 /**
  * - `in-process`: depends on the timing of no other process, so it is never retried.
  * - `computes`: never waits for a timer or a server, so CI runs it in the idle time of the others.
- * - `isolated`: traps the real clock, so it gets a new process in which no other file left a timer.
+ * - `isolated`: traps the real clock, or replaces or reloads a module's exports. It gets a new
+ *   process, and Vitest's loader even where the others use harness/compiled-source.ts.
  * - `first`: takes long, so it starts early and no core is idle while the other finishes it.
  */
 export type Trait = 'in-process' | 'computes' | 'isolated' | 'first';
@@ -56,6 +57,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/mail/history/history.': ['ci'],
   'integration/mail/history/webhook-pacing.': ['ci'],
   'integration/platform/': ['standard', 'in-process'],
+  'integration/resources/memory-detection.': ['ci', 'isolated'],
   'integration/resources/memory-sweep.': ['long'],
   'integration/resources/small-memory.': ['long'],
   'integration/shards/shard-access.': ['long'],

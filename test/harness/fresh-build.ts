@@ -47,6 +47,10 @@ export function isStale(root: string, stamp: string, inputs: readonly string[]):
   return inputs.some((input) => isNewer(join(root, input)));
 }
 
+export function isBuildStale(): boolean {
+  return isStale(REPOSITORY, BUILD_STAMP, BUILD_INPUTS);
+}
+
 /** Whether one of the test files, or test code that they import, matches `use`. */
 export function usesBuild(files: readonly string[], use = USES_BUILD): boolean {
   const reached = new Set(files);
@@ -65,7 +69,7 @@ export function usesBuild(files: readonly string[], use = USES_BUILD): boolean {
 function rebuildIfStale(files: readonly string[]): void {
   const options = { cwd: REPOSITORY, stdio: 'inherit' } as const;
   if (!usesBuild(files)) return;
-  if (isStale(REPOSITORY, BUILD_STAMP, BUILD_INPUTS)) {
+  if (isBuildStale()) {
     console.log('dist/ is out of date; building');
     execFileSync('npm', ['run', '--silent', 'build'], options);
   }
