@@ -128,20 +128,6 @@ const PROFILES = {
     workload: hotKeyWorkload(options, rng),
     pauseMaxMs: 4 * options.electionMs,
   }),
-  /** Stale reads from a leader whose election timeout is longer than those of its followers. */
-  timeouts: (options, rng) => ({
-    ...scripted(options, rng),
-    nodes: 3,
-    leases: true,
-    drift: pick(rng, 0, 0.04),
-    heartbeatMs: 50,
-    electionMs: 300,
-    electionChoicesMs: [120, 120, 500, 3000],
-    disk: { ...options.disk, syncMax: 3000, otherMax: 200 },
-    faults: ['transfer', 'isolateLeader', 'isolateLeader', 'restart', 'kill'],
-    faultEveryMs: 800,
-    workload: hotKeyWorkload(options, rng),
-  }),
   /** Power cuts in the middle of operations, on one host or on all. */
   crash: (_, rng) => ({
     faults: ['powerCut', 'powerCutAll', 'crashInOperation', 'crashInOperation', 'kill'],
@@ -584,6 +570,17 @@ const PROFILES = {
     writeTimeoutMs: 10_000,
     pauseMaxMs: pick(rng, 900, 900, 2500),
     disk: { ...options.disk, syncMax: Math.min(options.disk.syncMax, 20_000) },
+  }),
+  /** Stale reads from a leader whose election timeout is longer than those of its followers. */
+  timeouts: (options, rng) => ({
+    ...scripted(options, rng),
+    nodes: pick(rng, 3, 3, 5),
+    leases: true,
+    drift: pick(rng, 0, 0.04),
+    heartbeatMs: 50,
+    writeTimeoutMs: 10_000,
+    electionChoicesMs: [120, 120, 500, 3000],
+    disk: { ...options.disk, syncMax: 3000, otherMax: 200 },
   }),
 } satisfies Record<string, ProfileOverrides>;
 

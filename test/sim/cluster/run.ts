@@ -14,6 +14,7 @@ import { preloadLua } from './host.js';
 import { ListOrderRun } from './list-order.js';
 import { LostWritesRun } from './lost-writes.js';
 import { MailBodiesRun } from './mail-bodies.js';
+import { MixedTimeoutsRun } from './mixed-timeouts.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import type { Outcome } from './outcome.js';
 import { PopRulesRun } from './pop-rules.js';
@@ -64,6 +65,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'pops') return new ReliablePopsRun(seed, profile, durationMs);
   if (profile === 'pop-rules') return new PopRulesRun(seed, profile, durationMs);
   if (profile === 'order') return new ListOrderRun(seed, profile, durationMs);
+  if (profile === 'timeouts') return new MixedTimeoutsRun(seed, profile, durationMs);
   return new Simulation(seed, profile, durationMs);
 }
 
