@@ -1,5 +1,6 @@
 // The default connection limit never refuses a relay network, as in Postfix. Its connections are
-// still counted, so that the counters show all clients. Configured limits have no such exemption.
+// still counted, so that the counters show all clients. Any other connection stops counting once it
+// has logged in. Configured limits have no such exemptions.
 
 import { isInNetworks, type Network } from '../address/networks.js';
 import type { Limit } from './limit.js';
@@ -19,6 +20,11 @@ export function exemptFromConnectionLimit(
   for (const row of defaults.filter(({ of }) => of === 'connections')) {
     exemptions.set(row, { networks, limit: { ...row, max: NEVER_REACHED, burst: NEVER_REACHED } });
   }
+}
+
+/** False for an override, and for the variant that a relay network gets. */
+export function isDefaultConnectionLimit(limit: Limit): boolean {
+  return exemptions.has(limit);
 }
 
 /** An override is not a default row, so it applies to relay networks too. */

@@ -16,6 +16,7 @@ import {
   type LimitDecision,
 } from './charge-batcher.js';
 import { CounterMigration } from './counter-migration.js';
+import { isDefaultConnectionLimit } from './default-limit.js';
 import { Leases, type LimitUnit } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
 import { LimitSteps } from './limit-steps.js';
@@ -46,6 +47,8 @@ export interface Receipt extends Taken {
   readonly isRepeat: boolean;
   /** Returns the event's charges to all limits, once. Never rejects. */
   readonly refund: (withinMs?: number) => Promise<void>;
+  /** Releases the charge to the default connection limit. */
+  readonly waiveDefault: () => void;
 }
 
 type MessageOutcome = 'sent' | 'abandoned';
@@ -87,6 +90,7 @@ const EMPTY_RECEIPT: Receipt = {
   charges: [],
   isRepeat: false,
   refund: () => Promise.resolve(),
+  waiveDefault: () => undefined,
 };
 /** How long a message's outcome is stored. An SMTP transaction is far shorter. */
 const OUTCOME_TTL_MS = 86_400_000;
@@ -109,6 +113,10 @@ export const LIMITS_DENIED_ADVICE =
 
 function isReleasable({ limit }: LimitCharge): boolean {
   return limit.of === 'open-connections' || limit.of === 'failed-logins';
+}
+
+function isWaivable({ limit }: LimitCharge): boolean {
+  return isDefaultConnectionLimit(limit);
 }
 
 function chargesIn(answer: ChargeAnswer, amount: number): Charge[] {
@@ -356,7 +364,8 @@ export class RateLimits {
     let refunded: Promise<void> | undefined;
     return {
       ...EMPTY_RECEIPT,
-      giveBack: () => void this.#release(units.filter(isReleasable), charged),
+      giveBack: () => void this.#release(units, charged, isReleasable),
+      waiveDefault: () => void this.#release(units, charged, isWaivable),
       refund: async (withinMs) => {
         for (const unit of units) this.#shares.release(unit);
         refunded ??= charged.then((charges) => this.#refund(charges));
@@ -397,12 +406,16 @@ export class RateLimits {
       const isSettled = chargesIn(answer, amount).length > 0 || debt.units.length === 0;
       return chargesIn(isSettled ? answer : await this.#submit(debt), amount);
     });
-    const { giveBack, refund } = this.#admit(units, charged);
+    const { giveBack, waiveDefault, refund } = this.#admit(units, charged);
     return {
       ...EMPTY_RECEIPT,
       giveBack() {
         reduceDebt(debt.units.filter((unit) => !isReleasable(unit)));
         giveBack();
+      },
+      waiveDefault() {
+        reduceDebt(debt.units.filter((unit) => !isWaivable(unit)));
+        waiveDefault();
       },
       refund(withinMs) {
         reduceDebt([]);
@@ -468,14 +481,16 @@ export class RateLimits {
   }
 
   async #release(
-    units: readonly LimitCharge[],
+    all: readonly LimitCharge[],
     charged: Promise<readonly Charge[]>,
+    isReleased: (unit: LimitCharge) => boolean,
   ): Promise<void> {
+    const units = all.filter(isReleased);
     for (const unit of units) {
       this.#leases.release({ key: this.#currentKey(unit.key), member: unit.member });
       this.#shares.release(unit);
     }
-    for (const { key } of (await charged).filter(isReleasable)) this.#shares.noteRefund(key, 1);
+    for (const { key } of (await charged).filter(isReleased)) this.#shares.noteRefund(key, 1);
     for (const unit of units) this.#removeEntry(unit, unit.limit.perMs);
   }
 

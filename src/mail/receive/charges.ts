@@ -9,6 +9,7 @@ const RECEIPTS_MAX = 2_000;
 export class ConnectionCharge {
   #receipt: Promise<Receipt> | null = null;
   #isReleased = false;
+  #hasLogin = false;
 
   /** True once the connection has closed. */
   get isReleased(): boolean {
@@ -24,6 +25,13 @@ export class ConnectionCharge {
   /** Removes the open connection from all the limits that have counted it. */
   async refund(): Promise<void> {
     await (await this.#receipt)?.refund();
+  }
+
+  /** A connection that has logged in does not count toward the default connection limit. */
+  noteLogin(): void {
+    if (this.#hasLogin) return;
+    this.#hasLogin = true;
+    void this.#receipt?.then(({ waiveDefault }) => waiveDefault());
   }
 
   /** Frees the connection's place in the limits of open connections. */

@@ -129,6 +129,7 @@ export class InboundSession implements TransactionOwner {
     if (refusal === null) {
       this.#loginProof = { by: 'password', user, digest: passwordDigest(password) };
       this.#listing?.update({ user, tls: link.isSecure });
+      this.#charge.noteLogin();
       return user;
     }
     logFailedLogin(log, { ...loggedClient(link), method, user, reason: refusal.message });
@@ -145,6 +146,8 @@ export class InboundSession implements TransactionOwner {
     const { admission, hiddenProxies } = this.#reception.options;
     const { link } = this;
     const transaction = this.#beginTransaction();
+    // A program's own onAuth logs its users in without auth().
+    if (link.user !== '') this.#charge.noteLogin();
     const token = probeTokenIn(sender.address);
     if (token !== null) return this.#answerProbe(token);
     const refusal = this.#refuseMail(sender.address) ?? (await transaction.checkSender(sender));

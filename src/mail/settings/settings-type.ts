@@ -155,7 +155,7 @@ export interface SharedMailSettings {
   };
   /**
    * Rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts
-   * mynetworks. Default: name=ip of=connections by=client max=100 per=1m, name=logins
+   * mynetworks and logins. Default: name=ip of=connections by=client max=100 per=1m, name=logins
    * of=failed-logins by=client max=10 per=15m
    */
   readonly limits?: readonly LimitRow[] | undefined;

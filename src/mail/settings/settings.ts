@@ -332,7 +332,7 @@ export const mailSettings = {
     'limits',
     list(limitKind),
     'name=ip of=connections by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m',
-    'rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts mynetworks',
+    'rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts mynetworks and logins',
   ),
   sessionTtlMs: setting(
     'sessions.ttl',

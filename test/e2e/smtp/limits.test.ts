@@ -68,6 +68,24 @@ describe('limits of SMTP nodes', () => {
     );
   });
 
+  it.each([
+    ['the default limit', '', 1],
+    ['a configured limit', `limits: ${perClientLimit(LIMIT, 'of: connections, per: 1m')}`, 3],
+  ])('count a login only toward configured limits: %s', async (_, limits, counted) => {
+    const auth = `{ allow_without_tls: true, users: ["${authUser('ann', 'secret')}"] }`;
+    const smtp = `{ ${NO_TRUSTED_CLIENTS}, auth: ${auth} }`;
+    const yaml = testYaml({ smtp }).replace('limits: []', limits);
+    nodes.push(await startNode({ id: 'n', storeUrl: urlOf(store), nextHopPort: sink.port, yaml }));
+    for (const password of ['wrong', 'secret', 'secret']) {
+      const client = await greet();
+      await client.say(`AUTH PLAIN ${btoa(`\0ann\0${password}`)}`);
+      await client.say('QUIT');
+      client.end();
+    }
+    const key = `${RATE_PREFIX}ip:127.0.0.1`;
+    await expect.poll(() => nodes[0]!.service.store.command('zcard', key)).toBe(counted);
+  });
+
   it(`accept exactly ${LIMIT} of ${CLIENTS} concurrent clients across all nodes`, async () => {
     const limits = perClientLimit(LIMIT, 'of: connections, per: 1h');
     await Promise.all([start({ limits }), start({ limits }), start({ limits })]);
