@@ -121,6 +121,7 @@ export class Dispatcher {
     }
     const details = {
       isFromSmarthost: to.host !== null && !to.host.isLmtp,
+      isFromLmtp: to.host?.isLmtp === true,
       endedAt: clock.now(),
     };
     result = { ...result, refused: result.refused.map((one) => ({ ...one, ...details })) };

@@ -3,13 +3,25 @@
 
 import { enhancedCode } from '../smtp-reply.js';
 import { hasVerdict, type RecipientRefusal } from './replies/refusal.js';
-import { causeOf } from './replies/reply-causes.js';
+import { causeOf, deniesRelaying } from './replies/reply-causes.js';
 
 /** No server of the domain took a connection, as is usual for a mistyped domain that is parked. */
 const UNREACHABLE = /\b(?:ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH)\b|\btime(?:d )?out\b/i;
 const QUOTED_REPLY = /: [45]\d\d[ -]/;
 /** At RCPT, these say that the address is malformed or incomplete, or its domain takes no mail. */
 const ADDRESS_CODES = [501, 504, 556];
+
+/** In direct delivery: the domain has no mail server, or its MX host does not know the domain. */
+function isUnservedDomain(refusal: RecipientRefusal, status: string): boolean {
+  const { reason, stage, isFromSmarthost, isFromLmtp } = refusal;
+  if (isFromSmarthost || isFromLmtp) return false;
+  if (stage === undefined) return status === '5.4.4';
+  // Postfix denies relaying with 454 by default, which has no cause of its own.
+  const cause = causeOf(refusal);
+  return (
+    stage === 'rcpt' && (cause === 'relay access' || cause === 'other') && deniesRelaying(reason)
+  );
+}
 
 /** True if the failure lies with the recipient or the message. In doubt, a resend may help. */
 export function isResendFutile(refusal: RecipientRefusal): boolean {
@@ -20,6 +32,7 @@ export function isResendFutile(refusal: RecipientRefusal): boolean {
   const status = enhancedCode(code, reason);
   // This node's own verdict: the address is malformed, or its domain takes no mail.
   if (stage === undefined && status.startsWith('5.1.')) return !isFromSmarthost || code === 553;
+  if (isUnservedDomain(refusal, status)) return true;
   switch (causeOf(refusal)) {
     case 'dead mailbox':
     case 'invalid mailbox':

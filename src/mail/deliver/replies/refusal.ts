@@ -40,6 +40,7 @@ export interface RefusalDetails extends Omit<RecipientFailure, 'code'> {
   readonly stage?: TransactionStage | undefined;
   /** A configured SMTP host refused, not an MX host or a mailbox server. */
   readonly isFromSmarthost?: boolean;
+  readonly isFromLmtp?: boolean;
   /** DNS says that the domain or its mail server does not exist. */
   readonly isDeniedByDns?: boolean;
   /** When the conversation with the servers ended, as Unix time in ms. */

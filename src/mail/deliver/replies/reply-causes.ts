@@ -41,6 +41,7 @@ interface CauseRule {
   readonly text?: RegExp;
   readonly unless?: RegExp;
   readonly stage?: TransactionStage | 'none';
+  readonly except?: { readonly code: number; readonly stage: TransactionStage };
 }
 
 function anyOf(...patterns: readonly RegExp[]): RegExp {
@@ -147,6 +148,7 @@ const RATE_TEXT = anyOf(
   /\brate.?limit|throttl|slow down|server busy|\brelay limit exceeded/,
   /too (?:many|much) (?:con|mail|messages|sessions)/,
 );
+const LOAD_TEXT = /\b(?:concurren|too many|limit|busy|overload|load\b)/;
 
 const TEMPORARY_RULES: readonly CauseRule[] = [
   { cause: 'other', text: GREYLISTING_TEXT },
@@ -159,7 +161,10 @@ const TEMPORARY_RULES: readonly CauseRule[] = [
   },
   { cause: 'mailbox', status: /^4\.[12]\./ },
   { cause: 'rate', code: 421 },
-  { cause: 'rate', status: /^4\.(?:3\.2|4\.5|7\.(?:28|[56]\d\d|8[5-9]\d))$/ },
+  { cause: 'rate', status: /^4\.3\.2$/, text: LOAD_TEXT },
+  // Postfix's postscreen greylists with "450 4.3.2 Service currently unavailable".
+  { cause: 'rate', status: /^4\.3\.2$/, except: { code: 450, stage: 'rcpt' } },
+  { cause: 'rate', status: /^4\.(?:4\.5|7\.(?:28|[56]\d\d|8[5-9]\d))$/ },
   { cause: 'client address', status: /^4\.7\.2[35]$/ },
   { cause: 'client address', text: CLIENT_TEXT },
 ];
@@ -171,6 +176,7 @@ export function causeOf({ code, reason, stage }: RefusingReply): ReplyCause {
   const applies = (rule: CauseRule): boolean =>
     (rule.code === undefined || rule.code === code) &&
     (rule.stage === undefined || rule.stage === (stage ?? 'none')) &&
+    !(rule.except?.code === code && rule.except.stage === stage) &&
     (rule.status?.test(status) ?? true) &&
     (rule.text?.test(text) ?? true) &&
     !rule.unless?.test(text);
@@ -213,6 +219,12 @@ export function isThrottling(reply: RefusingReply): boolean {
   const { code, reason, stage } = reply;
   if (code < 400 || code >= 500 || concerns('greylisting', reason)) return false;
   return stage === 'mail' || causeOf(reply) === 'rate';
+}
+
+/** True if the reply speaks of relaying. From an MX host, it means that the domain is not served. */
+export function deniesRelaying(reason: string): boolean {
+  const text = wordingOf(reason);
+  return RELAY_TEXT.test(text) && /\brelay/.test(text);
 }
 
 /** True if a server has refused a session permanently. `reason` may begin with its name. */

@@ -29,7 +29,14 @@ it.each<Row>([
   [550, '550 5.7.1 Abgelehnt', 'rcpt', ''],
   [554, '554 5.7.1 Client host blocked using zen.spamhaus.org', 'rcpt', ''],
   [550, '550 5.4.5 Daily sending quota exceeded', 'message', ''],
-  [554, '554 5.7.1 Relay access denied', 'rcpt', ''],
+  [550, '5.4.4 the mail server b.test has no address', undefined, 'mx'],
+  [554, '5.4.6 mail for b.test loops back to this server', undefined, ''],
+  [554, '554 5.7.1 Relay access denied', 'rcpt', 'mx'],
+  [454, '454 4.7.1 <a@b.test>: Relay access denied', 'rcpt', 'mx'],
+  [550, '550 relay not permitted', 'rcpt', 'mx'],
+  [554, '554 5.7.1 Relay access denied', 'mail', ''],
+  [550, '550 5.7.1 Your IP is not allowed to relay', 'rcpt', ''],
+  [530, '530 5.7.0 Authentication required', 'rcpt', ''],
   [450, '450 4.1.8 Sender address rejected: Domain not found', 'rcpt', ''],
   [421, '421 4.7.28 Rate limited', 'mail', ''],
   [0, 'a.test: 554 Blocked; b.test: connect ETIMEDOUT', undefined, ''],
@@ -45,4 +52,9 @@ it.each<Row>([
     }),
   );
   expect(hops.join(' ')).toBe(futileAt);
+});
+
+it('does not blame the recipient if our own mailbox server refuses to relay', () => {
+  const refusal = { to: 'a@b.test', reason: '554 5.7.1 Relay access denied', isFromLmtp: true };
+  expect(isResendFutile({ ...refusal, ...kindOfReply(554), stage: 'rcpt' })).toBe(false);
 });

@@ -114,6 +114,12 @@ it.each([
   ['other', 'rcpt', '450 4.7.1 Client host rejected: Greylisted'],
   ['rate', 'rcpt', '450 4.2.1 Rate limit exceeded'],
   ['mailbox', 'rcpt', '450 4.1.1 unverified address: host b.test said: 421 Too many connections'],
+  // Postfix's postscreen, and throttling with the same status
+  ['other', 'rcpt', '450 4.3.2 Service currently unavailable'],
+  ['rate', 'rcpt', '450 4.3.2 Too many connections'],
+  ['rate', 'rcpt', '450 4.3.2 The maximum number of concurrent sessions was exceeded'],
+  ['rate', 'message', '450 4.3.2 Service currently unavailable'],
+  ['rate', 'rcpt', '432 4.3.2 STOREDRV.Deliver'],
   // Others
   [
     'client address',
