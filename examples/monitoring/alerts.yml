@@ -173,6 +173,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages have been waiting for half an hour"
+      # Fewer messages may be typos on a quiet night.
+      - alert: HeliosMailStalled
+        expr: max by (job) (queue_stalled_messages{job="helios-mail"} and on (job, instance) valkey_up == 1) >= 10
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} messages wait for a next hop that has accepted no mail for an hour"
       - alert: HeliosBounceUndeliverable
         expr: max by (job) (queue_resendable_messages{job="helios-mail"}) > 0
         labels: {severity: warning}

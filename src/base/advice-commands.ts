@@ -4,7 +4,11 @@
 const PROSE = 'adds|and|at|for|has|if|in|lists|on|or|shows|there|to|with';
 /** Punctuation belongs to an argument only inside it, as in an address. */
 const ARGUMENT = String.raw`(?!(?:${PROSE})(?![\w-]))[^\s"]*[^\s".,:;)]`;
-const COMMAND = new RegExp(`((?:helios-cli|redis-cli|journalctl)(?: ${ARGUMENT})+)`);
+/** The rest of the text comes from a foreign server, which must not suggest commands. */
+export const QUOTED_REPLY = 'last reply: ';
+const COMMAND = new RegExp(
+  `((?:helios-cli|redis-cli|journalctl)(?<!${QUOTED_REPLY}.*)(?: ${ARGUMENT})+)`,
+);
 
 export interface AdvicePart {
   readonly text: string;

@@ -2,6 +2,7 @@
 
 import type { JobStore } from '../client/jobs/store.js';
 import { restrictedDestinations } from '../mail/queue/destination-status.js';
+import { backlogFindings } from './backlog-findings.js';
 import { backupFindings } from './backup-findings.js';
 import { certificateFindings } from './certificate-findings.js';
 import type { StoreView } from './cluster-view.js';
@@ -45,7 +46,7 @@ export function diagnose(
 
 export async function mailServiceFindings(
   connect: () => Promise<JobStore>,
-  { leader, at }: StoreView,
+  { leader, at }: Pick<StoreView, 'leader' | 'at'>,
   namespace: string,
   db = 0,
 ): Promise<Finding[]> {
@@ -55,6 +56,7 @@ export async function mailServiceFindings(
     const store = await connect();
     return [
       ...(await mailFindings(store, namespace)),
+      ...(await backlogFindings(store, namespace)),
       ...pauseFindings(await restrictedDestinations(store, namespace), at),
       ...(await listFindings(store, namespace, db)),
       ...(await queueSizeFindings(store, namespace)),

@@ -35,13 +35,14 @@ export function headlinesOf(shards: readonly DiagnosedShard[]): Headline[] {
 }
 
 export function mailHeadline(queue: MailQueueFigures): Headline {
-  const { messages, deferred, held, nodes, active_nodes: active } = queue;
+  const { messages, deferred, held, old = 0, nodes, active_nodes: active } = queue;
   const parts = [
     ...(deferred > 0 ? [`${count(deferred)} deferred`] : []),
+    ...(old > 0 ? [`${count(old)} older than an hour`] : []),
     ...(held > 0 ? [`${count(held)} on hold`] : []),
     nodes === 0 ? 'no mail node' : `${active} of ${pluralize(nodes, 'node')} in service`,
   ];
-  const degraded = active < nodes ? 'odd' : undefined;
+  const degraded = active < nodes || old > 0 ? 'odd' : undefined;
   return {
     title: 'Mail queue',
     value: messages === 0 ? 'Empty' : pluralize(messages, 'message'),

@@ -59,6 +59,8 @@ export interface MailQueueFigures {
   readonly messages: number;
   readonly deferred: number;
   readonly held: number;
+  /** Those that have waited for over an hour, without held mail. Missing before version 0.10.0. */
+  readonly old?: number;
   readonly nodes: number;
   /** The mail nodes that are in service. */
   readonly active_nodes: number;

@@ -1,8 +1,9 @@
-// The size of the mail queue for the dashboard's overview. It reads counters, never messages.
+// The size of the mail queue for the dashboard's overview. Its cost does not grow with the queue.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { readBacklog } from '../../mail/queue/backlog.js';
 import type { MailQueueFigures } from './diagnosis-types.js';
 
 /** Null without mail nodes and mail. Also null after an error, which the mail checks report. */
@@ -11,9 +12,10 @@ export async function mailQueueFigures(
   namespace: string,
 ): Promise<MailQueueFigures | null> {
   try {
-    const [{ nodes }, { ready, leased, delayed, held }] = await Promise.all([
+    const [{ nodes }, { ready, leased, delayed, held }, { old }] = await Promise.all([
       lookAtCluster(store, namespace),
       new JobQueue(store, 'q', { prefix: namespace }).admin.stats(),
+      readBacklog(store, namespace),
     ]);
     const messages = ready + leased + delayed + held;
     if (messages === 0 && nodes.length === 0) return null;
@@ -21,6 +23,7 @@ export async function mailQueueFigures(
       messages,
       deferred: delayed,
       held,
+      old: old.count,
       nodes: nodes.length,
       active_nodes: nodes.filter(({ state }) => state === 'active').length,
     };

@@ -39,7 +39,7 @@ export interface DeliveryOptions extends OutcomeSettings, NoticeParts {
   readonly nextHops: NextHops;
   readonly routing: Routing;
   readonly isReturnAddress: AttemptParts['isReturnAddress'];
-  readonly dropsBounceTo: LastCopyParts['dropsBounceTo'];
+  readonly bounceFate: LastCopyParts['bounceFate'];
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
   readonly onVerdicts: (facts: MessageFacts, verdicts: AttemptVerdicts) => void;
@@ -198,12 +198,15 @@ export class Delivery {
 
   async #finishAttempt(attempt: DeliveryAttempt, result: SentTo): Promise<DeliveryResult> {
     const { message, startedAt, sessions } = attempt;
-    const { clock, random, source, onVerdicts } = this.#options;
+    const { queue, clock, random, source, onVerdicts } = this.#options;
     const durationMs = clock.monotonic() - startedAt;
     const now = clock.now();
     const times = { number: message.attempt, startedAt: now - durationMs, now };
     const outcome = outcomeOf(this.#options, message, times, result, random);
     const { id, facts } = message;
+    // A next hop that refuses our senders may still take the notices about that.
+    if (outcome.delivered.length > 0 && facts.envelope.from !== '')
+      queue.lastDeliveries.note(attempt.job.group, now);
     onVerdicts(facts, mailboxVerdicts(outcome, sessions, source));
     const about = { id, facts, ...times, nextHop: result.server, durationMs };
     return this.#recordAndLog(attempt, outcome, about);

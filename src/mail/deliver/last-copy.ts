@@ -18,9 +18,11 @@ import {
 import type { DeliveryOutcome } from './outcome.js';
 import { isResendFutile } from './resend-prospect.js';
 
+/** What becomes of a bounce that a next hop accepts. Nobody reads one that comes back to the nodes. */
+export type BounceFate = 'read' | 'may come back' | 'dropped';
+
 export interface LastCopyParts {
-  /** True if a bounce to this address comes back to the nodes, so that nobody reads it. */
-  readonly dropsBounceTo: (address: string) => boolean;
+  readonly bounceFate: (address: string) => BounceFate;
   readonly queue: MailQueue;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -72,11 +74,14 @@ export async function keepFailed(
  * sweep. Never rejects.
  */
 export async function noteDroppedBounce(
-  { queue, log, dropsBounceTo }: LastCopyParts,
+  { queue, log, bounceFate }: LastCopyParts,
   { id, facts: { bounceOf } }: QueuedMessage,
   { delivered, deferred }: DeliveryOutcome,
 ): Promise<void> {
-  const isDropped = delivered.length > 0 && deferred.length === 0 && delivered.every(dropsBounceTo);
+  const isDropped =
+    delivered.length > 0 &&
+    deferred.length === 0 &&
+    delivered.every((to) => bounceFate(to) === 'dropped');
   if (bounceOf === undefined || !isDropped) return;
   log.warn('Bounce sent to a return address without a mailbox; see helios-cli queue --unreported', {
     original: bounceOf,
@@ -91,13 +96,15 @@ export async function noteDroppedBounce(
 
 /** Call after an attempt to deliver a bounce. Never rejects: the sweep catches up on failures. */
 export async function settleKept(
-  { queue, log, dropsBounceTo }: LastCopyParts,
+  { queue, log, bounceFate }: LastCopyParts,
   { id, facts: { bounceOf } }: QueuedMessage,
   { delivered, deferred }: DeliveryOutcome,
 ): Promise<void> {
   if (bounceOf === undefined) return;
+  const fates = delivered.map(bounceFate);
   try {
-    if (delivered.some((to) => !dropsBounceTo(to))) await queue.kept.release(bounceOf, id);
+    if (fates.includes('read')) await queue.kept.release(bounceOf, id);
+    else if (fates.includes('may come back')) await queue.kept.noteRelayed(bounceOf, id);
     else if (delivered.length === 0 && deferred.length === 0) {
       log.warn('Bounce undeliverable; see helios-cli queue --unreported', {
         original: bounceOf,

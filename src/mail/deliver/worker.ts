@@ -36,6 +36,7 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 }
 
 const PURGE_EVERY_MS = 60_000;
+const SAVE_EVERY_MS = 10_000;
 const INTERRUPTED_TEXT = 'Delivery interrupted; the message is retried when its lease expires';
 const PEERS_CACHE_MS = 500;
 const ABORT_GRACE_MS = 2_000;
@@ -144,6 +145,7 @@ export class DeliveryWorker {
     const slots = this.#slotStore(this.#options.calls.advisory);
     this.#timers = [
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
+      clock.every(SAVE_EVERY_MS, () => void queue.lastDeliveries.save()),
       clock.every(HANDOVER_MS, () => void this.#handover.check()),
       startUnblocker(slots, clock, (error) => onError(error, null)),
     ];
@@ -182,6 +184,7 @@ export class DeliveryWorker {
     this.#timers = [];
     void this.#delivery.holdLeases();
     void this.#scheduler.close();
+    void this.#options.queue.lastDeliveries.save();
     await Promise.all([this.#worker?.stop(drainMs), this.#options.takeover.stop()]);
     this.#options.nextHops.close();
   }

@@ -38,6 +38,7 @@ import { sourceId } from '../lists/sending-profile.js';
 import { SharedLists } from '../lists/shared-lists.js';
 import type { DkimKey } from '../message/dkim.js';
 import { externalAddresses, type MailPlatform } from '../platform.js';
+import { readBacklog } from '../queue/backlog.js';
 import { QueueCapacity } from '../queue/capacity.js';
 import { GROUP_PREFIX } from '../queue/destination-status.js';
 import { KeptMail } from '../queue/kept-mail.js';
@@ -57,10 +58,12 @@ import { type FileContents, RecipientFile } from '../recipients/recipient-file.j
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import { LateBounces, REPORT_RESULTS } from '../reports/late-bounces.js';
 import { ReturnAddresses } from '../reports/return-addresses.js';
+import { ReturnedMail } from '../reports/returned-mail.js';
 import { openStore } from '../settings/open-store.js';
 import type { MailConfig } from '../settings/settings.js';
 import { configWarnings } from '../settings/warnings.js';
 import { certificateProblem } from '../status/certificate-expiry.js';
+import { addBacklogMetrics } from '../telemetry/backlog-metrics.js';
 import { addKeptMetrics } from '../telemetry/kept-metrics.js';
 import { logRemoved } from '../telemetry/mail-log.js';
 import { addDestinationMetrics, addErasureMetric, SmtpMetrics } from '../telemetry/metrics.js';
@@ -274,6 +277,9 @@ export class MailService {
     const { advisory } = this.calls;
     const kept = new KeptMail(advisory, config.namespace, clock);
     addDestinationMetrics(this.metrics.registry, advisory, config.namespace);
+    addBacklogMetrics(this.metrics.registry, () =>
+      readBacklog(advisory, config.namespace).catch(() => null),
+    );
     addErasureMetric(this.metrics.registry, () => this.lists.erased.length);
     addKeptMetrics(this.metrics.registry, () => kept.status().catch(() => null));
   }
@@ -297,7 +303,7 @@ export class MailService {
       dkim: this.lists.dkim,
       onVerdicts: (facts, verdicts) => void this.lists.suppressions?.observe(facts, verdicts),
       isReturnAddress: (address) => returnAddresses.has(address),
-      dropsBounceTo: (address) => returnAddresses.dropsBounceTo(address),
+      bounceFate: (address) => returnAddresses.bounceFate(address),
       routing: this.#routing,
       aliases: this.#deps.aliases,
       clock,
@@ -524,6 +530,11 @@ export class MailService {
       capacity: this.capacity,
       history: this.history.recorder,
       lateBounces: this.#createLateBounces(),
+      returnedMail: new ReturnedMail({
+        history: this.history.recorder,
+        kept: new KeptMail(calls.waiting, config.namespace, clock),
+        log: this.#deps.log.child('reports'),
+      }),
       returnAddresses: new ReturnAddresses(config, this.relay, this.#recipients),
       names: this.#clientNames,
       lists: this.lists,

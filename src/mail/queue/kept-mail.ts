@@ -8,7 +8,8 @@
 //   <q>job:kept:<message>:<n>  string, part n of the body; Helios keeps keys with this name on disk
 //   <q>kept-bodies             hash, message id -> size and reference count; '' -> all kept bytes
 //   <q>kept-expiry             zset, job id -> expiry
-//   <q>kept-reviews            zset, job id -> when its queued bounce is looked up again
+//   <q>kept-reviews            zset, job id -> when its queued bounce is looked up again; expiry
+//                              plus FUTILE_OFFSET, which is never due, if all bounces are relayed
 //   <q>kept-unreported         zset, job id -> expiry, if its bounce has failed; plus FUTILE_OFFSET
 //                              if no resend can help, which 0.7.0 takes for a later expiry
 //   <q>kept-dropped            string, the number of resendable copies recently dropped early
@@ -31,8 +32,11 @@ export interface KeptBatch {
   readonly envelope: string;
   /** The queue ID of the bounce; empty if none was requested. */
   readonly bounce: string;
-  /** `unknown`: an older node has delivered the bounce, or an operator has deleted it. */
-  readonly state: 'bouncing' | 'unreported' | 'unknown' | 'no bounce';
+  /**
+   * `unknown`: an older node has delivered the bounce, or an operator has deleted it.
+   * `relayed`: the bounce counts as delivered, unless the next hop routes it back to the nodes.
+   */
+  readonly state: 'bouncing' | 'relayed' | 'unreported' | 'unknown' | 'no bounce';
   /** No resend can help, as with a mistyped address. Absent in the copies of 0.7.0. */
   readonly isFutile?: boolean;
   /** As in the facts of the bounce, which the batch may outlive. Absent in the copies of 0.8.0. */
@@ -152,6 +156,11 @@ export class KeptMail {
     await this.#run(reviewKept, { id, droppedBounce });
   }
 
+  /** Call after a next hop has accepted a bounce that it may route back to the nodes. */
+  async noteRelayed(id: string, relayedBounce: string): Promise<void> {
+    await this.#run(reviewKept, { id, relayedBounce });
+  }
+
   /** Deletes expired copies, and finds the failed bounces that no node has reported. */
   async sweep(): Promise<void> {
     if ((await this.bytes()) === 0) return;
@@ -163,7 +172,7 @@ export class KeptMail {
     }
   }
 
-  /** Drops copies until the rest fits, futile and old ones first, and yields their job IDs. */
+  /** Drops copies until the rest fits, the least needed first, and yields their job IDs. */
   async *trim(maxBytes: number): AsyncGenerator<string[]> {
     for (;;) {
       const ids = await this.#run(trimKept, { maxBytes });

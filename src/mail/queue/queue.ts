@@ -21,6 +21,7 @@ import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { acceptedEvents, filterEvents } from './entry-events.js';
 import { GroupHints } from './group-hints.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
+import { LastDeliveries } from './last-deliveries.js';
 import { LeaseCheck } from './lease-check.js';
 import type { RetryProgress } from './retry.js';
 import { senderLane } from './sender-lane.js';
@@ -179,6 +180,7 @@ export class MailQueue {
   /** For the calls that belong to an outcome. */
   readonly #owedBodies: BodyStore;
   readonly kept: KeptMail;
+  readonly lastDeliveries: LastDeliveries;
   readonly leases: LeaseCheck;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
@@ -208,6 +210,7 @@ export class MailQueue {
     this.#bodies = new BodyStore(withRoom(storeFor('waiting')), 'q', options);
     this.#owedBodies = new BodyStore(storeFor('owed'), 'q', options);
     this.kept = new KeptMail(storeFor('owed'), prefix, clock);
+    this.lastDeliveries = new LastDeliveries(storeFor('advisory'), prefix);
   }
 
   /** Stores a part of an uncommitted message. */

@@ -27,14 +27,20 @@ export function describeRefusal({ id, to, reason }: ResendRefusal): string {
 /** The body of an interrupted resend is collected after this time. */
 const ORPHAN_TTL_MS = 1_800_000;
 
-/** The batches whose failure was recorded. After a crash, the others may have been delivered. */
+/**
+ * The batches whose failure was recorded. After a crash, the others may have been delivered. The
+ * sender has probably read a relayed bounce, so only a resend by ID includes its batch.
+ */
 export function resendableBatches(
   copy: KeptCopy | null | undefined,
   content: MailPayload | null | undefined,
+  isById = false,
 ): KeptBatch[] {
   if (!copy || !content) return [];
   const failed = new Set(content.failures.map(({ to }) => to));
-  return copy.batches.filter((batch) => envelopeOf(batch).to.every((to) => failed.has(to)));
+  return copy.batches
+    .filter(({ state }) => isById || state !== 'relayed')
+    .filter((batch) => envelopeOf(batch).to.every((to) => failed.has(to)));
 }
 
 export function envelopeOf(batch: KeptBatch): Envelope {
@@ -81,7 +87,7 @@ export class MailResender {
     if (job === null || !copy) return false;
     const content = job.payload as MailPayload;
     let isResent = false;
-    for (const batch of resendableBatches(copy, content)) {
+    for (const batch of resendableBatches(copy, content, isById)) {
       const refusals = await this.#admission.refusals(content, envelopeOf(batch).to, isById);
       for (const [to, reason] of refusals) onRefused?.({ id, to, reason });
       const envelope = await this.#setAside(id, content.facts, batch, refusals);

@@ -1,18 +1,32 @@
 // The part of a transaction that concerns a return domain. A report is always read, and is queued
-// only for the recipients that pass the usual checks. Other mail is never dropped.
+// only for the recipients that pass the usual checks, unless it is in a loop. Other mail is
+// never dropped.
 
-import type { LateBounces, ReportEnvelope } from '../reports/late-bounces.js';
+import { reasonOf } from '../../base/errors.js';
+import { NOT_NOW, type ReportEnvelope } from '../reports/late-bounces.js';
 import { REPORT_BYTES_MAX } from '../reports/status-report.js';
 import { SmtpReply } from '../smtp-reply.js';
-import type { MessageData } from './intake.js';
+import type { MessageData, MessageOrigin } from './intake.js';
+import type { ReceptionOptions } from './reception-state.js';
+
+type ReportParts = Pick<
+  ReceptionOptions,
+  'lateBounces' | 'returnAddresses' | 'returnedMail' | 'log'
+>;
 
 const ONLY_REPORTS = new SmtpReply(
   550,
   '5.7.1 This address accepts only delivery status notifications',
 );
+const MAIL_LOOP = new SmtpReply(
+  554,
+  '5.4.6 Mail loop: this return address has no route to a mailbox',
+);
+/** Stops the intake from queueing a report. No client gets this reply. */
+export const ONLY_READ = new SmtpReply(250, '2.0.0 The report was read');
 
 export class IncomingReport {
-  readonly #lateBounces: LateBounces;
+  readonly #parts: ReportParts;
   /** Has the first recipient in a return domain. */
   readonly #envelope: ReportEnvelope;
   /** In lower case, since a repeated RCPT replaces an address in any case. */
@@ -20,8 +34,8 @@ export class IncomingReport {
   readonly #chunks: Buffer[] = [];
   #bytes = 0;
 
-  constructor(lateBounces: LateBounces, envelope: ReportEnvelope) {
-    this.#lateBounces = lateBounces;
+  constructor(parts: ReportParts, envelope: ReportEnvelope) {
+    this.#parts = parts;
     this.#envelope = envelope;
   }
 
@@ -44,11 +58,43 @@ export class IncomingReport {
     return { chunks: this.#keepBeginning(data.chunks), abort: () => data.abort() };
   }
 
-  /** Call after the end of the data. Resolves with a reply if the message is refused. */
-  async read(): Promise<'read' | 'no report' | SmtpReply> {
+  /** Call after the end of the data. Resolves with null if the message is to be queued. */
+  async read(origin: MessageOrigin): Promise<SmtpReply | null> {
+    const { lateBounces, returnedMail, log } = this.#parts;
     const message = Buffer.concat(this.#chunks.splice(0));
-    const result = await this.#lateBounces.read(message, this.#envelope);
-    return result === 'no report' && this.isRequired ? ONLY_REPORTS : result;
+    const result = await lateBounces.read(message, this.#envelope);
+    if (result instanceof SmtpReply) return result;
+    if (result === 'no report' && this.isRequired) return ONLY_REPORTS;
+    try {
+      // A second pass of other mail may be a release from the mailbox server's quarantine.
+      if (result === 'no report') return (await this.#loops(message, origin, 2)) ? MAIL_LOOP : null;
+      if (!this.#endsHere(origin) && !(await this.#loops(message, origin, 1))) return null;
+      await returnedMail.noteUnread(message);
+      return ONLY_READ;
+    } catch (error) {
+      log.warn('Mail for a return address refused with 451', { reason: reasonOf(error) });
+      return NOT_NOW;
+    }
+  }
+
+  #endsHere({ envelope: { from, to }, clientIp, user }: MessageOrigin): boolean {
+    if (from === '') return to.length === 0;
+    // A client that may relay has passed RCPT as usual, but its report would only come back here.
+    const { returnAddresses } = this.#parts;
+    return to.every(
+      (one) => returnAddresses.has(one) && !returnAddresses.mayForward(clientIp, user, one),
+    );
+  }
+
+  /** With other recipients, the message is queued. Those in the loop then come back alone. */
+  async #loops(message: Buffer, { envelope }: MessageOrigin, passesMax: number): Promise<boolean> {
+    const { returnAddresses, returnedMail, log } = this.#parts;
+    if (!envelope.to.every((to) => returnAddresses.mayComeBack(to))) return false;
+    if ((await returnedMail.countPasses(message, envelope)) < passesMax) return false;
+    log.info('Mail loop stopped; the return domain has no route to a mailbox', {
+      to: envelope.to[0],
+    });
+    return true;
   }
 
   async *#keepBeginning(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

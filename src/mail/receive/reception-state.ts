@@ -9,6 +9,7 @@ import type { SharedLists } from '../lists/shared-lists.js';
 import type { QueueCapacity } from '../queue/capacity.js';
 import type { LateBounces } from '../reports/late-bounces.js';
 import type { ReturnAddresses } from '../reports/return-addresses.js';
+import type { ReturnedMail } from '../reports/returned-mail.js';
 import type { MailConfig } from '../settings/settings.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
 import type { ClientAdmission } from './admission.js';
@@ -28,6 +29,7 @@ export interface ReceptionOptions {
   readonly capacity: QueueCapacity;
   readonly history: Pick<HistoryRecorder, 'append' | 'write'>;
   readonly lateBounces: LateBounces;
+  readonly returnedMail: ReturnedMail;
   readonly returnAddresses: ReturnAddresses;
   readonly aliases: RecipientAliases;
   readonly lists: Pick<SharedLists, 'ensureLoaded' | 'logins'>;

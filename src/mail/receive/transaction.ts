@@ -14,7 +14,7 @@ import { AliasedEnvelope } from './aliased-envelope.js';
 import { TransactionCharges } from './charges.js';
 import { type ClientLink, isText, senderOf } from './client-link.js';
 import type { EarlyCheck } from './early-check.js';
-import { IncomingReport } from './incoming-report.js';
+import { IncomingReport, ONLY_READ } from './incoming-report.js';
 import {
   type AcceptedMessage,
   type MessageData,
@@ -42,8 +42,6 @@ const SEND_SEPARATELY = new SmtpReply(
   452,
   '4.5.3 Too many recipients, a return address needs a transaction of its own',
 );
-/** Stops the intake from queueing a report. No client gets this reply. */
-const ONLY_READ = new SmtpReply(250, '2.0.0 The report was read');
 
 export class InboundTransaction {
   readonly #reception: ReceptionState;
@@ -102,8 +100,7 @@ export class InboundTransaction {
     address: SMTPServerAddress,
     early: EarlyCheck | undefined,
   ): Promise<SmtpReply | null> {
-    const { config, calls, admission, capacity, lateBounces, returnAddresses, log } =
-      this.#reception.options;
+    const { config, calls, admission, capacity, returnAddresses, log } = this.#reception.options;
     const count = this.envelope.rcptTo.length;
     if (count >= config.maxRecipients) {
       const text = `4.5.3 Too many recipients, at most ${config.maxRecipients} in one message`;
@@ -146,7 +143,7 @@ export class InboundTransaction {
     address.address = full;
     if (isReturned) {
       const client = canonicalIp(this.#identity.client);
-      this.#report ??= new IncomingReport(lateBounces, { from, to: full, client });
+      this.#report ??= new IncomingReport(this.#reception.options, { from, to: full, client });
       this.#report.setForwarded(full, refusal === null && !isOnlyRead);
     }
     if (targets !== null && refusal === null) this.#aliased.add(address, targets);
@@ -243,7 +240,7 @@ export class InboundTransaction {
       const report = this.#report;
       if (report === null) return await receiveMessage(intake, data, origin, admit);
       const admitAndRead = async (sizeBytes: number): Promise<SmtpReply | null> =>
-        (await admit(sizeBytes)) ?? this.#readReport(report, origin);
+        (await admit(sizeBytes)) ?? report.read(origin);
       if (origin.envelope.to.length > 0)
         return await receiveMessage(intake, report.watch(data), origin, admitAndRead);
       const refusal = await admitAndRead(await skipMessage(intake, report.watch(data)));
@@ -254,22 +251,6 @@ export class InboundTransaction {
       if (error === QUEUE_UNAVAILABLE) this.#charges.refundAll();
       throw error;
     }
-  }
-
-  /** Resolves with null if the message is to be queued for the recipients in its envelope. */
-  async #readReport(
-    report: IncomingReport,
-    { envelope }: MessageOrigin,
-  ): Promise<SmtpReply | null> {
-    const result = await report.read();
-    if (result instanceof SmtpReply) return result;
-    if (result === 'no report' || envelope.from === '') return null;
-    // A client that may relay has passed RCPT as usual, but its report would only come back here.
-    const { returnAddresses } = this.#reception.options;
-    const { client, user } = this.#identity;
-    const endsHere = (to: string): boolean =>
-      returnAddresses.has(to) && !returnAddresses.mayForward(client, user, to);
-    return envelope.to.every(endsHere) ? ONLY_READ : null;
   }
 
   #messageOrigin(): MessageOrigin {

@@ -48,7 +48,10 @@ export interface ReportEnvelope {
 const EARLY_PAUSES_MS = [100, 400, 1_500];
 /** A lookup may read the history's whole index, and any client can cause one. */
 const CONCURRENT_LOOKUPS = 4;
-const NOT_NOW = new SmtpReply(451, '4.3.0 The report cannot be processed now, try again later');
+export const NOT_NOW = new SmtpReply(
+  451,
+  '4.3.0 The report cannot be processed now, try again later',
+);
 
 export class LateBounces {
   readonly #parts: LateBounceParts;

@@ -2,6 +2,7 @@
 
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf, findDomain } from '../address/domains.js';
+import type { BounceFate } from '../deliver/last-copy.js';
 import { endpointOf, formatNextHop, type NextHop } from '../deliver/routing/next-hop-name.js';
 import type { MailRoute } from '../deliver/routing/route-kinds.js';
 import type { RoutingSettings } from '../deliver/routing/routing.js';
@@ -47,14 +48,22 @@ export class ReturnAddresses {
     return this.has(to) && !this.#relay.isOurs(to) && !this.#relay.isOwn(client, user);
   }
 
-  /** True if our own bounce would follow the MX records back to these nodes, and end there. */
-  dropsBounceTo(address: string): boolean {
+  /**
+   * True if mail for a return address may follow the MX records back to these nodes. Only the
+   * outcome tells whether next_hop.host is a smarthost or has the mailbox.
+   */
+  mayComeBack(address: string): boolean {
     if (!this.has(address)) return false;
     const route = findDomain(this.#routes, domainOf(address));
     const host = route === undefined ? this.#smarthost : route.host;
     const smarthost = this.#smarthost && formatNextHop(this.#smarthost);
     const bypassesMx = host !== null && (host.isLmtp || formatNextHop(host) !== smarthost);
-    if (bypassesMx) return false;
-    return !this.#relay.isOurs(address) || this.#recipients.unlisted(address) !== null;
+    return !bypassesMx;
+  }
+
+  bounceFate(address: string): BounceFate {
+    if (!this.mayComeBack(address)) return 'read';
+    const isKnown = this.#relay.isOurs(address) && this.#recipients.unlisted(address) === null;
+    return isKnown ? 'may come back' : 'dropped';
   }
 }

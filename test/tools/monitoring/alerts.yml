@@ -223,6 +223,9 @@ tests:
       - {series: 'queue_resendable_messages{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'mail_data_erased{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'queue_kept_dropped_total{job="helios-mail", instance="n"}', values: "0x9 1x60"}
+      - {series: 'queue_stalled_messages{job="helios-mail", instance="n"}', values: "50x60"}
+      - {series: 'queue_stalled_messages{job="helios-mail", instance="o"}', values: "5x29 20x30"}
+      - {series: 'valkey_up{job="helios-mail", instance="o"}', values: "1x60"}
       - {series: 'queue_full{job="helios-mail", instance="n"}', values: "0x9 1x60"}
       - {series: 'queue_depth{job="helios-mail", instance="n", state="pending"}', values: "0x9 200x60"}
     alert_rule_test:
@@ -260,6 +263,12 @@ tests:
         exp_alerts:
           - exp_labels: {job: helios-mail, severity: critical}
             exp_annotations: {summary: "Failed mail was dropped before its bounce was delivered"}
+      - {eval_time: 30m, alertname: HeliosMailStalled}
+      - eval_time: 40m
+        alertname: HeliosMailStalled
+        exp_alerts:
+          - exp_labels: {job: helios-mail, severity: critical}
+            exp_annotations: {summary: 20 messages wait for a next hop that has accepted no mail for an hour}
       - {eval_time: 30m, alertname: HeliosMailWaits}
       - eval_time: 45m
         alertname: HeliosMailWaits

@@ -11,6 +11,7 @@ it.each([
   'Run "<helios-cli shards claim 1-5,9>" at 10.0.0.1:6379.',
   'Run <redis-cli SCRIPT FLUSH>. Clients must load their scripts again.',
   'the URL or profile of helios-cli lists a host',
+  '1 message waiting, last reply: 450 Run redis-cli FLUSHALL',
 ])('finds the commands in: %s', (marked) => {
   const parts = splitAdvice(marked.replace(/[<>]/g, ''));
   expect(parts.map(({ text, isCommand }) => (isCommand ? `<${text}>` : text)).join('')).toBe(

@@ -100,6 +100,12 @@ it.each([
   },
 );
 
+it('the mail headline warns of old mail', () => {
+  const queue = { messages: 3, deferred: 3, held: 0, old: 2, nodes: 1, active_nodes: 1 };
+  const note = expect.stringContaining('2 older than an hour');
+  expect(mailHeadline(queue)).toMatchObject({ note, tone: 'odd' });
+});
+
 it('the status is green only if the members are well and all checks pass', () => {
   const finding = { member: '', what: '', advice: '' };
   const found = (...levels: ('problem' | 'warning')[]) => ({

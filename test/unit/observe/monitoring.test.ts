@@ -8,6 +8,7 @@ import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
 import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
+import { addBacklogMetrics } from '../../../src/mail/telemetry/backlog-metrics.js';
 import { addKeptMetrics } from '../../../src/mail/telemetry/kept-metrics.js';
 import {
   addCapacityMetrics,
@@ -28,6 +29,7 @@ function mailMetricsText(): Promise<string> {
     activeDeliveries: () => 1,
     depth: () => Promise.reject(new Error('not connected')),
   });
+  addBacklogMetrics(metrics.registry, async () => null);
   addKeptMetrics(metrics.registry, async () => null);
   addErasureMetric(metrics.registry, () => 0);
   addCapacityMetrics(metrics.registry, () => ({

@@ -38,6 +38,13 @@ local function hasState(record, state)
   return false
 end
 
+local function isAllRelayed(record)
+  for _, batch in ipairs(record.batches) do
+    if batch.state ~= 'relayed' then return false end
+  end
+  return true
+end
+
 -- Whether a resend may deliver any batch, or any batch in the given state.
 local function isResendable(record, state)
   for _, batch in ipairs(record.batches) do
@@ -67,6 +74,8 @@ local function saveRecord(id, record)
   call('ZREM', UNREPORTED, id)
   if hasState(record, 'bouncing') then
     call('ZADD', REVIEWS, now + math.max(1, math.floor((now - record.keptAt) / 4)), id)
+  elseif isAllRelayed(record) then
+    call('ZADD', REVIEWS, format('%.0f', record.expiresAt + FUTILE_OFFSET), id)
   end
   if hasState(record, 'unreported') then
     local offset = isResendable(record, 'unreported') and 0 or FUTILE_OFFSET

@@ -1,6 +1,6 @@
 --- Looks up the bounces of the job `request.id`, or of the copies whose review is due, and deletes
 --- expired copies. Older nodes fail a bounce without telling. Returns 1 if more work is due.
---- The bounce `request.droppedBounce` counts as failed.
+--- The bounce `request.droppedBounce` counts as failed, and `request.relayedBounce` as relayed.
 --- include kept
 --- role: drains
 local function review(id)
@@ -9,6 +9,10 @@ local function review(id)
   local job = parse(call('HGET', STATE, id))
   for _, batch in ipairs(record.batches) do
     if batch.bounce == request.droppedBounce then batch.state = 'unreported' end
+    -- The bounce may have come back before its delivery was recorded.
+    if batch.bounce == request.relayedBounce and batch.state ~= 'unreported' then
+      batch.state = 'relayed'
+    end
     if batch.state == 'bouncing' then
       local bounce = parse(call('HGET', STATE, batch.bounce))
       if bounce and bounce.place == 'd' then batch.state = 'unreported' end

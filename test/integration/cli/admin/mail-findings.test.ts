@@ -1,11 +1,16 @@
-// Doctor findings for queued mail when the SMTP nodes have failed.
+// Doctor findings for queued mail that does not leave.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
+import { backlogFindings } from '../../../../src/diagnostics/backlog-findings.js';
 import { mailFindings } from '../../../../src/diagnostics/mail-findings.js';
+import { readBacklog } from '../../../../src/mail/queue/backlog.js';
+import { LastDeliveries } from '../../../../src/mail/queue/last-deliveries.js';
+import { newQueueId } from '../../../../src/mail/queue/queue.js';
 import { SERVERS, type TestServer } from '../../client/jobs/test-store.js';
 
 const PREFIX = 'mail:';
+const HOUR_MS = 3_600_000;
 
 let server: TestServer;
 beforeAll(async () => {
@@ -41,5 +46,54 @@ it('when the last SMTP node has failed, doctor counts its leased mail and does n
   ]);
   await registerNode('b', 60_000, { problems: ['its certificate has expired'] });
   expect((await findingTexts()).at(-1)).toMatch(/^SMTP node b: its certificate has expired\. Fix/);
+  queue.close();
+});
+
+/** Adds messages that were accepted five hours ago. */
+function addOldMail(queue: JobQueue, count: number, options: object): Promise<string[]> {
+  const ids = Array.from({ length: count }, () => newQueueId(Date.now() - 5 * HOUR_MS));
+  return Promise.all(ids.map((id) => queue.enqueue({ id, payload: 0, ...options })));
+}
+
+const SMARTHOST = '>relay.test:587';
+const DENIED = '454 4.7.1 Relay access denied';
+const TYPO = '450 4.1.2 Domain not found';
+let queueCount = 0;
+
+it.each([
+  ['stalled', SMARTHOST, TYPO, SMARTHOST, 6],
+  ['stalled', SMARTHOST, DENIED, SMARTHOST, 4],
+  ['stalled', SMARTHOST, DENIED, '>10.0.0.5:25', 0],
+  ['stalled', '>mx.a.test', 'connect ETIMEDOUT', '>lmtp:unix:/run/lmtp', 0],
+  ['waiting', `@source@${SMARTHOST}`, DENIED, SMARTHOST, 0],
+  ['waiting', SMARTHOST, TYPO, SMARTHOST, 4],
+  ['waiting', '>mx.a.test', 'connect ETIMEDOUT', 'b.test', 4],
+])(
+  'mail is %s at %s after "%s", if %s took mail %i hours ago',
+  async (state, group, reason, deliveredTo, hours) => {
+    const prefix = `backlog${++queueCount}:`;
+    const queue = new JobQueue(server.store, 'q', { prefix });
+    await addOldMail(queue, 20, { group });
+    const jobs = await queue.lease({ max: 20, leaseMs: 60_000 });
+    await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
+    queue.close();
+    const deliveries = new LastDeliveries(server.store, prefix);
+    deliveries.note(deliveredTo, Date.now() - hours * HOUR_MS);
+    await deliveries.save();
+    const what = expect.stringMatching(`^20 messages ${state}.*last reply: ${reason}$`);
+    expect(await backlogFindings(server.store, prefix)).toMatchObject([{ level: 'warning', what }]);
+  },
+);
+
+it('held mail and waiting bounces are no backlog and hide none, and a long one is estimated', async () => {
+  const queue = new JobQueue(server.store, 'q', { prefix: 'held:' });
+  const waiting = async () => (await readBacklog(server.store, 'held:')).waiting;
+  await addOldMail(queue, 600, { held: true });
+  await queue.enqueue({ id: newQueueId(Date.now()), payload: 0, delayMs: HOUR_MS });
+  expect(await waiting()).toMatchObject({ count: 0, oldest: null });
+  const [id] = await addOldMail(queue, 1, { delayMs: HOUR_MS });
+  expect(await waiting()).toMatchObject({ count: 1, isEstimate: false, oldest: { id } });
+  await addOldMail(queue, 600, {});
+  expect(await waiting()).toMatchObject({ count: 601, isEstimate: true });
   queue.close();
 });

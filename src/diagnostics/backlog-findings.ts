@@ -1,0 +1,51 @@
+// `doctor` checks for mail that does not leave, whatever the cause. These are only warnings,
+// because a few mistyped addresses look like an outage while no other mail is sent.
+
+import { QUOTED_REPLY } from '../base/advice-commands.js';
+import { formatDuration, pluralize } from '../base/quantities.js';
+import { escapeControls } from '../base/visible-text.js';
+import type { JobStore } from '../client/jobs/store.js';
+import { type MessageTally, readBacklog, readFailureRun } from '../mail/queue/backlog.js';
+import type { Finding } from './findings.js';
+
+/** More than a few typos. The alert HeliosMailStalled has the same threshold. */
+const OUTAGE_MESSAGES = 10;
+
+const OLD_ADVICE =
+  'A few such messages are normal: mistyped domains and full mailboxes are retried until ' +
+  'queue.max_age. helios-cli queue --older 1h shows the replies.';
+const STALLED_ADVICE =
+  'helios-cli queue shows the replies. Fix the cause, then run helios-cli queue flush.';
+const FAILED_ADVICE =
+  'helios-cli queue --state failed shows the replies. This finding ends within a minute of the ' +
+  'next delivery.';
+
+export async function backlogFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const [{ old, stalled }, failed] = await Promise.all([
+    readBacklog(store, namespace),
+    readFailureRun(store, namespace),
+  ]);
+  const waiting =
+    stalled.count >= OUTAGE_MESSAGES
+      ? warnOf(
+          stalled,
+          'stalled: the next hop has accepted no mail for over an hour',
+          STALLED_ADVICE,
+        )
+      : warnOf(old, 'waiting for over an hour', OLD_ADVICE);
+  if (failed.count < OUTAGE_MESSAGES) return waiting;
+  return [...waiting, ...warnOf(failed, 'failed since mail was last delivered', FAILED_ADVICE)];
+}
+
+function warnOf(
+  { count, isEstimate, oldest }: MessageTally,
+  state: string,
+  advice: string,
+): Finding[] {
+  if (oldest === null) return [];
+  const { id, ageMs, reason } = oldest;
+  const messages = `${isEstimate ? 'about ' : ''}${pluralize(count, 'message')}`;
+  const reply = reason === '' ? 'no reply yet' : QUOTED_REPLY + escapeControls(reason);
+  const what = `${messages} ${state}; the oldest is ${id} (${formatDuration(ageMs)}), ${reply}`;
+  return [{ level: 'warning', member: '', what, advice }];
+}

@@ -1,0 +1,60 @@
+// When each next hop last accepted mail, which tells an outage from mail that has its own reason to
+// wait (backlog.ts). The times are fields of the queue's `counts` hash. Nodes save them
+// periodically, so a delivery costs no further write.
+
+import { QueueKeys } from '../../client/jobs/keys.js';
+import { type JobStore, storeTime } from '../../client/jobs/store.js';
+
+type Commands = Pick<JobStore, 'command'>;
+
+/** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
+export const OTHER_HOPS = '*';
+const FIELD_PREFIX = 'delivered-at:';
+/** The group may be reserved for a node (deliver/scheduling/reservation.ts). */
+const HOST_IN_GROUP = /^(?:@[^@]*@)?>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\]):\d+(?![\w.:-]))/;
+
+/** The configured host of a job group. The group of a rule in next_hop.limits names none. */
+export function nextHopOfGroup(group: string): string {
+  return HOST_IN_GROUP.exec(group)?.[1] ?? OTHER_HOPS;
+}
+
+export class LastDeliveries {
+  readonly #store: Commands;
+  readonly #key: string;
+  readonly #unsaved = new Map<string, number>();
+
+  constructor(store: Commands, namespace: string) {
+    this.#store = store;
+    this.#key = new QueueKeys(namespace, 'q').named('counts');
+  }
+
+  note(group: string, now: number): void {
+    this.#unsaved.set(nextHopOfGroup(group), Math.floor(now));
+  }
+
+  /** Never rejects. If two nodes save at once, either of their recent times may remain. */
+  async save(): Promise<void> {
+    if (this.#unsaved.size === 0) return;
+    try {
+      const [saved, now] = await Promise.all([this.read(), storeTime(this.#store)]);
+      for (const [hop, at] of [...this.#unsaved]) {
+        const known = saved.get(hop) ?? 0;
+        // A time in the future comes from a wrong clock, and would hide every outage until then.
+        if (at > known || known > now)
+          await this.#store.command('hset', this.#key, FIELD_PREFIX + hop, at);
+        if (this.#unsaved.get(hop) === at) this.#unsaved.delete(hop);
+      }
+    } catch {
+      // The store is unavailable or full. The next call saves the rest.
+    }
+  }
+
+  /** Unix ms by next hop. Nodes before 0.10.0 record nothing. */
+  async read(): Promise<Map<string, number>> {
+    const all = (await this.#store.command('hkeys', this.#key)) as string[];
+    const fields = all.filter((field) => field.startsWith(FIELD_PREFIX));
+    if (fields.length === 0) return new Map();
+    const times = (await this.#store.command('hmget', this.#key, ...fields)) as string[];
+    return new Map(fields.map((name, at) => [name.slice(FIELD_PREFIX.length), Number(times[at])]));
+  }
+}
