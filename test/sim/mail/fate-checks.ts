@@ -1,15 +1,16 @@
-// Checks that the application, which sees only its webhook, knows the true fate of each recipient
-// that a next hop has accepted. outcome-checks.ts covers the others.
+// Checks that the application, which sees only its webhook or the history, knows the true fate of
+// each recipient that a next hop has accepted. outcome-checks.ts covers the others.
 
 import { mailboxState, type Submission } from './ledger.js';
-import { WEBHOOK_SENDER } from './settings.js';
 import type { HistoryEvent } from './store-view.js';
 import type { MailWorld } from './world.js';
 
 export function checkFates(world: MailWorld): string[] {
   const { ledger, view, internet } = world;
   const history = view.history();
-  const known = [...new Map(internet.webhook.events.map((one) => [one.id, one])).values()];
+  const hasWebhook = world.node(1).files.config.webhooks.length > 0;
+  const seen = hasWebhook ? internet.webhook.events : history;
+  const known = [...new Map(seen.map((one) => [one.id, one])).values()];
   // These lose events, and a report is matched with events.
   const mayHaveLostEvents = ledger.wasDisturbed(null, ['flush', 'full store']);
   const violations = history
@@ -45,7 +46,7 @@ export function isReportedByWebhook(
 }
 
 function usesWebhook(world: MailWorld, sender: string): boolean {
-  return sender === WEBHOOK_SENDER && world.node(1).files.config.webhookSenders.length > 0;
+  return world.node(1).files.config.webhookSenders.includes(sender);
 }
 
 /** Within the hour, only an operator can send a bounce that waits for the webhook. */

@@ -3,7 +3,7 @@
 
 import type { DirectReply, DirectSmtpClient } from '../../harness/direct-smtp.js';
 import { Chance } from './chance.js';
-import { type Copy, mailboxState } from './ledger.js';
+import { type Copy, mailboxState, REPORT_SENDER, REPORT_TAG } from './ledger.js';
 import type { NodeRun } from './machine.js';
 import type { Provider } from './provider.js';
 import { ConnectionLostError, callNode } from './sender.js';
@@ -19,6 +19,8 @@ export interface ReportClaim {
 export const UNKNOWN_USER = '550 5.1.1 User unknown';
 const MAILBOX_FULL = '552 5.2.2 Mailbox is full';
 const TOKEN_FIELD = /^X-Helios-Report-Token: .*\r\n/m;
+/** One pass is the rule. The nodes forget it if they lose events, or an operator deletes the mail. */
+const PASSES_MAX = 2;
 const RETRY_MS = 3_000;
 /** A report about a copy that no node has recorded is deferred until the next copy is. */
 const TRIES_MAX = 200;
@@ -38,7 +40,7 @@ export function reportText(
   ]);
   return [
     'From: MAILER-DAEMON@gateway.test',
-    'Message-ID: <report@gateway.test>',
+    `Message-ID: <${REPORT_TAG}@gateway.test>`,
     'Content-Type: multipart/report; report-type=delivery-status; boundary=part',
     '',
     '--part',
@@ -80,10 +82,14 @@ export class LateReports {
     const judge = provider.judgeRecipient.bind(provider);
     provider.judgeRecipient = (caller, host, from, to) => {
       const cause = judge(caller, host, from, to);
-      const isLate = from !== '' && !host.isStale && (cause === 'dead' || cause === 'full');
+      const isLate = isOwn(from) && !host.isStale && (cause === 'dead' || cause === 'full');
       return isLate ? null : cause;
     };
-    provider.onCopies = (copies) => this.#reportOn(copies);
+    const { onCopies } = provider;
+    provider.onCopies = (copies) => {
+      onCopies(copies);
+      this.#reportOn(copies);
+    };
   }
 
   /** From now on, the smarthost delivers notices to the nodes, as the return domain's MX says. */
@@ -91,10 +97,12 @@ export class LateReports {
     const { onCopies } = smarthost;
     smarthost.onCopies = (copies) => {
       onCopies(copies);
-      for (const copy of copies.filter(({ from, to }) => from === '' && to.endsWith('@app.test'))) {
+      for (const copy of copies.filter(({ from, to }) => !isOwn(from) && to.endsWith('app.test'))) {
         copy.isRoutedBack = true;
         this.#world.ledger.count('bounce routed back');
-        this.send(copy.to, copy.text);
+        const passes = copy.text.split('\r\n\r\n')[0]!.split('X-Helios-Queue-Id').length - 1;
+        if (passes <= PASSES_MAX) this.send(copy.to, copy.text, 0, copy.from);
+        else this.#world.ledger.violations.push(`loop: ${copy.tag} for ${copy.to}`);
       }
     };
   }
@@ -116,7 +124,7 @@ export class LateReports {
   #reportOn(copies: readonly Copy[]): void {
     const chance = this.#chance;
     const { from, text } = copies[0]!;
-    if (from === '') return;
+    if (!isOwn(from)) return;
     const claims = copies.flatMap(({ to }): ReportClaim[] => {
       const state = mailboxState(to);
       const reply = state === 'dead' ? UNKNOWN_USER : MAILBOX_FULL;
@@ -129,7 +137,9 @@ export class LateReports {
     for (const batch of batches.filter(({ length }) => length > 0)) {
       const report = reportText(text, batch, chance.of(0.5));
       this.#world.ledger.count('late report');
-      const sender = chance.of(this.oddityRate) ? 'postmaster@gateway.test' : '';
+      // With a recipient list, an unlisted return address takes only the null sender.
+      const hasList = this.#world.node(1).files.config.recipients.length > 0;
+      const sender = chance.of(this.oddityRate) && !hasList ? REPORT_SENDER : '';
       this.send(from, report, chance.pick(this.delaysMs), sender);
       if (!chance.of(this.repeatRate)) continue;
       this.#world.ledger.count('repeated report');
@@ -199,6 +209,10 @@ export class LateReports {
       process.receive(1, () => client?.disconnect());
     }
   }
+}
+
+function isOwn(sender: string): boolean {
+  return sender !== '' && sender !== REPORT_SENDER;
 }
 
 async function* chunksOf(text: string): AsyncGenerator<Buffer> {

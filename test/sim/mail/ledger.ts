@@ -4,6 +4,10 @@
 /** The start of the local part decides: `dead1@`, `full1@` and `busy1@`. All others are live. */
 export type MailboxState = 'live' | 'dead' | 'full' | 'busy';
 
+/** The tag of the reports of gateways, which the nodes may forward, and the sender of some. */
+export const REPORT_TAG = 'report';
+export const REPORT_SENDER = 'postmaster@gateway.test';
+
 export function mailboxState(address: string): MailboxState {
   return (/^(?:dead|full|busy)/.exec(address)?.[0] as MailboxState | undefined) ?? 'live';
 }
@@ -60,6 +64,7 @@ export type RefusalCause =
   | 'sporadic'
   /** A smarthost cannot resolve the recipient's domain. */
   | 'unknown domain'
+  | 'relay denied'
   | 'throttled'
   | 'quota'
   | 'connections'

@@ -1,5 +1,5 @@
 // Faults that the simulator has to find, as patches of the sources. main.mjs applies them to its
-// bundle. `from` occurs exactly once in its file, which mail.test.ts checks.
+// bundle. `from` occurs exactly once in its file, which seeds.test.ts checks.
 
 export interface MailMutant {
   readonly name: string;
@@ -529,7 +529,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'dropped-bounce-releases-the-copy',
     file: 'mail/deliver/last-copy.ts',
-    from: 'delivered.some((to) => !dropsBounceTo(to))',
+    from: "fates.includes('read')",
     to: 'delivered.length > 0',
     scenario: 'comes back stays kept',
   },
@@ -543,9 +543,41 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'routed-bounce-does-not-count',
     file: 'mail/reports/return-addresses.ts',
-    from: 'if (bypassesMx) return false;',
-    to: '',
+    from: 'return !bypassesMx;',
+    to: 'return true;',
     scenario: 'its address has a mailbox',
+  },
+  {
+    name: 'returned-report-is-forwarded-again',
+    file: 'mail/reports/returned-mail.ts',
+    from: 'return passes;',
+    to: 'return 0;',
+  },
+  {
+    name: 'relayed-bounce-releases-the-copy',
+    file: 'mail/reports/return-addresses.ts',
+    from: "isKnown ? 'may come back'",
+    to: "isKnown ? 'read'",
+  },
+  {
+    name: 'doctor-ignores-old-mail',
+    file: 'diagnostics/diagnose.ts',
+    from: '...(await backlogFindings(store, namespace)),',
+    to: '',
+  },
+  {
+    name: 'typos-look-like-an-outage',
+    file: DELIVERY,
+    from: 'queue.lastDeliveries.note(attempt.job.group, now);',
+    to: ';',
+    scenario: 'a smarthost defers mistyped',
+  },
+  {
+    name: 'postscreen-counts-as-throttling',
+    file: 'mail/deliver/replies/reply-causes.ts',
+    from: ", except: { code: 450, stage: 'rcpt' }",
+    to: '',
+    scenario: 'postscreen',
   },
   {
     name: 'late-webhook-leaves-mail-kept',

@@ -2,8 +2,7 @@
 
 import { reasonOf } from '../../../src/base/errors.js';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
-import { listFindings } from '../../../src/diagnostics/list-findings.js';
-import { mailFindings, pauseFindings } from '../../../src/diagnostics/mail-findings.js';
+import { mailServiceFindings } from '../../../src/diagnostics/diagnose.js';
 import { loginWithoutPassword } from '../../../src/mail/lists/login-record.js';
 import { SealedStore } from '../../../src/mail/lists/sealed-store.js';
 import { Sealer } from '../../../src/mail/lists/sealing.js';
@@ -76,11 +75,9 @@ export class Operator {
 
   /** The mail findings of `helios-cli doctor`, as `level: text`. */
   async doctor(): Promise<string[]> {
-    const findings = [
-      ...(await mailFindings(this.#store, NAMESPACE)),
-      ...pauseFindings(await this.queue.destinations(), this.#process.now()),
-      ...(await listFindings(this.#store, NAMESPACE, 0)),
-    ].map(({ level, what }) => `${level}: ${what}`);
+    const view = { leader: 'store', at: this.#process.now() };
+    const found = await mailServiceFindings(async () => this.#store, view, NAMESPACE);
+    const findings = found.map(({ level, what }) => `${level}: ${what}`);
     this.#process.loop.note('operator', `doctor: ${findings.join('; ') || 'no findings'}`);
     return findings;
   }

@@ -3,7 +3,7 @@
 
 import type { MailEntry } from '../../../src/mail/queue/mail-entry.js';
 import { isReportedByWebhook } from './fate-checks.js';
-import { type Copy, mailboxState, type Refusal, type Submission } from './ledger.js';
+import { type Copy, mailboxState, REPORT_TAG, type Refusal, type Submission } from './ledger.js';
 import type { HistoryEvent } from './store-view.js';
 import type { MailWorld } from './world.js';
 
@@ -31,7 +31,7 @@ export function checkOutcomes(world: MailWorld, failed: readonly MailEntry[]): s
     // A flush may cause "any of these, and lost mail".
     if (ledger.wasDisturbed(null, ['flush'], submission.startedAt)) continue;
     const own = history.filter(({ messageId }) => messageId === `${submission.tag}@app.test`);
-    for (const to of submission.to) {
+    for (const to of world.mailboxesOf(submission.to)) {
       const events = own.filter((event) => event.to === to);
       const one = { submission, to, events, copies: ledger.copiesOf(submission.tag, to) };
       const problem = problemOf(world, one, failed);
@@ -41,11 +41,13 @@ export function checkOutcomes(world: MailWorld, failed: readonly MailEntry[]): s
   return violations;
 }
 
-function strayCopies({ ledger }: MailWorld): string[] {
+function strayCopies(world: MailWorld): string[] {
+  const { ledger } = world;
   return ledger.copies.flatMap(({ tag, from, to, text }) => {
-    if (from === '') return [];
+    if (from === '' || tag === REPORT_TAG) return [];
     const submission = ledger.submissions.find((one) => one.tag === tag);
-    if (!submission?.to.includes(to)) return `stray copy: ${tag} for ${to}`;
+    if (!submission || !world.mailboxesOf(submission.to).includes(to))
+      return `stray copy: ${tag} for ${to}`;
     const isIntact = text.slice(text.indexOf('\r\n\r\n') + 4) === submission.body;
     return isIntact ? [] : `damaged copy: ${tag} for ${to}`;
   });
@@ -132,13 +134,15 @@ function mayBeUnrecorded({ ledger }: MailWorld, copy: Copy, next: Copy | undefin
 
 function mayFail(world: MailWorld, { submission, to }: RecipientCase, last: HistoryEvent): boolean {
   const { ledger, internet } = world;
-  const { nextHopHost, maxAgeMs } = world.node(1).files.config;
+  const { nextHopHost, maxAgeMs, retryScheduleMs } = world.node(1).files.config;
   const exists = nextHopHost !== null || internet.providers.has(to.split('@')[1]!);
   if (mailboxState(to) !== 'live' || submission.isSpam || !exists) return true;
   const failedAt = world.timeOf(last);
   if (last.type === 'expired') {
+    // Jitter can shorten a schedule by 10%.
+    const lifeMs = Math.min(maxAgeMs, 0.9 * retryScheduleMs.reduce((sum, ms) => sum + ms));
     // Two minutes without faults are enough for every provider.
-    return failedAt - submission.startedAt >= maxAgeMs && failedAt < world.healedAt + 120_000;
+    return failedAt - submission.startedAt >= lifeMs && failedAt < world.healedAt + 120_000;
   }
   const refusal = ledger.refusals.findLast(
     (one) => one.at <= failedAt && (one.to === to || (one.to === '' && one.cause === 'account')),
@@ -182,7 +186,10 @@ function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailE
     .history()
     .some(
       ({ from, to, type }) =>
-        from === '' && to === one.submission.from && type !== 'delivered' && FINAL.includes(type),
+        from === '' &&
+        world.mailboxesOf([one.submission.from]).includes(to) &&
+        type !== 'delivered' &&
+        FINAL.includes(type),
     );
   if (!hasLostBounce && notices.length === 0) return false;
   const entries = one.events.map(({ entryId, queueId }) => entryId ?? queueId);
@@ -196,11 +203,11 @@ function isReported(world: MailWorld, one: RecipientCase, failed: readonly MailE
 }
 
 /** The copies of the bounces about this recipient's failure. */
-function noticesOf({ ledger }: MailWorld, { submission, to }: RecipientCase): Copy[] {
-  return ledger.copies.filter(
+function noticesOf(world: MailWorld, { submission, to }: RecipientCase): Copy[] {
+  return world.ledger.copies.filter(
     (copy) =>
       copy.from === '' &&
-      copy.to === submission.from &&
+      world.mailboxesOf([submission.from]).includes(copy.to) &&
       copy.text.includes(`<${submission.tag}@app.test>`) &&
       copy.text.includes(`Final-Recipient: rfc822; ${to}\r\nAction: failed`),
   );

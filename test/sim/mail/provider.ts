@@ -44,6 +44,8 @@ export class Behaviour {
   /** The step at which a listed client is refused. */
   refusesListedAt: 'greeting' | 'RCPT' = 'RCPT';
   refusesAccount = false;
+  /** Refuses every recipient for this cause. */
+  refusesAll: RefusalCause | null = null;
   /** Takes precedence over the state of the mailbox. */
   scriptedRefusal: (to: string, caller: Caller) => RefusalCause | null = () => null;
   /** The probability of a hang-up at each step. */
@@ -92,6 +94,7 @@ export class Provider extends Behaviour {
     this.quota = Infinity;
     this.throttle = Infinity;
     this.refusesAccount = false;
+    this.refusesAll = null;
   }
 
   isBackup({ priority }: MailHost): boolean {
@@ -111,7 +114,7 @@ export class Provider extends Behaviour {
   judgeRecipient(caller: Caller, host: MailHost, from: string, to: string): RefusalCause | null {
     if (caller.isListed) return 'listed';
     if (!caller.hasReverseDns) return 'no reverse DNS';
-    const scripted = this.scriptedRefusal(to, caller);
+    const scripted = this.refusesAll ?? this.scriptedRefusal(to, caller);
     if (scripted !== null) return scripted;
     const state = host.isStale ? 'stale' : mailboxState(to);
     if (state !== 'live') return state;

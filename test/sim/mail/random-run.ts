@@ -1,14 +1,16 @@
-// Derives a whole run from a seed: a world, its mail, and a random selection of faults. Each seed
+// Derives a whole run from a seed: a site, its mail, and a random selection of faults. Each seed
 // enables only some kinds of fault, so that the checks have few exceptions to grant.
 
 import { Rng } from '../../../src/base/rng.js';
 import { CALL_FAULTS } from '../runtime/store-link.js';
 import { Chance } from './chance.js';
+import { tellLongOutage } from './long-outage.js';
 import type { MailMachine } from './machine.js';
 import type { Provider } from './provider.js';
-import { outlastWaitingBounces, planReports, reportSettings } from './random-reports.js';
+import { outlastWaitingBounces, planReports } from './random-reports.js';
+import { buildSite, DOMAINS, randomSite, type Site, TEAM_ALIAS } from './random-site.js';
 import type { Letter } from './sender.js';
-import { LISTS, USERS, WEBHOOK } from './settings.js';
+import { USERS } from './settings.js';
 import { WORDINGS } from './wording.js';
 import { failureOf, MailWorld, ViolationError } from './world.js';
 
@@ -19,33 +21,32 @@ export interface RunResult {
 }
 
 const FAULTS_MS = 20_000;
-const DOMAINS = ['p1.test', 'p2.test', 'p3.test', 'p4.test'];
 const OPTED_OUT = 'user1@p1.test';
 
 export async function runSeed(seed: number): Promise<RunResult> {
   const chance = new Chance(new Rng(seed));
+  if (chance.of(0.15)) return runLongOutage(seed, chance);
   const sickness = chance.of(0.3) ? chance.pick(SICKNESSES) : null;
   const hasBusyMailbox = chance.of(0.08);
+  const site = randomSite(chance, hasBusyMailbox ? { max_age: '60s', delay_warning: '30s' } : {});
   const world = new MailWorld(seed, {
+    ...site.options,
     nodes: chance.pick(sickness === null ? [1, 2, 3, 3] : [2, 3]),
-    hasSmarthost: chance.of(0.25),
-    isBehindNat: chance.of(0.3),
     userQuota: 4,
-    settings: {
-      ...(chance.of(0.25) && LISTS),
-      ...(chance.of(0.2) && WEBHOOK),
-      ...reportSettings(seed),
-      next_hop: {
-        limits: [{ mx: '.test', recipients_per_message: 2 }].slice(chance.between(0, 1)),
-      },
-      queue: {
-        destination_concurrency: chance.pick([2, 20]),
-        ...(hasBusyMailbox && { max_age: '60s', delay_warning: '30s' }),
-      },
-    },
   });
-  const story = new RandomStory(world, { sickness, hasBusyMailbox });
+  const story = new RandomStory(world, { site, sickness, hasBusyMailbox });
   return { world, failure: await failureOf(world.run(() => story.tell())) };
+}
+
+async function runLongOutage(seed: number, chance: Chance): Promise<RunResult> {
+  const site = randomSite(chance, { max_age: chance.pick(['120h', '120h', '15m']) });
+  const world = new MailWorld(seed, { ...site.options, nodes: chance.between(1, 3) });
+  const run = world.run(async () => {
+    buildSite(world, site);
+    await tellLongOutage(world, site.domain);
+    await world.check();
+  });
+  return { world, failure: await failureOf(run) };
 }
 
 type Sickness = (machine: MailMachine, chance: Chance) => void;
@@ -58,6 +59,7 @@ const SICKNESSES: readonly Sickness[] = [
 ];
 
 interface StoryTraits {
+  readonly site: Site;
   readonly sickness: Sickness | null;
   readonly hasBusyMailbox: boolean;
 }
@@ -77,7 +79,8 @@ class RandomStory {
   async tell(): Promise<void> {
     const world = this.#world;
     const chance = this.#chance;
-    for (const domain of DOMAINS) world.provider(domain, chance.pick([[10], [10, 10], [10, 20]]));
+    const { site } = this.#traits;
+    const reports = buildSite(world, site);
     for (const provider of new Set(DOMAINS.map((domain) => world.nextHop(domain)))) {
       this.#shape(provider);
     }
@@ -86,7 +89,7 @@ class RandomStory {
         for (let count = chance.between(2, 4); count > 0; count -= 1) world.submit(this.#letter());
       });
     }
-    planReports(world, DOMAINS);
+    if (reports !== null) planReports(world, reports, `news@${site.domain}`);
     this.#planNodeFaults();
     this.#planStoreFaults();
     if (chance.of(0.4)) this.#planOperator();
@@ -158,7 +161,7 @@ class RandomStory {
     const domain = chance.of(0.02) ? 'typo.test' : chance.pick(DOMAINS);
     const count = isNewsletter ? chance.between(6, 14) : chance.pick([1, 1, 1, 1, 1, 2, 3]);
     return {
-      from: chance.pick(['news@app.test', 'shop@app.test', 'dead-noreply@app.test']),
+      from: `${chance.pick(['news', 'shop', 'dead-noreply'])}@${this.#traits.site.domain}`,
       to: [
         ...new Set(
           Array.from({ length: count }, () =>
@@ -181,6 +184,7 @@ class RandomStory {
   #recipient(domain: string): string {
     const chance = this.#chance;
     if (chance.of(0.05)) return OPTED_OUT;
+    if (chance.of(0.05)) return TEAM_ALIAS;
     const troubled = ['dead', 'dead', 'full', ...(this.#traits.hasBusyMailbox ? ['busy'] : [])];
     const kind = chance.of(0.15) ? chance.pick(troubled) : 'user';
     return `${kind}${chance.between(1, 6)}@${domain}`;

@@ -1,6 +1,6 @@
 // Checks the suppression list against what the receivers have really said.
 
-import { type Ledger, mailboxState, type Refusal } from './ledger.js';
+import { type Ledger, mailboxState, REPORT_SENDER, type Refusal } from './ledger.js';
 import type { MailWorld } from './world.js';
 
 const RUN_LENGTH = 5;
@@ -20,7 +20,8 @@ export function checkSuppressions(world: MailWorld, suppressed: readonly string[
     .history()
     .filter(({ late }) => !late)
     .filter(
-      ({ type, from, reply = '' }) => type === 'bounced' && from && UNKNOWN_MAILBOX.test(reply),
+      ({ type, from, reply = '' }) =>
+        type === 'bounced' && from && from !== REPORT_SENDER && UNKNOWN_MAILBOX.test(reply),
     )
     .filter(({ to }) => mailboxState(to) === 'dead' && !suppressed.includes(to))
     .filter(({ to }) => !mayHaveForgotten(ledger) && !mayBeDoubted(ledger, to))

@@ -4,7 +4,7 @@
 import type { RefusalCause } from './ledger.js';
 
 export const WORDINGS = ['postfix', 'gmail', 'microsoft', 'meaningless', 'misleading'] as const;
-export type Wording = (typeof WORDINGS)[number];
+export type Wording = (typeof WORDINGS)[number] | 'postscreen';
 
 /** TO and IP stand for the recipient and the client's address. */
 type Replies = Readonly<Record<Exclude<RefusalCause, 'stale'>, string>>;
@@ -17,6 +17,7 @@ const POSTFIX: Replies = {
   greylisted: '450 4.2.0 <TO>: Recipient address rejected: Greylisted',
   sporadic: '451 4.3.0 Temporary service failure',
   'unknown domain': '450 4.1.2 <TO>: Recipient address rejected: Domain not found',
+  'relay denied': '454 4.7.1 <TO>: Relay access denied',
   throttled: '450 4.7.1 Error: too much mail from IP',
   quota: '451 4.7.1 Rate limit reached, try again later',
   connections: '421 4.7.0 Error: too many connections from IP',
@@ -27,6 +28,7 @@ const POSTFIX: Replies = {
 
 const REPLIES: Readonly<Record<Wording, Replies>> = {
   postfix: POSTFIX,
+  postscreen: { ...POSTFIX, greylisted: '450 4.3.2 Service currently unavailable' },
   gmail: {
     ...POSTFIX,
     dead: '550 5.1.1 The email account that you tried to reach does not exist',
@@ -52,6 +54,7 @@ const REPLIES: Readonly<Record<Wording, Replies>> = {
     greylisted: '450 Not now',
     sporadic: '450 Not now',
     'unknown domain': '450 Not now',
+    'relay denied': '450 Not now',
     throttled: '450 Not now',
     quota: '450 Not now',
     connections: '421 Not now',

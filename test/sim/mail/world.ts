@@ -27,6 +27,8 @@ export interface WorldOptions {
   /** Sends all mail through one smarthost, with a login. */
   readonly hasSmarthost?: boolean;
   readonly isBehindNat?: boolean;
+  /** The targets of each alias. */
+  readonly aliases?: ReadonlyMap<string, readonly string[]>;
   /** The jitter of all retries, in [0, 1). Default: random */
   readonly jitter?: number;
   /** The messages that each login may send. Default: 1,000 */
@@ -86,11 +88,11 @@ export class MailWorld {
       prepareLink: (link: StoreLink) => this.#prepareLink(link),
       storeState: () => this.#storeState,
     };
-    const settings = options.hasSmarthost ? withSmarthost(options.settings) : options.settings;
+    const settings = settingsOf(options);
     this.machines = Array.from({ length: options.nodes ?? 3 }, (_, at) => {
       const machine = new MailMachine(
         at + 1,
-        filesOf(`mx${at + 1}`, settings ?? {}, this.userQuota),
+        filesOf(`mx${at + 1}`, settings, this.userQuota),
         surroundings,
       );
       machine.isBehindNat = options.isBehindNat ?? false;
@@ -141,7 +143,17 @@ export class MailWorld {
 
   /** The server that gets the mail of a domain. */
   nextHop(domain: string): Provider {
+    const [, route] =
+      this.node(1).files.config.nextHopRoutes.find(([key]) =>
+        key.startsWith('.') ? domain.endsWith(key) : key === domain,
+      ) ?? [];
+    if (route?.host) return this.provider(route.host.host.replace(/^mx\d\./, ''));
     return this.provider(this.#options.hasSmarthost ? SMARTHOST : domain);
+  }
+
+  /** Where mail for these addresses belongs, after aliases. */
+  mailboxesOf(addresses: readonly string[]): string[] {
+    return [...new Set(addresses.flatMap((one) => this.#options.aliases?.get(one) ?? one))];
   }
 
   /** Starts to send a message, or that many plain ones to three providers. */
@@ -338,9 +350,14 @@ export class MailWorld {
   }
 }
 
-function withSmarthost(settings: SettingSections = {}): SettingSections {
+function settingsOf({ settings = {}, hasSmarthost, aliases }: WorldOptions): SettingSections {
   const smarthost = { host: `mx1.${SMARTHOST}`, user: 'helios', password: 'relay secret' };
-  return { ...settings, next_hop: { ...smarthost, ...settings.next_hop } };
+  const rows = [...(aliases ?? [])].map(([recipient, to]) => ({ recipient, targets: to.join() }));
+  return {
+    ...settings,
+    rewrite: { aliases: rows, ...settings.rewrite },
+    next_hop: { ...(hasSmarthost && smarthost), ...settings.next_hop },
+  };
 }
 
 function millisecondsOf(duration: Duration): number {

@@ -74,6 +74,9 @@ class DayRun {
     const listed = (): Promise<string[]> => world.finish(world.operator.suppressed());
     const first = await this.#send(this.#day.messages);
     const differences = firstSuppressionDifferences(world, suppressed, await listed());
+    // A quiet night must not make `doctor` take the deferred typos for an outage.
+    await world.skip('8h');
+    await this.#advanceUntilQuiet();
     await world.skip(SECOND_MAILING_AT - world.loop.now);
     const second = await this.#send(secondMailing(this.#day));
     differences.push(

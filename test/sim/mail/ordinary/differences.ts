@@ -11,6 +11,7 @@ const SPORADIC_RUN_LENGTH = 3;
 const DEAD_RUN_LENGTH = 5;
 /** Replies that are further apart belong to transactions that did not overlap. */
 const TRANSACTION_MS = 500;
+const OLD_MAIL = /^warning: \d+ messages? waiting for over an hour/;
 const FAILED_CONNECTION = /ECONNREFUSED/;
 
 function logged({ machines }: MailWorld, start: string): LoggedEvent[] {
@@ -52,7 +53,8 @@ export function blameDifferences(world: MailWorld, findings: readonly string[]):
   );
   const isConnectionPause = (text: string): boolean =>
     wasUnreachable(world, /mail delivery (?:is paused|fails) for .*?(\w+\.test)/.exec(text)?.[1]);
-  return [...verdicts, ...findings.filter((one) => !isConnectionPause(one))].flatMap((text) => {
+  const alarms = findings.filter((one) => !isConnectionPause(one) && !OLD_MAIL.test(one));
+  return [...verdicts, ...alarms].flatMap((text) => {
     const blamed = world.machines.find(({ name }) => text.includes(`SMTP node ${name}`));
     if (!blamed || !hadSporadicRun(world, blamed.run!.process.name)) return `blame: ${text}`;
     world.ledger.count('exempt blame');

@@ -9,9 +9,9 @@ import { plainDelayMs } from './plain-mta.js';
 
 const HONEST_WORDINGS = WORDINGS.filter((wording) => wording !== 'misleading');
 /** No period ends near a retry, where a few milliseconds would decide between two attempts. */
-const HABITS: readonly Omit<Receiver, 'domain' | 'wording'>[] = [
+const HABITS: readonly Partial<Receiver>[] = [
   {},
-  { greylistMs: 30_000 },
+  { greylistMs: 30_000, wording: 'postscreen' },
   { greylistMs: 300_000 },
   { greylistMs: 1_800_000 },
   { firstMx: 'down' },

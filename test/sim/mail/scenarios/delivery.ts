@@ -101,6 +101,16 @@ async function flush(world: MailWorld): Promise<void> {
 
 export const DELIVERY_SCENARIOS: readonly Scenario[] = [
   {
+    name: 'a receiver that takes one connection gets all its mail',
+    options: { nodes: 1 },
+    async story(world) {
+      world.provider('b.test').connectionsMax = 1;
+      for (let count = 0; count < 8; count += 1) world.submit({ to: [`user${count}@b.test`] });
+      await world.settle();
+      assert(world.ledger.counts.has('connections'), 'a connection was refused');
+    },
+  },
+  {
     name: 'a healthy world delivers everything, and doctor is silent',
     options: { settings: { ...LISTS, ...WEBHOOK } },
     story: healthyWorld,

@@ -43,6 +43,12 @@ export const ORDINARY_DAY_SCENARIOS: readonly Scenario[] = [
     messages: mailing(listOf('user user user user user user unlucky')),
     sporadic: new Map([['unlucky6@b.test', 1]]),
   }),
+  dayScenario('ordinary day: postscreen greylists each node', {
+    ...TIDY_DAY,
+    nodes: 3,
+    receivers: [{ domain: 'b.test', wording: 'postscreen', greylistMs: 30_000 }],
+    messages: mailing(listOf('user user user user user user')),
+  }),
   dayScenario('ordinary day: an old list has five dead addresses in a row', {
     ...TIDY_DAY,
     messages: mailing(listOf('dead user dead user dead dead dead dead dead user')),

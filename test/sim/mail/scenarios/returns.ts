@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { LateReports, reportText, UNKNOWN_USER } from '../late-reports.js';
+import { REPORT_TAG } from '../ledger.js';
 import { FATE, type SettingSections, SMARTHOST, WEBHOOK_SENDER } from '../settings.js';
 import type { MailWorld, WorldOptions } from '../world.js';
 import { historyOf, type Scenario } from './scenario.js';
@@ -110,6 +111,67 @@ const OWN_BOUNCES: readonly Scenario[] = [
   },
 ];
 
+const IN_RELAY_DOMAIN = { smtp: { ...FATE.smtp, relay_domains: ['app.test'] } };
+
+const LOOPS: readonly Scenario[] = [
+  {
+    name: 'return domain in a relay domain: a bounce passes the smarthost once, however fast',
+    options: behindSmarthost(IN_RELAY_DOMAIN),
+    async story(world) {
+      routeBack(world);
+      for (const ms of [0, 2_000]) {
+        world.provider(SMARTHOST).delayMs = (step) => (step === 'final reply' ? ms : 0);
+        world.submit({ to: ['full@b.test'] });
+        await world.settle();
+      }
+      assert.equal(world.ledger.copies.length, 2);
+      assert.deepEqual(await keptMail(world), Array(2).fill('news@app.test unreported'));
+    },
+  },
+  {
+    name: 'return domain in a relay domain: only mail in a loop is stopped',
+    options: behindSmarthost(IN_RELAY_DOMAIN),
+    async story(world) {
+      const reports = new LateReports(world);
+      const { copies } = world.ledger;
+      const pass = async (from: string, to: string, text = copies.at(-1)!.text) => {
+        const { length } = copies;
+        const reply = await world.finish(reports.offer(world.node(1).run!, from, to, text));
+        await world.settle();
+        return copies.length > length ? 'forwarded' : reply?.code;
+      };
+      const ofOtherCluster = `X-Helios-Queue-Id: ${'0'.repeat(22)}\r\nMessage-ID: <${REPORT_TAG}@b.test>\r\n\r\n`;
+      assert.equal(await pass('', 'news@app.test', ofOtherCluster), 'forwarded');
+      assert.equal(await pass('', 'ann@app.test'), 'forwarded');
+      assert.equal(await pass('', 'ann@app.test'), 250);
+      for (const result of ['forwarded', 'forwarded', 554])
+        assert.equal(await pass('bob@b.test', 'ann@app.test'), result);
+    },
+  },
+  {
+    name: 'return domain in a relay domain: the copy of a relayed bounce is resent by ID, or dropped first',
+    options: behindSmarthost(IN_RELAY_DOMAIN),
+    async story(world) {
+      const smarthost = world.provider(SMARTHOST);
+      for (const name of ['dead-noreply', 'news', 'news']) {
+        const { length } = world.ledger.refusals;
+        smarthost.judgeSender = () => (world.ledger.refusals.length === length ? 'account' : null);
+        world.submit({ from: `${name}@app.test`, to: ['ann@b.test'] });
+        await world.settle();
+        // A refusal on a reused connection would be tried again.
+        await world.advance('7s');
+      }
+      assert.deepEqual(await keptMail(world), ['dead-noreply@app.test unreported']);
+      const failed = await world.finish(world.operator.list(['failed']));
+      const [first, second] = failed.filter(({ from }) => from === 'news@app.test');
+      assert(await world.finish(world.operator.change('resend', second!.id)));
+      const { kept } = world.node(1).run!.node.service.queue;
+      const dropped = await world.finish(kept.trim(world.view.keptBytes().counted - 1).next());
+      assert.deepEqual(dropped.value, [first!.id]);
+    },
+  },
+];
+
 const INCOMING_MAIL: readonly Scenario[] = [
   {
     name: 'return domain: a probe and a report with a sender pass, and a letter is refused',
@@ -171,4 +233,4 @@ const INCOMING_MAIL: readonly Scenario[] = [
   },
 ];
 
-export const RETURN_SCENARIOS = [...OWN_BOUNCES, ...INCOMING_MAIL];
+export const RETURN_SCENARIOS = [...OWN_BOUNCES, ...LOOPS, ...INCOMING_MAIL];

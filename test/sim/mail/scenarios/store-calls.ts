@@ -2,6 +2,7 @@
 // so a new call is covered without a change here.
 
 import assert from 'node:assert/strict';
+import { sampleOf } from '../../../harness/scale.js';
 import { CALL_FAULTS, type CallFault } from '../../runtime/store-link.js';
 import type { Letter } from '../sender.js';
 import type { MailWorld, WorldOptions } from '../world.js';
@@ -91,7 +92,7 @@ async function sweep(world: MailWorld, task: Task): Promise<void> {
     (call) => task.restarts || !polls.includes(call),
   );
   const missed: string[] = [];
-  for (const call of calls) {
+  for (const call of sampleOf(calls)) {
     for (const fault of CALL_FAULTS) {
       // A read that arrives late has no effect.
       if (fault === 'late request' && world.store.isRead(call.split(' ')[0]!)) continue;
