@@ -7,6 +7,7 @@ import { isWithin, type RestorePoint, type TimedIndex } from './moment.js';
 import {
   DESCRIPTION,
   ENCRYPTED_SUFFIX,
+  lastMarkedIndex,
   parseSegmentFiles,
   SNAPSHOT,
   type StoredSegment,
@@ -28,6 +29,8 @@ export interface StoredBackup {
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
   /** A log segment is missing, empty or truncated, so the later ones cannot be used. */
   readonly hasGap?: boolean;
+  /** Entries after `last` were archived up to at least this index, and are lost. Otherwise 0. */
+  readonly lostThrough?: number;
   /** The name of the truncated segment at which the usable log ends. */
   readonly truncatedFile?: string | undefined;
   /** Entries after this index were discarded by a disaster recovery, and must be skipped. */
@@ -151,7 +154,19 @@ async function readBackup(
   }
   const all = totalBytes(files);
   const hasGap = segments.some(({ index }) => index > last.index);
-  return { place, folder, title, about, pieces, bytes: all, last, hasGap, truncatedFile };
+  const backup = { place, folder, title, about, pieces, bytes: all, last, hasGap, truncatedFile };
+  return { ...backup, lostThrough: await lastLostIndex(backup, files) };
+}
+
+async function lastLostIndex(
+  { place, folder, about, last }: StoredBackup,
+  files: readonly StoredFile[],
+): Promise<number> {
+  const marked = lastMarkedIndex(files);
+  if (marked <= last.index) return 0;
+  // A listing is not atomic: it can miss a new segment, and yet have the marker of the next one.
+  const now = contiguousSegments(about, parseSegmentFiles(await place.files(folder)));
+  return now.last.index < marked ? marked : 0;
 }
 
 function totalBytes(files: readonly StoredFile[]): number {

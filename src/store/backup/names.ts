@@ -77,6 +77,15 @@ function parseSizeMarkers(files: readonly StoredFile[]): ReadonlyMap<string, num
   return sizes;
 }
 
+/**
+ * The last entry that the markers prove to have been archived. A marker precedes its own segment,
+ * so it proves only the entries before that segment.
+ */
+export function lastMarkedIndex(files: readonly StoredFile[]): number {
+  const starts = [...parseSizeMarkers(files).keys()].map((range) => Number.parseInt(range, 10));
+  return starts.reduce((last, first) => Math.max(last, first - 1), 0);
+}
+
 /** The name of a snapshot or segment in a backup with these public keys. */
 export function storedName(name: string, recipients: readonly string[] = []): string {
   return recipients.length === 0 ? name : name + ENCRYPTED_SUFFIX;

@@ -11,7 +11,7 @@ import {
   pointTooEarlyError,
   type StoredBackup,
 } from './catalogue.js';
-import type { RestorePoint } from './moment.js';
+import { isWithin, type RestorePoint } from './moment.js';
 import { startOf } from './names.js';
 import type { BackupTarget } from './target.js';
 import { leadsTo, survivingHistory } from './timelines.js';
@@ -27,6 +27,8 @@ export interface RestorePlan {
   /** Null if nothing can be restored. The only obstacle then says why. */
   readonly backup: StoredBackup | null;
   readonly obstacles: readonly RestoreObstacle[];
+  /** The log once went further. That is no obstacle, because the backup has all that is left. */
+  readonly lostTail?: string | undefined;
 }
 
 /** A null `moment` means the latest state. With `cluster`, other clusters' backups are ignored. */
@@ -60,7 +62,25 @@ export async function planRestore(
     if (isComplete && (isUnreadable || startOf(folder) >= startOf(backup.folder)))
       obstacles.push({ problem, isLoss: !isUnreadable });
   }
-  return { backup, obstacles };
+  return { backup, obstacles, lostTail: lostTailAfter(backup, history, moment) };
+}
+
+/** After its loss, the newest backup may end before an older one, which is then `chosen`. */
+function lostTailAfter(
+  chosen: StoredBackup,
+  history: readonly StoredBackup[],
+  moment: RestorePoint | null,
+): string | undefined {
+  if (chosen.hasGap) return undefined;
+  const damaged = history
+    .filter(({ about }) => about.timeline === chosen.about.timeline && isWithin(about, moment))
+    .findLast(({ lostThrough = 0 }) => lostThrough > chosen.last.index);
+  if (damaged === undefined) return undefined;
+  const { title, last, lostThrough } = damaged;
+  return (
+    `${title} is damaged: the log after entry ${last.index} is missing, although it was archived ` +
+    `at least up to entry ${lostThrough}`
+  );
 }
 
 function refusal(problem: string, isLoss: boolean): RestorePlan {
@@ -94,11 +114,12 @@ export async function findBackupCovering(
   moment: RestorePoint | null,
   onSkipped: (problem: string) => void = () => {},
   cluster?: string,
-): Promise<StoredBackup> {
-  const { backup, obstacles } = await planRestore(place, await listBackups(place), moment, cluster);
+): Promise<StoredBackup & Pick<RestorePlan, 'lostTail'>> {
+  const catalogue = await listBackups(place);
+  const { backup, obstacles, lostTail } = await planRestore(place, catalogue, moment, cluster);
   if (backup === null) throw new OperationalError('E_BACKUP', obstacles[0]!.problem);
   for (const { problem } of obstacles) onSkipped(problem);
-  return backup;
+  return { ...backup, lostTail };
 }
 
 /** Why `restore` would refuse the latest state of this cluster. */
@@ -110,8 +131,8 @@ export async function latestStateObstacles(
   return (await planRestore(place, catalogue, null, cluster)).obstacles;
 }
 
-/** Why `restore` would refuse this backup if --from named it; empty if it would not. */
+/** Why `restore` would refuse or warn if --from named this backup; empty if it is intact. */
 export async function problemOfBackup(backup: StoredBackup): Promise<string> {
-  const { obstacles } = await planRestore(backup.place, { backups: [backup], broken: [] }, null);
-  return obstacles[0]?.problem ?? '';
+  const plan = await planRestore(backup.place, { backups: [backup], broken: [] }, null);
+  return plan.obstacles[0]?.problem ?? plan.lostTail ?? '';
 }

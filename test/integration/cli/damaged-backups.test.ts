@@ -1,5 +1,5 @@
 // Damages a backup location at random. `backup verify` must succeed exactly if `restore` accepts the
-// location, and every finished backup restores to the end that `backup list` reports.
+// location without a warning, and every finished backup restores to the end in `backup list`.
 
 import {
   cpSync,
@@ -15,7 +15,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
-import { isSizeMarker } from '../../../src/store/backup/names.js';
+import { isSizeMarker, parseSegmentFiles } from '../../../src/store/backup/names.js';
 import { archiveLog, writeBackup } from '../../../src/store/backup/write-backup.js';
 import { tries } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -70,11 +70,11 @@ const pathsIn = (directory: string): string[] =>
     .sort()
     .map((name) => join(directory, name));
 
-/** False if `restore` refuses. Otherwise it must restore every key up to the listed end. */
+/** False if `restore` refuses or warns of a loss. It must restore every key up to the listed end. */
 async function restores(from: string): Promise<boolean> {
   const dataDir = join(root, 'restored');
   rmSync(dataDir, { recursive: true, force: true });
-  const { code, out } = await cli(['restore', '--from', from, '--data-dir', dataDir], env);
+  const { code, out, error } = await cli(['restore', '--from', from, '--data-dir', dataDir], env);
   if (code !== 0) return false;
   const listed: { index: number }[] = JSON.parse(
     (await cli(['--json', 'backup', 'list', '--from', from])).out,
@@ -83,8 +83,22 @@ async function restores(from: string): Promise<boolean> {
   expect(out).toContain(
     `Restored ${written.filter((index) => index <= end).length} keys at index ${end} `,
   );
-  return true;
+  return !error.includes('is damaged');
 }
+
+it.each([
+  [0, 1, true],
+  [0, 2, false],
+  [1, 2, false],
+])('backup %i without its last %i log files passes for intact: %s', async (at, lost, isIntact) => {
+  const from = join(root, `tail-${at}-${lost}`);
+  cpSync(pathsIn(join(root, 'intact'))[at]!, from, { recursive: true });
+  const files = parseSegmentFiles(await new Directory(systemDisk, from).files(''));
+  for (const { name } of files.slice(-lost)) rmSync(join(from, name));
+  expect(await restores(from)).toBe(isIntact);
+  expect(existsSync(join(root, 'restored/appendonlydir'))).toBe(true);
+  expect((await cli(['backup', 'verify', '--from', from], env)).code).toBe(isIntact ? 0 : 1);
+});
 
 it.each(Array.from({ length: tries(160) }, (_, seed) => seed))(
   'verify agrees with restore, seed %i',

@@ -153,6 +153,8 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
       options.logger.warn('Skipping a newer backup', { problem });
     };
     const backup = await findBackupCovering(place, moment, onSkipped, options.cluster);
+    if (backup.lostTail !== undefined)
+      options.logger.warn('The latest writes cannot be restored', { problem: backup.lostTail });
     if (backup.isForkUnknown) {
       options.logger.warn(
         'The restored data may include writes that a disaster recovery discarded',
