@@ -98,6 +98,7 @@ export const INFO_NAMES = [
   'raft_fenced',
   'raft_fence_cause',
   'raft_claimed_by',
+  'raft_set_aside_log',
   'raft_split_from',
   'raft_unreachable_peers',
   'raft_clocks_ahead_ms',

@@ -42,6 +42,7 @@ import {
   reportedConditions,
   votersWithData,
 } from './failures.js';
+import { diagnoseSetAside, lostDataAdvice } from './set-aside-advice.js';
 
 export interface Finding extends Advised {
   /** A `problem` affects clients now, or will after the next failure. */
@@ -247,7 +248,8 @@ function checkDetachedMembers(view: StoreView): Finding[] {
       view.members.filter(isReplicating).every(isEmptyVoter) &&
       view.members.some(isEmptyVoter);
     if (isExplained || isRefusing) return [];
-    return [{ level: 'problem', member: member.id, ...DIAGNOSES[detachment] }];
+    const diagnosis = diagnoseSetAside(member) ?? DIAGNOSES[detachment];
+    return [{ level: 'problem', member: member.id, ...diagnosis }];
   });
 }
 
@@ -335,11 +337,8 @@ function checkQuorum(view: StoreView): Finding[] {
   const up = withData.filter(isReplicating).length;
   const majority = Math.floor(voters.length / 2) + 1;
   if (withData.length < majority) {
-    return about(
-      `${voters.length - withData.length} of ${voters.length} voters have lost their data: no quorum, so writes are refused`,
-      'If their volumes are permanently lost, run helios-cli recover on a member that has data, ' +
-        'after reading "Permanent loss of quorum" in docs/operate/disaster-recovery.md.',
-    );
+    const what = `${voters.length - withData.length} of ${voters.length} voters have lost their data: no quorum, so writes are refused`;
+    return [{ level: 'problem', member: '', what, ...lostDataAdvice(view) }];
   }
   if (up < majority && withData.filter(isUp).length >= majority) {
     return about(
@@ -391,7 +390,7 @@ function checkQuorum(view: StoreView): Finding[] {
 
 function checkLoading(info: InfoFields, member: MemberView): CheckResult {
   const isExplained = hasCondition(member, 'quarantined') || hasCondition(member, 'behind');
-  if (info.get('loading') !== '1' || isExplained) return null;
+  if (info.get('loading') !== '1' || isExplained || diagnoseSetAside(member)) return null;
   const advice = 'If this persists, its log shows what it is waiting for.';
   return ['problem', 'is starting, and refuses clients', advice];
 }

@@ -391,6 +391,7 @@ function makeMembership(options: AssemblyOptions, context: AssemblyContext): Mem
     respAddress: formatAddress(advertiseAddr.host, advertiseAddr.port),
     raftAddress: formatAddress(raftAdvertiseAddr.host, raftAdvertiseAddr.port),
     known: settled.members,
+    setAsideLog: opened.setAsideLog,
     peerCheck,
     timelines: options.timelines,
     fence: options.fence,

@@ -3,6 +3,7 @@
 
 import type { ConditionSet, MemberCondition } from '../../base/conditions.js';
 import type { MemoryLimits } from '../../base/log-entry.js';
+import type { SetAsideLog } from '../../base/set-aside-log.js';
 import type { CertificateExpiry } from '../../platform/member-keys.js';
 import type { DataCopy, LogCopy } from '../backup/copy.js';
 import type { Machine } from '../machine/machine.js';
@@ -208,6 +209,7 @@ export interface MembershipStatus {
   readonly fence?: FenceCause | undefined;
   /** A member of another cluster that lists this node as a member; empty for none. */
   readonly claimedBy?: string;
+  readonly setAsideLog?: SetAsideLog | undefined;
   /** UUID of this node's data directory. */
   readonly uuid: string;
   /** Whether this node is a full member; see Admission of the core. */

@@ -18,6 +18,7 @@ import { waitForVoters } from '../../harness/membership.js';
 import { freePort } from '../../harness/ports.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
+import { at, cli, doctorReports } from '../cli/run-cli.js';
 
 /** Flips a bit of the log's byte that `locate` finds. */
 function flipBit({ dataDir }: Daemon, locate: (bytes: Buffer) => number): void {
@@ -100,6 +101,40 @@ describe('three members', () => {
       async () => (await ask(victim.port, 'SET after 1')) === 'OK',
     );
     await other.start();
+  });
+
+  it('name the command that restores the newest log, if all have set their logs aside', async () => {
+    const { daemons } = cluster;
+    const [stale, newest, last] = daemons.toSorted((a, b) => a.id.localeCompare(b.id));
+    const ringOf = ({ dataDir }: Daemon): string => join(dataDir, 'appendonlydir/helios.ring');
+    const startAll = () => Promise.all(daemons.map((daemon) => daemon.start()));
+    const killAll = () => Promise.all(daemons.map((daemon) => daemon.kill()));
+    await eventually('all members use a ring', async () => {
+      await ask(last!.port, 'INCR visits');
+      return daemons.every((daemon) => existsSync(ringOf(daemon)));
+    });
+    await stale!.kill();
+    await eventually('a write', async () => (await ask(newest!.port, 'SET order 1')) === 'OK');
+    await killAll();
+    for (const daemon of daemons) rmSync(ringOf(daemon));
+    damageLog(last!);
+    await startAll();
+    // The second start finds damage too, in a log without entries.
+    await killAll();
+    writeFileSync(join(newest!.dataDir, 'appendonlydir/appendonly.aof.manifest'), 'x');
+    await startAll();
+
+    const { id, dataDir } = newest!;
+    const command = `restore --from ${dataDir}/appendonlydir.discarded --data-dir NEW --node-id ${id}`;
+    await doctorReports(stale!.port, 1, new RegExp(command));
+    expect((await at(newest!, 'recover', id)).error).toContain(command);
+    await killAll();
+    expect((await cli(command.replace(' NEW', ` ${dataDir}.new`).split(' '))).code).toBe(0);
+    for (const daemon of daemons) remove('')(daemon);
+    renameSync(`${dataDir}.new`, dataDir);
+    await startAll();
+    await waitForVoters(newest!, 3);
+    expect(await ask(stale!.port, 'GET order')).toBe('1');
   });
 
   it('find a member that restarts at another address', async () => {

@@ -4,6 +4,7 @@
 import { type ClockLag, NO_CLOCK_LAG } from '../../../base/clock-lag.js';
 import { OperationalError } from '../../../base/errors.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
+import type { SetAsideLog } from '../../../base/set-aside-log.js';
 import type { LogFields, Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -23,7 +24,7 @@ import type {
 import type { Config } from '../../settings/load.js';
 import { findBackup } from '../../storage/backup.js';
 import { oldestFormatIn } from '../../storage/data-format.js';
-import { discardLog } from '../../storage/discard-log.js';
+import { discardLog, inspectDiscardedLog } from '../../storage/discard-log.js';
 import { DiskSpace } from '../../storage/disk-space.js';
 import { openLogStore, type RecoveredLog } from '../../storage/log-recovery.js';
 import type { LogStore, LogStoreOptions } from '../../storage/log-store.js';
@@ -96,6 +97,8 @@ export interface OpenedMember extends LoadedState {
   readonly admission: Admission;
   /** True if the node has left its cluster and is waiting to join another. */
   readonly hasLeft: boolean;
+  /** Known only if the node starts without other data. */
+  readonly setAsideLog?: SetAsideLog | undefined;
   /** The stored roster; empty at the first start. */
   readonly roster: Roster;
   readonly members: readonly MemberAddress[];
@@ -128,7 +131,9 @@ export async function openMember(options: OpenOptions): Promise<OpenedMember> {
   const space = createDiskSpace(options);
   const stable = await openStable(options, space);
   try {
-    return await openOrRejoin(options, space, stable);
+    const opened = await openOrRejoin(options, space, stable);
+    if (opened.admission !== 'joining' || opened.store.lastIndex > 0) return opened;
+    return { ...opened, setAsideLog: await inspectDiscardedLog(disk, dataDir) };
   } catch (error) {
     await stable.close();
     throw error;
@@ -378,7 +383,7 @@ async function openLog(
     if (!rejoining || !(foreign || isDamage(error))) throw error;
   }
   const kept = await discardLog(options.disk, options.directory);
-  logger.warn('Moved the unusable log aside to rejoin the cluster', { kept });
+  if (kept !== '') logger.warn('Moved the unusable log aside to rejoin the cluster', { kept });
   return openLogStore(options);
 }
 

@@ -28,6 +28,8 @@ export interface ListSources {
 /** Additional state of a member, tracked by Members. */
 export interface TrackedMemberState {
   readonly address: string;
+  /** The client address of a member that has had no link; empty if it is unknown. */
+  readonly heardRespAddress: string;
   /** The member has announced a graceful shutdown. */
   readonly announcedShutdown: boolean;
 }
@@ -35,15 +37,15 @@ export interface TrackedMemberState {
 /** Replication progress is available only on the leader. */
 export function listMembers(
   { nodeId, respAddress, profile, core, links, health, times }: ListSources,
+  membership: Membership,
   known: (id: string) => TrackedMemberState,
 ): MemberInfo[] {
-  const { membership } = core;
   const status = core.status();
   return allMembers(membership).map((id): MemberInfo => {
     const row = rosterMember(membership.roster, id);
     const progress = status.peers.find((peer) => peer.id === id);
     const own = id === nodeId;
-    const { address, announcedShutdown } = known(id);
+    const { address, heardRespAddress, announcedShutdown } = known(id);
     const connected = own || links.isUp(id);
     const {
       httpUrl = '',
@@ -58,7 +60,7 @@ export function listMembers(
       uuid: row?.uuid ?? '',
       key: row?.key ?? '',
       address,
-      respAddress: own ? respAddress : (links.identityOf(id)?.respAddress ?? ''),
+      respAddress: own ? respAddress : (links.identityOf(id)?.respAddress ?? heardRespAddress),
       httpUrl,
       program,
       tlsPort,

@@ -2,9 +2,10 @@
 // whether this node is one. The roster in the core decides who the members are. The list this node
 // was started with is used until there is a roster.
 
+import type { SetAsideLog } from '../../../base/set-aside-log.js';
 import type { MemberIdentity, MemberProfile } from '../../peer/handshake.js';
 import type { MemberAddress } from '../../peer/links.js';
-import { allMembers } from '../../raft/membership.js';
+import { allMembers, membershipOf } from '../../raft/membership.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { Membership, Roster } from '../../raft/types.js';
 import type { MemberInfo, MembershipStatus } from '../group.js';
@@ -29,6 +30,7 @@ export interface MembersParts extends GroupContext {
   readonly raftAddress: string;
   /** The configured peers. Their addresses are dialed in addition to those in the roster. */
   readonly known: readonly MemberAddress[];
+  readonly setAsideLog: SetAsideLog | undefined;
   readonly peerCheck: PeerCheck;
   readonly health: GroupHealth;
   readonly times: StandingTimes;
@@ -138,10 +140,25 @@ export class Members {
   }
 
   list(): MemberInfo[] {
-    return listMembers(this.#parts, (id) => ({
+    const { core, peerCheck } = this.#parts;
+    const former = this.#formerMembership();
+    return listMembers(this.#parts, former ?? core.membership, (id) => ({
       address: this.addressOf(id),
+      heardRespAddress: former === null ? '' : (peerCheck.respAddresses.get(id) ?? ''),
       announcedShutdown: this.stopping.has(id),
     }));
+  }
+
+  /** For `doctor`, a node that has lost its log and finds no leader lists the members that it knew. */
+  #formerMembership(): Membership | null {
+    const { core, peerCheck, known, setAsideLog } = this.#parts;
+    if (core.admission !== 'joining' || core.lastIndex > 0 || core.leader !== '') return null;
+    const roster = peerCheck.storedRoster;
+    const idsOf = (votes: boolean): string[] =>
+      roster.members.filter(({ promote }) => promote === votes).map(({ id }) => id);
+    if (roster.clusterId !== '') return membershipOf(idsOf(true), idsOf(false), roster);
+    const configured = known.map(({ id }) => id);
+    return setAsideLog === undefined ? null : membershipOf(configured, []);
   }
 
   get clusterId(): string {
@@ -161,6 +178,11 @@ export class Members {
     return new Map(running.map((id) => [id, links.identityOf(id)?.runId ?? '']));
   }
 
+  /** Undefined once this node has data again. */
+  get setAsideLog(): SetAsideLog | undefined {
+    return this.#parts.core.lastIndex === 0 ? this.#parts.setAsideLog : undefined;
+  }
+
   status(): MembershipStatus {
     const { core, uuid, level, profile, timelines, fence } = this.#parts;
     const { roster } = core.membership;
@@ -175,6 +197,7 @@ export class Members {
       },
       fence: fence.cause,
       claimedBy: fence.claimedBy,
+      setAsideLog: this.setAsideLog,
       standing: this.removed ? 'removed' : core.admission,
       pending: pendingChange(core.membership, core.committedMembership),
       transferee: core.status().transferee,

@@ -66,7 +66,8 @@ function planIdentity(membership: Membership, facts: MemberLookup): PlannedChang
     if (seen.key !== row.key && !seen.trusted && roster.removedKeys.includes(seen.key)) continue;
     const moved = seen.address !== row.address && reachedAt !== row.address;
     if (!moved && seen.key === row.key) continue;
-    const address = moved ? seen.address : row.address;
+    // The first roster after a restore or an import has neither a key nor an address.
+    const address = moved || row.address === '' ? seen.address : row.address;
     const changed = withMember(roster, { ...row, key: seen.key, address });
     const what = moved ? 'Member has moved' : 'Member has a new key';
     return { voters, learners, roster: changed, what, member: row.id };

@@ -72,6 +72,8 @@ export class PeerCheck {
   readonly unlisted = new Map<string, string>();
   /** The unlisted peers that are trusted members of a cluster, and so have data. */
   readonly unlistedWithData = new Set<string>();
+  /** The client addresses of the stored roster's members, even if their directories were refused. */
+  readonly respAddresses = new Map<string, string>();
   /** Incremented whenever a peer reports a new address. */
   changes = 0;
 
@@ -124,6 +126,8 @@ export class PeerCheck {
     const { raftAddress: address, capacity, diskCapacity } = member;
     const before = this.#greetings.get(id)?.address ?? this.unlisted.get(id);
     if (before !== address) this.changes++;
+    if (rosterMember(this.storedRoster, id) !== null)
+      this.respAddresses.set(id, member.respAddress);
     if (member.trusted) this.unlistedWithData.delete(id);
     if (allMembers(this.#parts.membership()).includes(id)) {
       const at = this.#parts.now();

@@ -2,6 +2,7 @@
 // that neither it nor any member that it reaches still has a leader.
 
 import { SHARD_RECOVERY_LEVEL, TIMELINES_LEVEL } from '../../../base/feature-levels.js';
+import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../../base/set-aside-log.js';
 import { isoTime } from '../../../platform/iso-time.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import { SLOTS_COMMAND } from '../../machine/sharding/slots.js';
@@ -112,6 +113,7 @@ export class Recovery {
     if (fence.cause === 'recovery') return `the cluster was already recovered without ${nodeId}`;
     if (fence.cause === 'diverged') return `${nodeId} is fenced: see helios-cli doctor`;
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
+    if (core.lastIndex === 0) return this.#emptyLogRefusal();
     if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
     if (this.#hasTimelines) return null;
     const connected = this.#connectedIds();
@@ -125,6 +127,19 @@ export class Recovery {
     return (
       'a replica of a shard can be promoted only after all members were upgraded: stop it, and ' +
       'use its data directory as the backup for helios-cli restore'
+    );
+  }
+
+  #emptyLogRefusal(): string {
+    const { nodeId, members } = this.#parts;
+    const log = members.setAsideLog;
+    const refusal = `${nodeId} cannot be promoted`;
+    if (log === undefined)
+      return `${refusal}: it has no data. helios-cli doctor shows what the other members have`;
+    return (
+      `${refusal}: it has set its log aside, which ends at entry ${log.index}. Unless helios-cli ` +
+      `doctor finds newer data on another member, follow ${SET_ASIDE_RUNBOOK} with this command: ` +
+      restoreCommand(nodeId, log)
     );
   }
 

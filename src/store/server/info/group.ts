@@ -2,6 +2,7 @@
 // persistence and keyspace.
 
 import { conditionNames, standingOf } from '../../../base/conditions.js';
+import { formatSetAsideLog } from '../../../base/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies, MembershipStatus } from '../../replica/group.js';
@@ -168,6 +169,7 @@ function membershipFields(membership: MembershipStatus): InfoField[] {
     ['raft_fenced', membership.fence === undefined ? 0 : 1],
     ['raft_fence_cause', membership.fence ?? ''],
     ['raft_claimed_by', membership.claimedBy ?? ''],
+    ['raft_set_aside_log', membership.setAsideLog ? formatSetAsideLog(membership.setAsideLog) : ''],
     ['raft_split_from', membership.timeline?.rivals.join(',') ?? ''],
     ['raft_node_uuid', membership.uuid],
     ['raft_standing', membership.standing],
