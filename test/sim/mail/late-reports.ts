@@ -137,9 +137,7 @@ export class LateReports {
     for (const batch of batches.filter(({ length }) => length > 0)) {
       const report = reportText(text, batch, chance.of(0.5));
       this.#world.ledger.count('late report');
-      // With a recipient list, an unlisted return address takes only the null sender.
-      const hasList = this.#world.node(1).files.config.recipients.length > 0;
-      const sender = chance.of(this.oddityRate) && !hasList ? REPORT_SENDER : '';
+      const sender = chance.of(this.oddityRate) && !this.#checksRecipients ? REPORT_SENDER : '';
       this.send(from, report, chance.pick(this.delaysMs), sender);
       if (!chance.of(this.repeatRate)) continue;
       this.#world.ledger.count('repeated report');
@@ -148,6 +146,12 @@ export class LateReports {
     for (const copy of copies) {
       if (mailboxState(copy.to) === 'live' && chance.of(this.noiseRate)) this.#makeNoise(copy);
     }
+  }
+
+  /** In a relay domain, these checks may refuse a report that has a sender, as the manual says. */
+  get #checksRecipients(): boolean {
+    const { relayDomains, recipients, verifyRecipients } = this.#world.node(1).files.config;
+    return relayDomains.length > 0 && (recipients.length > 0 || verifyRecipients !== 'never');
   }
 
   #makeNoise(copy: Copy): void {
