@@ -3,6 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { assert } from '../../base/assert.js';
 import { pluralize } from '../../base/quantities.js';
 import { QueueControl } from '../../mail/queue/queue-control.js';
 import { mailSettings } from '../../mail/settings/settings.js';
@@ -51,6 +52,11 @@ export function unfinishedRestoreError({ startedAt, request }: RestoreRecord): C
   );
 }
 
+/** The loaded data is in clear text, so it must not outlast the run. */
+export function discardLoadedData(directory: string): void {
+  rmSync(join(directory, STAGING_FOLDER), { recursive: true, force: true });
+}
+
 export class ClusterRestore {
   /** What load() has loaded, by shard. */
   readonly loaded = new Map<number, RestoredShard>();
@@ -81,7 +87,7 @@ export class ClusterRestore {
     const repeated = latest?.request === request ? latest : null;
     const resumed = repeated?.isFinished === false ? repeated : null;
     const installed: number[] = [];
-    this.discardLoadedData();
+    discardLoadedData(this.#parts.path);
     for (const shard of shards) {
       const plan = await this.#planRepeat(shard, repeated);
       if (plan.step === 'keep') {
@@ -125,6 +131,8 @@ export class ClusterRestore {
     const pending = shards.filter(
       ({ number }) => this.shards.includes(number) && !installed.includes(number),
     );
+    const isLoaded = pending.every(({ number }) => this.loaded.has(number));
+    assert(isLoaded, 'no node stops before the backup of its shard is loaded');
     await this.#save({});
     // Mail nodes need the store to finish their deliveries.
     await this.#stop((shard) => shard === 0);
@@ -139,7 +147,7 @@ export class ClusterRestore {
         origins: { ...this.#record.origins, [shard.number]: this.loaded.get(shard.number)! },
       });
     }
-    this.discardLoadedData();
+    discardLoadedData(this.#parts.path);
   }
 
   /** Call when the shards serve their slots, and before a mail node starts. */
@@ -162,10 +170,6 @@ export class ClusterRestore {
         'logins and DKIM keys are valid again',
     );
     await this.#save({ isFinished: true });
-  }
-
-  discardLoadedData(): void {
-    rmSync(this.#staging, { recursive: true, force: true });
   }
 
   /** `record` is null unless the latest restore had the same command line. */
@@ -254,7 +258,11 @@ export class ClusterRestore {
   }
 
   async #save(changes: Partial<RestoreRecord>): Promise<void> {
-    this.#record = { ...this.#record!, ...changes };
+    assert(this.#record?.isFinished === false, 'only a restore that is under way makes progress');
+    this.#record = { ...this.#record, ...changes };
+    const { shards, installed, isFinished } = this.#record;
+    assert(new Set(installed).size === installed.length, 'a restore installs each shard once');
+    assert(!isFinished || installed.length === shards.length, 'a finished restore has all shards');
     // One at a time, because two nodes may share a host.
     for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', this.#record);
   }

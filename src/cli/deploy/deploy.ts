@@ -15,6 +15,7 @@ import type { DeploymentDirectory } from '../init/directory.js';
 import { Adoption } from './adoption.js';
 import { DeployBackups } from './backups.js';
 import { ClusterProbe, type LiveNode } from './cluster-probe.js';
+import { discardLoadedData } from './cluster-restore.js';
 import {
   awaitFinalLevel,
   checkRollback,
@@ -234,7 +235,7 @@ class DeploySteps implements DeployOperation {
 
   async run(): Promise<string[]> {
     const { options, release, say } = this.#run;
-    const verified = await this.#deploy();
+    const verified = await this.#deploy().finally(() => discardLoadedData(this.#directory.path));
     if (options.isDryRun) return [];
     this.#deployment.noteDeployed(verified);
     for (const line of this.#deployment.upgradeScript()) say(line);

@@ -1,6 +1,7 @@
 // Keeps an upgrade reversible. The fallback is the release that the hosts ran before. Until the
 // upgrade is final, every host keeps its package, and the store stays at its feature level.
 
+import { assert } from '../../base/assert.js';
 import { bytesText } from '../../base/quantities.js';
 import { compareVersions } from '../../base/versions.js';
 import { numberIn } from '../../diagnostics/cluster-view.js';
@@ -32,6 +33,7 @@ export function runOf(
   own: HostRelease,
   hosts: readonly LockedHost[],
 ): DeployRun {
+  assert(levelCap === null || fallback !== null, 'the feature level is held only for a rollback');
   return {
     ...context,
     release: release === own.id ? own : releaseOnHosts(hosts, release),

@@ -2,6 +2,7 @@
 
 import { createReadStream, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { assert } from '../../base/assert.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { RESTORE_MARKER_FILE } from '../../store/storage/restore-mark.js';
 import type { DataPaths } from './data-protocol.js';
@@ -23,11 +24,12 @@ export function hasDataFiles({ settings }: NodeFolder, link: HostLink): Promise<
  * `replacement` from this machine, unless that is null.
  */
 export async function replaceData(
-  { say }: DeployContext,
+  { say, options }: DeployContext,
   node: NodeFolder,
   time: string,
   replacement: string | null,
 ): Promise<void> {
+  assert(node.isStore && !options.isDryRun, 'only a real run moves the data of a store node');
   const paths = pathsOf(node);
   const link = await HostLink.open(node.login);
   try {

@@ -1,6 +1,7 @@
 // Connects to the hosts and locks them. A run also locks the hosts that it does not change, because
 // two runs that each restart one member would lose the quorum together.
 
+import { assert } from '../../base/assert.js';
 import { formatDuration } from '../../base/quantities.js';
 import { CliError } from '../admin/errors.js';
 import { HostLink } from './host-link.js';
@@ -52,8 +53,9 @@ export class HostLocks {
   /** Throws the reason if the host is unreachable. */
   hostOf({ id }: NodeFolder): LockedHost {
     const host = this.#locked.get(id);
-    if (host === undefined) throw this.#failures.get(id);
-    return host;
+    if (host !== undefined) return host;
+    assert(this.#failures.has(id), 'a run tries to lock a host before it uses it');
+    throw this.#failures.get(id);
   }
 
   /** The lock lasts until close(). */

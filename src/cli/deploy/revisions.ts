@@ -3,6 +3,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
+import { assert } from '../../base/assert.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { CliError } from '../admin/errors.js';
 import { DeploymentDirectory } from '../init/directory.js';
@@ -108,6 +109,7 @@ export class Revisions {
 
   /** Call before the first change. The directory comes first, so a run can always be repeated. */
   async record(hosts: readonly LockedHost[], fallback: string | null): Promise<void> {
+    assert(!this.#context.options.isDryRun, 'a dry run records no revision');
     const latest = this.#latest;
     const isCurrent = latest?.contents === this.#contents && latest.fallback === fallback;
     if (!isCurrent || latest.id !== this.#history.at(-1)?.id) {
@@ -127,7 +129,8 @@ export class Revisions {
     for (const host of hosts) {
       if (revisionOf(host)?.id === revision.id && host.state.deployed?.history) continue;
       const { id, service, identity } = host.folder;
-      const history = this.#fileHistories.get(id)!;
+      const history = this.#fileHistories.get(id);
+      assert(history !== undefined, "a host's history is read before it is replaced");
       await host.link.call('saveRevision', service, { identity, revision, history });
     }
   }

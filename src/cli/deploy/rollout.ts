@@ -1,6 +1,7 @@
 // Brings the nodes up to date, one at a time. Each step follows from what the host and the daemon
 // report, so a run continues wherever an earlier one stopped.
 
+import { assert } from '../../base/assert.js';
 import { checkJoinRequest } from '../../diagnostics/findings.js';
 import { CliError } from '../admin/errors.js';
 import { isTimeout } from '../admin/session.js';
@@ -37,6 +38,8 @@ export class Rollout {
   /** Nodes that run, but wait for a quorum or for `addpeer`. */
   readonly waiting = new Set<TargetNode>();
   readonly #run: DeployRun;
+  /** The node that the cluster can spare now. Any restart ends its turn. */
+  #turn: TargetNode | null = null;
 
   constructor(run: DeployRun) {
     this.#run = run;
@@ -67,7 +70,7 @@ export class Rollout {
       await this.#awaitLoading(node);
       if ((await node.link.call('state')).state !== 'stopped') continue;
       remaining.delete(node);
-      unconfirmed.push(await this.#restart(node, await this.#plan(node)));
+      unconfirmed.push(await this.#restart(node, this.#startPlan));
     }
     while (remaining.size > 0) {
       if (unconfirmed.length > 0 && (await this.#awaitQuorum()))
@@ -111,11 +114,13 @@ export class Rollout {
     if (changed !== null) await this.#confirmIfPossible([changed]);
   }
 
+  get #startPlan(): NodePlan {
+    return { action: 'start', reason: `Helios ${this.#run.release.version}`, live: null };
+  }
+
   async #plan(node: TargetNode): Promise<NodePlan> {
     const { cluster, release, options } = this.#run;
-    if ((await node.link.call('state')).state === 'stopped') {
-      return { action: 'start', reason: `Helios ${release.version}`, live: null };
-    }
+    if ((await node.link.call('state')).state === 'stopped') return this.#startPlan;
     const { files, program, runtime, needsRestart, unfinished } = await node.link.call('changes');
     const status = await cluster.status(node);
     const live = typeof status === 'string' ? null : status;
@@ -162,6 +167,7 @@ export class Rollout {
   async #reload(node: TargetNode, plan: NodePlan): Promise<ChangedNode> {
     const run = this.#run;
     const { id, link } = node;
+    assert(!run.options.isDryRun, 'a dry run reloads no node');
     run.say(`${id}: reloading (${plan.reason})`);
     this.actions[id] = 'reload';
     const { pid } = await link.call('state');
@@ -192,6 +198,10 @@ export class Rollout {
 
   async #restart(node: TargetNode, { action, reason, live }: NodePlan): Promise<ChangedNode> {
     const { id, link } = node;
+    assert(!this.#run.options.isDryRun, 'a dry run starts no node');
+    const needsTurn = node.isStore && action !== 'start';
+    assert(!needsTurn || this.#turn === node, 'a running member restarts only in its turn');
+    this.#turn = null;
     const options = await this.#restartOptions(node);
     const changedAt = await link.call('now');
     this.actions[id] = action;
@@ -238,6 +248,7 @@ export class Rollout {
 
   async #confirmAll(changed: readonly ChangedNode[]): Promise<void> {
     for (const each of changed) {
+      assert(each.node.id in this.actions, 'the result lists every changed node');
       await this.#awaitReady(each);
       await each.node.link.call('commit');
     }
@@ -308,7 +319,7 @@ export class Rollout {
   async #awaitTurn(node: TargetNode): Promise<string> {
     if (!node.isStore) return '';
     let lastLeaderAt = performance.now();
-    return waitOut(this.#run, node.id, settleMsOf(this.#run), async () => {
+    const obstacle = await waitOut(this.#run, node.id, settleMsOf(this.#run), async () => {
       const verdict = await this.#verdict(node);
       if (verdict.kind === 'leaderless') {
         return performance.now() - lastLeaderAt < QUORUM_WAIT_MS ? 'there is no leader' : '';
@@ -317,6 +328,8 @@ export class Rollout {
       if (verdict.kind === 'outage') this.#announceOutage(node);
       return verdict.kind === 'blocked' ? verdict.reason : '';
     });
+    this.#turn = obstacle === '' ? node : null;
+    return obstacle;
   }
 
   async #verdict(node: TargetNode): Promise<RestartVerdict> {

@@ -1,5 +1,6 @@
 // The steps of a deployment that decide which nodes form the cluster, and with which data.
 
+import { assert } from '../../base/assert.js';
 import { pluralize } from '../../base/quantities.js';
 import { CliError } from '../admin/errors.js';
 import { Deployment } from '../init/deployment.js';
@@ -37,6 +38,7 @@ export class DeployTopology {
   /** Of the shards that this run deploys. */
   readonly #plans = new Map<number, ShardPlan>();
   #abandonsRestore = false;
+  #mayChange = false;
 
   constructor(parts: TopologyParts) {
     const { run, directory, nodes, survey, leaving, rollout } = parts;
@@ -66,19 +68,14 @@ export class DeployTopology {
   /** Changes nothing on the hosts. `backups` has listed its locations. */
   async check(backups: DeployBackups): Promise<void> {
     const { run, leaving } = this.#parts;
-    try {
-      await (this.#restore?.load() ?? this.#refuseUnfinishedRestore());
-      this.#plan(backups);
-      await this.#restore?.refuseUnstoppableNodes();
-      if (this.#isWholeRun && !this.#restore?.shards.length) {
-        for (const shard of this.#leavingShards) await this.#links.refuseActive(shard);
-      }
-    } catch (error) {
-      this.#restore?.discardLoadedData();
-      throw error;
+    await (this.#restore?.load() ?? this.#refuseUnfinishedRestore());
+    this.#plan(backups);
+    await this.#restore?.refuseUnstoppableNodes();
+    if (this.#isWholeRun && !this.#restore?.shards.length) {
+      for (const shard of this.#leavingShards) await this.#links.refuseActive(shard);
     }
+    this.#mayChange = !run.options.isDryRun;
     if (!run.options.isDryRun) return;
-    this.#restore?.discardLoadedData();
     await this.#updateMembers();
     for (const { id } of this.#isWholeRun ? leaving.folders : []) run.say(`${id}: would uninstall`);
   }
@@ -91,6 +88,7 @@ export class DeployTopology {
 
   /** Before the rollout, because a lost member would block the restarts of the others. */
   async beforeStores(): Promise<void> {
+    assert(this.#mayChange, 'data and members change only after their plan has passed');
     if (this.#abandonsRestore) {
       for (const { link } of this.#parts.nodes) await link.call('saveRestoreRecord', null);
     }
@@ -141,6 +139,7 @@ export class DeployTopology {
 
   async #retire(areStores: boolean): Promise<void> {
     const { leaving, rollout } = this.#parts;
+    assert(this.#mayChange && this.#isWholeRun, 'only a run of all nodes retires any');
     for (const folder of leaving.folders.filter(({ isStore }) => isStore === areStores)) {
       rollout.actions[folder.id] = 'uninstall';
       await leaving.retire(folder);

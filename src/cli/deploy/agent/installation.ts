@@ -3,6 +3,7 @@
 
 import { existsSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { assert } from '../../../base/assert.js';
 import {
   CONFIG_DIRECTORY,
   configFileOf,
@@ -122,6 +123,12 @@ export class Installation {
     return this.#record.undo;
   }
 
+  /** For the steps between install() and commit(). */
+  get pendingUndo(): UndoRecord {
+    assert(this.#record.undo !== null, 'a change is under way');
+    return this.#record.undo;
+  }
+
   /** Files that were deleted from the node's folder, and that the host's other node does not use. */
   get obsoleteFiles(): string[] {
     const { checksums, undo } = this.#record;
@@ -183,6 +190,8 @@ export class Installation {
       attempts: [...new Set([...this.attempts, wanted[configFileOf(service)]!])],
       undo: { ...undo, files: { ...previous, ...undo.files }, needsRestart },
     });
+    const isReversible = files.every((path) => path in this.pendingUndo.files);
+    assert(isReversible, 'a file changes only after its undo record is saved');
     const known = readText(this.#historyFile).split('\n').filter(Boolean);
     const history = [...new Set([...known, ...Object.values(checksums)]), ''].join('\n');
     replaceFile(this.#historyFile, history, accessOf(this.#historyFile, group));
@@ -194,12 +203,12 @@ export class Installation {
   }
 
   updateUndo(changes: Partial<UndoRecord>): void {
-    this.#save({ undo: { ...this.#record.undo!, ...changes } });
+    this.#save({ undo: { ...this.pendingUndo, ...changes } });
   }
 
   /** Puts the previous files back. Call commit() once the service uses them. */
   restore(group: number): void {
-    const { files, checksums, link, hasRestarted, mayRevertProgram } = this.#record.undo!;
+    const { files, checksums, link, hasRestarted, mayRevertProgram } = this.pendingUndo;
     if (hasRestarted) this.updateUndo({ needsRestart: true });
     for (const [path, contents] of Object.entries(files)) putFile(path, contents, group);
     if (mayRevertProgram) setLink(this.#node.service, link);

@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { freemem } from 'node:os';
 import { createInterface } from 'node:readline';
+import { assert } from '../../../base/assert.js';
 import { reasonOf } from '../../../base/errors.js';
 import type { DataCalls } from '../data-protocol.js';
 import { closePorts, openPort, probePort } from '../port-probe.js';
@@ -78,7 +79,8 @@ function reply(message: AgentReply): void {
 async function answer(line: string): Promise<void> {
   try {
     const [name, ...args] = JSON.parse(line) as [keyof AgentCalls, ...unknown[]];
-    const handlers = name in hostCalls ? hostCalls : nodeAgent!;
+    const handlers = name in hostCalls ? hostCalls : nodeAgent;
+    assert(handlers !== null, 'a node is claimed before any call that concerns it');
     reply({ result: await Reflect.apply(Reflect.get(handlers, name), handlers, args) });
   } catch (error) {
     reply({ error: reasonOf(error) });

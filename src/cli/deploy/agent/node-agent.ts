@@ -171,7 +171,7 @@ export class NodeAgent implements CallHandlers<NodeCalls> {
 
   async rollBack(options: RestartOptions): Promise<RollbackResult> {
     const { service } = this.#node;
-    const { wasRunning, hasRestarted, link, files } = this.#installation.undo!;
+    const { wasRunning, hasRestarted, link, files } = this.#installation.pendingUndo;
     const log = hasRestarted ? await recentLog(service) : '';
     const isNew = files[`${UNIT_DIRECTORY}/${service}.service`] === null;
     const mustRestart = hasRestarted || (await this.state()).state === 'stopped';
