@@ -1,13 +1,7 @@
 // Deploys good and bad changes to the cluster of production.test.ts.
 
 import { expect, it } from 'vitest';
-import {
-  MAIL_HOST,
-  NO_FAILURES,
-  PRIVILEGED_PORT,
-  type ProductionSite,
-  STORE_HOSTS,
-} from './production-site.js';
+import { MAIL_HOST, PRIVILEGED_PORT, type ProductionSite, STORE_HOSTS } from './production-site.js';
 
 export function testDeployChanges(siteOf: () => ProductionSite): void {
   it('changes nothing in a second run, and warns of an old systemd', async () => {
@@ -18,7 +12,6 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
     expect(output).toMatch(/is intact.*Nothing to change/s);
     expect(output.match(/\S+ has systemd \d+/g)).toEqual([`${MAIL_HOST} has systemd 245`]);
     expect(await site.fingerprint()).toBe(before);
-    await site.run('cp -aT helios-deploy first-copy');
   });
 
   it('applies each kind of setting, and restarts the leader last', async ({ task }) => {
@@ -43,37 +36,6 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
     expect(values.match(new RegExp(`\\b(?:${maxmemory}|900|7)$`, 'gm'))).toHaveLength(3);
     expect(await site.pid(MAIL_HOST)).toBe(mailPid);
     await site.run('helios-cli call CONFIG SET lfu-log-factor 10');
-  });
-
-  it('refuses an older copy of the directory, and names what it would undo', async () => {
-    const site = siteOf();
-    const before = await site.fingerprint();
-    const output = await site.deploy(1, '--dir first-copy');
-    expect(output).toMatch(/would undo revision \d+, deployed at \S+ from \S+@\S+\/helios-deploy:/);
-    expect(output).toContain('atlas.maxclients in etc/atlasd.yaml (node-1, node-2, node-3)');
-    expect(await site.fingerprint()).toBe(before);
-  });
-
-  it('restarts a mail node for a new store address, but not for other edits', async () => {
-    const site = siteOf();
-    await site.withEdits(async () => {
-      await site.run("echo '# edited' >>helios-deploy/mail-1/etc/smtp.yaml");
-      expect(await site.deploy(0, '--dry-run mail-1')).toContain('mail-1: would reload');
-      await site.run("sed -i 's/,10.0.0.3[:0-9]*//' helios-deploy/mail-1/etc/store.url");
-      expect(await site.deploy(0, '--dry-run mail-1')).toContain('mail-1: would restart');
-    });
-  });
-
-  it('refuses a port that is in use', async () => {
-    const site = siteOf();
-    const before = await site.fingerprint();
-    await site.withEdits(async () => {
-      await site.setOnStores({ metrics_port: '127.0.0.1:22' });
-      expect(await site.deploy(1, 'node-2')).toContain(
-        'node-2: it cannot listen on 127.0.0.1:22: the port is in use',
-      );
-    });
-    expect(await site.fingerprint()).toBe(before);
   });
 
   it('reports the problems of all hosts, and changes nothing', async () => {
@@ -125,21 +87,6 @@ export function testDeployChanges(siteOf: () => ProductionSite): void {
       expect(output.match(/: restarting/g)).toHaveLength(1);
     });
     await site.run('! grep :23 hosts/*/etc/helios/atlasd.yaml');
-    await site.healthy();
-  });
-
-  it('rolls back a failed reload', async () => {
-    const site = siteOf();
-    const failures = await site.underLoad(() =>
-      site.withEdits(async () => {
-        // This key passes -check-config with a warning.
-        await site.run(
-          'openssl genpkey -algorithm ed25519 -out helios-deploy/node-2/etc/atlasd.key',
-        );
-        expect(await site.deploy(4, 'node-2')).toMatch(/the reload failed: .*does not match/);
-      }),
-    );
-    expect(failures).toEqual(NO_FAILURES);
     await site.healthy();
   });
 }

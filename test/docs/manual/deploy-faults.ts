@@ -1,7 +1,6 @@
 // The long part of the deployment drill (npm run tool -- deploy): interruptions, missing members,
 // and backups on shared storage.
 
-import { writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { MAIL_HOST, PRIVILEGED_PORT, type ProductionSite, STORE_HOSTS } from './production-site.js';
 
@@ -17,21 +16,6 @@ async function moveMetrics(site: ProductionSite): Promise<() => Promise<void>> {
 }
 
 export function testDeployFaults(siteOf: () => ProductionSite): void {
-  it('fault: a dry run changes nothing', async () => {
-    const site = siteOf();
-    const before = await site.fingerprint();
-    await site.withEdits(async () => {
-      await moveMetrics(site);
-      await site.setOnStores({ maxmemory: '1mb' });
-      await site.run('helios-cli call SETRANGE large 2000000 x');
-      expect(await site.deploy(1)).toContain('is below the data');
-      expect(await site.deploy(0, '--dry-run --allow-low-maxmemory')).toMatch(
-        /node-3: would restart \(observability.metrics_port.*mail-1: up to date.*would set maxmemory/s,
-      );
-    });
-    expect(await site.fingerprint()).toBe(before);
-  });
-
   it('fault: a new node may not bring a maxmemory below the data', async () => {
     const site = siteOf();
     await site.run('boot-host 10.0.0.5 && helios-cli call SETRANGE large 2000000 x');
@@ -62,25 +46,6 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     expect(await site.deploy(0)).toContain('The running value stays');
     await site.setOnStores({ maxmemory: '650mb' });
     await site.deploy(0);
-  });
-
-  it('fault: a wrong clock, a moved data directory and an unusable bucket are refused', async () => {
-    const site = siteOf();
-    const lateNode = `#!/bin/sh\nexec /usr/bin/node -r ${site.directory}/late.cjs "$@"\n`;
-    writeFileSync(`${site.directory}/late.cjs`, `Date.now = () => ${Date.now() - 3_600_000};`);
-    writeFileSync(`${site.directory}/hosts/10.0.0.1/usr/local/bin/node`, lateNode, { mode: 0o755 });
-    const output = await site.deploy(1, 'node-1');
-    await site.on('10.0.0.1', 'rm /usr/local/bin/node');
-    expect(output).toMatch(/its clock is .* behind/);
-    await site.withEdits(async () => {
-      const variables =
-        'AWS_ENDPOINT_URL=http://127.0.0.1:9 AWS_{ACCESS_KEY_ID,SECRET_ACCESS_KEY}=x';
-      await site.run(`printf '%s\\r\\n' ${variables} >helios-deploy/node-1/etc/backup.env`);
-      await site.setOnStores({ backup_to: 's3://bucket/helios' });
-      expect(await site.deploy(1, 'node-1')).toMatch(/backup_to is unusable: .*127.0.0.1:9/);
-      await site.setOnStores({ data_dir: '/var/lib/helios/other' });
-      expect(await site.deploy(1, 'node-1')).toContain('move the data');
-    });
   });
 
   it('fault: the workstation is killed at each step', async () => {
@@ -140,21 +105,6 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
     await expectApplied();
   });
 
-  it('fault: a node that clients can no longer reach is rolled back, or repaired later', async () => {
-    const site = siteOf();
-    await site.withEdits(async () => {
-      await moveMetrics(site);
-      await site.run(
-        'sed -i \'s/listen: ":0"/listen: "127.0.0.1:0"/\' helios-deploy/node-2/etc/atlasd.yaml',
-      );
-      expect(await site.deploy(4, 'node-2')).toContain('it does not answer');
-      await site.healthy();
-      await site.interruptDeploy('restarting', 'node-2');
-    });
-    expect(await site.deploy(0, 'node-2')).toMatch(/restarting .*ECONNREFUSED/);
-    await site.healthy();
-  });
-
   it('fault: a host is unreachable, so no other member may restart', async () => {
     const site = siteOf();
     const expectApplied = await moveMetrics(site);
@@ -171,17 +121,6 @@ export function testDeployFaults(siteOf: () => ProductionSite): void {
       await site.deploy(0);
     });
     await expectApplied();
-  });
-
-  it('fault: a named, stopped node starts without a quorum or the other hosts', async () => {
-    const site = siteOf();
-    for (const host of STORE_HOSTS) await site.on(host, 'systemctl stop helios-atlasd');
-    await site.withEdits(async () => {
-      for (const id of ['node-2', 'node-3']) await site.breakLogin(id);
-      expect(await site.deploy(0, 'node-1')).toContain('node-1 runs, but the store has no quorum');
-    });
-    await site.deploy(0);
-    await site.healthy();
   });
 
   it('fault: backups move to a shared mount that belongs to root', async () => {

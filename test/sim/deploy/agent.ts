@@ -1,171 +1,178 @@
-// Answers the calls of `deploy` to its agent from a model host.
+// Runs the real agent on a model host, as ssh would. The agent is bundled from its source, and gets
+// only the modules that are listed here, so it cannot reach this machine's files or programs.
 
-import { basename, dirname } from 'node:path';
-import { CliError } from '../../../src/cli/admin/errors.js';
-import type { HostLink } from '../../../src/cli/deploy/host-link.js';
-import type { AgentCalls, DesiredNode } from '../../../src/cli/deploy/protocol.js';
-import { startOf } from '../../../src/store/backup/names.js';
-import { backupFilesOf, type ModelHost, type ModelSite, summaryOf } from './hosts.js';
+import * as buffer from 'node:buffer';
+import * as crypto from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import * as path from 'node:path';
+import * as readline from 'node:readline';
+import { PassThrough } from 'node:stream';
+import timers from 'node:timers/promises';
+import * as zlib from 'node:zlib';
+import { build } from 'rolldown';
+import type { DataPaths } from '../../../src/cli/deploy/data-protocol.js';
+import type { Endpoint } from '../../../src/config/endpoint.js';
+import { packagePath } from '../../../src/platform/process.js';
+import { DATA_FILE, summaryOf } from './data.js';
+import { ModelFiles } from './file-system.js';
+import type { ModelHost } from './host.js';
+import { runOnHost } from './programs.js';
+import type { ModelSite } from './site.js';
 
-type CallName = keyof AgentCalls;
+const { output } = await build({
+  input: packagePath('src/cli/deploy/agent/main.ts'),
+  platform: 'node',
+  external: /(?:data-summary|port-probe)\.js$/,
+  output: { format: 'cjs' },
+  write: false,
+});
+const runAgent = new Function('require', 'process', 'setInterval', 'Date', output[0].code);
 
-const UNMODELLED: readonly CallName[] = [
-  'becomeServiceUser',
-  'commit',
-  'createHome',
-  'prepareBackupDirectory',
-  'prepareDataDirectory',
-  'copyData',
-  'stop',
-  'updateBaseline',
-];
-const CHANGES: readonly CallName[] = [
-  'saveRestoreRecord',
-  'stopService',
-  'setDataAside',
-  'finishData',
-  'restart',
-  'reload',
-];
-const SUCCESS = { status: 0, out: '', error: '' };
-
-export function linkTo(site: ModelSite, host: ModelHost): HostLink {
-  const calls = { ...serviceCalls(site, host), ...dataCalls(host), ...backupCalls(site) };
-  const call = async (name: CallName, ...args: unknown[]): Promise<unknown> => {
-    if (CHANGES.includes(name)) site.changesLeft--;
-    if (site.changesLeft < 0) throw new CliError('the connection was lost');
-    if (UNMODELLED.includes(name)) return undefined;
-    if (calls[name] === undefined) throw new Error(`the model lacks the call ${name}`);
-    return Reflect.apply(calls[name], null, args);
-  };
-  return { call, close: () => {} } as unknown as HostLink;
+/** Stands in for a socket, and for the output of a program. */
+class ModelStream extends EventEmitter {
+  setEncoding = () => this;
+  setTimeout = () => this;
+  destroy = () => this.emit('close');
+  end = (text: string) => this.emit('data', text);
 }
 
-function serviceCalls(site: ModelSite, host: ModelHost): Partial<AgentCalls> {
-  let wanted: DesiredNode;
-  const state = () => (host.isRunning ? 'running' : 'stopped');
-  return {
-    now: () => Date.now(),
-    lock: () => null,
-    olderFiles: () => [],
-    noteClusters: () => [],
-    checkConfig: () => SUCCESS,
-    packRelease: () => '',
-    state: () => ({ state: state(), pid: 1 }),
-    hostState: () => ({
-      deployed: host.deployed,
-      version: host.version,
-      release: host.installed?.release ?? '',
-      releases: [...host.releases],
-      installed: host.installed,
-      service: state(),
-    }),
-    inspect: () => ({
-      problems: [],
-      systemdVersion: null,
-      userId: 637,
-      takenUserIds: [],
-      backupOwner: null,
-      hasRelease: host.releases.includes(wanted.release),
-      version: host.version,
-      previousVersion: host.version,
-      baseline: host.installed?.files ?? {},
-      attempts: [],
-    }),
-    changes: () => ({
-      files: Object.keys(wanted.files).filter(
-        (path) => wanted.files[path] !== host.installed?.files[path],
-      ),
-      program: wanted.release !== host.installed?.release,
-      runtime: false,
-      needsRestart: false,
-      unfinished: null,
-    }),
-    claim(node) {
-      wanted = node;
-    },
-    saveRevision(_, deployed) {
-      host.deployed = deployed;
-    },
-    addRelease(release, _, isTemporary) {
-      if (!isTemporary) host.releases.push(release);
-    },
-    reload() {
-      host.installed = wanted;
-      return Date.now();
-    },
-    restart() {
-      host.installed = wanted;
-      site.start(host);
-      return { outcome: 'started', pid: 1 };
-    },
-    rollBack: () => ({ log: '', keptProgram: true, isRestored: false }),
-    stopService() {
-      host.isRunning = false;
-    },
-    cleanUp(fallback) {
-      host.releases = host.releases.filter((id) => id === fallback || id === wanted.release);
-      return [];
-    },
-    uninstall() {
-      host.isRunning = false;
-      host.installed = null;
-      host.releases = [];
-    },
+/** The child process of the workstation, and the agent at its other end. */
+export class ModelSsh extends EventEmitter {
+  readonly stdin = new PassThrough();
+  readonly stdout = new PassThrough();
+  readonly stderr = new ModelStream();
+  readonly #host: ModelHost;
+  readonly #files: ModelFiles;
+
+  constructor(host: ModelHost) {
+    super();
+    const { site } = host;
+    this.#host = host;
+    this.#files = new ModelFiles(host.files.root);
+    this.#files.umask = 0o077;
+    this.#files.beforeChange = () => {
+      if (!this.stdin.writableEnded && --site.changesLeft < 0) this.kill();
+      if (!site.open.has(this)) throw new Error('killed');
+    };
+    site.open.add(this);
+    this.stdin.once('data', () =>
+      queueMicrotask(() => (host.sshStatus === 0 ? this.#start() : this.kill(host.sshStatus))),
+    );
+  }
+
+  kill(status = 255): void {
+    const { site } = this.#host;
+    if (!site.open.delete(this)) return;
+    if (this.#files.openFiles.size > 0) site.violations.push('the agent leaks a file');
+    this.stdin.removeAllListeners('end');
+    this.stderr.end('a banner\nthe last words');
+    this.emit('close', status);
+  }
+
+  #start(): void {
+    const files = this.#files;
+    const process = Object.assign(new EventEmitter(), {
+      stdin: this.stdin,
+      stdout: this.stdout,
+      env: {},
+      chdir: () => {},
+      setgroups: () => {},
+      umask: (umask: number) => Object.assign(files, { umask }),
+      setuid: (uid: number) => Object.assign(files, { uid }),
+      setgid: (gid: number) => Object.assign(files, { gid }),
+      getuid: () => files.uid,
+      exit: (status: number) => this.kill(status),
+    });
+    const repeat = (run: () => void, ms: number): void => {
+      const timer = setInterval(run, ms);
+      this.on('close', () => clearInterval(timer));
+    };
+    const modules = this.#modules();
+    const require = (name: string) => modules[path.basename(name).replace('node:', '')];
+    this.stdout.write('Welcome!\nA login script prints this');
+    runAgent(require, process, repeat, { now: () => this.#host.now });
+  }
+
+  #modules(): Record<string, object> {
+    const host = this.#host;
+    const opened: number[] = [];
+    const closePorts = () => opened.splice(0).map((port) => host.ports.delete(port));
+    this.on('close', closePorts);
+    return {
+      buffer,
+      crypto,
+      path,
+      readline,
+      zlib,
+      promises: timers,
+      fs: this.#files,
+      os: { freemem: () => host.freeMemory },
+      child_process: { spawn: this.#spawn },
+      net: this.#abstractSockets(),
+      'data-summary.js': {
+        summarizeData: ({ data }: DataPaths) => summaryOf(host.files.text(`${data}/${DATA_FILE}`)),
+      },
+      'port-probe.js': {
+        probePort: (at: Endpoint, greeting: string) => probe(host.site, at, greeting),
+        closePorts,
+        openPort({ port }: Endpoint, greeting: string) {
+          if (listenerAt(host, port) !== undefined) return 'EADDRINUSE';
+          host.ports.set(port, greeting);
+          opened.push(port);
+          return '';
+        },
+      },
+    };
+  }
+
+  readonly #spawn = (program: string, args: string[], { env }: { env?: NodeJS.ProcessEnv }) => {
+    if (/^(?:daemon-reload|reload|restart|stop|enable)$/.test(args[0]!)) {
+      try {
+        this.#files.beforeChange();
+      } catch {
+        return { stdout: new ModelStream(), stderr: new ModelStream(), on: () => {} };
+      }
+    }
+    const streams = { stdout: new ModelStream(), stderr: new ModelStream() };
+    const child = Object.assign(new EventEmitter(), streams);
+    void runOnHost(this.#host, this.#files.uid, [program, ...args], env).then((result) => {
+      child.stdout.end(`${result.out}\n`);
+      child.stderr.end(result.error);
+      child.emit('close', result.status, null);
+    });
+    return child;
   };
+
+  #abstractSockets(): object {
+    const { locks } = this.#host;
+    return {
+      createServer: (serve: (socket: object) => void) => {
+        const server = new EventEmitter();
+        const listen = (name: string, done: () => void) => {
+          if (locks.has(name)) return server.emit('error');
+          locks.set(name, serve);
+          this.on('close', () => locks.delete(name));
+          return done();
+        };
+        return Object.assign(server, { listen });
+      },
+      connect(name: string) {
+        const socket = new ModelStream();
+        queueMicrotask(() => locks.get(name)!(socket));
+        return socket;
+      },
+    };
+  }
 }
 
-function dataCalls(host: ModelHost): Partial<AgentCalls> {
-  let upload = '';
-  return {
-    exists: () => host.data !== null,
-    summarizeData: () => host.data && summaryOf(host.data),
-    restoreRecord: () => host.record,
-    saveRestoreRecord(record) {
-      host.record = JSON.parse(JSON.stringify(record));
-    },
-    setDataAside() {
-      if (host.isRunning) throw new Error('the data of a running node was moved');
-      host.data = null;
-      return '';
-    },
-    deleteData() {
-      host.data = null;
-    },
-    appendData(_, contents) {
-      upload += atob(contents);
-    },
-    finishData() {
-      host.data = JSON.parse(upload);
-    },
-  };
+function listenerAt(host: ModelHost, port: number): string | undefined {
+  const isStorePort = host.store !== undefined && [6379, 7000, 8443].includes(port);
+  return isStorePort ? 'the store' : host.ports.get(port);
 }
 
-function backupCalls(site: ModelSite): Partial<AgentCalls> {
-  const filesIn = (path: string) =>
-    backupFilesOf(site.backups.get(basename(path))!, startOf(basename(path)));
-  return {
-    freeMemory: () => Infinity,
-    backupFolders: () => [...site.backups.keys()],
-    backupFiles: (path) =>
-      Object.entries(filesIn(path)).map(([name, { length }]) => ({ name, bytes: length })),
-    read: (path) => filesIn(dirname(path))[basename(path)]!.toString('base64'),
-    clearTextUpgradeBackups: () => [],
-    runCli(args) {
-      const result = site.cliResults.get(args.join(' '));
-      if (result !== undefined) return result;
-      if (args.includes('create') && !args.join().includes('before-')) site.backUp();
-      const listed = [...site.backups].map(([backup, { cluster, last }]) => ({
-        backup,
-        cluster,
-        timeline: '',
-        index: last.index,
-        ends: new Date(last.time).toISOString(),
-      }));
-      return {
-        ...SUCCESS,
-        out: JSON.stringify(args.includes('check') ? listed : { backup: 'new' }),
-      };
-    },
-  };
+export function probe(site: ModelSite, { host, port }: Endpoint, greeting: string): string {
+  if (site.host(host).firewalled.has(port)) return 'timed out';
+  const answer = listenerAt(site.host(host), port);
+  if (answer === undefined) return 'ECONNREFUSED';
+  return answer === (greeting || 'the store') ? '' : 'another program';
 }

@@ -1,150 +1,160 @@
-// Runs `deploy` and causes faults on a model site, and checks each exit status against the hosts.
+// Edits a deployment directory and runs `deploy` on a model site. Each run checks the invariants.
 
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { expect, vi } from 'vitest';
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import timers from 'node:timers/promises';
+import { expect, onTestFailed } from 'vitest';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { type CliOutput, cli } from '../../integration/cli/run-cli.js';
-import { backupFilesOf, type ModelData, ModelHost, ModelSite, withWrite } from './hosts.js';
-import { connectTo, installVersion } from './workstation.js';
+import type { ConfigFault } from './daemon.js';
+import type { ModelHost } from './host.js';
+import {
+  expectAnnounced,
+  expectDeployed,
+  expectHarmless,
+  expectTidy,
+  fingerprintOf,
+} from './invariants.js';
+import { ModelSite } from './site.js';
+import { connectTo, installVersion, putFile } from './workstation.js';
 
-const OLD = '0.8.0';
-const NEW = '0.9.0';
-/** SOURCE has the backups of another cluster, whose first write is entry 1. */
-export const FROM = '--restore --from SOURCE';
-export const FROM_AT = `${FROM} --at 1`;
+export const OLD = '0.8.0';
+export const NEW = '0.9.0';
+/** Arguments of `init`. A capital letter is a host. */
+export const SINGLE = 'A --backup-to=/srv/backups';
+export const THREE = 'A B C --backup-to=/srv/backups';
+export const WITH_MAIL = `${THREE} --mail M`;
+export const ONE_HOST = `${SINGLE} --mail A`;
 
-interface SiteState {
-  readonly served: ModelData | null;
-  readonly copies: readonly (ModelData | null)[];
-  readonly versions: readonly string[];
-  readonly backups: readonly ModelData[];
+/** Warnings. */
+export const OUTAGE = 'the cluster is unavailable while node-1 restarts';
+export const RESTORED = ['holding 3 messages', 'jobs that have finished since'];
+export const RECIPIENT = 'age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p';
+
+const templates = new Map<string, string>();
+
+function wordsOf(line: string): string[] {
+  const text = line.replace(/(?<=^|[ =])[A-Z](?=$|[ =])/g, (it) => `${it.toLowerCase()}.invalid`);
+  return text.split(' ').filter(Boolean);
 }
 
 export class Operator {
   readonly site = new ModelSite();
-  /** What has happened so far. */
+  /** Each command with its output. */
   readonly trace: string[] = [];
-  readonly #directory: string;
-  #version = OLD;
-  #source: ModelData;
-  /** The source's writes when an unfinished restore began. */
-  #unfinished: readonly string[] | null = null;
-  #lastRestore = { mode: '', cluster: '' };
+  directory = `${temporaryDirectory()}/site`;
+  /** Of the workstation. */
+  version = OLD;
+  #wasInterrupted = false;
+  #metricsPort = 9100;
 
-  readonly events = {
-    write: () => this.site.write(),
-    'back up': () => this.site.backUp(),
-    'extend the source': () => this.#extendSource(),
-    'update the workstation': () => {
-      this.#version = NEW;
-    },
-    stop: (hosts: readonly ModelHost[]) => {
-      for (const host of hosts) host.isRunning = false;
-    },
-    'lose hosts': (hosts: readonly ModelHost[]) => {
-      for (const host of hosts) Object.assign(host, new ModelHost());
-    },
-    'restart without data': (hosts: readonly ModelHost[]) => {
-      for (const host of hosts) host.data = null;
-      for (const host of hosts.filter(({ isRunning }) => isRunning)) this.site.start(host);
-    },
-  };
-
-  /** `directory` is a new deployment directory. */
-  constructor(directory: string) {
-    this.#directory = directory;
-    this.#source = { cluster: this.site.newClusterId(), writes: [], last: { index: 0, time: 0 } };
-    this.#extendSource();
-    connectTo(this.site);
+  static async create(layout: string): Promise<Operator> {
+    const operator = new Operator();
+    const template = templates.get(layout) ?? `${operator.directory}-template`;
+    if (!templates.has(layout)) await cli(['init', ...wordsOf(layout), `--dir=${template}`]);
+    templates.set(layout, template);
+    cpSync(template, operator.directory, { recursive: true });
+    connectTo(operator.site);
+    onTestFailed(() => void process.stdout.write(`${operator.trace.join('\n')}\n`));
+    return operator;
   }
 
-  cause(event: keyof Operator['events'], hosts = [0, 1, 2]): void {
-    vi.advanceTimersByTime(1_000);
-    this.trace.push(`${event} [${hosts}]`);
-    this.events[event](hosts.map((at) => this.site.hosts[at]!));
+  /** A running cluster with one write. */
+  static async deployed(layout: string): Promise<Operator> {
+    const operator = await Operator.create(layout);
+    await operator.deploy('', 0);
+    operator.site.write();
+    return operator;
   }
 
-  /** The connections fail after `changes` changes to the hosts. */
-  async deploy(mode: string, changes = Infinity): Promise<CliOutput> {
-    vi.advanceTimersByTime(1_000);
-    installVersion(this.#version);
-    this.site.changesLeft = changes;
-    const before = this.#state();
-    const flags = mode
-      .split(' ')
-      .filter(Boolean)
-      .map((word) => word.replace('SOURCE', `${this.#directory}-source`));
-    const result = await cli(['deploy', '--dir', this.#directory, ...flags]);
-    this.trace.push(`deploy ${mode}: ${result.code} ${/^helios-cli.*/m.exec(result.error) ?? ''}`);
-    expect(result.out, result.error).not.toBe('');
-    if (result.code === 1 || mode.includes('--dry-run')) expect(this.#state()).toEqual(before);
-    else if (result.code === 0) this.#checkSuccess(mode, before);
-    if (mode.includes('--restore') && (this.site.changesLeft < 0 || result.code > 1)) {
-      this.#unfinished ??= this.#source.writes;
-      this.#lastRestore = { mode: '', cluster: '' };
-    }
+  /** What the last run has done. */
+  get events(): string {
+    return this.site.events.join(', ');
+  }
+
+  host(letter: string): ModelHost {
+    return this.site.host(wordsOf(letter)[0]!);
+  }
+
+  stop(...letters: string[]): void {
+    for (const letter of letters) this.host(letter).daemons.clear();
+    this.site.tick();
+  }
+
+  async init(line: string): Promise<void> {
+    const { code, error } = await cli(['init', ...wordsOf(line), `--dir=${this.directory}`]);
+    expect(code, error).toBe(0);
+  }
+
+  read(name: string): string {
+    const path = `${this.directory}/${name}`;
+    return existsSync(path) ? readFileSync(path, 'utf8') : '';
+  }
+
+  /** `node-*` stands for all store nodes. */
+  edit(name: string, from: string | RegExp, to: string): void {
+    const stores = readdirSync(this.directory).filter((id) => id.startsWith('node-'));
+    for (const each of new Set(stores.map((id) => name.replace('node-*', id))))
+      putFile(`${this.directory}/${each}`, this.read(each).replace(from, to));
+  }
+
+  /** Sets a value in the section `atlas`. */
+  set(key: string, value: string, id = 'node-*'): void {
+    this.edit(`${id}/etc/atlasd.yaml`, new RegExp(`^  ${key}: .*\n`, 'm'), '');
+    if (value !== '') this.edit(`${id}/etc/atlasd.yaml`, 'atlas:\n', `$&  ${key}: ${value}\n`);
+  }
+
+  /** Replaces the previous fault too. */
+  editForRestart(fault: ConfigFault | 'none' = 'none', id = 'node-*'): void {
+    const line = `metrics_port: 127.0.0.1:${++this.#metricsPort} # fault: ${fault}`;
+    this.edit(`${id}/etc/atlasd.yaml`, /metrics_port: .*/, line);
+  }
+
+  /** The output must have each of `texts`, and no warning without one of them. */
+  async deploy(flags: string, status: number, ...texts: string[]): Promise<void> {
+    const { code, out, error } = await this.run(flags);
+    const output = `${error}\n${out}`;
+    const warnings = output.match(/^Warning: .*/gm) ?? [];
+    expect({
+      status: code,
+      missing: texts.filter((text) => !output.includes(text)),
+      unexpected: warnings.filter((line) => !texts.some((text) => line.includes(text))),
+    }).toEqual({ status, missing: [], unexpected: [] });
+  }
+
+  /** The agents are killed after `changes` changes to the hosts. */
+  async run(flags: string, changes = Infinity): Promise<CliOutput> {
+    const { site, directory } = this;
+    const isDryRun = flags.includes('--dry-run');
+    await timers.setTimeout();
+    installVersion(this.version);
+    site.changesLeft = changes;
+    site.mayStop = /--(?:restore|uninstall)/.test(flags);
+    site.events.length = 0;
+    const before = fingerprintOf(site, isDryRun);
+    const result = await cli(['deploy', `--dir=${directory}`, '--timeout=1m', ...wordsOf(flags)]);
+    const { code, out, error } = result;
+    this.trace.push(`$ deploy ${flags}`, error, out, `[${code}] ${this.events}\n`);
+    await timers.setImmediate();
+    this.#wasInterrupted ||= site.changesLeft < 0;
+    if (error.includes(': checking')) expect(out, error).not.toBe('');
+    expectHarmless(site);
+    if (!this.#wasInterrupted) expectTidy(site);
+    if (isDryRun || code === 1) expect(fingerprintOf(site, isDryRun)).toEqual(before);
+    expect(existsSync(`${directory}/private/restoring`)).toBe(false);
+    if (code === 0 && !/--(?:dry-run|uninstall|adopt)/.test(flags))
+      this.#checkSuccess(flags, `${error}\n${out}`);
     return result;
   }
 
-  #checkSuccess(mode: string, before: SiteState): void {
-    const { served, copies, versions } = this.#state();
-    expect(versions).toEqual(versions.map(() => this.#wantedVersion(mode, before)));
-    if (mode.includes('--uninstall')) {
-      expect(copies).toEqual(mode.includes('--delete-data') ? [null, null, null] : before.copies);
-      return;
-    }
-    expect(served).not.toBeNull();
-    expect(copies).toEqual([served, served, served]);
-    if (mode.includes('--restore')) this.#checkRestore(mode, before, served!);
-    else if (!mode.includes('--allow-empty')) {
-      const kept = before.copies.filter((copy) => copy !== null);
-      for (const { writes } of kept.length > 0 ? kept : before.backups) this.#expectServed(writes);
-    }
-  }
-
-  #checkRestore(mode: string, before: SiteState, { cluster, writes }: ModelData): void {
-    const source = this.#unfinished ?? this.#source.writes;
-    const ofSource = mode.includes('--at') ? source.slice(0, 1) : source;
-    const ofBackups = before.backups.findLast((backup) => backup.writes.length > 0)?.writes ?? [];
-    const wanted = mode.includes('--from') ? ofSource : ofBackups;
-    this.#expectServed(wanted);
-    const isRepeat =
-      this.#lastRestore.mode === mode && this.#lastRestore.cluster === before.served?.cluster;
-    if (mode.includes('--force')) {
-      if (mode.includes('--from') && this.#unfinished === null) expect(writes).toEqual(wanted);
-    } else if (isRepeat || !mode.includes('--at')) this.#expectServed(before.served?.writes ?? []);
-    this.#unfinished = null;
-    this.#lastRestore = { mode, cluster };
-  }
-
-  #expectServed(writes: readonly string[]): void {
-    expect(this.site.served!.writes).toEqual(expect.arrayContaining([...writes]));
-  }
-
-  /** Follows "Which release runs" in docs/deploy/plan.md. */
-  #wantedVersion(mode: string, { versions }: SiteState): string {
-    if (mode.includes('--uninstall')) return '';
-    if (mode.includes('--rollback')) return OLD;
-    const installed = [...new Set(versions.filter(Boolean))];
-    const keeps = /--(?:keep-release|restart|restore|finalize)/.test(mode) && installed.length > 0;
-    const completesUpgrade = mode.includes('--restore') && installed.length > 1;
-    return keeps && !completesUpgrade ? installed.join() : this.#version;
-  }
-
-  #state(): SiteState {
-    const { served, hosts, backups } = this.site;
-    return {
-      served,
-      copies: hosts.map(({ data }) => data),
-      versions: hosts.map(({ version }) => version),
-      backups: [...backups.values()],
-    };
-  }
-
-  #extendSource(): void {
-    this.#source = withWrite(this.#source);
-    const folder = `${this.#directory}-source/${this.site.newBackupName()}`;
-    mkdirSync(folder, { recursive: true });
-    for (const [name, bytes] of Object.entries(backupFilesOf(this.#source, Date.now())))
-      writeFileSync(`${folder}/${name}`, bytes);
+  #checkSuccess(flags: string, output: string): void {
+    expectAnnounced(this.site, output);
+    if (output.includes('asks to join')) return;
+    const ids = flags.match(/(?:node|mail)-\d/g) ?? this.read('hosts.yaml').match(/^\w+-\d/gm)!;
+    for (const id of ids.filter((each) => !output.includes(`Warning: ${each} runs, but`)))
+      expectDeployed(
+        this.site.daemons.findLast((daemon) => daemon.id === id)!,
+        this.directory,
+        output,
+      );
   }
 }

@@ -1,108 +1,181 @@
-// Connects the real `deploy` to a model site. It replaces ssh, the client connections, the package
-// and the loading of snapshots. The survey, plans, choice of backups and rollout are real.
+// Connects the real `deploy` to a model site. It replaces ssh, the clock, client connections, the
+// package, the loading of snapshots, and the libraries that `deploy` shares with other commands.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { vi } from 'vitest';
+import childProcess from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { dirname } from 'node:path';
+import timers from 'node:timers/promises';
+import { gzipSync } from 'node:zlib';
+import { onTestFinished, vi } from 'vitest';
+import { configStatusFields } from '../../../src/base/config-status.js';
+import { OperationalError } from '../../../src/base/errors.js';
 import * as findings from '../../../src/cli/admin/all-findings.js';
-import type { CliSession } from '../../../src/cli/admin/session.js';
-import { ClusterProbe } from '../../../src/cli/deploy/cluster-probe.js';
+import * as clients from '../../../src/cli/admin/node-client.js';
+import { CliSession } from '../../../src/cli/admin/session.js';
+import * as peers from '../../../src/cli/admin/set-peers.js';
+import type { MembershipGoal } from '../../../src/cli/admin/set-peers-plan.js';
 import * as summaries from '../../../src/cli/deploy/data-summary.js';
-import { HostLink } from '../../../src/cli/deploy/host-link.js';
-import * as network from '../../../src/cli/deploy/network-check.js';
+import * as ports from '../../../src/cli/deploy/port-probe.js';
+import { SERVICES } from '../../../src/cli/deploy/protocol.js';
 import * as releases from '../../../src/cli/deploy/release.js';
-import * as runs from '../../../src/cli/deploy/run.js';
-import { ShardLinks } from '../../../src/cli/deploy/shard-links.js';
 import * as restores from '../../../src/cli/restore/restore.js';
-import { listedMember } from '../../../src/diagnostics/member-views.js';
+import * as coordination from '../../../src/client/coordination/cluster.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
+import * as ownPackage from '../../../src/platform/process.js';
 import { restoredClusterId } from '../../../src/store/backup/lineage.js';
-import { SNAPSHOT } from '../../../src/store/backup/names.js';
+import { SNAPSHOT, storedName } from '../../../src/store/backup/names.js';
 import { findBackupCovering } from '../../../src/store/backup/restorable.js';
 import { pathIn, readWhole } from '../../../src/store/backup/target.js';
 import * as boot from '../../../src/store/replica/boot/restore.js';
-import { linkTo } from './agent.js';
-import { type ModelData, type ModelSite, summaryOf } from './hosts.js';
+import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
+import { ModelSsh, probe } from './agent.js';
+import { ModelClient } from './client.js';
+import { DATA_FILE, type ModelData, summaryOf } from './data.js';
+import type { ModelSite } from './site.js';
 
-export const ADDRESSES = ['a.invalid', 'b.invalid', 'c.invalid'];
+/** Every pause takes this long, which saves polls. */
+const PAUSE_MS = 2_000;
 
+export function putFile(path: string, contents: string | Buffer): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, contents);
+}
+
+/** Each program of the package contains only its version. */
 export function installVersion(version: string): void {
+  const programs = [...SERVICES, 'helios-cli'].map((name) => [`bin/${name}`, btoa(version)]);
+  const files = {
+    ...Object.fromEntries(programs),
+    'package.json': btoa(`{"version":"${version}"}`),
+  };
   class ModelRelease {
     readonly id = `${version}-model`;
     readonly version = version;
-    readonly archive = async () => '';
+    readonly archive = async () => gzipSync(JSON.stringify(files)).toString('base64');
   }
   vi.spyOn(releases, 'PackedRelease').mockImplementation(ModelRelease as never);
 }
 
+/** Lasts until the end of the test. */
 export function connectTo(site: ModelSite): void {
-  const hostAt = (address: string) => site.hosts[ADDRESSES.indexOf(address)]!;
-  const session = { ask: async () => [], store: async () => ({}) } as unknown as CliSession;
-  const probe = ClusterProbe.prototype;
-  vi.spyOn(HostLink, 'open').mockImplementation(async (login) => linkTo(site, hostAt(login)));
-  vi.spyOn(probe, 'use').mockImplementation((_, action) => action(session));
-  vi.spyOn(probe, 'statusOrError').mockImplementation(async ({ host }) =>
-    site.status(hostAt(host)),
+  const now = Math.ceil(Date.now() / 1_000) * 1_000;
+  vi.useFakeTimers({ toFake: ['Date', 'performance', 'setInterval', 'clearInterval'], now });
+  vi.spyOn(timers, 'setTimeout').mockImplementation(async (_, value) => {
+    vi.advanceTimersByTime(PAUSE_MS);
+    site.tick();
+    return timers.setImmediate(value);
+  });
+  vi.spyOn(childProcess, 'spawn').mockImplementation(
+    (_, args) => new ModelSsh(site.host((args as string[]).at(-2)!)) as never,
   );
-  vi.spyOn(probe, 'isServing').mockImplementation(async () => site.served !== null);
-  vi.spyOn(probe, 'hasOnlyBookkeeping').mockResolvedValue(false);
-  vi.spyOn(probe, 'view').mockImplementation(async () => ({
-    members: site.hosts.map(({ isRunning }, at) =>
-      listedMember({
-        id: `node-${at + 1}`,
-        role: 'voter',
-        connected: isRunning ? 'yes' : 'no',
-        lag: '0',
-      }),
-    ),
-    leader: site.served === null ? '' : 'node-1',
-    term: 1,
-    at: 0,
-  }));
-  // The model settles at once, so waiting would change nothing.
-  vi.spyOn(runs, 'waitOut').mockImplementation((_context, _subject, _ms, obstacle) => obstacle());
-  vi.spyOn(network, 'checkNetwork').mockResolvedValue();
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    vi.useRealTimers();
+    syncBuiltinESMExports();
+  });
+  const { readPackageFile } = ownPackage;
+  vi.spyOn(ownPackage, 'readPackageFile').mockImplementation((path) =>
+    path.endsWith('deploy-agent.cjs') ? '' : readPackageFile(path),
+  );
+  vi.spyOn(clients, 'NodeClient', 'get').mockReturnValue(ModelClient.bind(null, site) as never);
+  vi.spyOn(peers, 'MembershipChange', 'get').mockReturnValue(ModelChange.bind(null, site) as never);
+  vi.spyOn(ports, 'probePort').mockImplementation(async (...args) => probe(site, ...args));
   vi.spyOn(findings, 'allFindings').mockResolvedValue([]);
-  vi.spyOn(ShardLinks.prototype, 'claimSlots').mockResolvedValue();
-  const noMail = { incoming: 0, active: 0, deferred: 0, hold: 0 };
-  vi.spyOn(QueueControl.prototype, 'changeAll').mockResolvedValue(0 as never);
-  vi.spyOn(QueueControl.prototype, 'counts').mockResolvedValue(noMail as never);
+  connectMail(site);
   loadModelSnapshots(site);
+}
+
+class ModelChange {
+  readonly run: () => Promise<void>;
+
+  constructor(site: ModelSite, { hosts }: CliSession, goal: MembershipGoal) {
+    this.run = async () => {
+      const { members, leader } = site.clusterOf(site.host(hosts[0]!.host).store!)!;
+      const wanted = goal.peers.map(({ id }) => id);
+      for (const id of goal.mayAdd ? wanted : []) {
+        const node = site.stores.find((each) => each.id === id);
+        if (node === undefined || site.clusterOf(node)) throw new Error(`${id} cannot join`);
+        members.set(id, node.settings.value(atlasSettings.raftRole));
+        node.host.data = leader!.host.data;
+        site.note(`add ${id}`);
+      }
+      for (const id of [...members.keys()].filter((it) => goal.mayRemove && !wanted.includes(it))) {
+        members.delete(id);
+        site.note(`remove ${id}`);
+      }
+    };
+  }
+}
+
+function connectMail(site: ModelSite): void {
+  const { heartbeats, restoredMail } = site;
+  vi.spyOn(CliSession.prototype, 'store').mockImplementation(async () => {
+    if (site.served === null) throw new Error('no quorum');
+    return {} as never;
+  });
+  vi.spyOn(coordination, 'lookAtCluster').mockImplementation(async () => {
+    const nodes = [...heartbeats].map(([id, { version, config, host, service }]) => {
+      const facts = { version, ...configStatusFields(config) };
+      return { id, isRunning: host.daemons.has(service), facts };
+    });
+    return { nodes } as never;
+  });
+  vi.spyOn(coordination, 'forgetNode').mockImplementation(async (_store, _namespace, id) => {
+    if (site.daemons.includes(heartbeats.get(id)!)) return 'running' as never;
+    return heartbeats.delete(id) ? 'removed' : 'unknown';
+  });
+  // An active message can be held only once its lease has expired.
+  vi.spyOn(QueueControl.prototype, 'changeAll').mockImplementation(async () => {
+    const { incoming, active, hold } = restoredMail;
+    const expired = Math.min(active, 1);
+    const counts = { hold: hold + incoming, incoming: expired, active: active - expired };
+    return Object.assign(restoredMail, counts) as never;
+  });
+  vi.spyOn(QueueControl.prototype, 'counts').mockResolvedValue(restoredMail as never);
 }
 
 function loadModelSnapshots(site: ModelSite): void {
   vi.spyOn(restores, 'restoreData').mockImplementation(async (request) => {
-    const { writes, last, cluster: source } = await readSnapshot(request);
-    const cluster = restoredClusterId(site.newClusterId(), source);
-    mkdirSync(request.dataDir, { recursive: true });
-    writeFileSync(
-      `${request.dataDir}/data`,
-      JSON.stringify({ cluster, writes, last, isSeed: true }),
-    );
+    const { data, recipients } = await readSnapshot(request);
+    const { moment, strict, dataDir } = request;
+    const { writes, last } = data;
+    const endsEarly = moment !== null && 'index' in moment && moment.index > last.index;
+    if (endsEarly && strict) throw new OperationalError('E_BACKUP', 'the log ends before --at');
+    const cluster = restoredClusterId(site.newClusterId(), data.cluster);
+    putFile(`${dataDir}/${DATA_FILE}`, JSON.stringify({ ...data, cluster, isSeed: true }));
+    putFile(`${dataDir}/raft/vote`, cluster);
+    const isGroup = site.slots.has(data.cluster);
+    const keys = writes.length;
     return {
-      contents: '',
-      lines: [],
-      isGroup: false,
-      keys: writes.length,
+      contents: `${keys} keys`,
+      lines: ['a detail'],
+      isGroup,
+      keys,
       last,
-      endsEarly: false,
-      recipients: [],
+      endsEarly,
+      recipients,
     };
   });
   vi.spyOn(summaries, 'summarizeData').mockImplementation(async ({ data }) =>
-    summaryOf(JSON.parse(readFileSync(`${data}/data`, 'utf8'))),
+    summaryOf(readFileSync(`${data}/${DATA_FILE}`, 'utf8')),
   );
   vi.spyOn(boot, 'withRestoredData').mockImplementation(async (source, use) => {
-    const { writes } = await readSnapshot(source);
+    const { writes } = (await readSnapshot(source)).data;
     const keyspace = { size: writes.length, databases: [{ unorderedKeys: () => writes }] };
     return use({ keyspace } as never, {} as never);
   });
 }
 
-async function readSnapshot({
-  place,
-  moment,
-  cluster,
-}: Pick<boot.RestoreSource, 'place' | 'moment' | 'cluster'>): Promise<ModelData> {
-  const { folder } = await findBackupCovering(place!, moment, undefined, cluster);
-  return JSON.parse(String(await readWhole(place!, pathIn(folder, SNAPSHOT))));
+async function readSnapshot(
+  source: Pick<boot.RestoreSource, 'from' | 'place' | 'moment' | 'cluster'>,
+): Promise<{ data: ModelData; recipients: readonly string[] }> {
+  const { from, place, moment, cluster } = source;
+  if (existsSync(`${from}/${DATA_FILE}`))
+    return { data: JSON.parse(readFileSync(`${from}/${DATA_FILE}`, 'utf8')), recipients: [] };
+  const { folder, about } = await findBackupCovering(place!, moment, undefined, cluster);
+  const { recipients = [] } = about;
+  const bytes = await readWhole(place!, pathIn(folder, storedName(SNAPSHOT, recipients)));
+  return { data: JSON.parse(String(bytes)), recipients };
 }

@@ -1,4 +1,4 @@
-// The decisions of helios-cli deploy. test/docs/manual/production.test.ts runs it on hosts.
+// The decisions of helios-cli deploy. test/sim/deploy runs it on model hosts.
 
 import { describe, expect, it } from 'vitest';
 import { compareVersions } from '../../../src/base/versions.js';

@@ -7,13 +7,27 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { readProfile } from '../../../../src/cli/admin/profile.js';
 import { summarizeData } from '../../../../src/cli/deploy/data-summary.js';
 import { findMismatch } from '../../../../src/cli/deploy/named-cluster.js';
+import { closePorts, openPort, probePort } from '../../../../src/cli/deploy/port-probe.js';
 import { describePath, newerDataIn } from '../../../../src/cli/deploy/restore-source.js';
+import { RESTORE_MARKER_FILE } from '../../../../src/store/storage/restore-mark.js';
 import { startAlone } from '../../../harness/daemon.js';
+import { freePort } from '../../../harness/ports.js';
 import { ask, raftInfo } from '../../../harness/resp-client.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
+
+it('tells its own listener from another program, and frees the port', async () => {
+  const at = { host: '127.0.0.1', port: await freePort() };
+  onTestFinished(closePorts);
+  expect([await openPort(at, 'ours'), await openPort(at, 'again')]).toEqual(['', 'EADDRINUSE']);
+  for (const greeting of ['ours', '']) expect(await probePort(at, greeting)).toBe('');
+  for (const greeting of ['theirs', 'ours, too'])
+    expect(await probePort(at, greeting)).toContain('another program');
+  closePorts();
+  expect(await probePort(at, '')).toBe('ECONNREFUSED');
+});
 
 it('notices that the file of an earlier restore has other contents', async () => {
   const file = join(directory, 'dump.rdb');
@@ -24,6 +38,22 @@ it('notices that the file of an earlier restore has other contents', async () =>
   const origin = { cluster: 'a', source: '', last: { index: 0, time: 0 }, ...(await write('old')) };
   expect(newerDataIn([await write('old')], origin)).toBe('');
   expect(newerDataIn([await write('new')], origin)).toBe(`${file} has changed`);
+});
+
+it.each([
+  ['source:5', ''],
+  ['source:6 source:4', 'source:6'],
+  ['source:5 stranger:9', ''],
+  ['stranger:9', 'stranger:9'],
+  ['restored:9 source:6', 'source:6'],
+  ['restored:9 stranger:9', ''],
+])('after a restore up to entry 5, the newer data in the backups %s is "%s"', (titles, newer) => {
+  const items = titles.split(' ').map((title) => {
+    const [cluster = '', index] = title.split(':');
+    return { kind: 'backup', title, cluster, last: { index: Number(index), time: 1 } } as const;
+  });
+  const origin = { cluster: 'restored', source: 'source', last: { index: 5, time: 1 } };
+  expect(newerDataIn(items, origin).split(' ')[0]).toBe(newer);
 });
 
 it('reads the cluster and the last write of a running, crashed or damaged node', async () => {
@@ -59,6 +89,19 @@ it('reads the cluster and the last write of a running, crashed or damaged node',
     for (const name of readdirSync(log).filter((each) => each.endsWith(suffix)))
       writeFileSync(join(log, name), 'damaged'.repeat(100));
   };
+  writeFileSync(join(data, RESTORE_MARKER_FILE), '');
+  expect(await summary()).toMatchObject({
+    damage: 'a restore is unfinished',
+    mayHideWrites: false,
+  });
+  rmSync(join(data, RESTORE_MARKER_FILE));
+  expect((await summary())!.snapshotLevel).toBeGreaterThan(8);
+  writeFileSync(join(log, 'helios.ring'), 'damaged');
+  expect(await summary()).toMatchObject({
+    damage: expect.stringMatching(/ring/),
+    mayHideWrites: true,
+  });
+  rmSync(join(log, 'helios.ring'));
   damage('.rdb');
   expect(await summary()).toMatchObject({
     damage: expect.stringMatching(/./),

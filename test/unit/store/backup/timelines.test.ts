@@ -47,3 +47,19 @@ it.each<[string, Partial<BackupDescription>, boolean]>([
     expect(history.map(({ isForkUnknown }) => isForkUnknown)).toEqual([isUnknown, false]);
   },
 );
+
+it('orders the backups of a timeline by their last entry, and only then by time', () => {
+  const history = historyOf({ index: 3, made: 1 }, { index: 2, made: 3 }, { index: 1, through: 2 });
+  expect(history).toEqual([1, 2, 3].map((index) => `${index}-Infinity`));
+});
+
+it('keeps a backup at the fork, and drops those of another cluster or side', () => {
+  const history = historyOf(
+    { index: 20 },
+    { index: 5, cluster: 'other' },
+    { index: 6, timeline: 'rival', ancestors: '' },
+    { index: 30, made: 1, timeline: 'b', ancestors: '', forkIndex: 20 },
+  );
+  expect(history).toEqual(['20-20', '30-Infinity']);
+  expect(leadsTo({ timeline: 'b' }, {})).toBe(false);
+});
