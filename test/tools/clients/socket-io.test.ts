@@ -42,7 +42,8 @@ afterAll(() => cluster?.stop());
 function ioredis(port: number): Redis {
   const client = new Redis(port, '127.0.0.1', { retryStrategy: () => 50 });
   client.on('error', () => {});
-  cleanups.push(() => client.disconnect());
+  // A disconnect would reject the adapter's pending UNSUBSCRIBE.
+  cleanups.push(() => client.ping().then(() => client.disconnect()));
   return client;
 }
 
@@ -151,8 +152,8 @@ it.each(Object.keys(ADAPTERS))(
   },
 );
 
-async function ioredisCluster(port: number) {
-  const client = new Redis.Cluster([{ host: '127.0.0.1', port }], { shardedSubscribers: true });
+async function ioredisCluster(port: number, shardedSubscribers = true) {
+  const client = new Redis.Cluster([{ host: '127.0.0.1', port }], { shardedSubscribers });
   client.on('error', () => {});
   cleanups.push(async () => {
     // The adapter does not wait for its own UNSUBSCRIBE, which a disconnect would reject.
@@ -194,3 +195,33 @@ it.each([
   expect(await store.leader()).not.toBe(leader);
   await expectConnected(sites);
 });
+
+it.each(['SIGTERM', 'SIGKILL'] as const)(
+  'ioredis in Cluster mode sees all servers after %s of the leader, and when that node leads again',
+  async (signal) => {
+    const store = await Cluster.start(3, ['-cluster-enabled=yes']);
+    cleanups.push(() => store.stop());
+    await store.ready();
+    const sites: Site[] = [];
+    for (const [i, port] of store.ports.entries()) {
+      // With sharded subscribers, ioredis would reload the topology by itself.
+      const adapter = createAdapter(
+        await ioredisCluster(port, false),
+        await ioredisCluster(port, false),
+      );
+      sites.push(await openSite(adapter, i % 2 === 0 ? 'even' : 'odd'));
+    }
+    await expectConnected(sites);
+
+    const leader = await store.leader();
+    await leader.end(signal);
+    await store.leader();
+    await leader.start();
+    await store.ready();
+    await expectConnected(sites);
+
+    await ask(leader.port, `RAFT.TRANSFER ${leader.id}`);
+    expect(await store.leader()).toBe(leader);
+    await expectConnected(sites);
+  },
+);
