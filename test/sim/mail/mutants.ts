@@ -538,7 +538,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
     file: 'mail/deliver/last-copy.ts',
     from: 'review(bounceOf, id)',
     to: 'review(bounceOf)',
-    scenario: 'comes back stays kept',
+    scenario: 'its address has a mailbox',
   },
   {
     name: 'routed-bounce-does-not-count',
