@@ -194,14 +194,14 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'store/raft/read-lease.ts',
     from: 'return Math.max(0, openedAt + this.#config.durationMs - this.#clock);',
     to: 'return Math.max(1, openedAt + this.#config.durationMs - this.#clock);',
-    profile: 'lease',
+    profile: 'timeouts',
   },
   {
     name: 'lease-without-a-quorum',
     file: 'store/raft/leader-reads.ts',
     from: 'const round = jointIndex(promises(state, state.voters), promises(state, state.outgoing));',
     to: 'const { round } = state.leaderReads;',
-    profile: 'lease',
+    profile: 'timeouts',
   },
   {
     name: 'lease-not-revoked-at-transfer',

@@ -1,6 +1,6 @@
 // The profile `timeouts`: each member draws an election timeout at each start. A leader with a
-// lease is partitioned, while its followers may restart. Once they have acknowledged a write, the
-// old leader must not answer a read with the previous value.
+// lease is partitioned and may freeze, while its followers may restart. Once they have acknowledged
+// a write, the old leader must not answer a read with the previous value.
 
 import { BaseRun } from './base-run.js';
 import { expect, failureOf, isServing, partitionHosts, ScriptedClient, until } from './episode.js';
@@ -36,6 +36,7 @@ export class MixedTimeoutsRun extends BaseRun {
     await this.runFor(this.rng.below(500), () => false);
     if (leader.active!.parts!.core.canReadNow) this.count('fault partition during a lease');
     partitionHosts(this.net, [leader], followers);
+    if (this.rng.below(3) === 0) leader.pause();
     for (const host of followers.filter(() => this.pick(false, true))) {
       host.crash(false);
       this.startWithin(host, 20);
@@ -43,7 +44,9 @@ export class MixedTimeoutsRun extends BaseRun {
     await new ScriptedClient(this.#context, await this.#leaderOf(followers)).call('SET owner new');
     this.count('acknowledged');
     await reader.send('GET owner');
-    await this.runFor(50, () => false);
+    await this.runFor(20, () => false);
+    leader.resume(true);
+    await this.runFor(20, () => false);
     this.net.heal();
     await until(this.#context, 'a read gets no reply', () => reader.received.length > 0);
     expect(!reader.hasReceived('\nold'), `${leader.id} answers a stale read`);
