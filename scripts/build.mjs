@@ -2,6 +2,8 @@
 
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+// This writes to src/, so it must precede the time stamp below.
+import './embed-lua.mjs';
 import { writeNotices } from './notices.mjs';
 
 function run(program, ...args) {
@@ -11,7 +13,6 @@ function run(program, ...args) {
 }
 
 function compile() {
-  run(process.execPath, 'scripts/embed-lua.mjs');
   run('tsc', '-p', 'tsconfig.build.json');
   for (const name of ['queue.proto', 'health.proto']) {
     copyFileSync(`src/gateway/grpc/${name}`, `dist/gateway/grpc/${name}`);
