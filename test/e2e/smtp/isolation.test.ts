@@ -2,16 +2,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  describe,
-  expect,
-  it,
-  onTestFinished,
-} from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { pauseFindings } from '../../../src/diagnostics/mail-findings.js';
 import { Routing } from '../../../src/mail/deliver/routing/routing.js';
 import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
@@ -24,9 +15,8 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, SmtpClient, sendOne } from './client.js';
 import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 const SERIAL = 'destination_concurrency: 1';
 const NEWS = { from: 'list@news.test' };
@@ -35,15 +25,10 @@ const RESET = { from: 'reset@app.test' };
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const via = (hop: Provider): string => `host: "${hop.address}"`;
 const sendersAt = (hop: Provider): string[] =>

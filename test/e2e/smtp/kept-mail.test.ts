@@ -1,7 +1,7 @@
 // Failed own mail is kept until its bounce is delivered, and can be resent.
 
 import { buffer } from 'node:stream/consumers';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
@@ -12,22 +12,17 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { largeMessage, type MessageOptions, queueIdOf, SmtpClient, sendOne } from './client.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { removeStore, urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const refusesAll: Script = (verb) => (verb === 'MAIL' ? '530 Zugriff verweigert' : undefined);
 const acceptsAll: Script = () => undefined;

@@ -3,11 +3,12 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from 'vitest';
 import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/clock.js';
+import type { Daemon } from '../../harness/daemon.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -21,6 +22,7 @@ import {
   testYaml,
 } from './node.js';
 import { Provider } from './provider.js';
+import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 export class OutboundRig {
   readonly lines: LogLine[] = [];
@@ -116,4 +118,20 @@ export class OutboundRig {
     for (const provider of this.#providers) provider.close();
     this.dns.close();
   }
+}
+
+/** Gives each test of a file a new rig on one shared, emptied store. */
+export function useOutboundRig(onOpen: (rig: OutboundRig, store: Daemon) => void): void {
+  let store: Daemon;
+  let rig: OutboundRig;
+  beforeAll(async () => {
+    store = await startStore();
+  });
+  afterAll(() => removeStore(store));
+  beforeEach(async () => {
+    await emptyStore(store);
+    rig = await OutboundRig.open(urlOf(store));
+    onOpen(rig, store);
+  });
+  afterEach(() => rig.close());
 }

@@ -1,26 +1,20 @@
 // A mail node of 0.8.0 and a current one share a queue, and hand mail over in both directions.
 
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
 import { registeredPorts } from './node.js';
-import { OutboundRig } from './outbound-rig.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const ADDRESSES = { released: '127.0.0.1', 'node-0': '127.0.0.2' };
 /** Mail that is deferred on the schedule would never arrive. */

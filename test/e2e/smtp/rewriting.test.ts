@@ -2,16 +2,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  describe,
-  expect,
-  it,
-  onTestFinished,
-} from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import { postfixLines } from '../../../src/mail/telemetry/mail-log-lines.js';
 import type { Daemon } from '../../harness/daemon.js';
@@ -21,9 +12,9 @@ import { eventually } from '../../harness/waiting.js';
 import { largeMessage, type MessageOptions, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { ListsRig } from './lists-rig.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './node.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import type { Provider, Script } from './provider.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { urlOf } from './store.js';
 
 const TEXT = 'Subject: order\r\n\r\nOrder 4711\r\n';
 const QUOTA = '550 5.4.5 Daily sending quota exceeded';
@@ -34,15 +25,10 @@ let hop: Provider;
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const usual: Script = (verb, _, line) => {
   if (verb === 'EHLO') return '250-hop.test\r\n250 DSN';

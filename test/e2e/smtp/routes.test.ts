@@ -2,36 +2,22 @@
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  describe,
-  expect,
-  it,
-  onTestFinished,
-} from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
 import { HAS_LOOPBACK_NETWORK } from '../../harness/system-features.js';
 import { Dovecot, HAS_DOVECOT } from './dovecot.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
-import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
+import { storeClient } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const decodeAuth = (line = ''): string =>
   Buffer.from(line.split(' ')[2] ?? '', 'base64').toString();

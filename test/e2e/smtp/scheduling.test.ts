@@ -2,16 +2,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  describe,
-  expect,
-  it,
-  onTestFinished,
-} from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { Cluster } from '../../harness/cluster.js';
@@ -19,22 +10,17 @@ import type { Daemon } from '../../harness/daemon.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { endProcess, spawnNode, testYaml } from './node.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import { NEVER_REPLY, type Provider } from './provider.js';
-import { emptyStore, IS_CLUSTER, removeStore, startStore, storeClient, urlOf } from './store.js';
+import { IS_CLUSTER, storeClient } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const delayFinalReply = async (verb: string, ms = 50): Promise<undefined> => {
   if (verb === '.') await sleep(ms);

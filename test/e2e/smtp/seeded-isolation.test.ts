@@ -1,14 +1,12 @@
 // One mailbox, sender, domain, login or node fails under generated traffic. The delay of all other
 // mail is bounded in attempts and transactions, which do not depend on the speed of the machine.
 
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
-import type { Daemon } from '../../harness/daemon.js';
 import { eventually } from '../../harness/waiting.js';
 import { SmtpClient } from './client.js';
-import { OutboundRig } from './outbound-rig.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import type { Script } from './provider.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 interface Mail {
   readonly from: string;
@@ -32,18 +30,11 @@ const OTHER_MAIL = 24;
 /** Each of two nodes pauses each of two senders after five failures, with three more under way. */
 const FAILURES_MAX = 2 * 2 * 8;
 
-let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened) => {
+  rig = opened;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 async function submit(messages: readonly Mail[]): Promise<void> {
   const client = SmtpClient.open(rig.nodes[0]!.smtpPort);

@@ -1,24 +1,15 @@
 // A blocklisted mail node over real sockets and DNS. test/sim/mail/ has the other sicknesses.
 
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import type { Daemon } from '../../harness/daemon.js';
+import { expect, it } from 'vitest';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
-import { OutboundRig } from './outbound-rig.js';
-import { emptyStore, removeStore, startStore, urlOf } from './store.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 
-let store: Daemon;
 let rig: OutboundRig;
 
-beforeAll(async () => {
-  store = await startStore();
+useOutboundRig((opened) => {
+  rig = opened;
 });
-afterAll(() => removeStore(store));
-beforeEach(async () => {
-  await emptyStore(store);
-  rig = await OutboundRig.open(urlOf(store));
-});
-afterEach(() => rig.close());
 
 const SICK = '127.0.0.4';
 const SOURCES = ['127.0.0.2', '127.0.0.3', SICK];
