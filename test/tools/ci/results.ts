@@ -24,6 +24,8 @@ interface FileReport {
   readonly name: string;
   readonly status: string;
   readonly message: string;
+  readonly startTime: number;
+  readonly endTime: number;
   readonly assertionResults: readonly TestReport[];
 }
 
@@ -31,8 +33,22 @@ export function readResults(report: string, checkout = REPOSITORY): Result[] {
   if (!existsSync(report)) {
     return [{ file: basename(report), name: 'the run wrote no report', status: 'failed' }];
   }
-  const { testResults } = JSON.parse(readFileSync(report, 'utf8')) as { testResults: FileReport[] };
-  return testResults.flatMap((file) => resultsOf(file, checkout));
+  return filesIn(report).flatMap((file) => resultsOf(file, checkout));
+}
+
+/** The files whose tests took longest in one run, as `12 s unit/a.test.ts`. */
+export function slowestFiles(report: string, count: number): string[] {
+  return (existsSync(report) ? filesIn(report) : [])
+    .map(({ name, startTime, endTime }) => ({ name, ms: endTime - startTime }))
+    .sort((a, b) => b.ms - a.ms)
+    .slice(0, count)
+    .map(
+      ({ name, ms }) => `${Math.round(ms / 1000)} s ${relative(join(REPOSITORY, 'test'), name)}`,
+    );
+}
+
+function filesIn(report: string): readonly FileReport[] {
+  return JSON.parse(readFileSync(report, 'utf8')).testResults;
 }
 
 function resultsOf(report: FileReport, checkout: string): Result[] {

@@ -7,7 +7,7 @@ import { type GuideCheck, isProven } from '../../docs/guides/line.js';
 import { run } from '../../harness/programs.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
-import { mergeRuns, type Result, readResults, wasRetried } from './results.js';
+import { mergeRuns, type Result, readResults, slowestFiles, wasRetried } from './results.js';
 import { verdictOf } from './verdict.js';
 
 const OTHER: Result = { file: 'unit/a.test.ts', name: 'other', status: 'passed' };
@@ -66,6 +66,7 @@ it("Vitest's report tells a retried test from one that passed at once", async ()
   ]);
   expect(code, output).toBe(0);
   expect(readResults(report).map(wasRetried)).toEqual([true, false]);
+  expect(slowestFiles(report, 10)).toEqual([expect.stringMatching(/^\d+ s .*a\.test\.js$/)]);
 });
 
 it('a failure is printed with its cause', () => {
