@@ -1,9 +1,9 @@
 // The table in test/tiers.ts.
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { isSelected, TABLE_PATHS } from '../tiers.js';
+import { hasTrait, isSelected, TABLE_PATHS } from '../tiers.js';
 import { REPOSITORY } from './repository.js';
 
 const files = readdirSync(join(REPOSITORY, 'test'), { recursive: true, encoding: 'utf8' }).filter(
@@ -24,4 +24,12 @@ it('lets the most specific row decide', () => {
   expect(isSelected('unit/store/machine/any.test.ts', 'quick')).toBe(true);
   expect(isSelected('unit/store/machine/bounded-state.test.ts', 'standard')).toBe(false);
   expect(isSelected('unit/store/machine/bounded-state.test.ts', 'ci-computing')).toBe(true);
+});
+
+it('isolates the files that mock or reload modules, which has no effect on compiled ones', () => {
+  const mocking = files.filter((file) =>
+    /\bvi\.(?:mock|doMock|resetModules)\(/.test(readFileSync(`test/${file}`, 'utf8')),
+  );
+  expect(mocking).not.toEqual([]);
+  expect(mocking.filter((file) => !hasTrait(file, 'isolated'))).toEqual([]);
 });

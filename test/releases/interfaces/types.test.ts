@@ -4,7 +4,7 @@
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../harness/programs.js';
 import {
   hasRelease,
@@ -18,6 +18,8 @@ import { exportedModules } from './exports.js';
 import { releasedList } from './released-lists.js';
 
 type Edit = readonly [from: string | RegExp, to: string];
+
+const COMPILE_MS_MAX = 300_000;
 
 /** Private members and unique symbols would make two copies of one declaration incompatible. */
 const STRUCTURAL_EDITS: readonly Edit[] = [
@@ -72,7 +74,7 @@ function compatibilityChecks(release: Release, declarations: string): string[] {
   const assigns = (from: string, to: string): string => `(value: ${from}): ${to} => value;`;
   return exported.flatMap(([, library = '', name, kind]) => {
     const before = `import('./old/${entryOf(checkout, library)}').${name}`;
-    const now = `import('./new/${entryOf(REPOSITORY, library)}').${name}`;
+    const now = `import('../new/${entryOf(REPOSITORY, library)}').${name}`;
     if (kind === 'const' || kind === 'function') {
       return [assigns(`typeof ${now}`, `typeof ${before}`)];
     }
@@ -90,49 +92,73 @@ function compatibilityChecks(release: Release, declarations: string): string[] {
   });
 }
 
-async function compilerErrors(release: Release, edits: readonly Edit[]): Promise<string> {
-  const directory = temporaryDirectory();
-  try {
-    const old = copyDeclarations(releaseDirectory(release), join(directory, 'old'), edits);
-    copyDeclarations(REPOSITORY, join(directory, 'new'), []);
-    symlinkSync(join(REPOSITORY, 'node_modules'), join(directory, 'node_modules'));
-    const lines = [...PRELUDE, ...compatibilityChecks(release, old)];
-    const compilerOptions = {
-      strict: true,
-      noEmit: true,
-      skipLibCheck: true,
-      module: 'nodenext',
-      types: ['node'],
-    };
-    writeFileSync(join(directory, 'checks.ts'), lines.join('\n'));
-    writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
-    const config = JSON.stringify({ compilerOptions, files: ['checks.ts'] });
-    writeFileSync(join(directory, 'tsconfig.json'), config);
-    const { code, output } = await run(join(REPOSITORY, 'node_modules/.bin/tsc'), [
-      '-p',
-      directory,
-    ]);
-    const errors = output.replace(/^.*checks\.ts\((\d+),\d+\):/gm, (_, at) => `${lines[at - 1]}\n`);
-    return code === 0 ? '' : `tsc exited with ${code}\n${errors.replaceAll(directory, '.')}`;
-  } finally {
-    rmSync(directory, { recursive: true });
+/** Writes the release's declarations and the checks of them into `folder`. Returns those checks. */
+function writeChecks(folder: string, release: Release, edits: readonly Edit[]): string[] {
+  const old = copyDeclarations(releaseDirectory(release), join(folder, 'old'), edits);
+  const lines = [...PRELUDE, ...compatibilityChecks(release, old)];
+  writeFileSync(join(folder, 'checks.ts'), lines.join('\n'));
+  return lines;
+}
+
+const directory = temporaryDirectory();
+/** The lines of checks.ts, by its folder. */
+const checks = new Map<string, string[]>();
+let errors: string[];
+
+// One run of the compiler checks all releases, and reads the current declarations only once.
+beforeAll(async () => {
+  copyDeclarations(REPOSITORY, join(directory, 'new'), []);
+  for (const release of releasesSince('0.2.0').filter(hasRelease)) {
+    checks.set(release, writeChecks(join(directory, release), release, []));
   }
+  if (hasRelease('0.2.0')) {
+    checks.set('edited', writeChecks(join(directory, 'edited'), '0.2.0', CHANGED_IN_0_3_0));
+  }
+  symlinkSync(join(REPOSITORY, 'node_modules'), join(directory, 'node_modules'));
+  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
+  const compilerOptions = {
+    strict: true,
+    noEmit: true,
+    skipLibCheck: true,
+    module: 'nodenext',
+    types: ['node'],
+  };
+  const config = JSON.stringify({ compilerOptions, include: ['*/checks.ts'] });
+  writeFileSync(join(directory, 'tsconfig.json'), config);
+  const tsc = join(REPOSITORY, 'node_modules/.bin/tsc');
+  const { code, output } = await run(tsc, ['-p', directory, '--singleThreaded'], {
+    msMax: COMPILE_MS_MAX,
+  });
+  errors = output.match(/^\S.*(?:\n .*)*/gm) ?? [];
+  expect(code === 0, output).toBe(errors.length === 0);
+}, COMPILE_MS_MAX);
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** An error outside all checks counts for every folder. */
+function errorsIn(folder: string): string {
+  const own = errors.flatMap((error) => {
+    const [place, name, line] = /^.*?([^/]+)\/checks\.ts\((\d+),\d+\):/.exec(error) ?? [];
+    if (place === undefined) return [error];
+    return name === folder
+      ? [checks.get(folder)![Number(line) - 1], error.slice(place.length)]
+      : [];
+  });
+  return own.join('\n').replaceAll(directory, '.');
 }
 
 for (const release of releasesSince('0.3.0')) {
-  it.skipIf(!hasRelease(release))(`the types of ${release} are compatible`, async () => {
-    expect(await compilerErrors(release, [])).toBe('');
+  it.skipIf(!hasRelease(release))(`the types of ${release} are compatible`, () => {
+    expect(errorsIn(release)).toBe('');
   });
 }
 
 describe.skipIf(!hasRelease('0.2.0'))('the types of 0.2.0', () => {
-  it('are compatible, except where they conflict with 0.3.0', async () => {
-    expect(await compilerErrors('0.2.0', CHANGED_IN_0_3_0)).toBe('');
+  it('are compatible, except where they conflict with 0.3.0', () => {
+    expect(errorsIn('edited')).toBe('');
   });
 
-  it('fail the comparison on a new required field and a wider union', async () => {
-    const errors = await compilerErrors('0.2.0', []);
-    expect(errors).toContain('payloadText, keepsResult, children');
-    expect(errors).toContain(`'"three"' is not assignable`);
+  it('fail the comparison on a new required field and a wider union', () => {
+    expect(errorsIn('0.2.0')).toContain('payloadText, keepsResult, children');
+    expect(errorsIn('0.2.0')).toContain(`'"three"' is not assignable`);
   });
 });

@@ -8,7 +8,7 @@ import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { randomCollectionCommand } from '../../harness/collection-commands.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { hasRelease } from '../../harness/releases.js';
-import { SCALE, tries } from '../../harness/scale.js';
+import { tries } from '../../harness/scale.js';
 import {
   removeTemporaryDirectories,
   temporaryDirectory,
@@ -75,28 +75,24 @@ describe.skipIf(!hasRelease('0.5.0'))('collections at feature level 5 equal thos
     { scale: 200, commands: 4000 },
     { scale: 1000, commands: 2500 },
     { scale: 9000, commands: 600 },
-  ])(
-    'with runs of up to $scale elements',
-    { timeout: 180_000 * SCALE },
-    async ({ scale, commands }) => {
-      const path = `${temporaryDirectory()}/dump.rdb`;
-      for (let seed = 1; seed <= tries(1); seed++) {
-        const rng = new Rng(1000 * seed + scale);
-        const pair = new VersionPair();
-        const change = (): void => {
-          for (let i = 0; i < commands / ROUNDS; i++) {
-            const args = randomCollectionCommand(rng, scale);
-            const inScript = args[0] !== 'config' && args.length < 1000 && rng.below(4) === 0;
-            pair.write(inScript ? ['eval', CALL_AND_FLUSH_WORK, '0', ...args] : args);
-          }
-        };
-        for (let round = 1; round <= ROUNDS; round++) {
-          pair.compareSnapshots(change);
-          if (round % 3 === 0) await pair.current.reload(path);
+  ])('with runs of up to $scale elements', async ({ scale, commands }) => {
+    const path = `${temporaryDirectory()}/dump.rdb`;
+    for (let seed = 1; seed <= tries(1); seed++) {
+      const rng = new Rng(1000 * seed + scale);
+      const pair = new VersionPair();
+      const change = (): void => {
+        for (let i = 0; i < commands / ROUNDS; i++) {
+          const args = randomCollectionCommand(rng, scale);
+          const inScript = args[0] !== 'config' && args.length < 1000 && rng.below(4) === 0;
+          pair.write(inScript ? ['eval', CALL_AND_FLUSH_WORK, '0', ...args] : args);
         }
+      };
+      for (let round = 1; round <= ROUNDS; round++) {
+        pair.compareSnapshots(change);
+        if (round % 3 === 0) await pair.current.reload(path);
       }
-    },
-  );
+    }
+  });
 
   it('when a script reads expired fields that are not yet deleted', () => {
     const pair = new VersionPair();

@@ -2,6 +2,7 @@
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
@@ -41,6 +42,9 @@ export function createComparer(release: Release, level: number) {
       const texts = [2, 3].map((protocol) => encoders[i](reply, protocol));
       return { reply, texts, work: member.machine.work - before };
     });
+    // `expect` costs more than most commands, so it only describes a difference.
+    if (actual!.work === expected!.work && isDeepStrictEqual(actual!.texts, expected!.texts))
+      return actual!;
     const command = args.join(' ').replace(FLUSH_WORK, '');
     expect([actual!.texts, actual!.work], command).toEqual([expected!.texts, expected!.work]);
     return actual!;
