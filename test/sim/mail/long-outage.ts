@@ -50,8 +50,8 @@ export async function tellLongOutage(world: MailWorld, domain: string): Promise<
   await world.advance('4s');
   if (ledger.copies.length > copies) throw new ViolationError(`outage: mail left despite ${name}`);
   const failures = world.view.history().filter(({ type }) => /bounced|expired/.test(type));
-  // A single failure, of which the application knows, is all that a typo would leave behind.
-  const isLikeTypo = failures.length === 1 && world.view.queued === 0;
+  // A single failure whose bounce has not failed is all that a typo would leave behind.
+  const isLikeTypo = failures.length === 1;
   if (!isLikeTypo && !(await world.doctor()).some((finding) => /\bmessages?\b/.test(finding)))
     throw new ViolationError(`doctor: silent about the mail after an hour of ${name}`);
   world.heal();

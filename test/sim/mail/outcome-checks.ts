@@ -157,9 +157,13 @@ function mayFail(world: MailWorld, { submission, to }: RecipientCase, last: Hist
   if (quoted.some(({ at, reply }) => at >= submission.startedAt && /^550 5\.1\.1 /.test(reply)))
     return true;
   // A sick node that has no peer handles its mail as a single node does.
-  const isSickNodes = refusal?.cause === 'listed' || refusal?.cause === 'no reverse DNS';
+  // An attempt with many transactions records a refusal long after it came.
+  const wasAlone = ({ cause, at }: Refusal): boolean =>
+    (cause === 'listed' || cause === 'no reverse DNS') && !hasSteadyPeer(world, at, failedAt);
+  if (refusal !== undefined && wasAlone(refusal)) return true;
+  if (quoted.some((one) => one.at >= submission.startedAt && wasAlone(one))) return true;
   const isUnresolved = /does not exist|has no address/.test(last.reply ?? '');
-  return (isSickNodes || isUnresolved) && !hasSteadyPeer(world, refusal?.at ?? failedAt, failedAt);
+  return isUnresolved && !hasSteadyPeer(world, refusal?.at ?? failedAt, failedAt);
 }
 
 function hasSteadyPeer({ machines, ledger }: MailWorld, from: number, to: number): boolean {

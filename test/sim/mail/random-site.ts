@@ -16,6 +16,7 @@ export interface Site {
 
 export const DOMAINS = ['p1.test', 'p2.test', 'p3.test', 'p4.test'];
 export const TEAM_ALIAS = 'team@p3.test';
+/** Only routes lead here. By its MX records, it would be a second destination with its own limit. */
 const MAILBOXES = 'mailboxes.test';
 const RETRY_SCHEDULES = ['3s,6s,10s,...', '3s,6s,10s,...', '4s,...', '1s,15s,...', '4s,8s,15s,20s'];
 
@@ -67,7 +68,7 @@ export function randomSite(chance: Chance, queue: SettingSections[string]): Site
   const aliases = some<[string, string[]]>(
     0.25,
     [TEAM_ALIAS, ['user1@p2.test', 'full7@p3.test', 'user7@p4.test']],
-    [`news@${domain}`, [`editor@${MAILBOXES}`]],
+    [`news@${domain}`, ['editor@p3.test']],
   );
   const options = {
     settings,
