@@ -202,3 +202,21 @@ test('a key is reported once while its worker keeps returning, and then withdraw
   node.blocked.tick();
   expect(changed.mock.calls.map(([, , count]) => count)).toEqual([1, 0]);
 });
+
+test('a key is reported under the hash that members of version 0.9.0 compute', async () => {
+  const changed = vi.spyOn(node.group.subscribers, 'changed');
+  await wait(`BLPOP ${'queue:'.repeat(12)} 0`);
+  expect(Buffer.from(changed.mock.calls[0]![1], 'latin1').toString('hex')).toBe('d6e0');
+});
+
+test('each of two concurrent pushers reads only after the pop of its own element', async () => {
+  await wait('BLPOP k 0');
+  await wait('BLPOP k 0');
+  await push('RPUSH k a');
+  const second = send('RPUSH k b', 'LLEN k');
+  await until(() => node.group.writes.length === 4);
+  node.group.step(3);
+  await second.expect(':1\r\n');
+  commitOneEntry();
+  await second.expect(':0\r\n');
+});
