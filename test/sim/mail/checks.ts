@@ -133,6 +133,8 @@ function checkFindings(
     if (/has failed/.test(finding)) return machine!.runs.at(-1)!.endedAt < world.loop.now - 8_000;
     if (/flush|vanished|erased|lost/i.test(finding)) return hadTrouble('flush');
     if (/not suppressed/.test(finding)) return hadTrouble('full store');
+    if (/new mail gets 452/.test(finding))
+      return ledger.wasDisturbed(null, ['full store'], world.checkedAt - NOTICE_MS);
     if (machine?.wasSick) return true;
     // A provider's fault that hits only one node cannot be told from a fault of that node.
     const troubles = ['connection', 'hang-up', 'throttled', 'quota'];
