@@ -175,6 +175,17 @@ export class RequestDecoder {
     return Buffer.concat(parts);
   }
 
+  /** Call after COMMAND. True if a later buffered command has this lower-case name. */
+  isFollowedBy(name: string): boolean {
+    const rest = this.takeRest(false);
+    this.feed(rest);
+    const ahead = new RequestDecoder(this.#limits);
+    ahead.authenticated = this.authenticated;
+    ahead.feed(rest);
+    while (ahead.next() === COMMAND) if (ahead.argument(0).toLowerCase() === name) return true;
+    return false;
+  }
+
   /** Argument `i` as latin1. */
   argument(i: number): string {
     const offsets = this.#argOffsets;

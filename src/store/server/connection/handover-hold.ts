@@ -142,14 +142,16 @@ class ActiveHold {
     const { removed } = this.#server.group;
     for (const session of this.#established) {
       const isHeld = session.backpressure.gate !== null && session.replies.length === 0;
-      if (isHeld && wouldResend(session) && (session.hasEnded || removed)) session.close('soon');
+      if (!isHeld || !(session.hasEnded || removed)) continue;
+      if (wouldResend(session)) session.close('soon');
+      session.mayResend = false;
     }
   }
 
   /** A client that closes with unread replies resets its connection, which discards the input. */
   #onReset(session: Session): void {
     if (session.backpressure.gate !== 'handover') return;
-    if (wouldResend(session) && !this.#server.group.leads) return;
+    if (!this.#server.group.leads && wouldResend(session)) return;
     this.#passing = session;
     session.backpressure.leaveGate('handover');
     this.#server.flushOutputs();
@@ -174,8 +176,9 @@ function beginsHandshake({ name }: GatedCommand, client?: GatedClient): boolean 
   return name === 'hello' || name === 'auth';
 }
 
-function wouldResend({ mayResend, replyMode }: Session): boolean {
-  return mayResend && replyMode === 'on';
+/** Call while a command is held. A client that ends with QUIT has not abandoned its commands. */
+function wouldResend({ mayResend, replyMode, decoder }: Session): boolean {
+  return mayResend && replyMode === 'on' && !decoder.isFollowedBy('quit');
 }
 
 /** True within a pipeline that outlasts the time limit, such as a bulk import. */

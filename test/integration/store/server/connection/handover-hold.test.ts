@@ -74,6 +74,18 @@ test.each([
   },
 );
 
+test.each([
+  ['QUIT', ':1\r\n:2\r\n+OK\r\n'],
+  ['SET word QUIT', ''],
+])('a client that ends with %s after the announcement gets %j', async (last, replies) => {
+  await beginTransfer();
+  client.lines('INCR n', 'INCR n');
+  await heldSession();
+  announce();
+  client.lines(last).socket.end();
+  expect(await client.closed()).toBe(replies);
+});
+
 test('a client that stays gets its reply, and health checks never wait', async () => {
   await beginTransfer();
   client.lines('INCR n');
