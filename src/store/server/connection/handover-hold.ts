@@ -12,9 +12,9 @@ import type { Gate, GatedClient, GatedCommand } from '../instruments/gates.js';
 import { hasFailoverSubscribers } from '../pubsub/failover-notifications.js';
 import { isDataCommand, type QuiesceLimits, quiesce } from './quiesce.js';
 import type { RespServer } from './resp-server.js';
-import type { Session } from './session.js';
+import { FINISH_MS_MAX, type Session } from './session.js';
 
-const LIMITS: QuiesceLimits = { finishMs: 500, idleWatchMs: 250 };
+const LIMITS: QuiesceLimits = { finishMs: FINISH_MS_MAX, idleWatchMs: 250 };
 /** How long the leader may take to answer the commands that it has taken. */
 const ANSWER_MS_MAX = 1000;
 /** How long clients have to read their last replies before the transfer begins. */
