@@ -35,7 +35,7 @@ export interface OutgoingBatch extends Omit<ForwardedBatch, 'payload'> {
 
 /**
  * Why a leader refused a proposal: it does not lead, has too many pending writes, or lacks earlier
- * writes of the sender.
+ * writes of the sender. Only older versions send the first two, which the receiver ignores.
  */
 export const NackReason = { notLeader: 1, busy: 2, gap: 3 } as const;
 

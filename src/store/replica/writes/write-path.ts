@@ -211,10 +211,8 @@ export class WritePath {
       links.refusals.note('proposal', from, `proposal of ${from} refused: ${fault}`);
       return;
     }
-    if (this.#core.role !== 'leader') {
-      links.sendNack(from, { reason: NackReason.notLeader, expectedSeq: 0 });
-      return;
-    }
+    // The sender resends its writes when it learns of the new leader.
+    if (this.#core.role !== 'leader') return;
     if (proposal.expiry !== undefined && this.#hasExpired(proposal.expiry)) {
       links.sendFrame(from, encodeProposalExpired(this.#parts.time.forEntry()));
       return;

@@ -34,7 +34,8 @@ export function readValidBlob(
   throw input.fail(wrong);
 }
 
-export function readListpackCopy(input: RdbInput): Listpack {
+/** The result points into the input, whose memory is reused, until it is stored or kept. */
+export function borrowListpack(input: RdbInput): Listpack {
   const { bytes, start, end } = readValidBlob(input, checkListpack);
   return new Listpack(bytes, start, end - start);
 }

@@ -18,7 +18,7 @@ import { entriesUpTo } from '../../keyspace/stream-progress.js';
 import type { ValueOrigin } from './format.js';
 import { once, type RdbInput, type ResumableRead, repeat } from './input.js';
 import { PackedError } from './packed.js';
-import { decodeBlob, readListpack, readListpackCopy } from './packed-input.js';
+import { borrowListpack, decodeBlob, readListpack } from './packed-input.js';
 
 const RAW_ID_BYTES = 16;
 /** Minimum size of a pending entry: id, time and delivery count. */
@@ -88,7 +88,7 @@ function readNode(input: RdbInput, isOwn: boolean, last: StreamId): StreamNode {
   const id = readRawId(input);
   if (!isBefore(last, id)) throw input.fail('the nodes of a stream are not in order');
   if (!isOwn) return decodeBlob(input, (blob) => decodeNode(id, blob));
-  const pack = readListpackCopy(input);
+  const pack = borrowListpack(input);
   pack.reserve(0);
   return new StreamNode(id, pack);
 }

@@ -25,7 +25,7 @@ import { readExpiringFields, readExpiringListpack, readValkeyFields } from './ex
 import { LIST_CONTAINER, TYPE, type ValueOrigin } from './format.js';
 import { type RdbInput, type ResumableRead, repeat } from './input.js';
 import { type PackedReader, readZiplist, readZipmap } from './packed.js';
-import { decodeBlob, readListpack, readListpackCopy, readValidBlob } from './packed-input.js';
+import { borrowListpack, decodeBlob, readListpack, readValidBlob } from './packed-input.js';
 import { readStream } from './stream-reader.js';
 import { readModule, unsupportedType } from './unsupported.js';
 
@@ -170,7 +170,7 @@ function* readPlainHash(
 
 function readPackedHash(input: RdbInput, origin: ValueOrigin): Value | null {
   if (!origin.isOwn) return toHash(input, decodeBlob(input, readListpack), origin);
-  return new HashValue(origin.limits, readListpackCopy(input));
+  return new HashValue(origin.limits, borrowListpack(input));
 }
 
 function toHash(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {
@@ -215,7 +215,7 @@ function* readQuicklist(
       value.pushTail(input.string());
       isPlain = true;
     } else if (container === LIST_CONTAINER.packed && isOwn && hasTypes) {
-      value.load(readListpackCopy(input));
+      value.load(borrowListpack(input));
     } else if (container === LIST_CONTAINER.packed) {
       for (const entry of decodeBlob(input, read)) value.pushTail(entry);
     } else {
@@ -306,7 +306,7 @@ function* readSortedSet(
 
 function readPackedZset(input: RdbInput, origin: ValueOrigin): Value | null {
   if (!origin.isOwn) return toZset(input, decodeBlob(input, readListpack), origin);
-  return new SortedSetValue(origin.limits, readListpackCopy(input));
+  return new SortedSetValue(origin.limits, borrowListpack(input));
 }
 
 function toZset(input: RdbInput, items: readonly string[], { limits }: ValueOrigin): Value | null {

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
@@ -79,4 +79,26 @@ it('stops while it waits for a member to contact it, and waits again at the next
   expect(opened.members).toEqual([]);
   await opened.store.close();
   await opened.stable.close();
+});
+
+it('a final snapshot has the writes that a running snapshot lacks', async () => {
+  let isDelayed = false;
+  const { disk } = systemPlatform;
+  const rename: typeof disk.rename = async (from, to) => {
+    if (from.includes('temp-snapshot') && !isDelayed) {
+      isDelayed = true;
+      await eventually('the final snapshot is due', async () => takeLast.mock.calls.length > 0);
+    }
+    await disk.rename(from, to);
+  };
+  group = await NodeGroup.start(1, [], () => ({ ...systemPlatform, disk: { ...disk, rename } }));
+  const [{ node, client, parts }] = group.nodes as [TestNode];
+  const takeLast = vi.spyOn(parts.own, 'takeLast');
+  await client.set('key', 'first');
+  await client.bgsave();
+  await eventually('the snapshot waits', async () => isDelayed);
+  await client.set('key', 'last');
+  const { appliedIndex } = parts.machine;
+  await node.stop(true);
+  expect(parts.store.snapshot?.index).toBeGreaterThanOrEqual(appliedIndex);
 });

@@ -82,3 +82,10 @@ it('a stopped replica leaves no timer', () => {
   timers.endTurn();
   expect(vi.getTimerCount()).toBe(0);
 });
+
+it('a replica without a deadline still polls every 600 ms', () => {
+  const { core, polls } = sleepingReplica();
+  core.idleTicks = Number.POSITIVE_INFINITY;
+  vi.advanceTimersByTime(5000);
+  expect(polls).toHaveLength(8);
+});

@@ -98,6 +98,11 @@ describe('record codec', () => {
     );
   });
 
+  it('escapes only the characters of a node id that need it', () => {
+    const runs = [{ ...batch().runs[0]!, node: 'azAZ09.-_`{@[/:' }];
+    expect(encode(batch({ runs })).latin1Slice()).toContain('azAZ09.-_%60%7b%40%5b%2f%3a');
+  });
+
   it('reports every prefix of a record as incomplete', () => {
     const config = batch({ kind: 'config', payload: Buffer.from(`{"a":"${'x'.repeat(2500)}"}`) });
     for (const bytes of [encode(batch()), encode(config)]) {

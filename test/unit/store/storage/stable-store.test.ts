@@ -360,3 +360,20 @@ describe('both copies of the stable state', () => {
     await expect(open(directory)).rejects.toMatchObject({ code: 'E_STABLE' });
   });
 });
+
+it.each(['recovery', 'duplicate', 'diverged'] as const)(
+  'keeps the fence %s and every other mark through a restart',
+  async (fence) => {
+    const directory = await directoryWithVotes();
+    const shutdown = { lastIndex: 9, lastTerm: 7, commitIndex: 8 };
+    const clockLag = { ms: 40, measuredAt: 1000 };
+    const store = await open(directory);
+    await store.saveFence(IDENTITY.uuid, { fence, bootstrapped: true });
+    await store.saveShutdown(IDENTITY.uuid, shutdown);
+    await store.saveClockLag(IDENTITY.uuid, clockLag);
+    await store.close();
+    const reopened = await open(directory);
+    expect(await reopened.load()).toMatchObject({ fence, bootstrapped: true, shutdown, clockLag });
+    await reopened.close();
+  },
+);

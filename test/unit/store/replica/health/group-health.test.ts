@@ -221,7 +221,7 @@ it.each([
   ['not after a short spike', [350, 350, 1], [0, 0], []],
   ['not by a few milliseconds', [25, 25, 25], [0, 0], []],
 ] as const)('a disk is slow %s', (_name, ownMs, [b, c], conditions) => {
-  const { store, health, tick, report } = setup();
+  const { store, health, disks, tick, report } = setup();
   report('b', [], b);
   report('c', [], c);
   for (const ms of ownMs) {
@@ -230,6 +230,7 @@ it.each([
     tick(100);
   }
   expect(conditionNames(health.own)).toEqual(conditions);
+  expect(disks.status(0).slowFlushMs! > 0).toBe(conditions.length > 0);
 });
 
 it.each([

@@ -62,3 +62,21 @@ it('logs promptly, and only once, that another member has data', () => {
   for (; now < 6000; now += 10) formation.poll();
   expect(warnings).toEqual(['No first election yet', 'Another member has data']);
 });
+
+it('an invited node neither forms a cluster nor follows a second invitation, for a while', () => {
+  let now = 0;
+  const core = { admission: 'new', lastIndex: 0, mayBootstrap: true };
+  const formation = new Formation({
+    core,
+    nodeId: 'a',
+    without: [],
+    known: [{ id: 'a', host: 'a', port: 1 }],
+    peerCheck: { unlistedWithData: new Set() },
+    clock: { monotonic: () => now },
+  } as unknown as FormationParts);
+  expect([formation.invite('first'), core.mayBootstrap]).toEqual(['', false]);
+  expect([formation.invite('second'), formation.invite('first')]).toEqual(['first', '']);
+  now += 60_000;
+  formation.poll();
+  expect([core.mayBootstrap, formation.invite('second')]).toEqual([true, '']);
+});

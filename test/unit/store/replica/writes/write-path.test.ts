@@ -182,3 +182,18 @@ test.each([
   }
   expect(sentAt.slice(0, 2)).toEqual([0, expected]);
 });
+
+test('a leader asks at once for a batch that a link has lost', () => {
+  const sendNack = vi.fn();
+  const writes = createWritePath({
+    core: { role: 'leader' },
+    links: { buffers: new EntryBuffers(), identityOf: () => ({ uuid: 'b' }), sendNack },
+    clock: systemClock,
+  });
+  const payload = Buffer.from('*1\r\n$4\r\nPING\r\n');
+  for (const firstSeq of [1, 3, 2, 3]) {
+    const runs = [{ firstSeq, count: 1, watchIndex: 0, user: 0 }];
+    writes.onProposal('b', { incarnation: 1, runs, payload, expiry: undefined });
+  }
+  expect(sendNack.mock.calls).toEqual([['b', { reason: NackReason.gap, expectedSeq: 2 }]]);
+});

@@ -37,7 +37,19 @@ async function load(bytes: Buffer): Promise<{ keyspace: Keyspace; aux: AuxFields
   const path = `${directory}/load.rdb`;
   writeFileSync(path, bytes);
   const keyspace = new Keyspace();
-  const { aux } = await loadRdb(systemDisk, path, keyspace);
+  const buffers: Buffer[] = [];
+  const open: Disk['open'] = async (...args) => {
+    const file = await systemDisk.open(...args);
+    const read = file.read.bind(file);
+    file.read = (position, room) => {
+      buffers.push(room);
+      return read(position, room);
+    };
+    return file;
+  };
+  const { aux } = await loadRdb({ ...systemDisk, open }, path, keyspace);
+  // A larger file would reuse the read buffers, so no value may still point into them.
+  for (const buffer of buffers) buffer.fill(0xff);
   return { keyspace, aux };
 }
 
