@@ -150,6 +150,11 @@ const SECTIONS = {
       program('tools/performance-page/main'),
     ],
     ['picture', "takes the manual's dashboard screenshot", program('tools/picture/main')],
+    [
+      'mutants',
+      'measures which planted faults npm test catches',
+      'node test/tools/mutants/main.mjs',
+    ],
     ['compile', 'compiles these tools into dist/programs', COMPILE],
   ],
 };
