@@ -116,17 +116,20 @@ describe('three members', () => {
     await stale!.kill();
     await eventually('a write', async () => (await ask(newest!.port, 'SET order 1')) === 'OK');
     await killAll();
-    for (const daemon of daemons) rmSync(ringOf(daemon));
+    for (const daemon of [newest!, last!]) rmSync(ringOf(daemon));
     damageLog(last!);
     await startAll();
+    const { id, dataDir } = newest!;
+    const command = `restore --from ${dataDir}/appendonlydir.discarded --data-dir NEW --node-id ${id}`;
+    await doctorReports(stale!.port, 1, new RegExp(`2 of 3 voters.*${command}`));
+
     // The second start finds damage too, in a log without entries.
     await killAll();
+    damageVotes(stale!);
     writeFileSync(join(newest!.dataDir, 'appendonlydir/appendonly.aof.manifest'), 'x');
     await startAll();
 
-    const { id, dataDir } = newest!;
-    const command = `restore --from ${dataDir}/appendonlydir.discarded --data-dir NEW --node-id ${id}`;
-    await doctorReports(stale!.port, 1, new RegExp(command));
+    await doctorReports(last!.port, 1, new RegExp(`3 of 3 voters.*${command}`));
     expect((await at(newest!, 'recover', id)).error).toContain(command);
     await killAll();
     expect((await cli(command.replace(' NEW', ` ${dataDir}.new`).split(' '))).code).toBe(0);

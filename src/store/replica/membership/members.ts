@@ -141,10 +141,9 @@ export class Members {
 
   list(): MemberInfo[] {
     const { core, peerCheck } = this.#parts;
-    const former = this.#formerMembership();
-    return listMembers(this.#parts, former ?? core.membership, (id) => ({
+    return listMembers(this.#parts, this.#formerMembership() ?? core.membership, (id) => ({
       address: this.addressOf(id),
-      heardRespAddress: former === null ? '' : (peerCheck.respAddresses.get(id) ?? ''),
+      heardRespAddress: core.leader === '' ? (peerCheck.respAddresses.get(id) ?? '') : '',
       announcedShutdown: this.stopping.has(id),
     }));
   }
