@@ -146,8 +146,7 @@ export class QueueControl {
       const left = limit - entries.length;
       if (left <= 0) break;
       const ids = await admin.ids(place, { limit: left, newestFirst: place === 'dead' });
-      const jobs = await admin.outlines(ids);
-      const contents = await this.#readPayloads(jobs);
+      const { jobs, contents } = await this.#withPayloads(await admin.outlines(ids));
       entries.push(...(await this.#entriesOf(jobs, contents, now)));
     }
     return entries;
@@ -349,8 +348,8 @@ export class QueueControl {
       const wanted = page.jobs.filter(
         (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
       );
-      const contents = await this.#readPayloads(wanted);
-      const entries = await this.#entriesOf(wanted, contents, now);
+      const { jobs, contents } = await this.#withPayloads(wanted);
+      const entries = await this.#entriesOf(jobs, contents, now);
       yield entries.filter(
         (entry, at) => matchesFilter(entry, filter, now) && matchesLogin(contents[at], filter),
       );
@@ -401,6 +400,17 @@ export class QueueControl {
     } catch (error) {
       if (!(error instanceof PartMissingError)) throw error;
     }
+  }
+
+  /** Omits the messages that have left the queue meanwhile, which would look damaged. */
+  async #withPayloads(
+    jobs: readonly JobSummary[],
+  ): Promise<{ jobs: JobSummary[]; contents: (MailPayload | null)[] }> {
+    const contents = await this.#readPayloads(jobs);
+    const gone = new Set(jobs.filter((_, at) => contents[at] === null).map(({ id }) => id));
+    for (const { id } of await this.#jobs.admin.outlines([...gone])) gone.delete(id);
+    const isQueued = (_: unknown, at: number): boolean => !gone.has(jobs[at]!.id);
+    return { jobs: jobs.filter(isQueued), contents: contents.filter(isQueued) };
   }
 
   async #readPayloads(jobs: readonly { readonly id: string }[]): Promise<(MailPayload | null)[]> {
