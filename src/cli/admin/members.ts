@@ -6,6 +6,7 @@ import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { formatReply } from './data.js';
 import { CliError } from './errors.js';
+import { RECOVER_SUBCOMMAND } from './recover.js';
 import type { CliSession } from './session.js';
 import { SET_PEERS_SUBCOMMAND } from './set-peers.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -51,16 +52,7 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   ),
   raftAction('transfer', '[id]', 'transfer leadership to this voter, or to the most caught-up one'),
   raftAction('reset', '<id>', 'delete the data of the node at --host and --port; <id> must match'),
-  {
-    name: 'recover',
-    args: '<id>',
-    help: 'make this voter or read replica the only voter after a permanent loss of quorum',
-    options: [{ flags: '--force', help: 'recover even if another survivor has newer data' }],
-    run: async (session, args, { force }) =>
-      formatReply(
-        await session.ask(['RAFT.RECOVER', ...args, ...(force === true ? ['FORCE'] : [])]),
-      ),
-  },
+  RECOVER_SUBCOMMAND,
   raftAction('unfence', '<id>', 'let a fenced node that started a second cluster serve it again'),
   raftAction('rotatekey', '<id>', 'give the node at --host and --port a new key'),
   {

@@ -122,6 +122,7 @@ describe('three members', () => {
     const { id, dataDir } = newest!;
     const command = `restore --from ${dataDir}/appendonlydir.discarded --data-dir NEW --node-id ${id}`;
     await doctorReports(stale!.port, 1, new RegExp(`2 of 3 voters.*${command}`));
+    expect((await at(stale!, 'recover', stale!.id)).error).toContain(command);
 
     // The second start finds damage too, in a log without entries.
     await killAll();
