@@ -7,8 +7,8 @@ import { EMPTY_VIEW } from '../../../src/client/coordination/view.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { ProxyMetrics } from '../../../src/mail/proxy/metrics.js';
 import { addClusterMetrics } from '../../../src/mail/status/cluster-status.js';
-import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
 import { addBacklogMetrics } from '../../../src/mail/telemetry/backlog-metrics.js';
+import { addHistoryMetrics } from '../../../src/mail/telemetry/history-metrics.js';
 import { addKeptMetrics } from '../../../src/mail/telemetry/kept-metrics.js';
 import {
   addCapacityMetrics,
