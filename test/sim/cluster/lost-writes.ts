@@ -20,6 +20,8 @@ import { configOf, nodeAddresses } from './node-config.js';
 type Roles = Readonly<Record<'intact' | 'damaged' | 'behind', SimHost>>;
 type DiskImage = ReadonlyMap<string, Buffer>;
 
+const SET_ASIDE = 'Data is damaged: set aside, rejoining as a learner';
+
 export class LostWritesRun extends BaseRun {
   readonly #hosts = nodeAddresses('10.0.0', 3).map((place, _, places) => {
     const host = this.makeHost(place);
@@ -35,27 +37,33 @@ export class LostWritesRun extends BaseRun {
   protected async play(): Promise<void> {
     const failure = await failureOf(async () => {
       await this.#start(...this.#hosts);
-      await this.#increment(this.#hosts[0]!, 'before', 3);
-      await this.runFor(2000, () => false);
-      const behind = this.pick(this.#hosts.find(leads)!, ...this.#hosts);
-      const others = this.#hosts.filter((host) => host !== behind);
-      const intact = this.pick(...others);
-      const damaged = others.find((host) => host !== intact)!;
-      if (this.pick(false, true)) await this.#truncateLog({ intact, damaged, behind });
-      else await this.#rollBackDisk({ intact, damaged, behind });
+      await this.#truncateLog(await this.#drawRoles());
+      await this.#rollBackDisk(await this.#drawRoles());
     });
     if (failure !== '') this.fail(failure);
   }
 
+  /** First lets all members settle on some writes. */
+  async #drawRoles(): Promise<Roles> {
+    const seesAll = ({ active }: SimHost) => active!.parts!.core.membership.voters.length === 3;
+    await until(this.#context, 'a member stays a learner', () => this.#hosts.every(seesAll));
+    await this.#increment(this.#hosts[0]!, 'before', 3);
+    await this.runFor(2000, () => false);
+    const behind = this.pick(this.#hosts.find(leads)!, ...this.#hosts);
+    const others = this.#hosts.filter((host) => host !== behind);
+    const intact = this.pick(...others);
+    return { intact, damaged: others.find((host) => host !== intact)!, behind };
+  }
+
   async #truncateLog({ intact, damaged, behind }: Roles): Promise<void> {
-    this.expectedErrors.add('Data is damaged: set aside, rejoining as a learner');
+    this.expectedErrors.add(SET_ASIDE);
     await this.#stop(behind);
     const before = logOf(damaged);
-    await this.#increment(damaged, 'orders', 10);
+    await this.#increment(damaged, 'receipts', 10);
     await this.#stop(damaged);
     await this.#stop(intact);
     const [path, { length }] = [...logOf(damaged)].findLast(([, bytes]) =>
-      bytes.includes('orders'),
+      bytes.includes('receipts'),
     )!;
     const kept = before.get(path)?.length ?? 0;
     const inode = damaged.disk.inode(path)!;
@@ -67,7 +75,8 @@ export class LostWritesRun extends BaseRun {
     await this.runFor(10_000, () => leads(damaged) || leads(behind));
     expect(!leads(damaged) && !leads(behind), 'a member with a truncated log voted');
     await this.#start(...this.#hosts);
-    await this.#expectEverywhere('orders', '10');
+    await this.#expectEverywhere('receipts', '10');
+    this.expectedErrors.delete(SET_ASIDE);
   }
 
   async #rollBackDisk({ intact, damaged, behind }: Roles): Promise<void> {

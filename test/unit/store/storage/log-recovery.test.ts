@@ -35,6 +35,18 @@ function scan(bytes: Buffer, isLast = true): { indexes: number[]; end: number } 
 
 const firstN = (n: number): number[] => Array.from({ length: n }, (_, i) => i + 1);
 
+it('a log that has lost any records after a clean shutdown is damaged', async () => {
+  const directory = temporaryDirectory();
+  const { store } = await openLogStore(storeOptions(directory));
+  await append(store, ...items(1, RECORDS));
+  await store.close();
+  for (const end of [...RECORD_ENDS.slice(0, -1), LOG.length - 1]) {
+    writeFileSync(`${directory}/appendonlydir/appendonly.aof.1.incr.aof`, LOG.subarray(0, end));
+    const opened = openLogStore(storeOptions(directory, { expectedEnd: store }));
+    await expect(opened).rejects.toThrow(`but ended at entry ${RECORDS}`);
+  }
+});
+
 it('a truncation that revives overwritten entries up to the same index is damage', async () => {
   const directory = temporaryDirectory();
   const { store } = await openLogStore(storeOptions(directory));
