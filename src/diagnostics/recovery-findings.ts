@@ -40,7 +40,7 @@ function diagnoseFence(id: string, info: InfoFields): Diagnosis {
       what: 'has committed writes that the leader lacks, and refuses clients',
       advice:
         "A voter's disk was probably rolled back. To keep this member's data, start a new cluster from it: " +
-        'helios-cli restore --from ITS-DATA-DIR --data-dir NEW. ' +
+        `helios-cli restore --from ITS-DATA-DIR --data-dir NEW --node-id ${id}. ` +
         `To keep the leader's data instead, connect to this member and run: helios-cli reset ${id}`,
     };
   }

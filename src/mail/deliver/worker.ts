@@ -137,6 +137,7 @@ export class DeliveryWorker {
     const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
     if (concurrency === 0) return;
     takeover.start();
+    queue.lastDeliveries.noteStart(clock.now());
     const onError = (error: unknown, job: Job | null): void => {
       const reason = reasonOf(error);
       if (job === null) log.debug('Checking the queue failed', { reason });

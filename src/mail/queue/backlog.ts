@@ -6,7 +6,7 @@ import { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import { loadStates } from '../../client/jobs/records.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
-import { LastDeliveries, nextHopOfGroup, OTHER_HOPS } from './last-deliveries.js';
+import { LastDeliveries, lastDeliveryTo, nextHopOfGroup, OTHER_HOPS } from './last-deliveries.js';
 import { timeOfQueueId } from './queue.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -63,8 +63,11 @@ export async function readBacklog(store: Commands, namespace: string): Promise<M
   const byId = new Map([...ready, ...leased, ...deferred].map((one) => [one.id, one]));
   const waiting = [...byId.values()];
   const old = waiting.filter(({ ageMs }) => ageMs >= OLD_MS);
-  const deliveries = old.length === 0 ? null : await new LastDeliveries(store, namespace).read();
-  const stalled = old.filter((one) => isStalled(one, now - (deliveries?.get(one.nextHop) ?? 0)));
+  const deliveries =
+    old.length === 0 ? new Map() : await new LastDeliveries(store, namespace).read();
+  const stalled = old.filter((one) =>
+    isStalled(one, now - lastDeliveryTo(one.nextHop, deliveries)),
+  );
   return { waiting: tallyOf(waiting), old: tallyOf(old), stalled: tallyOf(stalled) };
 }
 

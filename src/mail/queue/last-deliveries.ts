@@ -9,6 +9,8 @@ type Commands = Pick<JobStore, 'command'>;
 
 /** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
 export const OTHER_HOPS = '*';
+/** Holds the time since which nodes record their deliveries. Those before 0.10.0 do not. */
+const FIRST_START = '';
 const FIELD_PREFIX = 'delivered-at:';
 /** The group may be reserved for a node (deliver/scheduling/reservation.ts). */
 const HOST_IN_GROUP = /^(?:@[^@]*@)?>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\]):\d+(?![\w.:-]))/;
@@ -16,6 +18,11 @@ const HOST_IN_GROUP = /^(?:@[^@]*@)?>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\
 /** The configured host of a job group. The group of a rule in next_hop.limits names none. */
 export function nextHopOfGroup(group: string): string {
   return HOST_IN_GROUP.exec(group)?.[1] ?? OTHER_HOPS;
+}
+
+/** `times` is the result of `read`. An unrecorded delivery may be as recent as the first start. */
+export function lastDeliveryTo(nextHop: string, times: ReadonlyMap<string, number>): number {
+  return times.get(nextHop) ?? times.get(FIRST_START) ?? 0;
 }
 
 export class LastDeliveries {
@@ -26,6 +33,10 @@ export class LastDeliveries {
   constructor(store: Commands, namespace: string) {
     this.#store = store;
     this.#key = new QueueKeys(namespace, 'q').named('counts');
+  }
+
+  noteStart(now: number): void {
+    this.#unsaved.set(FIRST_START, Math.floor(now));
   }
 
   note(group: string, now: number): void {
@@ -39,8 +50,9 @@ export class LastDeliveries {
       const [saved, now] = await Promise.all([this.read(), storeTime(this.#store)]);
       for (const [hop, at] of [...this.#unsaved]) {
         const known = saved.get(hop) ?? 0;
+        const isNews = hop === FIRST_START ? known === 0 : at > known;
         // A time in the future comes from a wrong clock, and would hide every outage until then.
-        if (at > known || known > now)
+        if (isNews || known > now)
           await this.#store.command('hset', this.#key, FIELD_PREFIX + hop, at);
         if (this.#unsaved.get(hop) === at) this.#unsaved.delete(hop);
       }
@@ -49,7 +61,7 @@ export class LastDeliveries {
     }
   }
 
-  /** Unix ms by next hop. Nodes before 0.10.0 record nothing. */
+  /** Unix ms by next hop. */
   async read(): Promise<Map<string, number>> {
     const all = (await this.#store.command('hkeys', this.#key)) as string[];
     const fields = all.filter((field) => field.startsWith(FIELD_PREFIX));

@@ -58,6 +58,7 @@ function addOldMail(queue: JobQueue, count: number, options: object): Promise<st
 const SMARTHOST = '>relay.test:587';
 const DENIED = '454 4.7.1 Relay access denied';
 const TYPO = '450 4.1.2 Domain not found';
+const FIRST_START = 'no host since the first start';
 let queueCount = 0;
 
 it.each([
@@ -65,6 +66,10 @@ it.each([
   ['stalled', SMARTHOST, DENIED, SMARTHOST, 4],
   ['stalled', SMARTHOST, DENIED, '>10.0.0.5:25', 0],
   ['stalled', '>mx.a.test', 'connect ETIMEDOUT', '>lmtp:unix:/run/lmtp', 0],
+  ['stalled', SMARTHOST, TYPO, FIRST_START, 6],
+  ['stalled', SMARTHOST, DENIED, FIRST_START, 4],
+  ['waiting', SMARTHOST, TYPO, FIRST_START, 4],
+  ['waiting', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 4],
   ['waiting', `@source@${SMARTHOST}`, DENIED, SMARTHOST, 0],
   ['waiting', SMARTHOST, TYPO, SMARTHOST, 4],
   ['waiting', '>mx.a.test', 'connect ETIMEDOUT', 'b.test', 4],
@@ -78,8 +83,14 @@ it.each([
     await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
     queue.close();
     const deliveries = new LastDeliveries(server.store, prefix);
-    deliveries.note(deliveredTo, Date.now() - hours * HOUR_MS);
+    if (deliveredTo === FIRST_START) deliveries.noteStart(Date.now() - hours * HOUR_MS);
+    else deliveries.note(deliveredTo, Date.now() - hours * HOUR_MS);
     await deliveries.save();
+    if (deliveredTo === FIRST_START) {
+      // A restart must not hide an outage.
+      deliveries.noteStart(Date.now());
+      await deliveries.save();
+    }
     const what = expect.stringMatching(`^20 messages ${state}.*last reply: ${reason}$`);
     expect(await backlogFindings(server.store, prefix)).toMatchObject([{ level: 'warning', what }]);
   },
