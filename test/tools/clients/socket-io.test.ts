@@ -94,7 +94,7 @@ async function openSite(adapter: Adapter, room: string): Promise<Site> {
 }
 
 /** Every server reaches every client and every server. */
-async function expectConnected(sites: readonly Site[]): Promise<void> {
+async function expectConnected(sites: readonly Site[], { keepsOrder = true } = {}): Promise<void> {
   for (const { server } of sites) {
     await eventually('the server sees all clients', async () => {
       const sockets = await server.fetchSockets();
@@ -105,6 +105,12 @@ async function expectConnected(sites: readonly Site[]): Promise<void> {
   for (const [at, { server }] of sites.entries()) {
     for (const site of sites) site.notes.length = site.hints.length = 0;
     server.to('even').emit('note', 'to a room');
+    if (!keepsOrder) {
+      await eventually(
+        'the room receives its event',
+        () => sites.flatMap(({ notes }) => notes).length === 2,
+      );
+    }
     server.emit('note', 'to all');
     server.serverSideEmit('hint', at);
     const all = (): unknown[] => sites.map(({ notes }) => notes);
@@ -218,10 +224,11 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
     await store.leader();
     await leader.start();
     await store.ready();
-    await expectConnected(sites);
+    // Once ioredis has forgotten its primary, it sends each PUBLISH to a random member.
+    await expectConnected(sites, { keepsOrder: false });
 
     await ask(leader.port, `RAFT.TRANSFER ${leader.id}`);
     expect(await store.leader()).toBe(leader);
-    await expectConnected(sites);
+    await expectConnected(sites, { keepsOrder: false });
   },
 );
