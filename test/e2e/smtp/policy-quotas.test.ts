@@ -127,7 +127,9 @@ describe.skipIf(IS_CLUSTER)('with a restricted store user', () => {
     await drainQuota();
     expect(JSON.stringify(log)).toContain('ACL denies rate limits');
     expect(JSON.stringify(log)).not.toContain('unavailable');
-    await eventually('doctor names it', async () => (await findings())[0]?.what.includes('NOPERM'));
+    await eventually('doctor names it', async () =>
+      (await findings()).some(({ what }) => what.includes('NOPERM')),
+    );
     await allow(OWN_KEYS);
     expect(await drainQuota()).toBe(3);
     await eventually('the finding ends', async () => (await findings()).length === 0);

@@ -224,7 +224,7 @@ describe('helios-proxy', () => {
       clients.push(client);
       expect(await client.reply()).toMatch(/^220 /);
       expect(await busy()).toMatchObject([{ sessions: count }]);
-      await eventually('the affinity is stored', () => redis.exists(key));
+      await eventually('the affinity is stored', async () => (await redis.exists(key)) === 1);
     }
     expect(await redis.pttl(key)).toBeGreaterThan(25 * 60_000);
     const [{ id }] = (await busy()) as [ListedNode];

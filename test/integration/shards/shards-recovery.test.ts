@@ -211,7 +211,7 @@ it('gossip that is in flight while a shard leaves does not bring it back', async
   const shardsOf = (nodes: PartitionedNodes) =>
     eventually('the shard gossips', () => {
       const { slots } = nodes.node(1).parts.machine;
-      return (news.mock.contexts as Shards[]).find((shards) => shards.slots === slots)!;
+      return (news.mock.contexts as Shards[]).find((shards) => shards.slots === slots) ?? null;
     });
   const [source, target] = await startJoined();
   const third = await startShard(0);
