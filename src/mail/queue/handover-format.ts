@@ -43,6 +43,11 @@ export function isHandedOver(job: Job | null, node?: string): boolean {
   return node === undefined ? leftBy.length > 0 : leftBy.includes(node);
 }
 
+/** True if a node has left the job because its servers are paused there, so it has found them. */
+export function isLeftInPause(job: Job): boolean {
+  return isHandedOver(job) && handoverOf(job).rule === 'paused';
+}
+
 export function handoverReason({ leftBy, rule, mark, cause }: StoredHandover): string {
   const nodes = [...new Set(leftBy)].map(encodeURIComponent).join(',');
   return `handed over by ${nodes}: ${mark ? MARKS[mark] : ''}rule ${rule}: ${cause}`;

@@ -456,6 +456,13 @@ const OTHER_FAULTS: readonly MailMutant[] = [
     scenario: 'one denial',
   },
   {
+    name: 'denial-bounces-mail-of-a-paused-peer',
+    file: 'mail/queue/handover-format.ts',
+    from: "isHandedOver(job) && handoverOf(job).rule === 'paused'",
+    to: 'false',
+    scenario: 'a paused peer has left',
+  },
+  {
     name: 'worker-leaves-its-timers',
     file: 'mail/deliver/worker.ts',
     from: 'for (const timer of this.#timers) timer.cancel();',

@@ -4,7 +4,13 @@
 import type { Job } from '../../../client/jobs/job.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
-import { handoverOf, isHandedOver, refusalsOf, withRefusals } from '../../queue/handover-format.js';
+import {
+  handoverOf,
+  isHandedOver,
+  isLeftInPause,
+  refusalsOf,
+  withRefusals,
+} from '../../queue/handover-format.js';
 import type { MailPayload, MessageFacts } from '../../queue/queue.js';
 import { isLastRetry } from '../../queue/retry.js';
 import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../replies/refusal.js';
@@ -162,7 +168,8 @@ export class PeerHandover {
     const { source, record, clock, retryScheduleMs } = this.#parts;
     const view = record.viewOf(target, peers, source);
     const facts = factsOf(job);
-    const { owner, progress, wasReached = false } = facts;
+    const { owner, progress } = facts;
+    const wasReached = facts.wasReached === true || isLeftInPause(job);
     const { leftBy, mark } = handoverOf(job);
     const deferredMs = owner === undefined ? 0 : clock.now() - owner.since;
     const isOwner = owner?.source === source;

@@ -24,6 +24,7 @@ import {
   handoverOf,
   handoverReason,
   isHandedOver,
+  isLeftInPause,
   type StoredHandover,
 } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
@@ -214,6 +215,8 @@ export class Scheduler {
   /** After a failed DNS lookup, another node's resolver gets one try. Null if there is none. */
   async handOver({ job }: DeliveryRequest, { kind, message }: SendError): Promise<Deferral | null> {
     if (job === null || isHandedOver(job, this.#options.nodeId)) return null;
+    // The paused node has found the domain, and may not return to the job before its pause ends.
+    if (isLeftInPause(job)) return null;
     // A node that handed the job over for another reason has not confirmed a permanent failure.
     const reason = oneLine(message);
     if (isHandedOver(job) && (kind.is === 'unanswered' || handoverOf(job).cause === reason))

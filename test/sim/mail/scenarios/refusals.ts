@@ -98,6 +98,30 @@ async function deniedAfterThrottling(world: MailWorld): Promise<void> {
   assert.deepEqual(mailboxesOf(world), ['ann@b.test']);
 }
 
+async function deniedBesidePausedPeer(world: MailWorld): Promise<void> {
+  const provider = Object.assign(world.provider('b.test'), { throttle: 0 });
+  const recipients = addresses(12, 'user');
+  world.node(2).breakDns('empty');
+  await world.advance('3s');
+  world.node(2).freeze();
+  for (const to of recipients) {
+    world.submit({ to: [to], node: 1 });
+    await world.advance(100);
+  }
+  await world.until('mx1 leaves mail to mx2', () => handoverRules(world).includes('paused'));
+  provider.throttle = Infinity;
+  await world.advance(100);
+  // A busy node takes as long to return to its paused mail.
+  world.node(1).freeze();
+  world.node(2).thaw();
+  await world.advance('4s');
+  world.node(1).thaw();
+  assert(world.ledger.counts.has('DNS failure'));
+  world.heal();
+  await world.settle('1m');
+  assert.deepEqual(mailboxesOf(world).toSorted(), recipients.toSorted());
+}
+
 async function twoSickNodes(world: MailWorld): Promise<void> {
   providerWith(world, 'meaningless');
   world.node(1).blocklist();
@@ -354,6 +378,11 @@ export const REFUSAL_SCENARIOS: readonly Scenario[] = [
     name: 'one denial does not bounce mail whose server has just deferred it',
     options: { nodes: 1 },
     story: deniedAfterThrottling,
+  },
+  {
+    name: 'a denial does not bounce mail that a paused peer has left',
+    options: { nodes: 2, settings: { queue: { retry_schedule: '30s,...' } } },
+    story: deniedBesidePausedPeer,
   },
   { name: 'another node retries if the greylisted one has crashed', story: ownerIsGone },
   {
