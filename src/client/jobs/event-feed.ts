@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import { isTemporary } from '../calls/repeat.js';
 import type { QueueKeys } from './keys.js';
 import { type JobStore, pollIntervalMs, storeTime, type Waiter } from './store.js';
 
@@ -26,6 +27,7 @@ export class EventFeed {
   readonly #store: JobStore;
   readonly #key: string;
   readonly #clock: Clock;
+  readonly #onOutage: () => void;
   #waiter: Waiter | null = null;
   #isClosed = false;
   /** The id of the last entry that was read; null before the first call. */
@@ -36,7 +38,9 @@ export class EventFeed {
   #isInDoubt = false;
   #abortRead: (error: Error) => void = () => {};
 
-  constructor(store: JobStore, keys: QueueKeys, clock: Clock) {
+  /** `onOutage` is called whenever the store is unavailable for a read. */
+  constructor(store: JobStore, keys: QueueKeys, clock: Clock, onOutage = (): void => {}) {
+    this.#onOutage = onOutage;
     this.#store = store;
     this.#key = keys.named('events');
     this.#clock = clock;
@@ -61,9 +65,11 @@ export class EventFeed {
       if (entries.length > 0) this.#advanceTo(entries.at(-1)![0]);
       else this.#isInDoubt = true;
       return entries.map(parseEvent);
-    } catch {
+    } catch (error) {
       this.#isInDoubt = true;
-      if (!this.#isClosed) await pause(this.#clock, RETRY_DELAY_MS);
+      if (this.#isClosed) return [];
+      if (isTemporary(error)) this.#onOutage();
+      await pause(this.#clock, RETRY_DELAY_MS);
       return [];
     }
   }

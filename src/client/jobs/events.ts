@@ -1,9 +1,12 @@
 // Job events from all producers and workers of a queue. Scripts record events only while the queue
-// has a subscriber, so each subscriber renews its subscription every ten seconds.
+// has a subscriber, so each subscriber renews its subscription every ten seconds, and as soon as
+// the store is back after an outage.
 
 import { EventEmitter } from 'node:events';
+import { anySignal } from '../../base/any-signal.js';
 import { unknownOptionCheck } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
+import { repeatFor } from '../calls/time-limit.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
@@ -89,14 +92,17 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   read(options: ReadOptions = {}): AsyncGenerator<JobEvent<Result>, void, void> {
     warnOfUnknownOptions(options, 'read(options)');
     const { signal } = options;
-    const feed = new EventFeed(this.#store, this.#keys, this.#clock);
-    const signals = [this.#closeController.signal, ...(signal === undefined ? [] : [signal])];
-    const stop = AbortSignal.any(signals);
+    const stop = anySignal([
+      this.#closeController.signal,
+      ...(signal === undefined ? [] : [signal]),
+    ]);
+    const renew = this.#renewer(stop);
+    const feed = new EventFeed(this.#store, this.#keys, this.#clock, renew);
     const started = this.#renewSubscription()
       .then(() => feed.start())
       .catch(() => {});
     this.#subscriptionsReady = Promise.all([this.#subscriptionsReady, started]);
-    return this.#tailEvents(feed, started, stop);
+    return this.#tailEvents(feed, started, stop, renew);
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<JobEvent<Result>, void, void> {
@@ -112,13 +118,11 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     feed: EventFeed,
     started: Promise<void>,
     stop: AbortSignal,
+    renew: () => void,
   ): AsyncGenerator<JobEvent<Result>, void, void> {
     const close = (): void => feed.close();
     stop.addEventListener('abort', close);
-    const timer = this.#clock.every(
-      RENEW_INTERVAL_MS,
-      () => void this.#renewSubscription().catch(() => {}),
-    );
+    const timer = this.#clock.every(RENEW_INTERVAL_MS, renew);
     subscribers.add(stop);
     try {
       await started;
@@ -134,6 +138,24 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
       stop.removeEventListener('abort', close);
       feed.close();
     }
+  }
+
+  /** Returns a function that starts a renewal, which is repeated until the store answers. */
+  #renewer(stop: AbortSignal): () => void {
+    let isPending = false;
+    const isWanted = async (): Promise<boolean> => !stop.aborted;
+    return () => {
+      if (isPending || stop.aborted) return;
+      isPending = true;
+      void repeatFor(
+        this.#clock,
+        Number.POSITIVE_INFINITY,
+        () => this.#renewSubscription(),
+        isWanted,
+      )
+        .catch(() => {})
+        .then(() => (isPending = false));
+    };
   }
 
   /** Extends the deadline until which scripts record events. */
@@ -173,7 +195,14 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   }
 
   async #emitAll(events: AsyncIterable<JobEvent<Result>>): Promise<void> {
-    for await (const event of events) (this as EventEmitter).emit(event.event, event);
+    for await (const event of events) {
+      try {
+        (this as EventEmitter).emit(event.event, event);
+      } catch (error) {
+        // A listener's exception becomes an unhandled rejection, and later events still arrive.
+        void Promise.reject(error);
+      }
+    }
   }
 }
 

@@ -6,13 +6,18 @@
 //   2. It leases the suspect, and takes no jobs until the suspect has ended or run for ALONE_MS.
 //   3. Other jobs pass the remaining suspects (lua/suspects.lua) while the suspect runs, and at
 //      least for as long as steps 1 and 2 held them up.
+//
+// A job with many attempts becomes a suspect later than one with few, although it may have caused
+// the same crashes. Such jobs run beside each other, but not beside a suspect.
 
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import type { Job } from './job.js';
+import { LEASE_EXPIRED } from './lua.js';
 import type { LeaseCaller, LeaseReply } from './shared-leases.js';
 
 const ALONE_MS = 2_000;
-/** A suspect that has run this long no longer keeps other suspects out, since it may never end. */
+/** A job that has run this long no longer keeps others out, since it may never end. */
 const EXCLUSIVE_MS = 300_000;
 
 interface RunningAttempt {
@@ -30,6 +35,8 @@ export class Isolation {
   readonly #clock: Clock;
   readonly #attempts: ReadonlyMap<RunningAttempt, unknown>;
   #suspect: RunningAttempt | undefined;
+  /** The attempts at jobs whose leases may have expired twice, oldest first. */
+  readonly #crashed = new Set<RunningAttempt>();
   #isDrained = false;
   /** When the last step 1 began, in monotonic ms. */
   #heldSince = 0;
@@ -46,14 +53,23 @@ export class Isolation {
 
   /** The role in which the worker asks for its next lease. */
   get caller(): LeaseCaller {
+    if (this.#isExclusive(this.#suspect)) return 'guarding';
+    if (this.#crashed.size > 0 && this.#isExclusive([...this.#crashed].at(-1))) return 'passing';
     if (this.#isDrained) return 'idle';
-    const suspect = this.#suspect;
-    if (suspect === undefined) return 'worker';
-    const now = this.#clock.monotonic();
-    const isExclusive = this.#attempts.has(suspect) && now - suspect.startedAt < EXCLUSIVE_MS;
-    if (isExclusive || now < this.#passingUntil) return 'passing';
+    if (this.#suspect === undefined) return 'worker';
+    if (this.#clock.monotonic() < this.#passingUntil) return 'passing';
     this.#suspect = undefined;
     return 'worker';
+  }
+
+  #isExclusive(attempt: RunningAttempt | undefined): boolean {
+    if (attempt === undefined || !this.#attempts.has(attempt)) return false;
+    return this.#clock.monotonic() - attempt.startedAt < EXCLUSIVE_MS;
+  }
+
+  /** Call it when an attempt has entered the map. */
+  started(attempt: RunningAttempt, { tries, reason }: Pick<Job, 'tries' | 'reason'>): void {
+    if (tries >= 2 && reason === LEASE_EXPIRED) this.#crashed.add(attempt);
   }
 
   /** `started` is the attempt at the first leased job. Resolves when the worker may lease again. */
@@ -71,10 +87,11 @@ export class Isolation {
     }
   }
 
-  /** Call it when an attempt has left the map. Returns true if the attempt ran the suspect. */
+  /** Call it when an attempt has left the map. Returns true if it may have kept a suspect out. */
   ended(attempt: RunningAttempt): boolean {
     this.#wake();
-    return attempt === this.#suspect;
+    const wasLastCrashed = this.#crashed.delete(attempt) && this.#crashed.size === 0;
+    return wasLastCrashed || attempt === this.#suspect;
   }
 
   /** Cancels the current wait and all later ones. */

@@ -45,7 +45,7 @@ export class JobFeed<Payload> {
     const { leases, wakeUps, clock, closing, isAcking } = this.#deps;
     const emptyMs = this.#emptyUntil - clock.monotonic();
     // The queue may have been empty only for a caller that passes suspects.
-    const wantsSuspects = this.#lastCaller === 'passing' && caller !== 'passing';
+    const wantsSuspects = passesSuspects(this.#lastCaller) && !passesSuspects(caller);
     this.#lastCaller = caller;
     if (emptyMs > 0 && !wantsSuspects && !closing.aborted && !isAcking()) {
       await wakeUps.wait(IDLE_WAIT_MS_MAX, emptyMs, signal);
@@ -62,4 +62,8 @@ export class JobFeed<Payload> {
   close(): void {
     if (Number.isFinite(this.#emptyUntil)) void this.#deps.wakeUps.ring();
   }
+}
+
+function passesSuspects(caller: LeaseCaller | null): boolean {
+  return caller === 'passing' || caller === 'guarding';
 }

@@ -7,7 +7,7 @@ import type { LanePolicy } from './lanes.js';
 import { Batch, type QueueSteps } from './steps.js';
 
 /** All but `once` wait for more jobs if they get fewer than `max`. See lua/lease.lua. */
-export type LeaseCaller = 'once' | 'watcher' | 'worker' | 'idle' | 'passing';
+export type LeaseCaller = 'once' | 'watcher' | 'worker' | 'idle' | 'passing' | 'guarding';
 
 interface LeaseRequest {
   readonly max: number;

@@ -166,8 +166,20 @@ export class RedisJobStore implements JobStore {
   }
 
   openWaiter(): Waiter {
-    return createWaiter(this.#client.duplicate(), this.clock);
+    return createWaiter(duplicateForWaiting(this.#client), this.clock);
   }
+}
+
+interface IoredisClient {
+  readonly options?: { readonly autoResendUnfulfilledCommands?: boolean };
+  duplicate(options: object): RedisClient;
+}
+
+/** Without this option, ioredis never settles a command whose connection was lost. */
+function duplicateForWaiting(client: RedisClient): RedisClient {
+  const ioredis: IoredisClient = client;
+  if (ioredis.options?.autoResendUnfulfilledCommands !== false) return client.duplicate();
+  return ioredis.duplicate({ autoResendUnfulfilledCommands: true });
 }
 
 /** Dedicates a connection to blocking commands. */

@@ -205,6 +205,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
       if (this.#isolation.ended(attempt)) this.#queue.wakeWorker();
     });
     this.#activeAttempts.set(attempt, run);
+    this.#isolation.started(attempt, job);
     return attempt;
   }
 }

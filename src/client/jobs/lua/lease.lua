@@ -12,6 +12,7 @@
 ---   worker         a worker that would make room for a suspect. The lease stops if one is parked
 ---   idle           a worker that has made room. If a suspect is parked, it gets only that job
 ---   passing        a worker that cannot take a suspect now. It gets the jobs that may pass them
+---   guarding       a worker that runs a suspect. It passes the jobs that have crashed twice, too
 ---
 --- Returns the lease token, which is higher than all earlier tokens, and the job ids, one per line.
 --- A small batch includes the job states to save a round trip, unless the step is repeated.
@@ -22,7 +23,7 @@
 --- include step clock state following limits expiries
 --- role: drains
 local max, leaseMs, caller = tonumber(ARGV[2]), ARGV[3], ARGV[4]
-local keepsWatching = caller ~= 'once'
+local keepsWatching, isPassing = caller ~= 'once', caller == 'passing' or caller == 'guarding'
 local wasBusy, bytesLeft = ARGV[5] == 'busy', ARGV[6] and tonumber(ARGV[6])
 local avoided, graceMs = ARGV[7], ARGV[8] and tonumber(ARGV[8])
 local graceEndsAt = 0
@@ -99,7 +100,7 @@ local function take(group, found, count, isAlone)
       end
     end
     if suspects and suspects.park(id) then
-      isSuspectNext = caller ~= 'passing'
+      isSuspectNext = not isPassing
       if group ~= '' then
         isBlocked, last = true, i - 1
         call('ZREM', TURNS, group)
@@ -130,7 +131,7 @@ end
 local leased = (whole or not wasBusy) and call('ZCARD', TOKENS)
 local want, again = room('', whole, leased, max)
 if want < 1 then hold('', again) end
-if suspects and caller ~= 'passing' and want >= 1 then
+if suspects and not isPassing and want >= 1 then
   local id, job = suspects.first()
   isSuspectNext, isSuspectTaken = id and caller == 'worker', id and caller == 'idle'
   if isSuspectTaken then

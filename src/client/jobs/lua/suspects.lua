@@ -17,17 +17,23 @@ local function isFirstInGroup(id, job)
 end
 
 suspects = {}
--- Returns true if the job is a suspect. The caller then removes the job's group from `turns`, or a
+-- Returns true if the job has to wait. The caller then removes the job's group from `turns`, or a
 -- job without a group from `ready`.
 function suspects.park(id)
   local job = parse(call('HGET', STATE, id))
-  if not job or not isSuspectAfter(expiriesOf(job), job) then return false end
+  if not job then return false end
+  local expiries = expiriesOf(job)
+  local isSuspect = isSuspectAfter(expiries, job)
+  -- A job with attempts to spare is no suspect yet, but may be what has crashed the running one.
+  if not isSuspect and not (caller == 'guarding' and expiries >= 2) then return false end
   -- Each new job gives a held group another turn, which must not cost the suspect its place.
   local due = tonumber(call('ZSCORE', SUSPECTS, id) or 0)
   if due <= now or due > now + PARK_MS then due = now + PARK_MS end
   if job.group == '' then call('ZADD', DELAYED, due, id) else hold(job.group, due) end
-  call('ZADD', SUSPECTS, due, id)
-  call('PEXPIRE', SUSPECTS, PARK_MS)
+  if isSuspect then
+    call('ZADD', SUSPECTS, due, id)
+    call('PEXPIRE', SUSPECTS, PARK_MS)
+  end
   isTimed = true
   return true
 end

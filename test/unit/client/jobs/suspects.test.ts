@@ -87,6 +87,29 @@ it.each([
   },
 );
 
+it.each([
+  ['ab', ['s', 'sx', 'a', 'ab']],
+  ['s', ['a', 'ab', 'abx', 's']],
+])(
+  'jobs with attempts to spare run together, but not with a suspect, if %s is late',
+  async (late, expected) => {
+    const attemptsOf = (id: string): number => (id === 's' ? 3 : 20);
+    await queue.enqueueAll(
+      [...'sab'].map((id) => ({ id, payload: 8_000, attempts: attemptsOf(id) })),
+    );
+    await expire(1);
+    for (const job of await queue.lease({ max: 3, leaseMs: 10 })) {
+      if (late.includes(job.id)) await queue.extend(job, 2_500);
+    }
+    await clock.advance(10);
+    startWorker();
+    await clock.advance(5_000);
+    await add('x');
+    await clock.advance(30_000);
+    expect(company).toEqual(expected);
+  },
+);
+
 it('another failure restarts the count of expiries', async () => {
   await add('ab');
   await expire(3);
