@@ -90,16 +90,24 @@ function memoryUsage(): Omit<MemoryUsage, 'used'> {
 /** Where `helios-cli deploy` installs packages (cli/deploy/agent/releases.ts). */
 const RELEASES_DIRECTORY = '/opt/helios/releases';
 
+let totalMemory: number | undefined;
+
+/** The libraries import this object, so it reads no file until asked. A bundle has no package. */
 export const systemProcess: ProcessInfo = {
   pid: process.pid,
   executable: process.argv[1] ?? process.execPath,
-  isDeployed: packagePath('').startsWith(`${RELEASES_DIRECTORY}/`),
+  get isDeployed() {
+    return packagePath('').startsWith(`${RELEASES_DIRECTORY}/`);
+  },
   hostname: hostname(),
   os: `${type()} ${release()} ${ARCH_NAMES[arch()] ?? arch()}`,
   archBits: arch() === 'ia32' || arch() === 'arm' ? 32 : 64,
   runtime: `node ${process.versions.node}`,
-  // Not process.constrainedMemory(), which mistakes a cgroup v1 reservation for a limit.
-  totalMemory: Math.min(totalmem(), cgroupMemoryLimit()),
+  get totalMemory() {
+    // Not process.constrainedMemory(), which mistakes a cgroup v1 reservation for a limit.
+    totalMemory ??= Math.min(totalmem(), cgroupMemoryLimit());
+    return totalMemory;
+  },
   heapLimit: getHeapStatistics().heap_size_limit,
   memory() {
     const { rss, heapUsed, heapTotal, external } = memoryUsage();

@@ -258,6 +258,25 @@ it.each([[[]], [['production']]])(
   },
 );
 
+it('loads its libraries from a CommonJS bundle, which has no import.meta', async () => {
+  const input = join(directory, 'bundled.mjs');
+  const names = ['jobs', 'cluster', 'store', 'smtp'];
+  writeFileSync(
+    input,
+    names.map((name) => `export * as ${name} from 'helios-atlas/${name}';`).join('\n'),
+  );
+  const file = join(directory, 'bundle.cjs');
+  await build({
+    input,
+    platform: 'node',
+    external: (id) => !/^(?:[./#]|helios-atlas)/.test(id),
+    transform: { define: { 'import.meta.url': 'undefined' } },
+    output: { file, format: 'cjs', codeSplitting: false },
+  });
+  const args = ['-p', `Object.keys(require('${file}').smtp).join()`];
+  expect((await promisify(execFile)(process.execPath, args)).stdout).toContain('SharedMail');
+});
+
 it('gives one copy to require() and to a test runner that resolves imports itself', async () => {
   const program = `
     import { JobQueue } from './node_modules/helios-atlas/dist/library/jobs.mjs';
