@@ -3,7 +3,6 @@
 // node examples/smtp-server.mjs [port [port of the next hop]]
 
 import { SharedMail, SmtpReply } from 'helios-atlas/smtp';
-import { SMTPServer } from 'smtp-server';
 
 const [port = '2600', nextHop = '2500'] = process.argv.slice(2);
 const mail = new SharedMail({
@@ -14,13 +13,10 @@ const mail = new SharedMail({
   next_hop: { host: '127.0.0.1', port: nextHop },
 });
 
-const { onRcptTo, ...options } = mail.serverOptions;
-const server = new SMTPServer({
-  ...options,
-  onRcptTo(recipient, session, done) {
+const server = mail.createServer({
+  onRcptTo(recipient, _session, done) {
     const isKnown = !recipient.address.startsWith('nobody@');
-    if (isKnown) onRcptTo(recipient, session, done);
-    else done(new SmtpReply(550, '5.1.1 There is no such user'));
+    done(isKnown ? null : new SmtpReply(550, '5.1.1 There is no such user'));
   },
 });
 await mail.start(server);

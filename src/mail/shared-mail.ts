@@ -14,8 +14,9 @@ import { SmtpNode } from './node/node.js';
 import { systemMailPlatform } from './platform.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { ServerOptions } from './receive/adapter/callbacks.js';
-import { ON_GREETING, watchCustomServers } from './receive/adapter/custom-servers.js';
-import { hidesAuth } from './receive/adapter/protocol.js';
+import { RULES, watchCustomServers } from './receive/adapter/custom-servers.js';
+import type { CustomServerOptions } from './receive/adapter/program-checks.js';
+import { hasLogins } from './receive/adapter/protocol.js';
 import type { ListedSession } from './receive/sessions.js';
 import { mailConfigFrom } from './settings/config.js';
 import { readFiles } from './settings/key-files.js';
@@ -24,7 +25,7 @@ import type { SmtpReply } from './smtp-reply.js';
 import { openMailLog } from './telemetry/mail-log-lines.js';
 
 /**
- * Turns your smtp-server instance into a mail node. It shares rate limits, sessions and the queue
+ * A mail node with your own SMTP callbacks. It shares rate limits, sessions and the queue
  * with the other nodes, applies the relay rules of helios-smtp, and works behind helios-proxy.
  *
  * @example
@@ -32,7 +33,7 @@ import { openMailLog } from './telemetry/mail-log-lines.js';
  *   store: { url: 'valkey://10.0.0.1:6379' },
  *   smtp: { relay_domains: ['example.org'] },
  * });
- * await mail.start(new SMTPServer(mail.serverOptions));
+ * await mail.start(mail.createServer());
  */
 export class SharedMail {
   readonly #node: SmtpNode;
@@ -51,7 +52,6 @@ export class SharedMail {
     if (config.smtpPorts.length > 0) {
       log.warn('smtp.ports has no effect: a custom SMTP server listens on smtp.port');
     }
-    if (hidesAuth(config)) watchCustomServers();
     this.#hasHttp = origins.metricsPort.source !== 'default';
     this.#node = new SmtpNode({
       config,
@@ -62,15 +62,32 @@ export class SharedMail {
   }
 
   /**
-   * Options for `new SMTPServer()`. To add your own checks, wrap a callback and delegate to the
-   * original. Always call the original `onClose`.
+   * Creates a server from the options of smtp-server; pass it to start(). Your callbacks run before
+   * the node's own checks, and those in `after` run once these have passed.
+   *
+   * @throws An error with the code `E_CONFIG` for an unknown callback, or a missing certificate.
+   * @example
+   * const server = mail.createServer({
+   *   onRcptTo: ({ address }, session, done) =>
+   *     done(isKnown(address) ? null : new SmtpReply(550, '5.1.1 There is no such user')),
+   * });
+   */
+  createServer(options: CustomServerOptions = {}): SMTPServer {
+    return this.#node.createServer(options);
+  }
+
+  /**
+   * Options for a server from your own copy of smtp-server; prefer createServer(). To add checks,
+   * wrap a callback and delegate to the original. Always call the original `onClose`.
    */
   get serverOptions(): ServerOptions {
-    this.#node.service.reception.hasCustomServer = true;
-    const { callbacks } = this.#node;
+    const { callbacks, service } = this.#node;
+    service.reception.hasCustomServer = true;
+    const protectsLogins = hasLogins(service.reception.options.config);
+    if (protectsLogins) watchCustomServers();
     const options = {
       ...callbacks.optionsFor('relay'),
-      [ON_GREETING]: (id: string) => callbacks.noteGreeting(id),
+      [RULES]: protectsLogins ? callbacks.rules : undefined,
       // Unlike MailServer, a plain SMTPServer would prepend a second enhanced status code.
       lenientAddressParsing: true,
       hideENHANCEDSTATUSCODES: true,
@@ -85,7 +102,8 @@ export class SharedMail {
    *
    * @param server Omit it to deliver mail without joining the node registry. In that case, call
    * start() before your server listens.
-   * @throws An error with the code `E_LISTEN` if a port cannot be bound.
+   * @throws An error with the code `E_LISTEN` if a port cannot be bound, or `E_CONFIG` if the
+   * server lacks a certificate that its logins need.
    */
   start(server?: SMTPServer): Promise<void> {
     return server === undefined ? this.#node.deliver() : this.#node.serve(server, this.#hasHttp);

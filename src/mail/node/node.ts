@@ -25,6 +25,7 @@ import { mailKeys } from '../keys.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
 import { SmtpListener } from '../receive/adapter/listener.js';
+import type { CustomServerOptions } from '../receive/adapter/program-checks.js';
 import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
 import { planMailReload } from '../settings/reload.js';
@@ -146,8 +147,11 @@ export class SmtpNode {
 
   /** Like start(), but with the caller's server. `hasHttp` enables the HTTP listener. */
   serve(server: SMTPServer, hasHttp: boolean): Promise<void> {
-    this.#servers.takeServer(server);
-    return this.#start(hasHttp);
+    return this.#start(hasHttp, server);
+  }
+
+  createServer(options: CustomServerOptions): SMTPServer {
+    return this.#servers.createCustomServer(options);
   }
 
   /** Like start(), but opens no port. The caller's listener opens sessions at the reception. */
@@ -166,8 +170,9 @@ export class SmtpNode {
     this.service.start();
   }
 
-  async #start(hasHttp: boolean): Promise<void> {
+  async #start(hasHttp: boolean, customServer?: SMTPServer): Promise<void> {
     try {
+      if (customServer !== undefined) this.#servers.takeServer(customServer);
       if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#statusHandler);
       if (!(await this.service.calls.isAvailable(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');

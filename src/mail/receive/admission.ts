@@ -55,12 +55,21 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
+export interface AcceptedLogin {
+  readonly user: string;
+  /** True if the program has accepted it, so that the node knows no such password. */
+  readonly isCustom: boolean;
+}
+
+/** A program's own check of a login. Resolves with its user, its refusal, or null for our check. */
+export type CustomLogin = () => Promise<string | SmtpReply | null>;
+
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allowlist: AccessList;
   readonly #denylist: AccessList;
   readonly #balancers: Balancers;
-  readonly #pendingLogins = new Map<string, Promise<SmtpReply | null>>();
+  readonly #pendingLogins = new Map<string, Promise<unknown>>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -108,11 +117,16 @@ export class ClientAdmission {
    * Serializes each client's logins. A login counts as failed until it is verified, so concurrent
    * valid logins could otherwise hit the limit.
    */
-  async login(client: string, name: string, password: string): Promise<SmtpReply | null> {
+  async login(
+    client: string,
+    name: string,
+    password: string,
+    customLogin?: CustomLogin,
+  ): Promise<AcceptedLogin | SmtpReply> {
     const before = this.#pendingLogins.get(client);
     const own = (async () => {
       await before?.catch(() => undefined);
-      return this.#verifyLogin(client, name, password);
+      return this.#verifyLogin(client, name, password, customLogin);
     })();
     this.#pendingLogins.set(client, own);
     try {
@@ -122,7 +136,12 @@ export class ClientAdmission {
     }
   }
 
-  async #verifyLogin(client: string, name: string, password: string): Promise<SmtpReply | null> {
+  async #verifyLogin(
+    client: string,
+    name: string,
+    password: string,
+    customLogin: CustomLogin | undefined,
+  ): Promise<AcceptedLogin | SmtpReply> {
     const { users, log } = this.#options;
     const unavailable = users.refuseLogin(name);
     if (unavailable !== null) return unavailable;
@@ -131,13 +150,23 @@ export class ClientAdmission {
     const nameOf = (): string => users.fingerprint(name, password);
     const taken = await this.#charge(['failed-logins'], { client, user: name }, 1, { nameOf });
     if (taken.refusal !== null) return taken.refusal;
+    const custom = (await customLogin?.()) ?? null;
+    if (typeof custom === 'string') {
+      taken.giveBack();
+      return { user: custom, isCustom: true };
+    }
+    if (custom !== null) {
+      // A temporary refusal says nothing about the password.
+      if (custom.responseCode < 500 && !taken.isRepeat) taken.giveBack();
+      return custom;
+    }
     const isCorrect = await users.accepts(name, password).catch((error: unknown) => {
       log.error('Password verification failed', { user: name, reason: reasonOf(error) });
       return null;
     });
     // If a repeated guess could not be verified, its earlier failure must stay counted.
     if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
-    if (isCorrect === true) return null;
+    if (isCorrect === true) return { user: name, isCustom: false };
     if (isCorrect === null)
       return new SmtpReply(454, '4.7.0 Too many concurrent logins, try again later');
     return new SmtpReply(535, '5.7.8 User name or password is wrong');

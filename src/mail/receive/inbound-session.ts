@@ -12,6 +12,7 @@ import { acceptedEvents, filterEvents } from '../queue/entry-events.js';
 import { isSubmission } from '../settings/ports.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { logAccepted, logDropped, logFailedLogin, logHeld } from '../telemetry/mail-log.js';
+import type { CustomLogin } from './admission.js';
 import { ConnectionCharge } from './charges.js';
 import { type ClientLink, isText } from './client-link.js';
 import type { AcceptedMessage, MessageData } from './intake.js';
@@ -120,21 +121,27 @@ export class InboundSession implements TransactionOwner {
   }
 
   /** Resolves with the configured spelling of the user's name, or with the refusal. */
-  async auth(method: string, username: string, password: string): Promise<string | SmtpReply> {
+  async auth(
+    method: string,
+    username: string,
+    password: string,
+    customLogin?: CustomLogin,
+  ): Promise<string | SmtpReply> {
     const { admission, lists, log } = this.#reception.options;
     const { link } = this;
     await lists.ensureLoaded();
     const user = admission.resolveUser(username);
-    const refusal = await admission.login(link.address, user, password);
-    if (refusal === null) {
-      this.#loginProof = { by: 'password', user, digest: passwordDigest(password) };
-      this.#listing?.update({ user, tls: link.isSecure });
+    const login = await admission.login(link.address, user, password, customLogin);
+    if (!(login instanceof SmtpReply)) {
+      if (!login.isCustom)
+        this.#loginProof = { by: 'password', user, digest: passwordDigest(password) };
+      this.#listing?.update({ user: login.user, tls: link.isSecure });
       this.#charge.noteLogin();
-      return user;
+      return login.user;
     }
-    logFailedLogin(log, { ...loggedClient(link), method, user, reason: refusal.message });
+    logFailedLogin(log, { ...loggedClient(link), method, user, reason: login.message });
     this.#authFailures += 1;
-    return this.#countRefusal(this.#authFailures >= AUTH_FAILURES_MAX ? TOO_MANY_LOGINS : refusal);
+    return this.#countRefusal(this.#authFailures >= AUTH_FAILURES_MAX ? TOO_MANY_LOGINS : login);
   }
 
   refuseRevoked(): SmtpReply | null {

@@ -18,7 +18,7 @@ import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { applyLegacySettings } from './legacy-translation.js';
 import { isSubmission } from './ports.js';
-import { MAIL, type MailSettings, mailSettings } from './settings.js';
+import { MAIL, type MailConfig, type MailSettings, mailSettings } from './settings.js';
 
 type LoadedConfig = Loaded<MailSettings>;
 type SettingKey = keyof MailSettings;
@@ -39,24 +39,35 @@ export function loadMailConfig(
   });
 }
 
-function resolveConfig(sources: Sources<MailSettings>, machineName: string): LoadedConfig {
+function resolveConfig(
+  sources: Sources<MailSettings>,
+  machineName: string,
+  rules = RULES,
+): LoadedConfig {
   applyLegacySettings(sources);
   splitNextHopPort(sources);
-  const loaded = sources.finish(RULES, computedDefaults(machineName));
+  const loaded = sources.finish(rules, computedDefaults(machineName));
   const { values, origins } = loaded;
   if (origins.limits.source === 'default')
     exemptFromConnectionLimit(values.limits, values.mynetworks);
   return loaded;
 }
 
-/** Loads the configuration from an object with the structure of the YAML file. */
+/**
+ * Loads the configuration from an object with the structure of the YAML file. It may have logins
+ * without smtp.tls, because a custom server can bring its own certificate.
+ */
 export function mailConfigFrom(settings: object, machineName: string): LoadedConfig {
   const sources = new Sources(MAIL);
   sources.readText(
     '',
     JSON.stringify(settings, (_, value) => stringifyNonJson(value)),
   );
-  return resolveConfig(sources, machineName);
+  return resolveConfig(
+    sources,
+    machineName,
+    RULES.filter((one) => one !== LOGIN_TLS_RULE),
+  );
 }
 
 /** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
@@ -105,16 +116,18 @@ export const SHARED_RULES = [
 /** The validation rule shared with helios-policy. */
 export const LIMIT_RULE = rule(['limits'], uniqueLimits);
 
+const LOGIN_TLS_RULE: Rule<MailSettings> = {
+  about: ['authUsers', 'listSecrets', 'authRequired', 'smtpPorts', 'tlsCert', 'authInsecure'],
+  check: checkLoginsHaveTls,
+};
+
 const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
   ...bothOrNone('nextHopCert', 'nextHopKey'),
   ...bothOrNone('nextHopUser', 'nextHopPassword'),
   { about: ['authRequired', 'authUsers', 'listSecrets'], check: checkAuthHasUsers },
   { about: ['smtpPorts', 'authUsers', 'listSecrets'], check: checkSubmissionHasUsers },
-  {
-    about: ['authUsers', 'listSecrets', 'authRequired', 'smtpPorts', 'tlsCert', 'authInsecure'],
-    check: checkLoginsHaveTls,
-  },
+  LOGIN_TLS_RULE,
   LIMIT_RULE,
   { about: ['retryScheduleMs'], check: checkRetrySchedule },
   { about: ['webhooks', 'historyEnabled'], check: checkWebhooks },
@@ -208,13 +221,19 @@ function checkImplicitTls({ values, origins, problems }: PortConfig<'tlsCert'>):
   }
 }
 
-function checkLoginsHaveTls({ values, origins, problems }: LoadedConfig): void {
-  if (values.tlsCert !== null || values.authInsecure) return;
+/** The setting whose logins nobody can use without a certificate; null if there is none. */
+export function loginsThatNeedTls(config: MailConfig): 'listSecrets' | 'authUsers' | null {
+  if (config.authInsecure) return null;
   // lists.secret alone may be meant for DKIM keys only.
   const needsLogins =
-    values.authRequired || values.smtpPorts.some(({ purpose }) => isSubmission(purpose));
-  const source = needsLogins && values.authUsers.length === 0 ? 'listSecrets' : 'authUsers';
-  if (values[source].length === 0) return;
+    config.authRequired || config.smtpPorts.some(({ purpose }) => isSubmission(purpose));
+  const source = needsLogins && config.authUsers.length === 0 ? 'listSecrets' : 'authUsers';
+  return config[source].length === 0 ? null : source;
+}
+
+function checkLoginsHaveTls({ values, origins, problems }: LoadedConfig): void {
+  const source = loginsThatNeedTls(values);
+  if (values.tlsCert !== null || source === null) return;
   const expectation = 'smtp.tls.cert and smtp.tls.key, or smtp.auth.allow_without_tls: true';
   problems.add(origins[source].label, `logins need TLS; expected ${expectation}`);
 }

@@ -1,6 +1,8 @@
 // An SMTP client that sends exactly the lines it is given.
 
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 
 export interface MessageOptions {
   readonly from?: string;
@@ -10,7 +12,7 @@ export interface MessageOptions {
 
 /** A raw SMTP client: one line out, one reply (all its lines) in. */
 export class SmtpClient {
-  readonly #socket: Socket;
+  #socket: Socket;
   #received = '';
   #waiting: ((reply: string) => void) | null = null;
   #closed = false;
@@ -18,6 +20,21 @@ export class SmtpClient {
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.setNoDelay(true);
+    this.#listenTo(socket);
+  }
+
+  /** Begins TLS. Resolves with the name in the certificate, or null if the handshake fails. */
+  async startTls(servername = ''): Promise<unknown> {
+    const socket = connectTls({ socket: this.#socket, servername, rejectUnauthorized: false });
+    this.#socket = socket;
+    this.#listenTo(socket);
+    return once(socket, 'secureConnect').then(
+      () => socket.getPeerCertificate().subject.CN,
+      () => null,
+    );
+  }
+
+  #listenTo(socket: Socket): void {
     socket.on('data', (chunk) => {
       this.#received += chunk.toString('latin1');
       this.#deliver();

@@ -1,16 +1,10 @@
 // An application's own smtp-server instances can act as regular SMTP nodes.
 
-import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
-import { connect as connectTls, createSecureContext } from 'node:tls';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { SharedMail } from '../../../src/mail/exports.js';
 import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
-import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
@@ -142,8 +136,7 @@ it('embedded servers keep their existing listening port', async () => {
 /** Starts an embedded server with `lists.secret` and no `smtp.tls`, and returns a client after EHLO. */
 async function greetEmbedded(
   change: (options: SharedMail['serverOptions']) => SMTPServerOptions,
-  listensItself = false,
-): Promise<{ mail: SharedMail; client: SmtpClient; ehlo: string; port: number }> {
+): Promise<{ mail: SharedMail; client: SmtpClient }> {
   const mail = new SharedMail({
     node_id: 'own-5',
     store: { url: urlOf(store), cluster: IS_CLUSTER, command_timeout: '10s' },
@@ -154,96 +147,13 @@ async function greetEmbedded(
   });
   running.push(mail);
   const server = new SMTPServer(change(mail.serverOptions));
-  await mail.start(listensItself ? undefined : server);
-  if (listensItself) {
-    server.on('error', () => {});
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    running.push({ stop: () => new Promise((resolve) => server.close(resolve)) });
-  }
+  await mail.start(server);
   const port = portOf({ mail, server });
   const client = SmtpClient.open(port);
   await client.reply();
-  return { mail, client, port, ehlo: await client.say('EHLO client.test') };
+  await client.say('EHLO client.test');
+  return { mail, client };
 }
-
-it.each(['as they are', 'wrapped'])(
-  'embedded servers without a certificate keep their disabled commands, with callbacks %s',
-  async (how) => {
-    const { client, ehlo } = await greetEmbedded(({ onConnect, ...options }) => ({
-      ...options,
-      disabledCommands: [...(options.disabledCommands ?? []), 'VRFY'],
-      onConnect: how === 'wrapped' ? (session, done) => onConnect(session, done) : onConnect,
-    }));
-    expect(ehlo).not.toMatch(/STARTTLS|AUTH/);
-    expect(await client.say('VRFY ann')).toMatch(/^500 /);
-    expect(await client.say('STARTTLS')).toMatch(/^500 /);
-    client.end();
-  },
-);
-
-it('embedded servers with a certificate of their own offer STARTTLS', async () => {
-  const files = certificate(temporaryDirectory(), 'own.test');
-  const cert = readFileSync(files.cert);
-  const key = readFileSync(files.key);
-  const { client, ehlo } = await greetEmbedded((options) => ({ ...options, cert, key }));
-  expect(ehlo).toContain('STARTTLS');
-  expect(ehlo).not.toContain('AUTH');
-  client.end();
-});
-
-/** The name in the certificate that STARTTLS presents, or null if the handshake fails. */
-async function certifiedName(port: number, servername: string): Promise<unknown> {
-  const socket = connect(port, '127.0.0.1');
-  await once(socket, 'data');
-  socket.write('STARTTLS\r\n');
-  await once(socket, 'data');
-  const secure = connectTls({ socket, servername, rejectUnauthorized: false });
-  return once(secure, 'secureConnect')
-    .then(
-      () => secure.getPeerCertificate().subject.CN,
-      () => null,
-    )
-    .finally(() => secure.destroy());
-}
-
-describe('a server that wraps onConnect and listens by itself', () => {
-  const files = certificate(temporaryDirectory(), 'own.test');
-  const pair = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
-  const greet = (own: SMTPServerOptions): ReturnType<typeof greetEmbedded> =>
-    greetEmbedded(
-      ({ onConnect, ...options }) => ({
-        ...options,
-        disabledCommands: [...(options.disabledCommands ?? []), 'VRFY'],
-        onConnect: (session, done) => onConnect({ ...session }, done),
-        ...own,
-      }),
-      true,
-    );
-
-  it.each<[string, SMTPServerOptions, string | null]>([
-    ['key', pair, 'own.test'],
-    ['key, even without our onConnect', { ...pair, onConnect: (_, done) => done() }, 'own.test'],
-    ['sniOptions', { sniOptions: { 'own.test': pair } }, 'own.test'],
-    ['SNICallback', { SNICallback: (_, done) => done(null, createSecureContext(pair)) }, null],
-  ])('offers STARTTLS with only the certificate of its %s', async (_, own, withoutName) => {
-    const { client, ehlo, port } = await greet(own);
-    expect(ehlo.match(/STARTTLS|AUTH/g)).toEqual(['STARTTLS']);
-    expect(await client.say('VRFY ann')).toMatch(/^500 /);
-    client.end();
-    expect(await certifiedName(port, 'own.test')).toBe('own.test');
-    expect(await certifiedName(port, '')).toBe(withoutName);
-  });
-
-  it.each([{}, { disabledCommands: [] }, { sniOptions: {} }])(
-    'offers neither STARTTLS nor AUTH without a certificate, with %j',
-    async (own) => {
-      const { client, ehlo } = await greet(own);
-      expect(ehlo).not.toMatch(/STARTTLS|AUTH/);
-      expect(await client.say('STARTTLS')).toMatch(/^500 /);
-      client.end();
-    },
-  );
-});
 
 it('embedded servers may pass a changed copy of the session, and skip a callback', async () => {
   const { mail, client } = await greetEmbedded(({ onConnect, ...options }) => ({

@@ -2,6 +2,7 @@
 
 import type { TLSSocket } from 'node:tls';
 import type { SMTPServer, SMTPServerOptions, SMTPServerSession } from 'smtp-server';
+import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { Purpose } from '../../settings/ports.js';
 import { SmtpReply } from '../../smtp-reply.js';
 import { logInboundTls, tlsDetailsOf } from '../../telemetry/mail-log.js';
@@ -9,8 +10,9 @@ import type { InboundSession } from '../inbound-session.js';
 import type { ProxiedClient } from '../proxied-session.js';
 import type { Reception } from '../reception.js';
 import { loggedClient } from '../refusal-log.js';
-import { findCustomSession } from './custom-servers.js';
-import { hasCertificate, hidesAuth, hideUnusableAuth, protocolOptions } from './protocol.js';
+import { CommandRules } from './command-rules.js';
+import { findConnection } from './custom-servers.js';
+import { hasLogins, protocolOptions } from './protocol.js';
 import { ServerLink } from './server-link.js';
 
 /** Options for smtp-server, with every callback except onSecure. */
@@ -25,9 +27,16 @@ export type ServerOptions = SMTPServerOptions &
 interface ServedClient {
   readonly link: ServerLink;
   readonly session: InboundSession;
+  /** Known from the start on our own servers. */
+  readonly connection: SMTPConnection | undefined;
+  /** True once onConnect has admitted the client. */
+  isAdmitted: boolean;
 }
 
+const NEEDS_TLS = new SmtpReply(538, '5.7.11 Log in after STARTTLS');
+
 export class SmtpCallbacks {
+  readonly rules: CommandRules;
   readonly #reception: Reception;
   /** Weak, because a program with its own server may call a callback after onClose. */
   readonly #clients = new WeakMap<SMTPServerSession, ServedClient>();
@@ -40,6 +49,7 @@ export class SmtpCallbacks {
 
   constructor(reception: Reception) {
     this.#reception = reception;
+    this.rules = new CommandRules(reception);
   }
 
   /** The smtp-server options for a port with this purpose. */
@@ -60,6 +70,15 @@ export class SmtpCallbacks {
         void connect(state, server).then(callBack(done));
       },
       onAuth: ({ method, username = '', password }, state, done) => {
+        // AUTH is not hidden if the connection's server could not be found.
+        if (
+          this.#clientOf(state).isAdmitted &&
+          !state.secure &&
+          !this.#reception.options.config.authInsecure
+        ) {
+          done(NEEDS_TLS);
+          return;
+        }
         const login = this.sessionOf(state).auth(method, username, password ?? '');
         void login.then((user) => (user instanceof SmtpReply ? done(user) : done(null, { user })));
       },
@@ -84,13 +103,13 @@ export class SmtpCallbacks {
   }
 
   /** Our own servers call this for each new connection. Other servers' ports count as `relay`. */
-  open(state: SMTPServerSession, purpose: Purpose, pipelined: () => Iterable<string>): void {
-    this.#add(new ServerLink(state, purpose, pipelined));
+  open(connection: SMTPConnection, purpose: Purpose, pipelined: () => Iterable<string>): void {
+    this.#add(new ServerLink(connection.session, purpose, pipelined), connection);
   }
 
   /** Marks a new connection as one from helios-proxy. */
   useProxy(state: SMTPServerSession, client: ProxiedClient): void {
-    if (!this.#clients.has(state)) this.open(state, 'relay', () => []);
+    if (!this.#clients.has(state)) this.#add(new ServerLink(state, 'relay', () => []));
     this.#trackById(state).useProxy(client);
   }
 
@@ -106,31 +125,16 @@ export class SmtpCallbacks {
     logInboundTls(this.#reception.options.log, loggedClient(link), tlsDetailsOf(socket));
   }
 
-  /** Offers STARTTLS on a server with a certificate whose own onConnect has not called ours. */
-  noteGreeting(id: string): void {
-    const { options } = this.#reception;
-    if (this.#connected.has(id) || options.tls !== null || !hidesAuth(options.config)) return;
-    const found = findCustomSession(id);
-    if (found === null || !hasCertificate(found.server)) return;
-    const { server, session } = found;
-    // The program has decided by itself what this session may do.
-    if (server.options.allowInsecureAuth || 'disabledCommands' in session) return;
-    hideUnusableAuth(options, server, session, () => true);
-  }
-
   async #connect(state: SMTPServerSession, caller: SMTPServer | null): Promise<SmtpReply | null> {
-    const reception = this.#reception;
-    const session = this.#trackById(state);
-    const refusal = await session.connect();
-    if (refusal !== null || session.proxied?.client.isCheck) return refusal;
-    if (!hidesAuth(reception.options.config)) return null;
-    const found = findCustomSession(state.id);
-    const server = found?.server ?? caller ?? this.customServer;
-    // Without the server's list of disabled commands, a session's list might enable one of them.
-    if (server === null) return null;
-    const hasLogins = (): boolean =>
-      reception.hasCustomServer || !reception.options.lists.logins.isEmpty;
-    hideUnusableAuth(reception.options, server, found?.session ?? state, hasLogins);
+    const refusal = await this.#trackById(state).connect();
+    if (refusal !== null) return refusal;
+    const client = this.#clientOf(state);
+    client.isAdmitted = true;
+    // Without logins, the program's own server has no password to protect.
+    if (client.connection === undefined && !hasLogins(this.#reception.options.config)) return null;
+    const known = [caller, this.customServer].filter((server) => server !== null);
+    const connection = client.connection ?? findConnection(state.id, known);
+    if (connection !== null) this.rules.restrict(connection);
     return null;
   }
 
@@ -147,8 +151,8 @@ export class SmtpCallbacks {
     return known;
   }
 
-  #add(link: ServerLink): ServedClient {
-    const client = { link, session: this.#reception.open(link) };
+  #add(link: ServerLink, connection?: SMTPConnection): ServedClient {
+    const client = { link, session: this.#reception.open(link), connection, isAdmitted: false };
     this.#clients.set(link.state, client);
     return client;
   }

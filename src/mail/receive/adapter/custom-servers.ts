@@ -1,19 +1,15 @@
-// Finds the SMTPServer of a session in a program that wraps onConnect and listens by itself. What a
-// session may be offered depends on that server's certificate, but smtp-server passes its callbacks
-// no reference to it, and the program may have its own copy of the package. All copies extend
-// EventEmitter and assign `secureContext` in their constructor, so an inherited setter sees them.
+// Finds the servers that a program creates from `serverOptions`. What a session may be offered
+// depends on its server's certificate, but smtp-server passes its callbacks no reference to it, and
+// the program may have its own copy of the package. All copies extend EventEmitter and assign
+// `secureContext` in their constructor, so an inherited setter sees them.
 
 import { EventEmitter } from 'node:events';
-import type { SMTPServer, SMTPServerSession } from 'smtp-server';
+import type { SMTPServer } from 'smtp-server';
+import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
+import type { CommandRules } from './command-rules.js';
 
-export interface ServedSession {
-  readonly server: SMTPServer;
-  /** smtp-server's own object, of which a program may pass us a copy. */
-  readonly session: SMTPServerSession;
-}
-
-/** A server option: a callback for each greeting, which runs even if onConnect was replaced. */
-export const ON_GREETING = Symbol('onGreeting');
+/** A server option: the rules for its connections, which apply even if onConnect was replaced. */
+export const RULES = Symbol('commandRules');
 
 const PROPERTY = 'secureContext';
 const servers = new Set<WeakRef<SMTPServer>>();
@@ -36,25 +32,40 @@ export function watchCustomServers(): void {
   });
 }
 
+/** Runs within the server's constructor. */
 function register(server: SMTPServer): void {
   servers.add(new WeakRef(server));
-  const options = server.options as { [ON_GREETING]?: (id: string) => void } | undefined;
-  const onGreeting = options?.[ON_GREETING];
-  if (onGreeting === undefined) return;
-  (server as EventEmitter).on('connect', ({ id }: { id: string }) => onGreeting(id));
+  const rules = (server.options as { [RULES]?: CommandRules } | undefined)?.[RULES];
+  if (rules === undefined) return;
+  void Promise.resolve().then(() => {
+    if (server.connections !== undefined) rules.secure(server);
+  });
+  const connect = server.connect.bind(server);
+  server.connect = (socket, options) => {
+    connect(socket, options);
+    // Such a program decides by itself, unless it calls our onConnect.
+    if (rules.allowsClearTextByItself(server)) return;
+    for (const connection of server.connections) {
+      if (connection._socket === socket) rules.restrict(connection);
+    }
+  };
 }
 
-export function findCustomSession(id: string): ServedSession | null {
-  for (const reference of servers) {
-    const server = reference.deref();
-    if (server === undefined) {
-      servers.delete(reference);
-      continue;
-    }
+/** The connection of a session, of which a program may pass us a copy. `known` are tried first. */
+export function findConnection(id: string, known: readonly SMTPServer[]): SMTPConnection | null {
+  for (const server of [...known, ...liveServers()]) {
     // A server whose constructor has thrown has no connections.
-    for (const { session } of server.connections ?? []) {
-      if (session.id === id) return { server, session };
+    for (const connection of server.connections ?? []) {
+      if (connection.session.id === id) return connection;
     }
   }
   return null;
+}
+
+function* liveServers(): Generator<SMTPServer> {
+  for (const reference of servers) {
+    const server = reference.deref();
+    if (server === undefined) servers.delete(reference);
+    else yield server;
+  }
 }

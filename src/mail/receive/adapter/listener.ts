@@ -1,7 +1,8 @@
 // A node's SMTP listeners: either its own servers, or the server of a library user.
 
-import type { TLSSocket } from 'node:tls';
-import type { SMTPServer } from 'smtp-server';
+import { TLSSocket } from 'node:tls';
+import type { SMTPServer, SMTPServerOptions } from 'smtp-server';
+import { OperationalError } from '../../../base/errors.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
 import { settledWithin } from '../../../platform/deadline.js';
@@ -16,6 +17,9 @@ import { acceptProxyHeaders } from './balanced-sockets.js';
 import type { SmtpCallbacks } from './callbacks.js';
 import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handshake-log.js';
 import { MailServer } from './mail-server.js';
+import { type CustomServerOptions, ProgramChecks } from './program-checks.js';
+import { hasLogins } from './protocol.js';
+import { missingCertificate } from './sample-key.js';
 
 export interface ListenerOptions {
   readonly config: Pick<MailConfig, 'smtpHost' | 'smtpPort' | 'smtpPorts'>;
@@ -66,20 +70,42 @@ export class SmtpListener {
     };
   }
 
+  /** Builds a server for a program, which may pass it to takeServer() or listen by itself. */
+  createCustomServer(program: CustomServerOptions): SMTPServer {
+    const { callbacks, reception } = this.#options;
+    const options = new ProgramChecks(program, callbacks, reception).serverOptions();
+    reception.hasCustomServer = true;
+    // The store calls of a pipelined recipient must not precede the program's check.
+    const looksAhead = program.onRcptTo === undefined;
+    const server = this.#createServer('relay', options, new Set(), looksAhead);
+    callbacks.rules.secure(server);
+    return server;
+  }
+
   /** Adopts a server that uses our callbacks. If it is already listening, it keeps its port. */
   takeServer(server: SMTPServer): void {
+    if (!(server instanceof MailServer)) this.#equipForeignServer(server);
     const { smtpHost, smtpPort: port } = this.#options.config;
     const address = server.server.address();
     const opened =
       typeof address === 'object' && address !== null
         ? { host: address.address, port: address.port }
         : { host: smtpHost, port: 0 };
-    this.#listenForErrors(server);
-    acceptProxyHeaders(server);
     this.#options.callbacks.customServer = server;
     this.#connections = server.connections;
     this.#ports = [{ port, purpose: 'relay', server, opened }];
     this.#proxyServers = { relay: server, submission: server };
+  }
+
+  #equipForeignServer(server: SMTPServer): void {
+    const { callbacks, reception } = this.#options;
+    if (hasLogins(reception.options.config)) {
+      const problem = missingCertificate(reception.options.config, server.options);
+      if (problem !== null) throw new OperationalError('E_CONFIG', problem);
+      callbacks.rules.secure(server);
+    }
+    this.#listenForErrors(server);
+    acceptProxyHeaders(server);
   }
 
   /** The relay port, or else the first port; 0 until bound. Without servers, smtp.port. */
@@ -146,17 +172,25 @@ export class SmtpListener {
     this.#proxyServers?.submission.updateSecureContext(callbacks.optionsFor('submission'));
   }
 
-  #createServer(purpose: Purpose): MailServer {
+  #createServer(
+    purpose: Purpose,
+    options: SMTPServerOptions = this.#options.callbacks.optionsFor(purpose),
+    connections = this.#connections,
+    looksAhead = true,
+  ): MailServer {
     const { callbacks, reception } = this.#options;
-    const server = new MailServer(callbacks.optionsFor(purpose), this.#connections, {
-      onOpen: (state, pipelined) => callbacks.open(state, purpose, pipelined),
+    const server = new MailServer(options, connections, {
+      onOpen: (connection, pipelined) =>
+        callbacks.open(connection, purpose, looksAhead ? pipelined : () => []),
       onRefused: (state, command, code, text) =>
         callbacks.sessionOf(state).noteRefusal(command, code, text),
       skipsGreetingDelay: (client) => isSubmission(purpose) || reception.mayRelay(client),
     });
+    const onSecure = server.onSecure.bind(server);
     server.onSecure = (socket, session, done) => {
-      callbacks.noteTls(socket as TLSSocket, session);
-      setImmediate(done);
+      // With the option `secured`, something in front of the server has terminated TLS.
+      if (socket instanceof TLSSocket) callbacks.noteTls(socket, session);
+      onSecure(socket, session, done);
     };
     limitClients(server.server, overloadReply(purpose));
     this.#listenForErrors(server);

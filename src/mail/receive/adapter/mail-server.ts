@@ -14,7 +14,7 @@ import { pipelinedRecipients, type TrackedParser, trackCommands } from './pipeli
 /** What smtp-server's own callbacks do not cover. */
 export interface ServerHooks {
   /** `pipelined` lists the recipients that directly follow the connection's current command. */
-  onOpen(session: SMTPServerSession, pipelined: () => Iterable<string>): void;
+  onOpen(connection: SMTPConnection, pipelined: () => Iterable<string>): void;
   onRefused(session: SMTPServerSession, command: RefusedCommand, code: number, text: string): void;
   /** Exempts an address from the 100 ms delay with which smtp-server detects early talkers. */
   skipsGreetingDelay(client: string): boolean;
@@ -36,7 +36,8 @@ export class MailServer extends SMTPServer {
     const connection = new MailConnection(this, socket, options);
     this.connections.add(connection);
     connection.on('error', (error) => this.emit('error', error));
-    this.hooks.onOpen(connection.session, () => connection.pipelinedRecipients());
+    connection.on('connect', (client) => this.emit('connect', client));
+    this.hooks.onOpen(connection, () => connection.pipelinedRecipients());
     connection.init();
     if (!this.hooks.skipsGreetingDelay(connection.remoteAddress)) return;
     // Poll the socket once, so that a TCP health check that has already closed costs no store call.
@@ -150,7 +151,7 @@ class MailConnection extends SMTPConnection {
   }
 }
 
-function parseLoggedCommand(line: string): RefusedCommand | null {
+export function parseLoggedCommand(line: string): RefusedCommand | null {
   const verb = line.slice(0, 5).trimEnd().toUpperCase();
   if (!LOGGED_VERBS.includes(verb)) return null;
   const [, address = ''] = /^(?:MAIL|RCPT)\s[^:]*:\s*(.{1,254})/i.exec(line) ?? [];
