@@ -45,6 +45,18 @@ it('stops while a write waits for disk space, even with a final snapshot', async
   expect(await waiting).toMatch(/UNKNOWN|closed/);
 }, 15_000);
 
+it('a leader closes its ports only after another member has taken over', async () => {
+  group = await NodeGroup.start(3);
+  const { nodes } = group;
+  const leader = await eventually(
+    'all members follow a leader',
+    () => nodes.find(({ id }) => nodes.every(({ parts }) => parts.core.leader === id)) ?? null,
+  );
+  await Promise.all(nodes.map(({ client }) => client.set('key', 'replicated')));
+  await leader.node.stop(false);
+  expect(leader.log.lines).toContainEqual(expect.stringMatching(/^Leadership transferred/));
+});
+
 it('stops although a client does not close its connection', async () => {
   // The server's own timeout for such connections never fires here.
   const after: Clock['after'] = (ms, run) => systemClock.after(ms < 5000 ? ms : 1e9, run);

@@ -206,6 +206,15 @@ describe('log writer', () => {
     expect([fatal, done, file.pending]).toEqual([[eio], [], null]);
   });
 
+  it('does not sync at its interval after a failure elsewhere', () => {
+    const { file, append, second, writer } = setup('interval');
+    append('a');
+    file.finish();
+    writer.fail(eio);
+    second();
+    expect(file.log).toEqual(['write a']);
+  });
+
   it('stops when a sync fails, and does not retry it', () => {
     const { file, done, fatal, append, writer } = setup('every');
     append('a');

@@ -143,9 +143,12 @@ test.each([
   const pusher = await pushToDepartedWaiter(...lines);
   endReturn();
   expect(await pusher.closed()).toBe('');
+  // Neither return is safe to repeat.
+  node.blocked.tick();
+  expect(node.group.writes).toEqual([]);
 });
 
-test('a pop that reliable_pops keeps is left to its settlement', async () => {
+test('a pop is left to its settlement only while reliable_pops keeps it', async () => {
   await send('CONFIG SET reliable-pops yes').expect('+OK\r\n');
   const worker = await wait('BLPOP k 0');
   const pusher = await push('RPUSH k a');
@@ -154,6 +157,11 @@ test('a pop that reliable_pops keeps is left to its settlement', async () => {
   commitOneEntry();
   expect([node.group.machine.keptPops.size, node.group.writes]).toEqual([1, []]);
   await pusher.expect(':1\r\n');
+  node.group.automatic = true;
+  await send('CONFIG SET reliable-pops no').expect('+OK\r\n');
+  await pushToDepartedWaiter();
+  commitOneEntry();
+  await send('LRANGE k 0 -1').expect(resp('a'));
 });
 
 test('as in Redis, the pop precedes the rest of a pipeline', async () => {
