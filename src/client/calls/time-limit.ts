@@ -5,12 +5,21 @@ import type { Clock } from '../../platform/clock.js';
 import { within } from '../../platform/deadline.js';
 import { type CallRule, isTemporary, RETRY_MS_MIN, repeatCall } from './repeat.js';
 
+const lateReplies = new WeakMap<object, Promise<unknown>>();
+
 /** Adds a timeout, because clients may queue commands indefinitely while the store is down. */
 export function withStoreTimeout<T>(clock: Clock, ms: number, asked: Promise<T>): Promise<T> {
   return within(clock, asked, ms, () => {
     const text = `no answer from the store within ${Math.ceil(ms)} ms`;
-    return new OperationalError('E_STORE_TIMEOUT', text);
+    const error = new OperationalError('E_STORE_TIMEOUT', text);
+    lateReplies.set(error, asked);
+    return error;
   });
+}
+
+/** If `error` is such a timeout, calls `listener` once the client has run the command after all. */
+export function onLateReply(error: unknown, listener: (reply: unknown) => void): void {
+  if (error instanceof OperationalError) lateReplies.get(error)?.then(listener, () => {});
 }
 
 /**

@@ -277,7 +277,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#leases = new SharedLeases(
       this.#steps,
       leases,
-      (...found) => this.#loadJobs(...found),
+      { load: (...found) => this.#loadJobs(...found), release: (job) => this.release(job) },
       lanes,
     );
     this.#wakeUps = new WakeUps(store, this.#keys, clock, blockDelayMs);

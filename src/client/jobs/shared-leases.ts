@@ -31,20 +31,25 @@ type JobLoader = (
   states: readonly (string | null)[] | null,
 ) => Promise<Job[]>;
 
+interface LeasedJobs {
+  readonly load: JobLoader;
+  readonly release: (job: Job) => Promise<unknown>;
+}
+
 const JOBS_MAX = 1_000;
 /** In the mail queue, the time that workers have to reconnect and renew after an outage. */
 const RECLAIM_GRACE_MS = 5_000;
 
 export class SharedLeases {
   readonly #steps: QueueSteps;
-  readonly #loadJobs: JobLoader;
+  readonly #jobs: LeasedJobs;
   readonly #lanes: LanePolicy | undefined;
   readonly #requestBatch: Batch<LeaseRequest, LeaseReply>;
 
-  constructor(steps: QueueSteps, timing: BatchTiming, load: JobLoader, lanes?: LanePolicy) {
+  constructor(steps: QueueSteps, timing: BatchTiming, jobs: LeasedJobs, lanes?: LanePolicy) {
     this.#lanes = lanes;
     this.#steps = steps;
-    this.#loadJobs = load;
+    this.#jobs = jobs;
     this.#requestBatch = new Batch(timing, (asked) => this.#leaseForAll(asked));
   }
 
@@ -86,14 +91,29 @@ export class SharedLeases {
       args.push('', '', this.#lanes.avoidedGroups().join(' '), Math.min(leaseMs, RECLAIM_GRACE_MS));
     }
     const onLeased = this.#lanes?.beforeLease?.();
-    const reply = await this.#steps.lease(args);
+    const reply = await this.#steps.lease(args, (late) => void this.#giveBack(late));
+    const leased = await this.#parse(reply);
+    if (leased.jobs.length > 0) onLeased?.(leased.jobs);
+    return leased;
+  }
+
+  async #parse(reply: unknown): Promise<LeaseReply> {
     const [text, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
     const [firstLine = '', ...ids] = text.split('\n');
     if (ids.length === 0) return { jobs: [], ...parseWait(firstLine) };
     const [token = '', wait = '0'] = firstLine.split(' ');
-    const jobs = await this.#loadJobs(token, ids, states.length === 0 ? null : states);
-    onLeased?.(jobs);
+    const jobs = await this.#jobs.load(token, ids, states.length === 0 ? null : states);
     return { jobs, ...parseWait(wait) };
+  }
+
+  /** A client sends its queued commands after an outage. Their jobs would each lose an attempt. */
+  async #giveBack(reply: unknown): Promise<void> {
+    try {
+      const { jobs } = await this.#parse(reply);
+      await Promise.all(jobs.map((job) => this.#jobs.release(job)));
+    } catch {
+      // The leases expire.
+    }
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { isStoreFull, isWrongTypeError } from '../../base/error-replies.js';
 import type { Clock } from '../../platform/clock.js';
+import { onLateReply } from '../calls/time-limit.js';
 import type { BatchTiming } from './group-commit.js';
 import { type Journaled, journalArgs, withJournal } from './journal.js';
 import type { QueueKeys } from './keys.js';
@@ -22,6 +23,12 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 
 function parseBooleans(reply: unknown): boolean[] {
   return [...String(reply)].map((digit) => digit === '1');
+}
+
+function splitCombined(reply: unknown): { ownReply: string; leaseReply: unknown[] } {
+  const [lines, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
+  const end = lines.indexOf('\n');
+  return { ownReply: lines.slice(0, end), leaseReply: [lines.slice(end + 1), ...states] };
 }
 
 /** A script, and its variant that also leases jobs. */
@@ -136,22 +143,34 @@ export class QueueSteps {
     });
   }
 
-  /** Resolves with the reply of lua/lease.lua. */
-  async lease(args: readonly StoreValue[]): Promise<unknown> {
+  /** Resolves with the reply of lua/lease.lua. `onLate` gets one that arrives after the timeout. */
+  async lease(args: readonly StoreValue[], onLate: (reply: unknown) => void): Promise<unknown> {
     const pending = this.#pendingCall;
     this.#pendingCall = null;
-    if (pending === null) return this.ask(lease, args);
+    if (pending === null) return this.#leaseAlone(args, onLate);
     const { step, args: own, moreKeys, jobs, resolve, reject } = pending;
     try {
       const reply = await this.ask(step.withLease, [own.length, ...own, ...args], moreKeys, jobs);
-      const [lines, ...states] = (Array.isArray(reply) ? reply : [reply]) as [string];
-      const end = lines.indexOf('\n');
-      resolve(lines.slice(0, end));
-      return [lines.slice(end + 1), ...states];
+      const { ownReply, leaseReply } = splitCombined(reply);
+      resolve(ownReply);
+      return leaseReply;
     } catch (error) {
       reject(error);
       // A full store rejects only the new jobs, so retry the lease alone.
-      if (isStoreFull(error)) return this.ask(lease, args);
+      if (isStoreFull(error)) return this.#leaseAlone(args, onLate);
+      onLateReply(error, (reply) => onLate(splitCombined(reply).leaseReply));
+      throw error;
+    }
+  }
+
+  async #leaseAlone(
+    args: readonly StoreValue[],
+    onLate: (reply: unknown) => void,
+  ): Promise<unknown> {
+    try {
+      return await this.ask(lease, args);
+    } catch (error) {
+      onLateReply(error, onLate);
       throw error;
     }
   }

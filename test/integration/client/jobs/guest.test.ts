@@ -67,3 +67,19 @@ it('a worker resumes after a restart, even if its client resends no commands', a
   await producer!.queue.enqueue({ payload: 1 });
   await eventually('the job runs', () => isDone);
 });
+
+it('a lease request that runs only after its timeout costs no attempt', async () => {
+  const daemon = await startAlone(join(temporaryDirectory(), 'data'));
+  onTestFinished(() => void daemon.kill());
+  const redis = new Redis(daemon.port, '127.0.0.1');
+  onTestFinished(() => redis.disconnect());
+  const queue = new JobQueue(new RedisJobStore(redis), 'q');
+  const hasty = new JobQueue(new RedisJobStore(redis), 'q', { timeoutMs: 100 });
+  await queue.lease();
+  await queue.enqueue({ payload: 1, attempts: 1 });
+  daemon.pause();
+  await expect(hasty.lease({ leaseMs: 3_600_000 })).rejects.toThrow('no answer');
+  daemon.resume();
+  expect(await queue.lease({ waitMs: 20_000 })).toMatchObject([{ tries: 0 }]);
+  queue.close();
+});
