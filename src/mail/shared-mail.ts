@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
+import { OperationalError } from '../base/errors.js';
 import type { StoreCredentials } from '../client/connection/store.js';
 import type { Cluster, WantedState } from '../client/coordination/cluster.js';
 import type { NodeState } from '../client/coordination/view.js';
@@ -38,6 +39,7 @@ import { openMailLog } from './telemetry/mail-log-lines.js';
 export class SharedMail {
   readonly #node: SmtpNode;
   readonly #hasHttp: boolean;
+  #hasServer = false;
 
   /**
    * Connects to the store in the background.
@@ -106,7 +108,16 @@ export class SharedMail {
    * server lacks a certificate that its logins need.
    */
   start(server?: SMTPServer): Promise<void> {
-    return server === undefined ? this.#node.deliver() : this.#node.serve(server, this.#hasHttp);
+    if (server === undefined) return this.#node.deliver();
+    if (this.#hasServer) {
+      const text = 'start() takes one server; call listen() on the others';
+      return Promise.reject(new OperationalError('E_CONFIG', text));
+    }
+    this.#hasServer = true;
+    return this.#node.serve(server, this.#hasHttp).catch((error: unknown) => {
+      this.#hasServer = false;
+      throw error;
+    });
   }
 
   /**

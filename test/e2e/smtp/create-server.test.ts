@@ -91,6 +91,15 @@ it('queues a message that onData has read, unless it refuses or the message is t
   expect(await mail.queueDepth()).toMatchObject({ pending: 1 });
 });
 
+it('keeps to its own size, and survives a second start', async () => {
+  const { mail, port } = await serve({ size: 100 });
+  await expect(mail.start(mail.createServer())).rejects.toThrow('takes one server');
+  const client = await greet(port);
+  expect(await client.message({ body: `Subject: ${'x'.repeat(200)}\r\n\r\n` })).toMatch(/^552 /);
+  expect(await client.message()).toMatch(/^250 /);
+  expect(await mail.queueDepth()).toMatchObject({ pending: 1 });
+});
+
 const ownLogins: CustomServerOptions = {
   ...KEY_PAIR,
   onAuth({ username, password }, _, done) {
@@ -135,6 +144,7 @@ it('refuses options that would be ignored or unsafe', async () => {
   onTestFinished(() => mail.stop());
   const create = (options: object) => () => mail.createServer(options);
   expect(create({ onRcpTo() {} })).toThrow('did you mean "onRcptTo"');
+  expect(create({ authOptinal: false })).toThrow('did you mean "authOptional"');
   expect(create({ after: { onData() {} } })).toThrow('no callback after.onData');
   expect(create({ cert: KEY_PAIR.cert })).toThrow('both key and cert');
   expect(create({ secure: true })).toThrow('no certificate');

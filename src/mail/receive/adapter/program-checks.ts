@@ -4,14 +4,14 @@
 import { PassThrough } from 'node:stream';
 import type { SMTPServerDataStream, SMTPServerOptions, SMTPServerSession } from 'smtp-server';
 import { OperationalError, reasonOf } from '../../../base/errors.js';
-import { didYouMean } from '../../../base/suggest.js';
+import { closestName, didYouMean } from '../../../base/suggest.js';
 import { within } from '../../../platform/deadline.js';
 import { SmtpReply } from '../../smtp-reply.js';
 import type { ReceptionState } from '../reception-state.js';
 import type { ServerOptions, SmtpCallbacks } from './callbacks.js';
 import { RULES } from './custom-servers.js';
 import { hasLogins } from './protocol.js';
-import { missingCertificate } from './sample-key.js';
+import { hasCertificate, missingCertificate } from './sample-key.js';
 
 /**
  * The options of smtp-server. Each callback runs before the node's own checks: `done()` continues
@@ -29,11 +29,25 @@ type Callback<Args extends unknown[], Result = never> = (
 
 const AFTER_CALLBACKS = ['onConnect', 'onMailFrom', 'onRcptTo'];
 const CALLBACKS = [...AFTER_CALLBACKS, 'onAuth', 'onData', 'onSecure', 'onClose'];
+/** If one of these is misspelt, the server is less strict than its author thinks. */
+const STRICT_OPTIONS = [
+  'after',
+  'authMethods',
+  'authOptional',
+  'disabledCommands',
+  'maxClients',
+  'maxRecipients',
+  'requestCert',
+  'rejectUnauthorized',
+  'sniOptions',
+];
 const CALLBACK_FAILED = new SmtpReply(451, '4.3.0 Local error, please try again later');
 const LOGIN_FAILED = new SmtpReply(
   454,
   '4.7.0 Logins cannot be checked now, please try again later',
 );
+const LOGINS_NEED_PROXY =
+  'The SMTP server has onAuth, but no key and cert; only TLS clients of helios-proxy can log in';
 /** A client's logins are checked one at a time, so one that hangs must not block the next. */
 const LOGIN_MS_MAX = 30_000;
 
@@ -52,6 +66,11 @@ export class ProgramChecks {
       '',
     );
     checkCallbacks(Object.entries(program.after ?? {}), AFTER_CALLBACKS, 'after.');
+    for (const name of Object.keys(program)) {
+      const meant = closestName(name, STRICT_OPTIONS) ?? name;
+      if (meant !== name)
+        throw configError(`createServer() has no option ${name} (did you mean "${meant}"?)`);
+    }
     if (Boolean(program.key) !== Boolean(program.cert))
       throw configError('createServer() needs both key and cert, or neither');
     this.#program = program;
@@ -60,10 +79,11 @@ export class ProgramChecks {
   }
 
   serverOptions(): ServerOptions {
+    const { config, log } = this.#reception.options;
     const ours = this.#callbacks.optionsFor('relay');
     const { after = {}, ...program } = this.#program;
     const given = Object.entries(program).filter(([, value]) => value !== undefined);
-    const offersAuth = program.onAuth !== undefined || hasLogins(this.#reception.options.config);
+    const offersAuth = program.onAuth !== undefined || hasLogins(config);
     // One certificate must not be combined with the key of the other.
     const { key, cert } = program.pfx || program.key ? program : ours;
     const options: ServerOptions = {
@@ -80,14 +100,16 @@ export class ProgramChecks {
       onAuth: program.onAuth === undefined ? ours.onAuth : this.#withLogins(program.onAuth),
       onMailFrom: this.#around(550, program.onMailFrom, ours.onMailFrom, after.onMailFrom),
       onRcptTo: this.#around(550, program.onRcptTo, ours.onRcptTo, after.onRcptTo),
-      onData: program.onData === undefined ? ours.onData : this.#withDataCheck(program.onData),
+      onData: program.onData || program.size ? this.#withDataCheck(program.onData) : ours.onData,
       onClose: this.#exceptHealthChecks(ours.onClose, (session, done) => {
         ours.onClose(session, done);
         void this.#ask(0, program.onClose, session);
       }),
     };
-    const problem = missingCertificate(this.#reception.options.config, options);
+    const problem = missingCertificate(config, options);
     if (problem !== null) throw configError(problem);
+    const hasTls = hasCertificate(options) || options.secured || config.authInsecure;
+    if (program.onAuth !== undefined && !hasTls) log.warn(LOGINS_NEED_PROXY);
     return options;
   }
 
@@ -162,7 +184,7 @@ export class ProgramChecks {
     };
   }
 
-  #withDataCheck(onData: ServerOptions['onData']): ServerOptions['onData'] {
+  #withDataCheck(onData: SMTPServerOptions['onData']): ServerOptions['onData'] {
     return (stream, session, done) => {
       const chunks = this.#checkedChunks(stream, session, onData);
       void this.#callbacks
@@ -176,19 +198,20 @@ export class ProgramChecks {
   async *#checkedChunks(
     stream: SMTPServerDataStream,
     session: SMTPServerSession,
-    onData: ServerOptions['onData'],
+    onData: SMTPServerOptions['onData'],
   ): AsyncGenerator<Buffer> {
     const { maxMessageBytes } = this.#reception.options.config;
     const copy = new PassThrough();
     let byteLength = 0;
     for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
       byteLength += chunk.length;
-      if (byteLength <= maxMessageBytes) copy.write(chunk);
+      if (onData !== undefined && byteLength <= maxMessageBytes) copy.write(chunk);
       yield chunk;
     }
     // The node refuses this message.
     if (byteLength > maxMessageBytes) return;
-    const message = Object.assign(copy.end(), { byteLength, sizeExceeded: stream.sizeExceeded });
+    if (stream.sizeExceeded) throw new SmtpReply(552, '5.3.4 Message is too large for this server');
+    const message = Object.assign(copy.end(), { byteLength, sizeExceeded: false });
     const result = await this.#ask(450, onData, message, session);
     if (result instanceof SmtpReply) throw result;
   }
