@@ -47,7 +47,8 @@ it('events are recorded as soon as the store is back from a long outage', async 
 it('a worker resumes after a restart, even if its client resends no commands', async () => {
   const daemon = await startAlone(join(temporaryDirectory(), 'data'));
   onTestFinished(() => void daemon.kill());
-  const options = { autoResendUnfulfilledCommands: false, retryStrategy: () => 50 };
+  // With a limit of retries, a slow restart would reject the lost command.
+  const options = { autoResendUnfulfilledCommands: false, maxRetriesPerRequest: null };
   const [consumer, producer] = [options, {}].map((own) => {
     const redis = new Redis(daemon.port, '127.0.0.1', own).on('error', () => {});
     const queue = new JobQueue(new RedisJobStore(redis), 'q');
