@@ -15,6 +15,8 @@ export interface ChargeRequest {
   /** May be narrowed until the request is sent. */
   units: readonly LimitCharge[];
   readonly amount: number;
+  /** A key to set if the event is charged. */
+  readonly marker?: string;
   /** When the event was admitted without the store, in monotonic ms. It is charged unchecked. */
   readonly admittedAt?: number;
 }
@@ -122,13 +124,13 @@ export class ChargeBatcher {
     }
   }
 
-  #argumentsOf({ units, amount, admittedAt }: SentCharge): (string | number)[] {
+  #argumentsOf({ units, amount, marker = '', admittedAt }: SentCharge): (string | number)[] {
     const rows = units.flatMap(({ limit, member }) => {
       const { algorithm, max, perMs, burst, lockoutMs } = limit;
       return [member, algorithm, max, Math.ceil(perMs), burst, Math.ceil(lockoutMs)];
     });
     const ageMs = admittedAt === undefined ? '' : Math.floor(this.#clock.monotonic() - admittedAt);
-    return [amount, ageMs, units.length, ...rows];
+    return [amount, ageMs, marker, units.length, ...rows];
   }
 }
 

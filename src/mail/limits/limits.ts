@@ -81,6 +81,8 @@ export interface TakeOptions {
   readonly nameOf?: (of: Counted) => string;
   /** Time limit before falling back to a local decision. Default: the deadline of the store. */
   readonly withinMs?: number;
+  /** The id of a message, for which isCounted() is true once the store has charged the event. */
+  readonly marks?: string;
 }
 
 const EMPTY_RECEIPT: Receipt = {
@@ -94,8 +96,6 @@ const EMPTY_RECEIPT: Receipt = {
 };
 /** How long a message's outcome is stored. An SMTP transaction is far shorter. */
 const OUTCOME_TTL_MS = 86_400_000;
-/** Longer than a client takes from its first recipient to the end of its data. */
-const COUNTED_TTL_MS = 1_800_000;
 /** Minimum interval between log lines about the same client, user or domain. */
 const LOG_EVERY_MS = 60_000;
 /** A refund is repeated for the period of its limits, within these bounds. */
@@ -194,7 +194,8 @@ export class RateLimits {
       return this.#refuse(tooSmall, exceedsCapacity(tooSmall.limit, tooSmall.subject));
     }
     for (const { member } of units) this.#pendingRefunds.delete(member);
-    const request = { units, amount };
+    const marker = options.marks === undefined ? '' : this.#markerKey(options.marks);
+    const request = { units, amount, marker };
     const asked = this.#submit(request);
     const answer = await this.#waitFor(asked, deadline - clock.monotonic());
     if (answer === null) return this.#decideWithoutAnswer(request, asked);
@@ -272,28 +273,18 @@ export class RateLimits {
     return applicableLimits(limits, prefix(), [of], caller, overrides).length > 0;
   }
 
-  /** Tells other processes that the recipients of a message are counted. Never rejects. */
-  async markCounted(id: string, withinMs: number): Promise<void> {
-    await this.#askAboutMark(withinMs, 'set', id, 1, 'PX', COUNTED_TTL_MS);
-  }
-
-  /** True after markCounted() in any process. False if the store is too slow. */
+  /** True if any process has charged an event that marks this message. False without an answer. */
   async isCounted(id: string, withinMs: number): Promise<boolean> {
-    return (await this.#askAboutMark(withinMs, 'exists', id)) === 1;
-  }
-
-  #askAboutMark(
-    withinMs: number,
-    command: string,
-    id: string,
-    ...args: (string | number)[]
-  ): Promise<unknown> {
-    const { calls, prefix } = this.#options;
-    const reply = calls.waiting.command(command, `${prefix()}_counted:${id}`, ...args);
-    return this.#waitFor(
+    const reply = this.#options.calls.waiting.command('exists', this.#markerKey(id));
+    const count = await this.#waitFor(
       reply.catch(() => null),
       withinMs,
     );
+    return count === 1;
+  }
+
+  #markerKey(id: string): string {
+    return `${this.#options.prefix()}_counted:${id}`;
   }
 
   /**
@@ -397,7 +388,7 @@ export class RateLimits {
       void this.#refundRejected(request, asked);
       return refused;
     }
-    const debt: ChargeRequest = { units, amount, admittedAt: this.#options.clock.monotonic() };
+    const debt: ChargeRequest = { ...request, admittedAt: this.#options.clock.monotonic() };
     const reduceDebt = (rest: readonly LimitCharge[]): void => {
       debt.units = rest;
       if (rest.length === 0) this.#batcher.withdraw(debt);

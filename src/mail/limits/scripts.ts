@@ -6,7 +6,9 @@ import * as lua from '../lua/texts.js';
 
 /** The maximum time by which a leaky bucket delays a reply. */
 export const PAUSE_MAX_MS = 10_000;
+/** Longer than a client takes from its first recipient to the end of its data. */
+const MARKER_TTL_MS = 1_800_000;
 
-export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS });
+export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS, MARKER_TTL_MS });
 export const renewUnits = script('limits_renew', lua.renewUnits);
 export const refundUnits = script('limits_refund', lua.refundUnits);

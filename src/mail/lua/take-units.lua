@@ -2,10 +2,12 @@
 ---
 --- KEYS  the step key; for each limit: its counter, then its lockout key if it has a lockout
 --- ARGV  the step number; 1 if the store has CL.THROTTLE
----       for each event: amount, age in ms or '', number of limits
+---       for each event: amount, age in ms or '', marker key or '', number of limits
 ---         for each of its limits: unit name, algorithm, max, period in ms, burst, lockout in ms
 ---
 --- An event with an age was admitted during an outage. It is charged even beyond its limits.
+--- A marker is set if its event is charged. It is not in KEYS, because an ACL that denies markers
+--- must not stop the check.
 ---
 --- Returns a JSON list: whether CL.THROTTLE is available, and a list per event:
 ---   1. the index of the exceeded limit, or 0 for none
@@ -98,11 +100,11 @@ check['leaky-bucket'] = function(key, max, per)
   return 0, 0, keep(key, turn + amount * per / max), turn
 end
 
-local EVENT_ARGS, LIMIT_ARGS = 3, 6
+local EVENT_ARGS, LIMIT_ARGS = 4, 6
 local at, keyAt = 3, 2
 -- Handles one event, and advances `at` and `keyAt` to the next.
 local function take()
-  local limits = tonumber(ARGV[at + 2])
+  local marker, limits = ARGV[at + 2], tonumber(ARGV[at + 3])
   local exceeded, wait, pause, takes, known, counters = 0, 0, 0, {}, {}, {}
   amount, age, foreign = tonumber(ARGV[at]), tonumber(ARGV[at + 1]), ''
   at = at + EVENT_ARGS
@@ -135,6 +137,7 @@ local function take()
   end
   if exceeded == 0 then
     for _, use in ipairs(takes) do use() end
+    if marker ~= '' then redis.pcall('SET', marker, 1, 'PX', MARKER_TTL_MS) end
   end
   local isRepeat, time = next(known) and 1 or 0, now - (age or 0)
   return {exceeded, math.ceil(wait), math.ceil(pause), foreign, isRepeat, time, unpack(counters)}

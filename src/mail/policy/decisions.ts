@@ -94,13 +94,11 @@ export class Decisions {
     if (early !== null) {
       return { result: 'greylisted', action: `DEFER_IF_PERMIT ${early.message}` };
     }
-    const [refusal] = await Promise.all([
-      this.#chargeLimits(mail, reservations, deadline),
-      mail.stage === 'RCPT' && this.#markCounted(mail, deadline),
-    ]);
+    if (mail.stage === 'RCPT') this.#noteCounted(mail);
+    const refusal = await this.#chargeLimits(mail, reservations, deadline);
     if (refusal !== null)
       return { result: 'limited', action: `${refusal.responseCode} ${refusal.message}` };
-    if (mail.stage === 'DATA' && mail.recipientCount > 0) await this.#markCounted(mail, deadline);
+    if (mail.stage === 'DATA' && mail.recipientCount > 0) this.#noteCounted(mail);
     return PASSED;
   }
 
@@ -138,7 +136,11 @@ export class Decisions {
       if (left.length === 0) continue;
       const isTotal = mail.stage !== 'RCPT' && of.includes('recipients');
       if (isTotal && !(await this.#needsCounting(mail, deadline))) continue;
-      const receipt = await limits.take(left, caller, amount, { nameOf, withinMs: leftMs() });
+      const receipt = await limits.take(left, caller, amount, {
+        nameOf,
+        withinMs: leftMs(),
+        ...(left.includes('recipients') && this.#needsMarker(mail) && { marks: mail.id }),
+      });
       if (receipt.refusal !== null) {
         await Promise.all(receipts.map(({ refund }) => refund(leftMs())));
         return receipt.refusal;
@@ -160,10 +162,11 @@ export class Decisions {
   }
 
   /** The request for a later stage may reach another instance, or this one after a restart. */
-  async #markCounted({ id, caller }: Mail, deadline: number): Promise<void> {
-    const { limits, clock } = this.#options;
-    if (this.#countedMessages.has(id) || !limits.appliesTo('recipients', caller)) return;
-    this.#countedMessages.add(id);
-    await limits.markCounted(id, deadline - clock.monotonic());
+  #needsMarker({ stage, caller }: Mail): boolean {
+    return stage !== 'END-OF-MESSAGE' && this.#options.limits.appliesTo('recipients', caller);
+  }
+
+  #noteCounted({ id, caller }: Mail): void {
+    if (this.#options.limits.appliesTo('recipients', caller)) this.#countedMessages.add(id);
   }
 }

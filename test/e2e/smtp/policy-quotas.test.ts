@@ -119,6 +119,13 @@ describe.skipIf(IS_CLUSTER)('with a restricted store user', () => {
     });
   }
 
+  it('shares a quota although the ACL denies the markers', async () => {
+    const user = await allow(OWN_KEYS.filter((key) => !key.includes('_counted')));
+    await sendRecipients(await start(user, QUOTA), newMessage(), 1);
+    await start(user, QUOTA);
+    expect(await drainQuota()).toBe(2);
+  });
+
   it('reports a denied counter as such, until the ACL allows it', async () => {
     await start(await allow([]), QUOTA);
     const client = new Redis(store.port);
@@ -154,6 +161,23 @@ describe('a recipient limit', () => {
       else expect(await atStage(client, mail, stage, 2)).toBe('DUNNO');
     }
     expect(await drainQuota()).toBe(1);
+  });
+
+  it.skipIf(!hasRelease('0.9.0'))('tells a released instance what it has counted', async () => {
+    const flags = [...storeFlags(), `${QUOTA} algorithm=fixed-window`, '-node-id=old'];
+    const old = await startPolicy(flags, releaseDirectory('0.9.0'));
+    onTestFinished(() => old.end());
+    const mail = newMessage();
+    await sendRecipients(await start(flags.at(-2)!), mail, 2);
+    expect(await atStage(new PolicyClient(old.port), mail, 'DATA', 2)).toBe('DUNNO');
+    expect(await drainQuota()).toBe(1);
+  });
+
+  it('refuses a message again if its client repeats DATA', async () => {
+    const [client, mail] = [await start(QUOTA), newMessage()];
+    await sendRecipients(client, newMessage({ policy_context: '' }), 2);
+    for (const each of [client, client, await start(QUOTA)])
+      expect(await atStage(each, mail, 'DATA', 2)).toMatch(/^450 /);
   });
 
   it('charges nothing for a message that it refuses at DATA', async () => {
