@@ -37,7 +37,10 @@ export function announce<B>(state: RaftState<B>): void {
   }
 }
 
-/** A lease read waits for nothing, so it could not wait for an announced entry. */
+/**
+ * Reads wait for announced entries. That would be safe with a lease too, but beside busy followers
+ * the leader would answer less than half as many reads, and the lease exists to speed those up.
+ */
 function mayAnnounce<B>(state: RaftState<B>): boolean {
   if (state.lease.enabled) return false;
   return state.membershipSettled && state.membership.roster.level >= FOLLOWER_COMMIT_LEVEL;
