@@ -35,6 +35,10 @@ export function missingPartError(id: string): OperationalError {
   return new OperationalError('E_JOB_PART', `job ${id}: one of its parts is not in the store`);
 }
 
+export function isMissingPart(error: unknown): boolean {
+  return error instanceof OperationalError && error.code === 'E_JOB_PART';
+}
+
 interface ProducerParts {
   readonly name: string;
   readonly store: JobStore;

@@ -46,10 +46,15 @@ export class Rspamd {
     this.#log = log;
   }
 
+  /** False if check() accepts a message of this size without reading it. */
+  scans(bytes: number): boolean {
+    return this.#config.filterUrl !== null && bytes <= this.#config.filterMaxBytes;
+  }
+
   /** Never rejects: a failed scan also yields a verdict. */
   async check(message: ScanRequest): Promise<Verdict> {
-    const { filterUrl: url, filterMaxBytes, filterOnError } = this.#config;
-    if (url === null || message.bytes > filterMaxBytes) return ACCEPT_VERDICT;
+    const { filterUrl: url, filterOnError } = this.#config;
+    if (url === null || !this.scans(message.bytes)) return ACCEPT_VERDICT;
     const { id } = message;
     try {
       const verdict = verdictOf(await this.#scan(url, message));

@@ -4,6 +4,7 @@
 
 import type { Job } from '../../client/jobs/job.js';
 import { QueueKeys } from '../../client/jobs/keys.js';
+import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { loadData, loadStates, readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
@@ -24,10 +25,12 @@ export class PartMissingError extends Error {}
 const ORPHAN_CHECK_MS = 3_600_000;
 const ORPHAN_CHECKS_MAX = 1_000;
 const CHECK_BATCH_SIZE = 100;
-/** Parts of one message in flight at once. Each further window costs a round trip. */
-const WINDOW_PARTS = 16;
-/** Parts in flight across all messages, per direction. Each message may always have one. */
+/**
+ * Parts in flight across all messages, per direction. Each message may always have one. Each
+ * further window of a message costs a round trip.
+ */
 const SHARED_PARTS = 32;
+const READ_AHEAD_PARTS = 16;
 
 /** The id of a message's job with the 0-based index `at`. */
 export function jobIdOf(message: string, at: number): string {
@@ -71,7 +74,7 @@ export class BodyStore {
 
   /** How many calls of put() one message may have in flight now. */
   get putWindow(): number {
-    return this.#partsBeingStored < SHARED_PARTS ? WINDOW_PARTS : 1;
+    return this.#partsBeingStored < SHARED_PARTS ? SHARED_PARTS : 1;
   }
 
   /** Reads one part. Rejects with PartMissingError if it does not exist. */
@@ -88,10 +91,20 @@ export class BodyStore {
     return this.#queue.parts.discard(id, parts);
   }
 
-  /** Persists a body until its delivery jobs finish. The jobs must be added within `delayMs`. */
-  async keep(body: LargeBody, delayMs: number): Promise<void> {
+  /**
+   * Persists a body until its delivery jobs finish. The jobs must be added within `delayMs`.
+   *
+   * The call is pipelined behind the parts that are still `storing`, which saves a round trip. It
+   * can overtake a part that has to be resent, and the store then refuses it.
+   */
+  async keep(body: LargeBody, delayMs: number, storing?: Promise<unknown>): Promise<void> {
     const { id, parts } = body;
-    await this.#queue.enqueue({ id, parts, payload: body, delayMs, attempts: ORPHAN_CHECKS_MAX });
+    const job = { id, parts, payload: body, delayMs, attempts: ORPHAN_CHECKS_MAX };
+    const [stored, kept] = await Promise.allSettled([storing, this.#queue.enqueue(job)]);
+    if (stored.status === 'rejected') throw stored.reason;
+    if (kept.status === 'fulfilled') return;
+    if (!isMissingPart(kept.reason)) throw kept.reason;
+    await this.#queue.enqueue(job);
   }
 
   /** True if the body's orphan check is due after `time`, by the store's clock. */
@@ -106,7 +119,7 @@ export class BodyStore {
     let next = first;
     // Parts that are requested together share one linearizable read.
     const readAhead = (): void => {
-      const window = Math.min(Math.ceil(SHARED_PARTS / this.#activeReaders), WINDOW_PARTS);
+      const window = Math.min(Math.ceil(SHARED_PARTS / this.#activeReaders), READ_AHEAD_PARTS);
       if (ahead.length > window / 2) return;
       for (; next < parts && ahead.length < window; next += 1) {
         const reading = this.part(id, next);

@@ -237,7 +237,8 @@ export class MailQueue {
   }
 
   /**
-   * Makes the message visible. `body` is the whole message, or the number of parts already stored.
+   * Makes the message visible. `body` is the whole message, or the number of its parts.
+   * `storing` covers the calls of putPart() that are still in flight.
    * Resolves with its id, or with that of the message that came before with the same `once`.
    * Rejects if the store does not confirm it in time; the message must not be accepted then.
    * With `isHeld` the message is on hold until an operator releases it.
@@ -248,10 +249,11 @@ export class MailQueue {
     body: Buffer | number,
     once?: string,
     isHeld = false,
+    storing?: Promise<unknown>,
   ): Promise<string> {
     // Only the first event needs the subject, and every deferral rewrites the stored facts.
     const { subject: _subject, ...stored } = facts;
-    const jobs = await this.jobsOf(id, this.#markRecorded(stored), body);
+    const jobs = await this.jobsOf(id, this.#markRecorded(stored), body, storing);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(
       jobs.map((job, at) => {
@@ -273,14 +275,21 @@ export class MailQueue {
    * Stores the body and builds one job per destination. `body` is as for commit(), or null if it
    * has been lost.
    */
-  async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
+  async jobsOf(
+    id: string,
+    facts: MessageFacts,
+    body: Buffer | number | null,
+    storing?: Promise<unknown>,
+  ): Promise<MailJob[]> {
     const { from, to: recipients } = facts.envelope;
     const groups = this.#groupRecipients(recipients, (to) =>
       this.#settings.destinationOf(to, from),
     );
     const lost = { large: { id, parts: 1, jobs: groups.length } };
     const stored =
-      body === null ? lost : await this.#storeBody(id, body, groups.length, facts.sizeBytes);
+      body === null
+        ? lost
+        : await this.#storeBody(id, body, groups.length, facts.sizeBytes, storing);
     return groups.map(([group, to], at) =>
       buildJob(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
     );
@@ -296,14 +305,15 @@ export class MailQueue {
     body: Buffer | number,
     jobs: number,
     bytes: number,
+    storing?: Promise<unknown>,
   ): Promise<BodyLocation> {
     if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
       return { body: body.toString('base64') };
     }
-    if (typeof body !== 'number') await this.putPart(id, 0, body);
+    const parts = typeof body === 'number' ? storing : this.putPart(id, 0, body);
     const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
     const { orphanTtlMs, commitTimeoutMs } = this.#settings;
-    await this.#bodies.keep({ ...large, bytes }, orphanTtlMs + commitTimeoutMs);
+    await this.#bodies.keep({ ...large, bytes }, orphanTtlMs + commitTimeoutMs, parts);
     return { large };
   }
 

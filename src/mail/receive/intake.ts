@@ -192,7 +192,6 @@ class MessageWriter {
 
   /** Call after endData(). */
   async finish(): Promise<AcceptedMessage> {
-    await Promise.all(this.#pendingWrites);
     const rest = await this.#runFilter(this.#rest);
     const received = { ...this.#metadata(), ...this.#identifyingFields() };
     if (rest === null) return { id: this.id, facts: received, isDropped: true, isHeld: false };
@@ -200,12 +199,13 @@ class MessageWriter {
     const facts = { ...received, ...(signature === undefined ? {} : { signature }) };
     const isSmall = this.#partCount === 0 && rest.length <= PART_BYTES;
     if (!isSmall && this.#partCount === 0) await this.#storeParts(rest);
-    await Promise.all(this.#pendingWrites);
     const body = isSmall ? rest : this.#partCount;
     const isHeld = this.#isHeld;
     assert(this.#phase === 'complete', 'only a complete message is queued');
     assert(isSmall || this.#partCount > 0, 'a large message has parts');
-    const id = await this.#options.queue.commit(this.id, facts, body, this.#origin.once, isHeld);
+    const storing = Promise.all(this.#pendingWrites);
+    const { once } = this.#origin;
+    const id = await this.#options.queue.commit(this.id, facts, body, once, isHeld, storing);
     if (id !== this.id) await this.abandon();
     return { id, facts, isDropped: false, isHeld };
   }
@@ -216,11 +216,15 @@ class MessageWriter {
     const parts = this.#fullPartCount;
     const { id } = this;
     const { clientName } = this.#origin;
+    const bytes = parts * PART_BYTES + rest.length;
+    if (!filter.scans(bytes)) return rest;
+    // The filter reads the parts from the store.
+    await Promise.all(this.#pendingWrites);
     const verdict = await filter.check({
       id,
       clientName,
       facts: this.#metadata(),
-      bytes: parts * PART_BYTES + rest.length,
+      bytes,
       async *body() {
         yield* queue.parts(id, parts);
         yield rest;

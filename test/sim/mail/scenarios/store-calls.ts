@@ -20,6 +20,7 @@ interface Task {
 const TASKS: readonly Task[] = [
   { name: 'a login with limits', to: ['ann', 'bob'], letter: { user: 'shop', mistypes: true } },
   { name: 'a large message', to: ['ann'], letter: { bytes: 70_000 }, hasFilter: true },
+  { name: 'an unfiltered large message', to: ['ann'], letter: { bytes: 70_000 } },
   { name: 'a partial deferral', to: ['ann', 'later'], letter: { bytes: 3_000 } },
   { name: 'a bounce', to: ['ann', 'dead'] },
   { name: 'a restart', to: [], restarts: true },
