@@ -99,9 +99,10 @@ function renderPage(): string {
     const table = commandTable(({ group, name }) => group === id && !INTERNAL.test(name));
     return `## ${title}\n\n${table}`;
   });
-  const absent = [...absentCommands].map(
-    ([name, reason]) => `| ${displayName(name)} | ${reason} |`,
-  );
+  const absent = [...new Set(absentCommands.values())].map((reason) => {
+    const names = [...absentCommands.keys()].filter((name) => absentCommands.get(name) === reason);
+    return `| ${names.map(displayName).join(', ')} | ${reason} |`;
+  });
   const newer = Object.entries(MISSING_REDIS_8_COMMANDS).map(
     ([area, names]) => `| ${area} | ${names.map(displayName).join(', ')} |`,
   );
@@ -119,13 +120,15 @@ ${sections.join('\n\n')}
 
 ## Not available
 
-### Redis 7.2 and Valkey 9
+These lists come from comparing Helios with Redis 7.2, Redis 8.8 and Valkey 9.1. Later versions may add commands.
+
+### Redis 7.2 and Valkey 9.1
 
 | command | reason or alternative |
 |---|---|
 ${absent.sort().join('\n')}
 
-### Redis 8
+### Redis 8.8
 
 The bundled modules (JSON, search, time series and probabilistic types) are not available.
 Neither are these commands:

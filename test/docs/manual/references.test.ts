@@ -16,27 +16,60 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { startMail } from '../../releases/interfaces/mail-program.js';
 
-/** The help of a command, followed by a section for each of its subcommands. */
-async function helpSections(path: readonly string[]): Promise<string> {
+interface CommandHelp {
+  readonly path: readonly string[];
+  readonly text: string;
+}
+
+/** The page lists these options once if all subcommands of a command have them. */
+const COMMON_OPTIONS = /^ {2}--(?:namespace|prefix) <text> .*\n(?: {10,}.*\n)*/gm;
+
+/** The help of a command and of all its subcommands, except those of an alias. */
+async function helpOf(path: readonly string[]): Promise<CommandHelp[]> {
   const chunks: string[] = [];
   const output = { write: (text: string | Buffer) => chunks.push(String(text)) };
   expect(await runCli([...path, '--help'], terminalOn(output, output, {}))).toBe(0);
-  const help = chunks.join('');
-  const brief = help
-    .replace(/^ {2}(?:-h, --help|help \[).*\n/gm, '')
-    .replace(/\n(?:Options|Commands):\n(?! )/g, '');
-  const sections = [`\`\`\`text\n${brief}\`\`\`\n`];
-  const hasSubcommands = /^Usage: .*\[command\]$/m.test(help);
-  const names = hasSubcommands ? (help.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []) : [];
-  for (const name of names.filter((each) => each !== 'help' && each !== 'helios-cli')) {
-    const child = [...path, name];
-    sections.push(`#${'#'.repeat(child.length)} ${child.join(' ')}\n`, await helpSections(child));
-  }
+  const text = chunks.join('').replace(/^ {2}(?:-h, --help|help \[).*\n/gm, '');
+  const helps = [{ path, text }];
+  const isExpanded = hasSubcommands(text) && !/^alias of /m.test(text);
+  const names = isExpanded ? (text.match(/(?<=^ {2})[a-z][\w-]*/gm) ?? []) : [];
+  for (const name of names.filter((each) => each !== 'helios-cli'))
+    helps.push(...(await helpOf([...path, name])));
+  return helps;
+}
+
+function hasSubcommands(text: string): boolean {
+  return /^Usage: .*\[command\]$/m.test(text);
+}
+
+function sectionsOf(helps: readonly CommandHelp[]): string {
+  const optionsIn = (text: string) =>
+    (text.match(COMMON_OPTIONS) ?? []).map((option) => option.trim().replace(/\s+/g, ' '));
+  const commonOptions = (command = '') => {
+    const leaves = helps.filter(({ path, text }) => path[0] === command && !hasSubcommands(text));
+    const lists = leaves.map(({ text }) => optionsIn(text));
+    if (lists.length < 2) return [];
+    return lists[0]!.filter((option) => lists.every((list) => list.includes(option)));
+  };
+  const sections = helps.flatMap(({ path, text }) => {
+    const common = commonOptions(path[0]);
+    const brief = text
+      .replace(COMMON_OPTIONS, (option) => (common.includes(optionsIn(option)[0]!) ? '' : option))
+      .replace(/\n(?:Options|Commands):\n(?! )/g, '');
+    const notes = common.map((option) =>
+      option.replace(/^(\S+ \S+)/, 'Every subcommand takes `$1`:'),
+    );
+    return [
+      ...(path.length > 0 ? [`#${'#'.repeat(path.length)} ${path.join(' ')}\n`] : []),
+      `\`\`\`text\n${brief}\`\`\`\n`,
+      ...(path.length === 1 ? notes.map((note) => `${note}.\n`) : []),
+    ];
+  });
   return sections.join('\n');
 }
 
 it('the helios-cli reference matches --help', async () => {
-  const page = `# helios-cli\n\nThis page is generated from \`--help\`.\n\n${await helpSections([])}`;
+  const page = `# helios-cli\n\nThis page is generated from \`--help\`.\n\n${sectionsOf(await helpOf([]))}`;
   expect(page).toContain('\n### queue hold\n');
   await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
 });
