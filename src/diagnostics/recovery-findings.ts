@@ -39,8 +39,9 @@ function diagnoseFence(id: string, info: InfoFields): Diagnosis {
     return {
       what: 'has committed writes that the leader lacks, and refuses clients',
       advice:
-        "A voter's disk was probably rolled back. To keep this member's data, start a new cluster from it: " +
-        `helios-cli restore --from ITS-DATA-DIR --data-dir NEW --node-id ${id}. ` +
+        "A voter's disk was probably rolled back. To keep this member's data, stop all members, and " +
+        `start a new cluster from it: helios-cli restore --from ITS-DATA-DIR --data-dir NEW --node-id ${id}. ` +
+        'Start this member on NEW, and the others with empty data directories. ' +
         `To keep the leader's data instead, connect to this member and run: helios-cli reset ${id}`,
     };
   }

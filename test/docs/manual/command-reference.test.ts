@@ -120,7 +120,8 @@ ${sections.join('\n\n')}
 
 ## Not available
 
-These lists come from comparing Helios with Redis 7.2, Redis 8.8 and Valkey 9.1. Later versions may add commands.
+These lists come from comparing Helios with Redis 7.2, Redis 8.8 and Valkey 9.1.
+Later versions may add commands.
 
 ### Redis 7.2 and Valkey 9.1
 

@@ -174,7 +174,8 @@ describe('a recipient limit', () => {
   });
 
   it('refuses a message again if its client repeats DATA', async () => {
-    const [client, mail] = [await start(QUOTA), newMessage()];
+    const client = await start(QUOTA);
+    const mail = newMessage();
     await sendRecipients(client, newMessage({ policy_context: '' }), 2);
     for (const each of [client, client, await start(QUOTA)])
       expect(await atStage(each, mail, 'DATA', 2)).toMatch(/^450 /);

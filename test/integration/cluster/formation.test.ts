@@ -62,7 +62,9 @@ it('after a recovery, members with the old data accept no writes', async () => {
   const [survivor, ...lost] = cluster.daemons as [Daemon, Daemon, Daemon];
   await cluster.killAll();
   await survivor.start();
-  expect(await raft(survivor, `RECOVER ${lost[0]!.id}`)).toContain(`this node is ${survivor.id}`);
+  expect(await raft(survivor, `RECOVER ${lost[0]!.id}`)).toContain(
+    `this node is ${survivor.id}: connect to the node`,
+  );
   expect(await raft(survivor, `RECOVER ${survivor.id}`)).toContain('goes on alone');
   expect(await raft(survivor, `RECOVER ${survivor.id}`)).toMatch(/^ERR/);
   await Promise.all(lost.map((daemon) => daemon.start()));

@@ -71,7 +71,8 @@ export class Recovery {
   /** Takes the arguments `ID [FORCE]`. The id guards against recovering the wrong node. */
   async run([id, ...options]: readonly string[]): Promise<AdminOutcome> {
     const { nodeId } = this.#parts;
-    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.RECOVER ${nodeId}`);
+    if (id !== nodeId)
+      return refused(`this node is ${nodeId}: connect to the node that you want to recover`);
     const force = options.join(' ').toLowerCase() === 'force';
     if (options.length > 0 && !force) return refused('syntax error: RAFT.RECOVER id [FORCE]');
     if (this.#isRunning) return refused('a recovery is already running on this node');
