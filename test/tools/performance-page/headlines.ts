@@ -1,90 +1,81 @@
-// The README's headline figures. They follow from the chart's data and the performance page's
-// tables, so they need no measurement of their own.
+// The README's table of headline figures. They follow from the chart's data and the performance
+// page's tables, so they need no measurement of their own.
 
-import {
-  applicationCosts,
-  applicationRates,
-  byTimeRatio,
-  type ChartData,
-  geometricMean,
-} from '../bench/chart.js';
-import type { Figure } from '../bench/figure.js';
+import { applicationCosts, type ChartData, geometricMean } from '../bench/chart.js';
 import { ZONE_LATENCY_MS } from '../bench/zones/deployment.js';
-import { formatNumber, rowOf } from './page.js';
-import { MEAN, WRITING_MEAN } from './zone-tables.js';
+import { quantity } from './measurements.js';
+import { formatNumber, linesOf, rowOf, type Table } from './page.js';
+import { MEAN } from './zone-tables.js';
 
 const BLOCK = /(?<=^<!-- headline figures -->\n).*?(?=^<!-- end -->$)/ms;
 
-function percent({ ours, base }: Figure): string {
-  return `${formatNumber((100 * ours) / base)}%`;
-}
-
-function times({ ours, base }: Figure): string {
-  return `${formatNumber(ours / base)} times`;
-}
+/** The cells of a zone table's mean that hold a ratio. */
+const AGAINST_ALWAYS = 2;
+const AGAINST_EVERYSEC = 4;
+const WITH_INTERVAL = 6;
 
 /** Splits a cell such as `22,000 (18,000)`. */
 function pairOf(cell: string): string[] {
   return cell.replace(')', '').split(' (');
 }
 
-function zoneHeadlines(page: string): string {
-  const meansIn = (table: string): string => {
-    const [, , always, , everysec] = rowOf(page, table, MEAN);
-    const [, , writingAlways, , writingEverysec] = rowOf(page, table, WRITING_MEAN);
-    return `${always} (${writingAlways}) | ${everysec} (${writingEverysec})`;
+function zoneRows(page: string): Table {
+  const throughput = (cell: number): string[] => {
+    const ratios = ['other-zone', 'same-zone'].map((table) => rowOf(page, table, MEAN)[cell]);
+    return [ratios.map((ratio) => `${formatNumber(100 * Number(ratio))}%`).join('; '), '100%'];
   };
-  const [acceptTimes, rates] = rowOf(page, 'zone-mail', '10 KB').map(pairOf);
-  return `\
-These figures are from three zones that are emulated on one machine. A round trip between zones \
-and a disk write each
-take ${ZONE_LATENCY_MS} ms, about four times as long as in a cloud. The table gives Helios's \
-throughput relative to Valkey's, as the
-geometric mean of ten applications, and in parentheses without the three read-heavy ones.
-
-| the application runs | against \`appendfsync always\` | against \`everysec\` |
-|---|---|---|
-| outside the primary's zone | ${meansIn('other-zone')} |
-| inside the primary's zone | ${meansIn('same-zone')} |
-
-A mail node accepts a message of 10 KB in ${acceptTimes![0]}, and relays ${rates![0]} per second. \
-Postfix, with its queue on one such
-disk, takes ${acceptTimes![1]} and relays ${rates![1]}.
-`;
+  const [small, large] = ['10 KB', '1 MB'].map((size) =>
+    pairOf(rowOf(page, 'zone-mail', size)[0]!),
+  );
+  return [
+    ["application throughput outside; inside the primary's zone", ...throughput(AGAINST_ALWAYS)],
+    ['the same, if Valkey syncs only once per second', ...throughput(AGAINST_EVERYSEC)],
+    ['the same, if both sync only once per second', ...throughput(WITH_INTERVAL)],
+    [
+      'time to accept a message of 10 KB; 1 MB',
+      `${small![0]}; ${large![0]}`,
+      `Postfix: ${small![1]}; ${large![1]}`,
+    ],
+  ];
 }
 
-function loopbackHeadlines(
-  { version, reference, machine, figures }: ChartData,
-  page: string,
-): string {
-  const rates = applicationRates(figures.apps!).sort(byTimeRatio);
-  const costs = applicationCosts(figures.apps!).sort(byTimeRatio);
-  const slowest = rates.at(-1)!;
-  const [sets, valkeySets] = pairOf(rowOf(page, 'throughput', 'durable SET, three nodes')[1]!);
-  const [gets, valkeyGets] = pairOf(
-    rowOf(page, 'throughput', 'linearizable GET, leader of three')[1]!,
+function loopbackRows({ figures }: ChartData, page: string): Table {
+  const cost = geometricMean(applicationCosts(figures.apps!));
+  const checks = ['Helios, three nodes', 'Valkey with two replicas'].map((store) => {
+    const [median, , cpuTime] = rowOf(page, 'limits', store);
+    return `${median}; ${cpuTime}`;
+  });
+  const failovers = ['process is killed', 'machine is lost, idle cores'].map(
+    (event) => rowOf(page, 'failover', `the leader's ${event}`)[1],
   );
-  const [, killed] = rowOf(page, 'failover', "the leader's process is killed");
-  const [, lost] = rowOf(page, 'failover', "the leader's machine is lost");
-  return `\
-Without that latency, the CPU is the limit. Helios ${version}, ${reference} and the clients share
-${machine}.
-
-- **Applications** reach ${percent(geometricMean(rates))} of their throughput on Valkey with \
-asynchronous replicas, as the geometric mean of
-  ${rates.length} workloads. The worst ("${slowest.what}") reaches ${percent(slowest)}.
-- **CPU time** for these applications is ${times(geometricMean(costs))} Valkey's, and \
-${times(costs.at(-1)!)} at worst.
-- **Pipelining clients** get ${sets} durable SETs per second, and ${valkeySets} from \
-Valkey with fsync and \`WAIT 1\`.
-  They get ${gets} linearizable GETs per second, and ${valkeyGets} plain GETs from Valkey.
-- **Failover** takes a median of ${killed} if the leader's process is killed, and \
-${lost} if its machine is lost.
-`;
+  const sets = pairOf(rowOf(page, 'throughput', 'durable SET, three nodes')[1]!);
+  return [
+    ['pipelined, replicated SETs per second', ...sets],
+    ['CPU time per application operation', quantity(cost.ours, 'us'), quantity(cost.base, 'us')],
+    ['rate limit check: median latency; CPU time', ...checks],
+    [
+      'median failover after a crash; after the loss of a machine',
+      failovers.join('; '),
+      'not measured',
+    ],
+  ];
 }
 
 export function withHeadlines(readme: string, chart: ChartData, page: string): string {
   if (!BLOCK.test(readme)) throw new Error('the README has no markers for its headline figures');
-  const text = `${zoneHeadlines(page)}\n${loopbackHeadlines(chart, page)}`;
+  const table = [
+    ['measure', 'Helios', chart.reference],
+    ...zoneRows(page),
+    ...loopbackRows(chart, page),
+  ];
+  const text = `\
+${linesOf(table).join('\n')}
+
+Each store has three servers on one machine with two cores, and syncs every write unless the row \
+says otherwise. Valkey
+waits for a replica only in the row of SETs, and Postfix has none. The first four rows emulate \
+three zones, where a
+round trip and a disk write each take ${ZONE_LATENCY_MS} ms.
+`;
   return readme.replace(BLOCK, () => text);
 }

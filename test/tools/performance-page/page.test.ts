@@ -28,6 +28,7 @@ it('replaces one table with its stamp, and nothing else', async () => {
     'SIGKILL         20 times    81 ms   300 ms   417 ms  errors 0  goal p99 <= 1000 ms: met',
     'SIGTERM         10 times    20 ms    40 ms    42 ms  errors 0  goal p99 <= 50 ms: met',
     'cut off         10 times   752 ms  1500 ms  1730 ms  errors 0  ',
+    'cut off, busy   10 times   910 ms  1900 ms  2010 ms  errors 0  ',
   ].join('\n');
   const table = await TABLES.failover!(reporting([], output));
   const page = withTable(PAGE, 'failover', table, '*Helios 9.9.9.*');
@@ -36,7 +37,8 @@ it('replaces one table with its stamp, and nothing else', async () => {
 | event | runs | median | maximum |
 |---|---|---|---|
 | the leader's process is killed | 20 | 81 ms | 420 ms |
-| the leader's machine is lost | 10 | 750 ms | 1,700 ms |
+| the leader's machine is lost, idle cores | 10 | 750 ms | 1,700 ms |
+| the leader's machine is lost, busy cores | 10 | 910 ms | 2,000 ms |
 | the leader shuts down | 10 | 20 ms | 42 ms |
 
 *Helios 9.9.9.*
@@ -68,7 +70,7 @@ it('the chart and the README show the saved figures', async () => {
   await expect(readme).toMatchFileSnapshot('../../../README.md');
 });
 
-it('the headlines give the geometric means and the worst application', () => {
+it('the headlines give the geometric mean of the CPU time', () => {
   const application = (what: string, rate: number, cost: number): Figure[] => [
     { what, unit: '/s', ours: rate, base: 100 },
     { what: '  CPU time per operation', unit: 'us', ours: cost, base: 10 },
@@ -79,7 +81,5 @@ it('the headlines give the geometric means and the worst application', () => {
     { ...readChartData(), figures: { apps } },
     PAGE,
   );
-  expect(text).toContain('reach 40% of their throughput');
-  expect(text).toContain('The worst ("chat") reaches 20%.');
-  expect(text).toContain("is 4 times Valkey's, and 8 times at worst");
+  expect(text).toContain('| CPU time per application operation | 40 µs | 10 µs |');
 });

@@ -32,11 +32,15 @@ export function rowOf(page: string, name: string, label: string): string[] {
   return line.slice(2, -2).split(' | ').slice(1);
 }
 
+/** The table as Markdown. */
+export function linesOf(table: Table): string[] {
+  const [header, ...rows] = table.map((cells) => `| ${cells.join(' | ')} |`);
+  return [header!, `|${'---|'.repeat(table[0]!.length)}`, ...rows];
+}
+
 /** `stamp` says what was measured, and where. It stays with the table, so tables may differ in age. */
 export function withTable(page: string, name: string, table: Table, stamp: string): string {
   const [start, end] = rangeOf(page, name);
-  const [header, ...rows] = table.map((cells) => `| ${cells.join(' | ')} |`);
-  const rule = `|${'---|'.repeat(table[0]!.length)}`;
-  const lines = [header, rule, ...rows, '', stamp, ''];
+  const lines = [...linesOf(table), '', stamp, ''];
   return page.slice(0, start) + lines.join('\n') + page.slice(end);
 }

@@ -58,7 +58,7 @@ async function latency(measure: Measurements): Promise<Table> {
 }
 
 async function failover(measure: Measurements): Promise<Table> {
-  const output = await measure.program('chaos/failover/main', '--kills=20', '--others=10');
+  const output = await measure.program('chaos/failover/main', '--kills=20', '--others=20');
   const row = (label: string, event: string) => {
     const [runs, ...times] = capture(
       output,
@@ -69,7 +69,8 @@ async function failover(measure: Measurements): Promise<Table> {
   return [
     ['event', 'runs', 'median', 'maximum'],
     row("the leader's process is killed", 'SIGKILL'),
-    row("the leader's machine is lost", 'cut off'),
+    row("the leader's machine is lost, idle cores", 'cut off'),
+    row("the leader's machine is lost, busy cores", 'cut off, busy'),
     row('the leader shuts down', 'SIGTERM'),
   ];
 }
@@ -155,12 +156,17 @@ async function mail(measure: Measurements): Promise<Table> {
 }
 
 async function limits(measure: Measurements): Promise<Table> {
-  const row = async (nodes: number) => {
-    const output = await measure.program('bench/policy', `--nodes=${nodes}`, '--rate=200');
-    const times = capture(output, '^median ([\\d.]+) ms, .* 99 % ([\\d.]+) ms');
-    return [String(nodes), ...times.map((ms) => quantity(ms, 'ms'))];
+  const row = async (label: string, store: string) => {
+    const output = await measure.program('bench/policy', store, '--rate=200', '--seconds=60');
+    const times = capture(output, '^median ([\\d.]+) ms, .* 99 % ([\\d.]+) ms; store ([\\d.]+) ms');
+    return [label, ...times.map((ms) => quantity(ms, 'ms'))];
   };
-  return [['store nodes', 'median', 'p99'], await row(1), await row(3)];
+  return [
+    ['store', 'median', 'p99', "the store's CPU time"],
+    await row('Helios, one node', '--nodes=1'),
+    await row('Helios, three nodes', '--nodes=3'),
+    await row('Valkey with two replicas', '--reference'),
+  ];
 }
 
 export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<Table>>> = {

@@ -1,5 +1,6 @@
 // The applications of app-rows.ts across three zones. An application uses the Helios member of its
-// zone, or Valkey's primary. Each gives two figures: against `appendfsync always`, and `everysec`.
+// zone, or Valkey's primary. Each gives three figures: against `appendfsync always`, against
+// `everysec`, and against `everysec` with Helios syncing once per second too.
 
 import { ask } from '../../../harness/resp-client.js';
 import { APPLICATIONS } from '../app-rows.js';
@@ -16,16 +17,18 @@ export async function* zoneApplications(
   fileSystem: FileSystem,
   placement: Placement,
   rounds: number,
+  flags: readonly string[] = [],
 ): AsyncGenerator<Figure> {
   const teardown = new Teardown();
   try {
     const zones = await createZones(fileSystem, teardown);
-    const cluster = await startHelios(zones);
+    const cluster = await startHelios(zones, flags);
     const primary = await startValkey(zones);
     for (const application of Object.values(APPLICATIONS)) {
       const rateAt = async (port: number, otherPort: number, ms: number): Promise<number> =>
         (await runApplication({ port, otherPort, daemons: [] }, application, ms)).rate;
-      const heliosRate = async (ms: number): Promise<number> => {
+      const heliosRate = async (fsync: string, ms = TURN_MS): Promise<number> => {
+        for (const port of cluster.ports) await ask(port, `CONFIG SET appendfsync ${fsync}`);
         const leader = (await cluster.leader()).port;
         const [follower, third] = cluster.ports.filter((port) => port !== leader);
         return rateAt(placement === 'inside' ? leader : follower!, third!, ms);
@@ -34,18 +37,26 @@ export async function* zoneApplications(
         await ask(primary.inside, `CONFIG SET appendfsync ${fsync}`);
         return rateAt(primary[placement], primary.outside, TURN_MS);
       };
-      await heliosRate(WARM_UP_MS);
+      await heliosRate('always', WARM_UP_MS);
       const helios: number[] = [];
+      const interval: number[] = [];
       const always: number[] = [];
       const everysec: number[] = [];
       for (let round = 0; round < rounds; round++) {
-        helios.push(await heliosRate(TURN_MS));
+        helios.push(await heliosRate('always'));
+        interval.push(await heliosRate('everysec'));
         always.push(await valkeyRate('always'));
         everysec.push(await valkeyRate('everysec'));
       }
       const ours = median(helios);
       yield { what: application.what, unit: '/s', ours, base: median(always) };
       yield { what: '  against everysec', unit: '/s', ours, base: median(everysec) };
+      yield {
+        what: '  both each second',
+        unit: '/s',
+        ours: median(interval),
+        base: median(everysec),
+      };
     }
   } finally {
     await teardown.run();

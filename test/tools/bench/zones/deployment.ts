@@ -50,7 +50,10 @@ async function linkTo(ports: readonly number[], teardown: Teardown): Promise<num
   return linkPorts;
 }
 
-export async function startHelios({ directory, volumes, teardown }: Zones): Promise<Cluster> {
+export async function startHelios(
+  { directory, volumes, teardown }: Zones,
+  flags: readonly string[] = [],
+): Promise<Cluster> {
   const places = (await allocateNodes(directory, volumes.length)).map((place, zone) => ({
     ...place,
     dataDir: join(volumes[zone]!.mountPoint, 'helios'),
@@ -60,7 +63,7 @@ export async function startHelios({ directory, volumes, teardown }: Zones): Prom
   const peers = peerList(places.map((place, zone) => ({ ...place, raftPort: links[zone]! })));
   const daemons = places.map((place, zone) => {
     const addresses = [`-raft-peers=${peers}`, `-raft-advertise-addr=127.0.0.1:${links[zone]}`];
-    return new Daemon(place, [...memberFlags(place), ...addresses]);
+    return new Daemon(place, [...memberFlags(place), ...addresses, ...flags]);
   });
   const cluster = new Cluster(directory, daemons);
   teardown.add(() => cluster.killAll());

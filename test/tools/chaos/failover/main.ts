@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { cpus, loadavg, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { Worker } from 'node:worker_threads';
 import { sleep } from '../../../harness/waiting.js';
 import { ChaosCluster } from '../cluster/chaos-cluster.js';
 import type { ChaosNode } from '../cluster/chaos-node.js';
@@ -33,6 +34,8 @@ interface Event {
   /** Limit for the 99th percentile, ms. */
   readonly goal: number | null;
   readonly count: (options: Options) => number;
+  /** Other work keeps every core busy. */
+  readonly isBusy?: boolean;
   /** Makes the leader lose its leadership. Returns a function that undoes the fault. */
   inject(leader: ChaosNode, cluster: ChaosCluster): Promise<() => Promise<void>>;
 }
@@ -75,22 +78,26 @@ const EVENTS: readonly Event[] = [
       return async () => {};
     },
   },
+  { name: 'cut off', goal: null, count: ({ others }) => others, inject: cutOff },
   {
-    name: 'cut off',
+    name: 'cut off, busy',
     goal: null,
     count: ({ others }) => others,
-    async inject(leader, cluster) {
-      const { network } = cluster;
-      for (const other of cluster.nodes) {
-        if (other === leader) continue;
-        network.setPacketLoss(leader.number, other.number, 1);
-        network.setPacketLoss(other.number, leader.number, 1);
-      }
-      await network.apply();
-      return () => network.heal();
-    },
+    isBusy: true,
+    inject: cutOff,
   },
 ];
+
+async function cutOff(leader: ChaosNode, cluster: ChaosCluster): Promise<() => Promise<void>> {
+  const { network } = cluster;
+  for (const other of cluster.nodes) {
+    if (other === leader) continue;
+    network.setPacketLoss(leader.number, other.number, 1);
+    network.setPacketLoss(other.number, leader.number, 1);
+  }
+  await network.apply();
+  return () => network.heal();
+}
 
 const WATCH_MS = 1500;
 const SETTLE_MS = 300;
@@ -111,8 +118,15 @@ class FailoverBench implements IsolatedRun {
     const { nodes } = this.#options;
     this.#cluster = await ChaosCluster.start({ directory, network, size: nodes, flags: [] });
     for (const event of EVENTS) {
-      if (event.name === 'cut off' && !network.cuttable) continue;
-      await this.#measure(event);
+      if (event.inject === cutOff && !network.cuttable) continue;
+      const spinners = event.isBusy
+        ? cpus().map(() => new Worker('for (;;);', { eval: true }))
+        : [];
+      try {
+        await this.#measure(event);
+      } finally {
+        await Promise.all(spinners.map((spinner) => spinner.terminate()));
+      }
     }
     await this.stop();
     return this.#missed > 0 ? 1 : 0;
