@@ -120,7 +120,8 @@ it('a stopping leader accepts clients until its peers report a new leader', asyn
   client.destroy();
   await ended;
   await leader.start();
-  await cluster.leader();
+  // Until it has caught up, the node disconnects the subscribers of the next test.
+  await cluster.ready();
 });
 
 it.each(['PSUBSCRIBE *', 'SUBSCRIBE +switch-master'])(
