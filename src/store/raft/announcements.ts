@@ -38,8 +38,8 @@ export function announce<B>(state: RaftState<B>): void {
 }
 
 /**
- * Reads wait for announced entries. That would be safe with a lease too, but beside busy followers
- * the leader would answer less than half as many reads, and the lease exists to speed those up.
+ * Lease reads would have to wait for announced entries too. While followers write, the leader would
+ * then lose up to two thirds of its read throughput, which the lease exists to raise.
  */
 function mayAnnounce<B>(state: RaftState<B>): boolean {
   if (state.lease.enabled) return false;

@@ -54,7 +54,7 @@ describe('nodes without peers', () => {
     expect(await raft(first, 'REMOVEPEER node-1')).toMatch(/^ERR node-1 is the last voter/);
 
     expect(await addPeer(first, second)).toMatch(/^ERR node-2 was removed from this cluster/);
-    expect(await raft(second, 'RESET node-1')).toMatch(/^ERR this node is node-2/);
+    expect(await raft(second, 'RESET node-1')).toMatch(/^ERR this node is node-2: connect to/);
     await eventually('node-2 knows that it was removed, and is reset', async () =>
       /^node-2 deletes its data/.test(await raft(second, 'RESET node-2')),
     );

@@ -38,7 +38,8 @@ export class OwnOperations {
 
   async #reset(id: string): Promise<AdminOutcome> {
     const { nodeId, clock, logger, reset } = this.#parts;
-    if (id !== nodeId) return refused(`this node is ${nodeId}: to reset it, RAFT.RESET ${nodeId}`);
+    if (id !== nodeId)
+      return refused(`this node is ${nodeId}: connect to the node that you want to reset`);
     const others = this.#otherMembers();
     if (others.length > 0) {
       return refused(
@@ -55,7 +56,8 @@ export class OwnOperations {
 
   async #unfence(id: string): Promise<AdminOutcome> {
     const { nodeId, fence } = this.#parts;
-    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.UNFENCE ${nodeId}`);
+    if (id !== nodeId)
+      return refused(`this node is ${nodeId}: connect to the node that you want to unfence`);
     if (!fence.isUp) return refused(`${nodeId} is not fenced`);
     if (fence.cause === 'recovery') {
       return refused(
@@ -75,7 +77,8 @@ export class OwnOperations {
 
   async #rotateKey(id: string): Promise<AdminOutcome> {
     const { nodeId, net, core, replaceKey } = this.#parts;
-    if (id !== nodeId) return refused(`this node is ${nodeId}: RAFT.ROTATEKEY ${nodeId}`);
+    if (id !== nodeId)
+      return refused(`this node is ${nodeId}: connect to the node that needs a new key`);
     if (replaceKey === null) {
       return refused(
         'this node uses the key in raft.tls_key_file: replace that file and its certificate, then ' +
