@@ -162,11 +162,12 @@ describe('a stream', () => {
     });
     const acceptor = new Acceptor(() => identity('b'), net, systemClock, {
       checkHello: () => null,
-      onOpen: (link) => {
-        links.push(link);
-        if (links.length === 2) systemClock.after(20, () => finish('it cannot be used'));
+      onOpen: (link) => links.push(link),
+      onFrame: (link, kind, body) => {
+        to.receiver.onFrame(link, kind, body);
+        // Loading ends once the sender has resumed the stream on its second connection.
+        if (link === links[1] && kind === FrameKind.snapshotEnd) finish('it cannot be used');
       },
-      onFrame: (link, kind, body) => to.receiver.onFrame(link, kind, body),
       onClose: (link) => to.receiver.onClose(link),
       onLiveness: () => false,
       onFault: () => {},
