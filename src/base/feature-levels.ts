@@ -20,6 +20,7 @@ const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.8', 8],
   ['0.9', 9],
   ['0.10', 9],
+  ['0.11', 9],
 ]);
 
 /** The highest level that a version such as `0.6.0` supports. Null for an unknown or later one. */

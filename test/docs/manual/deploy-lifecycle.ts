@@ -66,7 +66,7 @@ function testUpgrades(): void {
       await interruptAt(['copying', 'backing up', ...RESTARTS]);
       expect(await site.runSection(DEPLOY_PAGE, 'Upgrade')).toContain('The upgrade is not final');
     });
-    await expectOnStores(/helios_version:0\.10\..*raft_feature_level:6\b/s);
+    await expectOnStores(/helios_version:0\.11\..*raft_feature_level:6\b/s);
     await site.until('helios-cli doctor', /the upgrade is not final/);
   });
 

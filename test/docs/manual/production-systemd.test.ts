@@ -69,7 +69,7 @@ function testReleases(): void {
 
   it('stays on the previous release after a rollback and a restart', async () => {
     expect(await site.deploy(0)).toContain('The upgrade is not final');
-    expect(await info()).toMatch(/helios_version:0\.10\..*raft_feature_level:8\b/s);
+    expect(await info()).toMatch(/helios_version:0\.11\..*raft_feature_level:8\b/s);
     await site.deploy(0, '--rollback');
     expect(await site.deploy(0, '--restart')).toMatch(/node-1: restarting \(as requested/);
     expect(await info()).toContain('helios_version:0.8.0');
