@@ -57,7 +57,7 @@ function finalEventsOf(
   for (const { items } of history) {
     const text = utf8(items[1] ?? '');
     const [event] = decodeEvents([{ id: BEFORE_ALL, text }]);
-    if (event === undefined || !isFinal(event.type)) continue;
+    if (event === undefined || !isFinal(event.type) || event.type === 'complained') continue;
     const id = event.entryId ?? event.queueId;
     if (ids.has(id)) byEntry.set(id, [...(byEntry.get(id) ?? []), event]);
   }

@@ -41,6 +41,7 @@ const OUTCOMES: Choices = [
   ['delivered', 'Delivered'],
   ['deferred', 'Deferred'],
   ['bounced,expired', 'Bounced or expired'],
+  ['complained', 'Complained'],
   ['refused', 'Refused'],
   ['unmatched', 'Unmatched reports'],
 ];
@@ -55,6 +56,7 @@ const TONES: Partial<Record<RecipientOutcome | MailEventType, Tone>> = {
   deferred: 'odd',
   bounced: 'bad',
   expired: 'bad',
+  complained: 'bad',
   refused: 'bad',
   unmatched: 'odd',
 };
@@ -199,6 +201,7 @@ function TimelineStep({ event }: { event: MailEvent }) {
     node && `by ${node}`,
     server && (late ? `reported by ${server}` : `to ${server}`),
     finalTo && `forwarded to ${finalTo}`,
+    event.feedbackType && `feedback type ${event.feedbackType}`,
     tls,
     status && `status ${status}`,
     cause && `cause: ${cause}`,

@@ -23,6 +23,7 @@ export const FINAL_TYPES = [
   'delivered',
   'bounced',
   'expired',
+  'complained',
   'deleted',
   'discarded',
   'refused',

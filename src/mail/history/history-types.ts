@@ -9,6 +9,7 @@ export type MailEventType =
   | 'delivered'
   | 'bounced'
   | 'expired'
+  | 'complained'
   | 'deleted'
   | 'discarded'
   | 'refused'
@@ -37,7 +38,7 @@ export interface MailEventData {
   /** The recipient's entry in the queue, if it differs from `queueId`. */
   readonly entryId?: string | undefined;
   readonly from: string;
-  /** Empty for a refusal before RCPT. */
+  /** Empty for a refusal before RCPT, and for a complaint that names none of several recipients. */
   readonly to: string;
   /** The addresses that the client gave, if an alias or a redirect has replaced them with `to`. */
   readonly originalTo?: readonly string[] | undefined;
@@ -52,6 +53,7 @@ export interface MailEventData {
   readonly bytes?: number | undefined;
   readonly subject?: string | undefined;
   readonly attempt?: number | undefined;
+  /** The next hop. For a complaint: the server that took the message. */
   readonly server?: string | undefined;
   /** Protocol version and cipher; omitted for plaintext. */
   readonly tls?: string | undefined;
@@ -64,6 +66,8 @@ export interface MailEventData {
   readonly late?: true | undefined;
   /** For a late bounce: the address that failed, if the receiver had forwarded `to` there. */
   readonly finalTo?: string | undefined;
+  /** For a complaint: its Feedback-Type (RFC 5965) in lower case, such as `abuse` or `not-spam`. */
+  readonly feedbackType?: string | undefined;
   /** For a delivery: the hash of the token that a report must quote. */
   readonly tokenHash?: string | undefined;
   /** For a failure: the queue ID of the bounce that a webhook's acknowledgement cancels. */
@@ -109,7 +113,7 @@ export interface HistoryPage {
   readonly oldestAt: number | null;
 }
 
-/** The events that webhooks receive and that are counted over time. */
+/** The events that are counted over time. */
 export type DeliveryEventType = 'accepted' | 'delivered' | 'deferred' | 'bounced' | 'expired';
 
 export interface HistoryBucket extends Record<DeliveryEventType, number> {

@@ -17,7 +17,8 @@ import { parseFields } from '../deliver/routing/item-fields.js';
 import { DELIVERY_EVENT_TYPES } from '../history/events.js';
 import type { WebhookTarget } from '../history/webhook-request.js';
 
-const eventType = choice([...DELIVERY_EVENT_TYPES, 'held', 'released', 'deleted', 'discarded']);
+const DEFAULT_EVENTS = [...DELIVERY_EVENT_TYPES, 'complained'] as const;
+const eventType = choice([...DEFAULT_EVENTS, 'held', 'released', 'deleted', 'discarded']);
 
 const WEBHOOK_FIELDS = {
   url: kind('url', 'an http or https URL without a login', (value) => {
@@ -37,7 +38,7 @@ const webhook: Kind<WebhookTarget> = kind(
   (value) => {
     const fields = parseFields(value, WEBHOOK_FIELDS);
     if (fields instanceof InvalidValue) return fields;
-    const { url, secret, events = DELIVERY_EVENT_TYPES } = fields;
+    const { url, secret, events = DEFAULT_EVENTS } = fields;
     if (url === undefined) return new InvalidValue('has no url');
     if (secret === undefined) return new InvalidValue('has no secret');
     if (events.length === 0) return new InvalidValue('has no events');
