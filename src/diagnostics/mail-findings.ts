@@ -4,7 +4,6 @@ import { formatDuration, pluralize } from '../base/quantities.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import { policyPrefix } from '../client/coordination/refusals.js';
 import type { ClusterNode } from '../client/coordination/view.js';
-import { JobQueue } from '../client/jobs/queue.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { clockOf } from '../client/jobs/store.js';
 import { OPEN_RELAY, OPEN_RELAY_ADVICE } from '../mail/access/relay-policy.js';
@@ -13,6 +12,7 @@ import { NODE_FAULT, ROUTE_FAULT } from '../mail/deliver/handover/node-health.js
 import { WEBHOOK_PROBLEM } from '../mail/history/webhook-sender.js';
 import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../mail/limits/limits.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
+import { messageStats } from '../mail/queue/backlog.js';
 import { KeptMail } from '../mail/queue/kept-mail.js';
 import { LegacyQueue } from '../mail/queue/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
@@ -49,7 +49,7 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
   const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
     legacy.nodes(),
     legacy.waiting(),
-    new JobQueue(store, 'q', { prefix: namespace }).admin.stats(),
+    messageStats(store, namespace),
   ]);
   // SharedMail.start() without a server delivers mail but registers no node, so leases count as
   // delivery activity, unless they may be left over from a failed node.
@@ -100,7 +100,7 @@ async function keptMailFindings(store: JobStore, namespace: string): Promise<Fin
 
 /** With queue.hold_refused, no bounce tells the senders that their mail is stuck. */
 async function heldMailFindings(store: JobStore, prefix: string): Promise<Finding[]> {
-  const { held } = await new JobQueue(store, 'q', { prefix }).admin.stats();
+  const { held } = await messageStats(store, prefix);
   if (held === 0) return [];
   const what = `${pluralize(held, 'message')} on hold in the mail queue`;
   const advice =

@@ -1,5 +1,5 @@
 // The names of the keys that SMTP nodes use in the store, besides those of the mail queue
-// (client/jobs/keys.ts), which begin with `<ns>{q}:`:
+// (queue-layout.ts), which begin with `<ns>{q}:`:
 //
 //   <ns>session:<id>       hash
 //   <ns>sessions           zset id -> expiry in ms
@@ -17,6 +17,7 @@
 //   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`
 
 import type { Store } from '../client/connection/store.js';
+import { QueueLayout } from './queue-layout.js';
 
 /**
  * The key prefix of limits. One script checks all limits of an event, so on a sharded store their
@@ -48,6 +49,6 @@ export function mailKeys(namespace: string): MailKeys {
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,
     stsPolicy: (domain) => `${namespace}mta-sts:${domain}`,
-    test: (token) => `${namespace}{q}:test:${token}`,
+    test: (token) => new QueueLayout(namespace).key(`test:${token}`),
   };
 }

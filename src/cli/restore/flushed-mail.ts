@@ -14,6 +14,7 @@ import {
   type MarkedData,
   type SavedMarkers,
 } from '../../mail/lists/flush-markers.js';
+import { BODY_QUEUE, MESSAGE_QUEUE, QueueLayout } from '../../mail/queue-layout.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups } from '../../store/backup/catalogue.js';
@@ -113,8 +114,8 @@ class MailRecovery {
     // The suppressions come first, so that no mail can be released without them.
     const steps: RecoveryStep[] = [
       ['{cluster}', restoreLists],
-      ['{bodies}', (backup) => queue.copyBodies(backup)],
-      ['{q}', restoreQueue],
+      [`{${BODY_QUEUE}}`, (backup) => queue.copyBodies(backup)],
+      [`{${MESSAGE_QUEUE}}`, restoreQueue],
     ];
     await this.#runAll(steps, moment);
     const lost = await markers.lostLists();
@@ -190,7 +191,7 @@ class MailRecovery {
     let isIntact = false;
     const checks = erased.map(
       (data): RecoveryStep => [
-        data === 'queue' ? '{q}' : '{cluster}',
+        data === 'queue' ? `{${MESSAGE_QUEUE}}` : '{cluster}',
         async (_backup, saved) => {
           isIntact ||= markers.wasIntactIn(saved, data);
         },
@@ -208,7 +209,7 @@ class MailRecovery {
     const { place, namespace } = this.#request;
     const { db, variable } = this.#session;
     // No command touches this key, so its history has only the commands that affect all keys.
-    const events = await keyLog(place, `${namespace}{q}:flushes`, variable);
+    const events = await keyLog(place, new QueueLayout(namespace).key('flushes'), variable);
     const flushes = events.filter(
       ({ command: [name = ''], db: at, index, time }) =>
         (/^flushall$/i.test(name) || (/^flushdb$/i.test(name) && at === db)) &&

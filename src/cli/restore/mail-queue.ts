@@ -2,6 +2,7 @@
 
 import { pluralize } from '../../base/quantities.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
+import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import { readState } from '../../client/jobs/records.js';
@@ -11,6 +12,7 @@ import { BodyStore, type LargeBody } from '../../mail/queue/bodies.js';
 import { acceptedEvents, baseEvent } from '../../mail/queue/entry-events.js';
 import { buildJob, type MailPayload } from '../../mail/queue/queue.js';
 import { freshFacts } from '../../mail/queue/resend.js';
+import { MESSAGE_QUEUE, QueueLayout } from '../../mail/queue-layout.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { HashValue } from '../../store/keyspace/hash.js';
 import { SortedSetValue } from '../../store/keyspace/sorted-set.js';
@@ -28,7 +30,7 @@ const IDEMPOTENCY_MS = 8 * 86_400_000;
 const BATCH_SIZE = 100;
 
 export class MailQueueRestore {
-  readonly #namespace: string;
+  readonly #layout: QueueLayout;
   readonly #jobs: JobQueue;
   readonly #bodies: BodyStore;
   readonly #copiedBodies = new Set<string>();
@@ -41,9 +43,12 @@ export class MailQueueRestore {
   readonly wereHeld: string[] = [];
 
   constructor(store: JobStore, namespace: string) {
-    this.#namespace = namespace;
-    this.#jobs = new JobQueue(store, 'q', { prefix: namespace, idempotencyMs: IDEMPOTENCY_MS });
-    this.#bodies = new BodyStore(store, 'q', { prefix: namespace });
+    this.#layout = new QueueLayout(namespace);
+    this.#jobs = new JobQueue(store, MESSAGE_QUEUE, {
+      prefix: namespace,
+      idempotencyMs: IDEMPOTENCY_MS,
+    });
+    this.#bodies = new BodyStore(store, { prefix: namespace });
   }
 
   get lines(): string[] {
@@ -58,10 +63,10 @@ export class MailQueueRestore {
   }
 
   async copyBodies(backup: Database): Promise<void> {
-    for (const { id, payload } of this.#savedJobs(backup, 'bodies')) {
+    for (const { id, payload } of this.#savedJobs(backup, this.#layout.bodies)) {
       const body = payload as LargeBody;
       for (let part = 0; part < body.parts; part += 1) {
-        const bytes = this.#bytesOf(backup, `{bodies}:job:${id}:${part}`);
+        const bytes = this.#bytesOf(backup, this.#layout.bodies.part(id, part));
         await this.#bodies.put(id, part, bytes, ORPHAN_TTL_MS);
       }
       await this.#bodies.keep(body, ORPHAN_TTL_MS);
@@ -70,13 +75,13 @@ export class MailQueueRestore {
   }
 
   async copyMessages(backup: Database, isPartial: boolean): Promise<void> {
-    const delayed = this.#valueOf(backup, '{q}:delayed');
+    const delayed = this.#valueOf(backup, this.#layout.messages.named('delayed'));
     const held = new Set(
       Array.from(delayed instanceof SortedSetValue ? delayed : []).flatMap(([id, dueAt]) =>
         dueAt >= HELD_UNTIL ? id : [],
       ),
     );
-    const failed = this.#valueOf(backup, '{q}:kept-unreported');
+    const failed = this.#valueOf(backup, this.#layout.key('kept-unreported'));
     this.unreported = Array.from(failed instanceof SortedSetValue ? failed : [], ([id]) => id);
     let batch: SavedJob[] = [];
     const addBatch = async (): Promise<void> => {
@@ -88,7 +93,7 @@ export class MailQueueRestore {
       this.wereHeld.push(...ids.filter((id) => held.has(id)));
       batch = [];
     };
-    for (const job of this.#savedJobs(backup, 'q')) {
+    for (const job of this.#savedJobs(backup, this.#layout.messages)) {
       // The backup of the bodies' shard may end earlier. A later run restores these messages.
       const { large } = job.payload as MailPayload;
       if (isPartial && large !== undefined && !this.#copiedBodies.has(large.id)) continue;
@@ -112,12 +117,12 @@ export class MailQueueRestore {
   }
 
   /** The jobs of a queue that have not failed. */
-  *#savedJobs(backup: Database, queue: string): Generator<SavedJob> {
-    const states = this.#valueOf(backup, `{${queue}}:state`);
+  *#savedJobs(backup: Database, keys: QueueKeys): Generator<SavedJob> {
+    const states = this.#valueOf(backup, keys.named('state'));
     for (const [id, text] of states instanceof HashValue ? states : []) {
       const record = readState(Buffer.from(text, 'latin1').toString());
       if (record === null || record.isDead) continue;
-      const data = record.data ?? this.#bytesOf(backup, `{${queue}}:job:${id}`).toString();
+      const data = record.data ?? this.#bytesOf(backup, keys.job(id)).toString();
       if (data !== '') yield { id, group: record.job.group, payload: JSON.parse(data).payload };
     }
   }
@@ -127,6 +132,6 @@ export class MailQueueRestore {
   }
 
   #valueOf(backup: Database, key: string): unknown {
-    return backup.peek(Buffer.from(this.#namespace + key).toString('latin1'), 0);
+    return backup.peek(Buffer.from(key).toString('latin1'), 0);
   }
 }

@@ -1,9 +1,8 @@
 // The size of the mail queue for the dashboard's overview. Its cost does not grow with the queue.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
-import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import { readBacklog } from '../../mail/queue/backlog.js';
+import { messageStats, readBacklog } from '../../mail/queue/backlog.js';
 import type { MailQueueFigures } from './diagnosis-types.js';
 
 /** Null without mail nodes and mail. Also null after an error, which the mail checks report. */
@@ -14,7 +13,7 @@ export async function mailQueueFigures(
   try {
     const [{ nodes }, { ready, leased, delayed, held }, { old }] = await Promise.all([
       lookAtCluster(store, namespace),
-      new JobQueue(store, 'q', { prefix: namespace }).admin.stats(),
+      messageStats(store, namespace),
       readBacklog(store, namespace),
     ]);
     const messages = ready + leased + delayed + held;

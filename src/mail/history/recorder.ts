@@ -6,11 +6,11 @@ import { createHash } from 'node:crypto';
 import { isOutOfMemory, isStoreFull } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
-import { QueueKeys } from '../../client/jobs/keys.js';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, traitsOf } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { QueueLayout } from '../queue-layout.js';
 import { encodeEvent, safeText } from './events.js';
 import type { MailEvent, MailEventData } from './history-types.js';
 import * as lua from './lua/texts.js';
@@ -163,7 +163,9 @@ export class HistoryRecorder {
   ): Promise<void> {
     if (entries.length === 0) return;
     try {
-      const marker = new QueueKeys(this.#options.namespace, 'q').step(entropyOf(store).uuid());
+      const marker = new QueueLayout(this.#options.namespace).messages.step(
+        entropyOf(store).uuid(),
+      );
       await store.command('eval', append.lua, 2, key, marker, lengthMax, ...entries);
     } catch {
       this.#lostEvents += entries.length;
@@ -173,7 +175,7 @@ export class HistoryRecorder {
   /** The number of events that the queue steps of all nodes, or this node, could not write. */
   async unrecorded(): Promise<number> {
     const { store, namespace } = this.#options;
-    const counts = new QueueKeys(namespace, 'q').named('counts');
+    const counts = new QueueLayout(namespace).messages.named('counts');
     return Number(await store.command('hget', counts, 'unrecorded')) + this.#lostEvents;
   }
 
@@ -237,7 +239,9 @@ export class HistoryRecorder {
   async #shrinkWhileFull(): Promise<void> {
     const { store, namespace, log } = this.#options;
     const isFull = (): Promise<boolean> =>
-      store.command('set', `${namespace}{q}:probe`, '', 'XX').then(() => false, isOutOfMemory);
+      store
+        .command('set', new QueueLayout(namespace).key('probe'), '', 'XX')
+        .then(() => false, isOutOfMemory);
     let hasShrunk = false;
     while ((await isFull()) && (await this.#upkeep.shrink().catch(() => false))) hasShrunk = true;
     if (hasShrunk) log.warn('Trimmed the mail history because the store is out of memory');

@@ -2,6 +2,7 @@
 // scripts can write them, they migrate with the queue, and they are never evicted.
 
 import type { JobStore } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 
 export type HistoryCommands = Pick<JobStore, 'command' | 'script' | 'entropy'>;
 
@@ -30,7 +31,7 @@ export const BEFORE_ALL = '0-0';
 export const SCRIPT_TIMEOUT_MS = 10_000;
 
 export function historyKeys(namespace: string): HistoryKeys {
-  const events = `${namespace}{q}:history`;
+  const events = new QueueLayout(namespace).key('history');
   return {
     events,
     refusals: `${events}:refusals`,

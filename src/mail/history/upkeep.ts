@@ -1,9 +1,9 @@
 // Indexes and trims the history in short steps. Any number of nodes may do so at once, and a node
 // that finds nothing to do writes nothing.
 
-import { QueueKeys } from '../../client/jobs/keys.js';
 import { script } from '../../client/jobs/lua.js';
 import { storeTime } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 import { COUNTED_MS, EventCounter } from './counts.js';
 import { decodeEvents } from './events.js';
 import * as lua from './lua/texts.js';
@@ -37,7 +37,7 @@ export class HistoryUpkeep {
   constructor(store: HistoryCommands, namespace: string) {
     this.#store = store;
     this.#keys = historyKeys(namespace);
-    this.#queueKey = new QueueKeys(namespace, 'q').named('seq');
+    this.#queueKey = new QueueLayout(namespace).messages.named('seq');
   }
 
   /** Indexes the next events, in whole segments. True if more may be waiting. */

@@ -9,6 +9,7 @@ import { parseInfo } from '../../base/info-reply.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import { mailKeys } from '../keys.js';
+import { QueueLayout } from '../queue-layout.js';
 import {
   describeLoss,
   ERASABLE_DATA,
@@ -67,11 +68,11 @@ export class ErasureWatch {
       Number(await this.#store.command(command, key));
     if (data === 'overrides')
       return (await sizeOf('hlen', mailKeys(this.#namespace).limitOverrides)) > 1;
-    const queue = `${this.#namespace}{q}:`;
+    const queue = new QueueLayout(this.#namespace);
     const [all, failed, unreported] = await Promise.all([
-      sizeOf('hlen', `${queue}state`),
-      sizeOf('zcard', `${queue}dead`),
-      sizeOf('zcard', `${queue}kept-unreported`),
+      sizeOf('hlen', queue.messages.named('state')),
+      sizeOf('zcard', queue.messages.named('dead')),
+      sizeOf('zcard', queue.key('kept-unreported')),
     ]);
     return all > failed || unreported > 0;
   }

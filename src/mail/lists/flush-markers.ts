@@ -10,6 +10,7 @@ import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { type Script, script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
+import { QueueLayout } from '../queue-layout.js';
 
 export const MARKED_LISTS = ['records', 'suppressions'] as const;
 /** `records` are the logins and domains, which share one key. */
@@ -59,7 +60,7 @@ export class FlushMarkers {
   constructor(store: JobStore, namespace: string, db: number) {
     this.#store = store;
     this.#keys = listKeys(namespace);
-    this.#queueStates = listKeys(`${namespace}{q}:`).states;
+    this.#queueStates = listKeys(new QueueLayout(namespace).prefix).states;
     this.#db = db;
   }
 

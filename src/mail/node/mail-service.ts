@@ -46,6 +46,7 @@ import { LegacyMigration } from '../queue/legacy-migration.js';
 import { MailQueue } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
 import { cancelBounces } from '../queue/waiting-bounces.js';
+import { QueueLayout } from '../queue-layout.js';
 import { ClientAdmission } from '../receive/admission.js';
 import { ClientNames } from '../receive/client-names.js';
 import { HiddenProxies } from '../receive/hidden-proxies.js';
@@ -451,7 +452,7 @@ export class MailService {
 
   #openStore(): CallPolicy {
     const { nodeId, namespace } = this.#deps.config;
-    const homeKey = `${namespace}{q}:probe`;
+    const homeKey = new QueueLayout(namespace).key('probe');
     return openStore(this.#deps, {
       clientName: `helios-smtp-${nodeId}`,
       homeKey: () => homeKey,

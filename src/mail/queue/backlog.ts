@@ -2,10 +2,12 @@
 // acceptance in every version, so a sample of the queue's indexes is enough. The cost does not grow
 // with the queue, and held or failed mail takes no room in the sample.
 
-import { QueueKeys } from '../../client/jobs/keys.js';
+import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
+import { JobQueue } from '../../client/jobs/queue.js';
 import { loadStates } from '../../client/jobs/records.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { MESSAGE_QUEUE, QueueLayout } from '../queue-layout.js';
 import { LastDeliveries, lastDeliveryTo, nextHopOfGroup, OTHER_HOPS } from './last-deliveries.js';
 import { timeOfQueueId } from './queue.js';
 
@@ -48,6 +50,14 @@ const PAGE_SIZE = 25;
 const QUEUE_ID = /^[\da-z]{22}\b/;
 /** A temporary reply about an address or a mailbox (RFC 3463, or 450 without a status). */
 const RECIPIENT_REPLY = /\b4\d\d[ -]4\.[12]\.|^450[ -](?!4\.)/;
+
+/** Counts the messages by their state as jobs. */
+export function messageStats(
+  store: JobStore,
+  namespace: string,
+): ReturnType<JobQueue['admin']['stats']> {
+  return new JobQueue(store, MESSAGE_QUEUE, { prefix: namespace }).admin.stats();
+}
 
 export async function readBacklog(store: Commands, namespace: string): Promise<MailBacklog> {
   const now = await storeTime(store);
@@ -109,7 +119,7 @@ class QueueSample {
 
   constructor(store: Commands, namespace: string, now: number) {
     this.#store = store;
-    this.#keys = new QueueKeys(namespace, 'q');
+    this.#keys = new QueueLayout(namespace).messages;
     this.#now = now;
   }
 

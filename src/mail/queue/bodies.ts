@@ -3,12 +3,13 @@
 // job in the `bodies` queue, which check() examines when it is due.
 
 import type { Job } from '../../client/jobs/job.js';
-import { QueueKeys } from '../../client/jobs/keys.js';
+import type { QueueKeys } from '../../client/jobs/keys.js';
 import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { loadData, loadStates, readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { noteStreamedBytes } from '../../platform/short-lived-buffers.js';
+import { BODY_QUEUE, QueueLayout } from '../queue-layout.js';
 
 export interface LargeBody {
   /** The message's queue id, or the job's id if the body was detached at a deferral. */
@@ -49,11 +50,12 @@ export class BodyStore {
   #partsBeingStored = 0;
   #activeReaders = 0;
 
-  constructor(store: JobStore, mail: string, options: Partial<QueueOptions> & { prefix: string }) {
+  constructor(store: JobStore, options: Partial<QueueOptions> & { prefix: string }) {
     this.#store = store;
-    this.#queue = new JobQueue(store, 'bodies', options);
-    this.#keys = new QueueKeys(options.prefix, 'bodies');
-    this.#jobStatesKey = new QueueKeys(options.prefix, mail).named('state');
+    this.#queue = new JobQueue(store, BODY_QUEUE, options);
+    const { bodies, messages } = new QueueLayout(options.prefix);
+    this.#keys = bodies;
+    this.#jobStatesKey = messages.named('state');
   }
 
   /** Stores a part of a body, which expires unless keep() follows. */

@@ -9,6 +9,7 @@ import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { QueueLayout } from '../queue-layout.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';
 import { KeptMail } from './kept-mail.js';
@@ -237,7 +238,9 @@ export class QueueCapacity {
   async #probeStore(): Promise<void> {
     const { store, namespace } = this.#options;
     try {
-      await this.#options.withRoom(() => store.command('set', `${namespace}{q}:probe`, '', 'XX'));
+      await this.#options.withRoom(() =>
+        store.command('set', new QueueLayout(namespace).key('probe'), '', 'XX'),
+      );
       this.#storageProblem = '';
     } catch (error) {
       if (storageShortageOf(error) === '') throw error;

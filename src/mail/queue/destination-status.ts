@@ -3,6 +3,7 @@
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 import type { DestinationStatus } from './mail-entry.js';
 
 type Commands = Pick<JobStore, 'command'>;
@@ -27,10 +28,6 @@ interface PauseRecord {
   readonly paths?: Readonly<Record<string, { readonly round: number; readonly nodes: object }>>;
   readonly endsAt: number;
   readonly reason: string;
-}
-
-export function schedulerKey(namespace: string, name: string): string {
-  return `${namespace}{q}:${name}`;
 }
 
 export interface DeliveringNode {
@@ -63,7 +60,8 @@ export async function deliveringNodes(
 }
 
 export async function resumeDestinations(store: Commands, namespace: string): Promise<void> {
-  const keys = ['pauses', 'paused', 'pause-expiry'].map((name) => schedulerKey(namespace, name));
+  const layout = new QueueLayout(namespace);
+  const keys = [layout.key('pauses'), layout.key('paused'), layout.key('pause-expiry')];
   // A user who may retry mail may lack the DEL permission. The pauses then expire normally.
   await store.command('del', ...keys).catch(nullIfDenied);
 }
@@ -73,21 +71,21 @@ export async function restrictedDestinations(
   store: Commands,
   namespace: string,
 ): Promise<DestinationStatus[]> {
-  const keyOf = (name: string): string => schedulerKey(namespace, name);
-  const latest = async (name: string): Promise<string[]> =>
-    (await store.command('zrevrange', keyOf(name), 0, ENTRIES_MAX - 1)) as string[];
+  const layout = new QueueLayout(namespace);
+  const latest = async (key: string): Promise<string[]> =>
+    (await store.command('zrevrange', key, 0, ENTRIES_MAX - 1)) as string[];
   const [paused, shrunk, held] = await Promise.all([
-    latest('paused'),
-    latest('throttled'),
-    latest('held'),
+    latest(layout.key('paused')),
+    latest(layout.key('throttled')),
+    latest(layout.messages.named('held')),
   ]);
   const atLimit = held
     .filter((group) => group.startsWith(GROUP_PREFIX))
     .map((group) => group.slice(GROUP_PREFIX.length));
   const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, ENTRIES_MAX);
   const [pauses, destinations] = await Promise.all([
-    recordsOf<PauseRecord>(store, keyOf('pauses'), paused.sort()),
-    recordsOf<DestinationRecord>(store, keyOf('destinations'), throttled.sort()),
+    recordsOf<PauseRecord>(store, layout.key('pauses'), paused.sort()),
+    recordsOf<DestinationRecord>(store, layout.key('destinations'), throttled.sort()),
   ]);
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);

@@ -14,11 +14,11 @@
 //                              if no resend can help, which 0.7.0 takes for a later expiry
 //   <q>kept-dropped            string, the number of resendable copies recently dropped early
 
-import { QueueKeys } from '../../client/jobs/keys.js';
 import { queueScript, type Script } from '../../client/jobs/lua.js';
 import { QueueSteps } from '../../client/jobs/steps.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import * as lua from './lua/texts.js';
 
@@ -98,9 +98,9 @@ export class KeptMail {
 
   constructor(store: JobStore, namespace: string, clock: Clock, timeoutMs = TIMEOUT_MS) {
     this.#store = store;
-    this.#prefix = `${namespace}{q}:`;
+    this.#prefix = new QueueLayout(namespace).prefix;
     this.#clock = clock;
-    this.#steps = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, {
+    this.#steps = new QueueSteps(store, new QueueLayout(namespace).messages, clock, {
       timeoutMs,
       onDamage() {},
     });

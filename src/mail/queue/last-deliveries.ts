@@ -2,8 +2,8 @@
 // wait (backlog.ts). The times are fields of the queue's `counts` hash. Nodes save them
 // periodically, so a delivery costs no further write.
 
-import { QueueKeys } from '../../client/jobs/keys.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -32,7 +32,7 @@ export class LastDeliveries {
 
   constructor(store: Commands, namespace: string) {
     this.#store = store;
-    this.#key = new QueueKeys(namespace, 'q').named('counts');
+    this.#key = new QueueLayout(namespace).messages.named('counts');
   }
 
   noteStart(now: number): void {

@@ -5,12 +5,13 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
 import { PARTS_MAX, prepare } from '../../client/jobs/job.js';
-import { QueueKeys } from '../../client/jobs/keys.js';
+import type { QueueKeys } from '../../client/jobs/keys.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { entropyOf } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import { MESSAGE_QUEUE, QueueLayout } from '../queue-layout.js';
 import { type LegacyMessage, LegacyQueue } from './legacy-queue.js';
 import { prolongMigration, takeOver } from './legacy-scripts.js';
 import {
@@ -68,7 +69,7 @@ export class LegacyMigration {
     this.#options = options;
     this.#token = entropyOf(store).uuid();
     this.#legacy = new LegacyQueue(store, namespace);
-    this.#keys = new QueueKeys(namespace, 'q');
+    this.#keys = new QueueLayout(namespace).messages;
     this.#queue = new MailQueue(store, namespace, {
       destinationOf,
       commitTimeoutMs: SCRIPT_TIMEOUT_MS,
@@ -118,7 +119,7 @@ export class LegacyMigration {
     const timer = clock.every(LOCK_TTL_MS / 3, () => void holdFor(LOCK_TTL_MS));
     const counts = { waiting: 0, failed: 0 };
     try {
-      await writeEvenIfFull(store, 'sadd', `${namespace}queues`, 'q');
+      await writeEvenIfFull(store, 'sadd', `${namespace}queues`, MESSAGE_QUEUE);
       for await (const page of this.#legacy.pages()) {
         for (const batch of batches(page, bytesOf, BATCH_BYTES)) await this.#migrate(batch, counts);
         if (this.#isStopping) return;

@@ -18,6 +18,7 @@
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 import { dropMessage } from './legacy-scripts.js';
 import type { MailPayload, MessageFacts, RecipientFailure } from './queue.js';
 
@@ -56,7 +57,7 @@ export class LegacyQueue {
 
   constructor(store: JobStore, namespace: string) {
     this.#store = store;
-    this.#prefix = `${namespace}{q}:`;
+    this.#prefix = new QueueLayout(namespace).prefix;
     this.#heartbeatsKey = `${namespace}nodes`;
   }
 

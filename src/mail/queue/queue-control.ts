@@ -14,6 +14,7 @@ import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
 import { MailHistory } from '../history/reader.js';
 import { headerOf } from '../message/message-head.js';
+import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { baseEvent } from './entry-events.js';
@@ -105,8 +106,8 @@ export class QueueControl {
 
   constructor(store: JobStore, prefix: string, clock: Clock) {
     const options = { prefix, timeoutMs: TIMEOUT_MS, clock };
-    this.#jobs = new JobQueue(store, 'q', options);
-    this.#bodies = new BodyStore(store, 'q', options);
+    this.#jobs = new JobQueue(store, MESSAGE_QUEUE, options);
+    this.#bodies = new BodyStore(store, options);
     this.#kept = new KeptMail(store, prefix, clock);
     this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
     this.#legacy = new LegacyQueue(store, prefix);

@@ -2,9 +2,10 @@
 // nodes of older versions change the queue without updating it. So the size is extrapolated from a
 // random sample of jobs, at a cost that does not grow with the queue.
 
-import { QueueKeys } from '../../client/jobs/keys.js';
+import type { QueueKeys } from '../../client/jobs/keys.js';
 import { type JobRecord, loadStates, readStates } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import { PART_BYTES } from './queue.js';
 
@@ -30,8 +31,8 @@ export const EMPTY_QUEUE: QueueSize = { bytes: 0, memoryBytes: 0, diskBytes: 0 }
 /** Failed messages are not counted: they have no body, and delivery cannot remove them. */
 export async function queueSize(store: Commands, namespace: string): Promise<QueueSize> {
   const [messages, bodies] = await Promise.all([
-    sampleJobs(store, new QueueKeys(namespace, 'q')),
-    sampleJobs(store, new QueueKeys(namespace, 'bodies')),
+    sampleJobs(store, new QueueLayout(namespace).messages),
+    sampleJobs(store, new QueueLayout(namespace).bodies),
   ]);
   const total = { ...EMPTY_QUEUE };
   const add = (scale: number, { data }: JobRecord, bytes: number, valueKeys: number): void => {
@@ -53,9 +54,9 @@ export async function bytesByGroup(
   store: Commands,
   namespace: string,
 ): Promise<Map<string, number>> {
-  const { jobs, scale } = await sampleJobs(store, new QueueKeys(namespace, 'q'));
+  const { jobs, scale } = await sampleJobs(store, new QueueLayout(namespace).messages);
   const ids = jobs.flatMap(({ id }) => [id, messageIdOf(id)]);
-  const bodies = await loadStates(store, new QueueKeys(namespace, 'bodies'), ids);
+  const bodies = await loadStates(store, new QueueLayout(namespace).bodies, ids);
   const groups = new Map<string, number>();
   for (const [at, { state }] of jobs.entries()) {
     const body = bodies[2 * at] ?? bodies[2 * at + 1];

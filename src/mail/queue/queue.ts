@@ -16,6 +16,7 @@ import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import { dsnFor } from '../message/dsn.js';
 import type { ReceivedMessage } from '../message/envelope.js';
+import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { acceptedEvents, filterEvents } from './entry-events.js';
@@ -198,7 +199,7 @@ export class MailQueue {
     const timing = new GroupCommit(clock);
     this.groupHints = new GroupHints(clock);
     this.avoided = new AvoidedGroups(clock);
-    this.jobs = new JobQueue(storeFor('owed'), 'q', options, timing, {
+    this.jobs = new JobQueue(storeFor('owed'), MESSAGE_QUEUE, options, timing, {
       avoidedGroups: () => this.avoided.avoidedGroups(),
       backOff: () => this.avoided.backOff(),
       beforeLease: () => this.leases.beforeLease(),
@@ -207,8 +208,8 @@ export class MailQueue {
     this.#statistics = this.jobs[VIA](storeFor('advisory')).admin;
     const isStoreUp = (): boolean => !('owed' in calls) || calls.owed.up;
     this.leases = new LeaseCheck(this.jobs[VIA](storeFor('waiting')), isStoreUp, clock);
-    this.#bodies = new BodyStore(withRoom(storeFor('waiting')), 'q', options);
-    this.#owedBodies = new BodyStore(storeFor('owed'), 'q', options);
+    this.#bodies = new BodyStore(withRoom(storeFor('waiting')), options);
+    this.#owedBodies = new BodyStore(storeFor('owed'), options);
     this.kept = new KeptMail(storeFor('owed'), prefix, clock);
     this.lastDeliveries = new LastDeliveries(storeFor('advisory'), prefix);
   }

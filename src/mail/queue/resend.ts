@@ -6,6 +6,7 @@ import { entropyOf, type JobStore } from '../../client/jobs/store.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { encodeEvent } from '../history/events.js';
 import type { Envelope } from '../message/envelope.js';
+import { MESSAGE_QUEUE } from '../queue-layout.js';
 import type { BodyStore } from './bodies.js';
 import { acceptedEvents } from './entry-events.js';
 import type { KeptBatch, KeptCopy, KeptMail } from './kept-mail.js';
@@ -63,7 +64,7 @@ export class MailResender {
     kept: KeptMail,
   ) {
     // Longer than the default of queue.failed_retention.
-    this.#jobs = new JobQueue(store, 'q', { ...options, idempotencyMs: 8 * 86_400_000 });
+    this.#jobs = new JobQueue(store, MESSAGE_QUEUE, { ...options, idempotencyMs: 8 * 86_400_000 });
     this.#bodies = bodies;
     this.#kept = kept;
     this.#admission = new ResendAdmission(store, options.prefix, this.#jobs.clock);

@@ -9,6 +9,7 @@ import type { Logger } from '../../observe/logger.js';
 import type { MailEvent } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import { SCRIPT_TIMEOUT_MS } from '../history/streams.js';
+import { QueueLayout } from '../queue-layout.js';
 import { baseEvent } from './entry-events.js';
 import * as lua from './lua/texts.js';
 import { type MailPayload, type MailQueue, WEBHOOK_WAIT_MS } from './queue.js';
@@ -50,7 +51,7 @@ async function cancel(
   const awaitedEvents = facts?.awaitedEvents ?? (await awaitedByCopy(queue, original, id));
   if (awaitedEvents === undefined) return;
   if (awaitedEvents > 1) {
-    const key = `${namespace}{q}:acknowledged:${id}`;
+    const key = new QueueLayout(namespace).key(`acknowledged:${id}`);
     const args = [WEBHOOK_WAIT_MS, ...failures.map(({ to }) => to)];
     const count = await store.script(acknowledge, [key], args, SCRIPT_TIMEOUT_MS);
     if (Number(count) < awaitedEvents) return;

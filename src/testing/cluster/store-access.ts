@@ -3,8 +3,8 @@
 import { connect } from 'node:net';
 import { keyCounts, parseInfo } from '../../base/info-reply.js';
 import { COUNTS_FIELD, COUNTS_KEY, HASH_TAG_END } from '../../base/queue-rules.js';
-import { QueueKeys } from '../../client/jobs/keys.js';
 import { type Argument, type RawReply, RespPipeline } from '../../gateway/resp-pipeline.js';
+import { QueueLayout } from '../../mail/queue-layout.js';
 import { HOST } from './protocol.js';
 import { MAIL_DATABASE, MAIL_NAMESPACE } from './test-plan.js';
 
@@ -34,7 +34,7 @@ export function compactLog(login: StoreLogin): Promise<void> {
 export function isMailQueueEmpty(login: StoreLogin): Promise<boolean> {
   return withClient(login, async (send) => {
     await send('SELECT', MAIL_DATABASE);
-    const keys = new QueueKeys(MAIL_NAMESPACE, 'q');
+    const keys = new QueueLayout(MAIL_NAMESPACE).messages;
     // Separate counts of ready and leased jobs could miss a job that moves between them.
     const dead = Number(await send('ZCARD', keys.named('dead')));
     return Number(await send('HLEN', keys.named('state'))) <= dead;

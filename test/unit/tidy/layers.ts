@@ -55,8 +55,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
-  'testing/cluster': `cli client/jobs/keys client/jobs/subscribers gateway/resp-pipeline
-    mail/address/domains mail/message/message-head base platform`,
+  'testing/cluster': `cli client/jobs/subscribers gateway/resp-pipeline
+    mail/address/domains mail/message/message-head mail/queue-layout base platform`,
 };
 
 /** Additional allowed imports, by path prefix. */
@@ -120,7 +120,7 @@ const SERVER_PARTS = [
 
 /** The parts of mail/, from the bottom up. */
 const MAIL_PARTS = [
-  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|smtp-reply)\.ts)/,
+  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|queue-layout|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
   /^history\//,

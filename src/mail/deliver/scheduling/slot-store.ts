@@ -14,17 +14,12 @@
 // The scripts run through QueueSteps, so they execute exactly once even if they are resent after a
 // failover, and also run when the store is out of memory.
 
-import { QueueKeys } from '../../../client/jobs/keys.js';
 import { queueScript, type Script } from '../../../client/jobs/lua.js';
 import { QueueSteps, type StepOptions } from '../../../client/jobs/steps.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Clock } from '../../../platform/clock.js';
-import {
-  GROUP_PREFIX,
-  PAUSE_SUFFIX,
-  resumeDestinations,
-  schedulerKey,
-} from '../../queue/destination-status.js';
+import { GROUP_PREFIX, PAUSE_SUFFIX, resumeDestinations } from '../../queue/destination-status.js';
+import { QueueLayout } from '../../queue-layout.js';
 import type { Signal } from '../replies/feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
@@ -156,12 +151,14 @@ interface SweepReply {
 export class SlotStore {
   readonly #store: JobStore;
   readonly #namespace: string;
+  readonly #layout: QueueLayout;
   readonly #scriptRunner: QueueSteps;
 
   constructor(store: JobStore, namespace: string, clock: Clock, options: Partial<StepOptions>) {
     this.#store = store;
     this.#namespace = namespace;
-    this.#scriptRunner = new QueueSteps(store, new QueueKeys(namespace, 'q'), clock, options);
+    this.#layout = new QueueLayout(namespace);
+    this.#scriptRunner = new QueueSteps(store, this.#layout.messages, clock, options);
   }
 
   acquire(request: SlotRequest): Promise<SlotReply> {
@@ -185,7 +182,7 @@ export class SlotStore {
 
   /** True if mail waits for the limit of its job group. */
   async hasBacklog(): Promise<boolean> {
-    return (await this.#store.command('exists', schedulerKey(this.#namespace, 'held'))) === 1;
+    return (await this.#store.command('exists', this.#layout.messages.named('held'))) === 1;
   }
 
   /** See lua/unblock.lua. */
@@ -194,7 +191,7 @@ export class SlotStore {
   }
 
   async wanted(): Promise<readonly string[]> {
-    const key = schedulerKey(this.#namespace, 'wanted');
+    const key = this.#layout.key('wanted');
     return (await this.#store.command('smembers', key)) as string[];
   }
 

@@ -168,7 +168,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     await writeLegacyMail(store.redis, Date.now() - MINUTE);
     const id = LEGACY_MAIL_IDS.large;
     const body = await bodyOf(id);
-    const bodies = new BodyStore(store, 'q', { prefix: NAMESPACE });
+    const bodies = new BodyStore(store, { prefix: NAMESPACE });
     const copied = Buffer.from('by a node that was killed');
     for (const part of [0, 1, 2]) await bodies.put(id, part, copied, MINUTE);
     await bodies.keep({ id, parts: 3, jobs: 2 }, 200);

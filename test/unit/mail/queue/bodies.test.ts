@@ -16,7 +16,7 @@ function countingBodies() {
     command: async () => 'OK',
     script,
   } as unknown as JobStore;
-  return { asked, script, bodies: new BodyStore(store, 'q', { prefix: 'test:' }) };
+  return { asked, script, bodies: new BodyStore(store, { prefix: 'test:' }) };
 }
 
 it('reads 1 MB ahead, and keeps the parts in order', async () => {

@@ -1,0 +1,52 @@
+// Where the mail queue is in the store. It consists of two job queues (client/jobs/keys.ts): the
+// messages under `<ns>{q}:`, and their large bodies under `<ns>{bodies}:`. Whatever a script changes
+// together with a message has the prefix of the messages too, so that it is on the same shard.
+//
+// The store recognizes these keys by their hash tags (base/queue-rules.ts).
+
+import { QueueKeys } from '../client/jobs/keys.js';
+
+export const MESSAGE_QUEUE = 'q';
+export const BODY_QUEUE = 'bodies';
+
+/** The keys beside those of the job queue, by the file that describes them. */
+type SideKey =
+  /** Never exists. Commands on it reach the queue's shard, and show whether it is full. */
+  | 'probe'
+  /** Never exists, so only flushes affect it. */
+  | 'flushes'
+  // history/streams.ts
+  | 'history'
+  // queue/kept-mail.ts
+  | 'kept-unreported'
+  // queue/waiting-bounces.ts
+  | `acknowledged:${string}`
+  // keys.ts
+  | `test:${string}`
+  // deliver/scheduling/slot-store.ts
+  | 'destinations'
+  | 'throttled'
+  | 'wanted'
+  | 'pauses'
+  | 'paused'
+  | 'pause-expiry'
+  | 'parked'
+  | 'parking';
+
+export class QueueLayout {
+  readonly messages: QueueKeys;
+  readonly bodies: QueueKeys;
+  /** Begins every key on the shard of the messages. */
+  readonly prefix: string;
+
+  /** `namespace` ends with a separator, as in `helios:mail:`. */
+  constructor(namespace: string) {
+    this.messages = new QueueKeys(namespace, MESSAGE_QUEUE);
+    this.bodies = new QueueKeys(namespace, BODY_QUEUE);
+    this.prefix = `${namespace}{${MESSAGE_QUEUE}}:`;
+  }
+
+  key(name: SideKey): string {
+    return this.prefix + name;
+  }
+}
