@@ -20,6 +20,7 @@ const COMMITS = {
   '0.7.0': 'd19ef15',
   '0.8.0': '19818e9',
   '0.9.0': '41228ea',
+  '0.10.0': 'e27b131',
 } as const;
 
 export type Release = keyof typeof COMMITS;

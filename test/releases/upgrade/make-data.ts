@@ -31,7 +31,7 @@ export async function makeData(release: Release): Promise<void> {
       one: await makeSingleNodeData(release, directory),
       three: await makeClusterData(release, directory),
     };
-    writeFileSync(`${target}.json`, `${JSON.stringify(contents, null, 1)}\n`);
+    writeFileSync(`${target}.json`, `${JSON.stringify(contents, null, 2)}\n`);
     const tarFlags = ['--exclude=helios.reserve', '--exclude=*.lock', '--owner=0', '--group=0'];
     if (supportsShards(release)) await makeMoreData(release, join(directory, 'more'));
     for (const name of supportsShards(release) ? ['one', 'three', 'more'] : ['one', 'three']) {

@@ -50,6 +50,12 @@ it.each([
     choices: '631df9088fbabdba35028e734def393945db933976c1bd7c4caf89bfa99408e6',
     events: 'c35c75db861d8db940995f40aa69ef511b35163e4c05a441c5e3d345f505e7aa',
   },
+  {
+    release: '0.10.0',
+    sessions: 12066,
+    choices: 'b921a36cfa7c5663675cfc582b7704724fa291b2d022800e610dd8e5ef758e13',
+    events: '1bcdc769e6219c0a550bd314ce32940d63731b5d725e03cf1cad58df67bda107',
+  },
 ])('a replay of a $release log makes the same choices and refuses the same writes', async (log) => {
   const directory = temporaryDirectory();
   const archive = join(REPOSITORY, `test/releases/fixtures/${log.release}-replay.tgz`);
