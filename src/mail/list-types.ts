@@ -53,7 +53,7 @@ export interface CheckedDomain extends SendingDomain {
 
 export interface Suppression {
   readonly address: string;
-  readonly source: 'bounce' | 'manual' | 'import';
+  readonly source: 'bounce' | 'complaint' | 'manual' | 'import';
   readonly addedAt: number;
   /** Null for a permanent entry. */
   readonly expiresAt: number | null;

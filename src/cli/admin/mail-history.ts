@@ -170,7 +170,6 @@ function eventText(event: MailEvent): string {
     client && user && `login ${user}`,
     attempt && `attempt ${attempt}`,
     server && (late ? `reported by ${server}` : `server ${server} (${tls ?? 'no TLS'})`),
-    event.feedbackType && `feedback type ${event.feedbackType}`,
     finalTo && `forwarded to <${finalTo}>`,
   ];
   return `${type}${late ? ' late' : ''} ${details.filter(Boolean).join(', ')}${reply === undefined ? '' : `: ${reply}`}`;

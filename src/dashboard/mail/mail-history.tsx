@@ -201,7 +201,6 @@ function TimelineStep({ event }: { event: MailEvent }) {
     node && `by ${node}`,
     server && (late ? `reported by ${server}` : `to ${server}`),
     finalTo && `forwarded to ${finalTo}`,
-    event.feedbackType && `feedback type ${event.feedbackType}`,
     tls,
     status && `status ${status}`,
     cause && `cause: ${cause}`,

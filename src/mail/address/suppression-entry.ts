@@ -6,7 +6,7 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Suppression } from '../list-types.js';
 import { domainOf } from './domains.js';
 
-export const SUPPRESSION_SOURCES = ['bounce', 'manual', 'import'] as const;
+export const SUPPRESSION_SOURCES = ['bounce', 'complaint', 'manual', 'import'] as const;
 const REASON_LENGTH_MAX = 200;
 
 /** `key` is the list. Null if the address has no entry, or its entry has expired. */

@@ -64,9 +64,9 @@ export interface MailEventData {
   readonly cause?: MailEventCause | undefined;
   /** The next hop had accepted the message, and a report has revealed its failure. */
   readonly late?: true | undefined;
-  /** For a late bounce: the address that failed, if the receiver had forwarded `to` there. */
+  /** For a late bounce or a complaint: the address concerned, if the receiver had forwarded `to` there. */
   readonly finalTo?: string | undefined;
-  /** For a complaint: its Feedback-Type (RFC 5965) in lower case, such as `abuse` or `not-spam`. */
+  /** For a complaint: its Feedback-Type (RFC 5965), such as `abuse` or `not-spam`. */
   readonly feedbackType?: string | undefined;
   /** For a delivery: the hash of the token that a report must quote. */
   readonly tokenHash?: string | undefined;

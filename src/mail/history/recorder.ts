@@ -115,11 +115,13 @@ export class HistoryRecorder {
     return (await HistoryView.open(store, keys)).eventsOf(queueId);
   }
 
-  /** Does nothing if a concurrent report has just recorded this failure. */
-  async writeLateBounce(event: MailEventData): Promise<void> {
+  /** Writes a late bounce or a complaint, unless a concurrent report has just recorded it. */
+  async writeReported(event: MailEventData): Promise<void> {
     const { store, namespace } = this.#options;
     const { events } = historyKeys(namespace);
-    const digest = createHash('sha1').update(`${event.queueId} ${event.to}`).digest('hex');
+    const { queueId, to, feedbackType } = event;
+    const subject = feedbackType === undefined ? [queueId, to] : [feedbackType, queueId, to];
+    const digest = createHash('sha1').update(subject.join(' ')).digest('hex');
     const args = [events, `${events}:late:${digest}`, 0, ...this.encode([event])];
     await this.withRoom(() => store.command('eval', append.lua, 2, ...args));
   }

@@ -1,7 +1,8 @@
-// A node's use of the suppression list: it refuses listed recipients, and adds those that a next
-// hop reports as unknown, unless other outcomes cast doubt on that (lua/weigh-outcomes.lua). Both
-// fail open.
+// A node's use of the suppression list: it refuses listed recipients, and adds those who complain.
+// It also adds those that a next hop reports as unknown, unless other outcomes cast doubt on that
+// (lua/weigh-outcomes.lua). The check fails open.
 
+import { isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
@@ -76,6 +77,28 @@ export class SuppressionGuard {
       });
     }
     return this.flush();
+  }
+
+  /** Lists the recipient permanently. Rejects if a later attempt may succeed. */
+  async addComplaint(address: string, reason: string): Promise<void> {
+    const { list, relay, clock, log } = this.#parts;
+    if (relay.isOurs(address)) return;
+    const addedAt = clock.now();
+    try {
+      const { added, isFull } = await list.add([
+        { address, source: 'complaint', addedAt, expiresAt: null, reason },
+      ]);
+      if (isFull) throw new Error('the suppression list is full');
+      if (added > 0) log.info('Recipients suppressed', { to: [address] });
+    } catch (error) {
+      if (error instanceof StoreUnavailableError || isOutOfMemory(error)) throw error;
+      const failure = reasonOf(error);
+      log.warn('Failed to suppress recipients', { to: [address], reason: failure });
+      this.#addProblem = {
+        text: `complaints are not suppressed: ${failure}`,
+        at: clock.monotonic(),
+      };
+    }
   }
 
   /** Never rejects. */

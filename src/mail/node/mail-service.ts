@@ -57,7 +57,7 @@ import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
-import { LateBounces, REPORT_RESULTS } from '../reports/late-bounces.js';
+import { REPORT_RESULTS, ReportHandler } from '../reports/report-handler.js';
 import { ReturnAddresses } from '../reports/return-addresses.js';
 import { ReturnedMail } from '../reports/returned-mail.js';
 import { openStore } from '../settings/open-store.js';
@@ -258,12 +258,12 @@ export class MailService {
     });
   }
 
-  #createLateBounces(): LateBounces {
+  #createReportHandler(): ReportHandler {
     const { config, clock, log } = this.#deps;
     const { reports } = this.metrics;
     if (config.returnDomains.length > 0)
       for (const result of REPORT_RESULTS) reports.inc({ result }, 0);
-    return new LateBounces({
+    return new ReportHandler({
       config,
       history: this.history.recorder,
       suppressions: this.lists.suppressions,
@@ -530,7 +530,7 @@ export class MailService {
       admission: this.#admission,
       capacity: this.capacity,
       history: this.history.recorder,
-      lateBounces: this.#createLateBounces(),
+      reportHandler: this.#createReportHandler(),
       returnedMail: new ReturnedMail({
         history: this.history.recorder,
         kept: new KeptMail(calls.waiting, config.namespace, clock),

@@ -3,7 +3,7 @@
 // never dropped.
 
 import { reasonOf } from '../../base/errors.js';
-import { NOT_NOW, type ReportEnvelope } from '../reports/late-bounces.js';
+import { NOT_NOW, type ReportEnvelope } from '../reports/report-handler.js';
 import { REPORT_BYTES_MAX } from '../reports/status-report.js';
 import { SmtpReply } from '../smtp-reply.js';
 import type { MessageData, MessageOrigin } from './intake.js';
@@ -11,12 +11,12 @@ import type { ReceptionOptions } from './reception-state.js';
 
 type ReportParts = Pick<
   ReceptionOptions,
-  'lateBounces' | 'returnAddresses' | 'returnedMail' | 'log'
+  'reportHandler' | 'returnAddresses' | 'returnedMail' | 'log'
 >;
 
 const ONLY_REPORTS = new SmtpReply(
   550,
-  '5.7.1 This address accepts only delivery status notifications',
+  '5.7.1 This address accepts only delivery status notifications and feedback reports',
 );
 const MAIL_LOOP = new SmtpReply(
   554,
@@ -60,14 +60,19 @@ export class IncomingReport {
 
   /** Call after the end of the data. Resolves with null if the message is to be queued. */
   async read(origin: MessageOrigin): Promise<SmtpReply | null> {
-    const { lateBounces, returnedMail, log } = this.#parts;
+    const { reportHandler, returnedMail, log } = this.#parts;
     const message = Buffer.concat(this.#chunks.splice(0));
-    const result = await lateBounces.read(message, this.#envelope);
+    const result = await reportHandler.read(message, this.#envelope);
     if (result instanceof SmtpReply) return result;
     if (result === 'no report' && this.isRequired) return ONLY_REPORTS;
     try {
       // A second pass of other mail may be a release from the mailbox server's quarantine.
       if (result === 'no report') return (await this.#loops(message, origin, 2)) ? MAIL_LOOP : null;
+      if (result === 'complaint' && this.#envelope.from !== '') {
+        // Somebody may read complaints, so they go wherever other mail with a sender would.
+        const isStopped = this.isRequired || (await this.#loops(message, origin, 2));
+        return isStopped ? ONLY_READ : null;
+      }
       if (!this.#endsHere(origin) && !(await this.#loops(message, origin, 1))) return null;
       await returnedMail.noteUnread(message);
       return ONLY_READ;

@@ -7,7 +7,7 @@ import type { RecipientAliases } from '../address/aliases.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { SharedLists } from '../lists/shared-lists.js';
 import type { QueueCapacity } from '../queue/capacity.js';
-import type { LateBounces } from '../reports/late-bounces.js';
+import type { ReportHandler } from '../reports/report-handler.js';
 import type { ReturnAddresses } from '../reports/return-addresses.js';
 import type { ReturnedMail } from '../reports/returned-mail.js';
 import type { MailConfig } from '../settings/settings.js';
@@ -28,7 +28,7 @@ export interface ReceptionOptions {
   readonly names: ClientNames;
   readonly capacity: QueueCapacity;
   readonly history: Pick<HistoryRecorder, 'append' | 'write'>;
-  readonly lateBounces: LateBounces;
+  readonly reportHandler: ReportHandler;
   readonly returnedMail: ReturnedMail;
   readonly returnAddresses: ReturnAddresses;
   readonly aliases: RecipientAliases;

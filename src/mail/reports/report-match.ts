@@ -14,12 +14,21 @@ export interface LateFailure {
   readonly refusal: RecipientFailure | null;
 }
 
+export type ReportMismatch =
+  /** The delivery that the report is about may not have been recorded yet. */
+  { readonly is: 'early' } | { readonly is: 'unmatched'; readonly reason: string };
+
 export type ReportMatch =
   /** `failures` lacks those that the history already has. */
-  | { readonly is: 'matched'; readonly failures: readonly LateFailure[] }
-  /** The delivery that the report is about may not have been recorded yet. */
-  | { readonly is: 'early' }
-  | { readonly is: 'unmatched'; readonly reason: string };
+  { readonly is: 'matched'; readonly failures: readonly LateFailure[] } | ReportMismatch;
+
+interface QuotedTransaction {
+  readonly is: 'found';
+  /** At least one. */
+  readonly deliveries: readonly MailEvent[];
+  /** Set if the transaction had no other delivery. */
+  readonly sole: MailEvent | undefined;
+}
 
 const REPLY_CODES = /^(?:([45]\d\d)(?:[ -]+|$))?(?:#?[45]\.\d{1,3}\.\d{1,3}(?: +|$))?/;
 const CONTENT_WORDS = /\b(?:spam|virus|malware|content|attachment)\b/i;
@@ -28,27 +37,40 @@ export function failuresIn({ recipients }: StatusReport): ReportedRecipient[] {
   return recipients.filter(({ action }) => action === 'failed');
 }
 
+/** `events` are all events of the token's message, and `addresses` those that the report names. */
+export function findTransaction(
+  token: ReportToken,
+  events: readonly MailEvent[],
+  addresses: readonly string[],
+): QuotedTransaction | ReportMismatch {
+  if (events.length === 0) return { is: 'unmatched', reason: 'its message is not in the history' };
+  const deliveries = events.filter(({ tokenHash }) => tokenHash === token.hash);
+  if (deliveries.length === 0) {
+    return isAnyPending(addresses, events)
+      ? { is: 'early' }
+      : { is: 'unmatched', reason: 'its token belongs to no recorded delivery' };
+  }
+  // A trimmed history may have lost the other deliveries of the transaction.
+  const isComplete = token.recipients === 1 || events[0]!.type === 'accepted';
+  const sole = isComplete && deliveries.length === 1 ? deliveries[0] : undefined;
+  return { is: 'found', deliveries, sole };
+}
+
 /** `events` are all events of the token's message. */
 export function matchReport(
   report: StatusReport,
   token: ReportToken,
   events: readonly MailEvent[],
 ): ReportMatch {
-  if (events.length === 0) return { is: 'unmatched', reason: 'its message is not in the history' };
-  const deliveries = events.filter(({ tokenHash }) => tokenHash === token.hash);
-  if (deliveries.length === 0) {
-    return isAnyPending(report, events)
-      ? { is: 'early' }
-      : { is: 'unmatched', reason: 'its token belongs to no recorded delivery' };
-  }
+  const addresses = failuresIn(report).flatMap((one) => [one.finalAddress, one.originalAddress]);
+  const transaction = findTransaction(token, events, addresses);
+  if (transaction.is !== 'found') return transaction;
+  const { deliveries, sole } = transaction;
   const byAddress = new Map(deliveries.map((event) => [addressKey(event.to), event]));
-  // A trimmed history may have lost the other deliveries of the transaction.
-  const isComplete = token.recipients === 1 || events[0]!.type === 'accepted';
-  // Many forwarders name only the final address.
-  const sole = isComplete && deliveries.length === 1 ? deliveries[0] : undefined;
   const failures = new Map<MailEvent, LateFailure>();
   for (const reported of failuresIn(report)) {
     const direct = byAddress.get(addressKey(reported.finalAddress));
+    // Many forwarders name only the final address.
     const delivery = direct ?? byAddress.get(addressKey(reported.originalAddress)) ?? sole;
     if (delivery === undefined || (failures.has(delivery) && direct === undefined)) continue;
     const refusal = refusalOf(delivery.to, reported);
@@ -67,19 +89,17 @@ export function matchReport(
   return { is: 'matched', failures: fresh };
 }
 
-function addressKey(address: string): string {
+export function addressKey(address: string): string {
   const unquoted = asciiDomain(address).replace(/^"(.*)"@/, '$1@');
   return safeText(unquoted).normalize().toLowerCase();
 }
 
 /** A report that names no recipient of the message may be about any that was forwarded. */
-function isAnyPending(report: StatusReport, events: readonly MailEvent[]): boolean {
+function isAnyPending(addresses: readonly string[], events: readonly MailEvent[]): boolean {
   const recipients = new Set(events.map(({ to }) => addressKey(to)));
   const pending = new Set(recipients);
   for (const { type, to } of events) if (isFinal(type)) pending.delete(addressKey(to));
-  const named = failuresIn(report)
-    .flatMap(({ finalAddress, originalAddress }) => [finalAddress, originalAddress].map(addressKey))
-    .filter((address) => recipients.has(address));
+  const named = addresses.map(addressKey).filter((address) => recipients.has(address));
   return named.length === 0 ? pending.size > 0 : named.some((address) => pending.has(address));
 }
 

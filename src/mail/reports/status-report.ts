@@ -1,5 +1,6 @@
-// Reads a delivery status notification (RFC 3464, RFC 6533). Anybody can send one, so the parser's
-// work is bounded. The returned message is never parsed: a report inside it does not count.
+// Reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (RFC 5965).
+// Anybody can send one, so the parser's work is bounded. The returned message is never parsed: a
+// report inside it does not count.
 
 import PostalMime, { type Attachment } from 'postal-mime';
 import { reasonOf } from '../../base/errors.js';
@@ -19,14 +20,38 @@ export interface ReportedRecipient {
   readonly diagnostic: string;
 }
 
-export interface StatusReport {
+/** From the header of the returned message. */
+interface ReturnedHeader {
+  readonly tokens: readonly ReportToken[];
+  readonly messageId: string;
+}
+
+export interface StatusReport extends ReturnedHeader {
   readonly is: 'report';
   readonly reportingServer: string;
   /** At least one. */
   readonly recipients: readonly ReportedRecipient[];
-  /** These two come from the header of the returned message. */
-  readonly tokens: readonly ReportToken[];
-  readonly messageId: string;
+}
+
+/** The registered types, and `opt-out`. An unknown type counts as `other`. */
+const FEEDBACK_TYPES = [
+  'abuse',
+  'auth-failure',
+  'fraud',
+  'not-spam',
+  'opt-out',
+  'other',
+  'virus',
+] as const;
+export type FeedbackType = (typeof FEEDBACK_TYPES)[number];
+
+export interface FeedbackReport extends ReturnedHeader {
+  readonly is: 'feedback';
+  readonly feedbackType: FeedbackType;
+  /** The reporting software; may be empty. */
+  readonly userAgent: string;
+  /** The recipients that it names. They may be masked or missing. */
+  readonly addresses: readonly string[];
 }
 
 export interface UnreadableReport {
@@ -34,7 +59,9 @@ export interface UnreadableReport {
   readonly reason: string;
 }
 
-export type ParsedReport = (StatusReport | UnreadableReport) & { readonly subject: string };
+export type ParsedReport = (StatusReport | FeedbackReport | UnreadableReport) & {
+  readonly subject: string;
+};
 
 /** The status and the returned header precede the returned body, so the rest is not needed. */
 export const REPORT_BYTES_MAX = 256 * 1024;
@@ -42,9 +69,15 @@ const PARSER_LIMITS = { maxNestingDepth: 10, maxPartCount: 100, maxHeadersSize: 
 const RECIPIENTS_MAX = 1_000;
 const FIELD_LENGTH_MAX = 2_000;
 const STATUS_TYPE = /^message\/(?:global-)?delivery-status$/;
-const RETURNED_TYPE = /^(?:message|text)\/(?:rfc822|global)(?:-headers)?$/;
+const RETURNED_TYPE = /^(?:message|text)\/(?:rfc822|global)(?:-headers?)?$/;
 const STATUS_CODE = /\b[245]\.\d{1,3}\.\d{1,3}\b/;
-const RECIPIENT_FIELDS = ['original-recipient', 'final-recipient', 'action', 'status'];
+const RECIPIENT_FIELDS = [
+  'original-recipient',
+  'final-recipient',
+  'action',
+  'status',
+  'original-rcpt-to',
+];
 
 type ReportFields = Map<string, string>;
 
@@ -74,12 +107,26 @@ export async function parseReport(message: Buffer): Promise<ParsedReport> {
     return unreadable(reasonOf(error));
   }
   const status = parts.find(({ mimeType }) => STATUS_TYPE.test(mimeType));
-  if (status === undefined) return unreadable('it has no message/delivery-status part');
+  if (status === undefined) {
+    const feedback = parts.find(({ mimeType }) => mimeType === 'message/feedback-report');
+    if (feedback === undefined) return unreadable('it has no message/delivery-status part');
+    return { ...feedbackOf(fieldGroups(textOf(feedback)), returnedHeaderIn(parts)), subject };
+  }
   const groups = fieldGroups(textOf(status));
   const recipients = groups
     .map((fields) => recipientOf(fields, replies))
     .filter(({ finalAddress, originalAddress }) => finalAddress + originalAddress !== '');
   if (recipients.length === 0) return unreadable('it names no recipient');
+  return {
+    ...returnedHeaderIn(parts),
+    is: 'report',
+    subject,
+    reportingServer: withoutType(groups[0]!.get('reporting-mta')),
+    recipients,
+  };
+}
+
+function returnedHeaderIn(parts: readonly Attachment[]): ReturnedHeader {
   const returned = parts.find(({ mimeType }) => RETURNED_TYPE.test(mimeType));
   const [header = ''] = returned
     ? textOf(returned)
@@ -87,12 +134,22 @@ export async function parseReport(message: Buffer): Promise<ParsedReport> {
         .split(/\r?\n\r?\n/, 1)
     : [];
   return {
-    is: 'report',
-    subject,
-    reportingServer: withoutType(groups[0]!.get('reporting-mta')),
-    recipients,
     tokens: reportTokensIn(header),
     messageId: withoutBrackets(/^Message-ID:\s*(.{1,998})/im.exec(header)?.[1] ?? ''),
+  };
+}
+
+function feedbackOf(groups: readonly ReportFields[], returned: ReturnedHeader): FeedbackReport {
+  const valuesOf = (name: string): string[] => groups.flatMap((fields) => fields.get(name) ?? []);
+  const [type] = /[\w-]+/.exec(valuesOf('feedback-type')[0]?.toLowerCase() ?? '') ?? [];
+  return {
+    ...returned,
+    is: 'feedback',
+    feedbackType: FEEDBACK_TYPES.find((known) => known === type) ?? 'other',
+    userAgent: valuesOf('user-agent')[0] ?? '',
+    addresses: valuesOf('original-rcpt-to')
+      .map(addressIn)
+      .filter((address) => address.includes('@')),
   };
 }
 

@@ -28,7 +28,7 @@ export const listSettings = {
     'suppressions.enabled',
     boolean(),
     'false',
-    'refuse suppressed recipients, and suppress those that a next hop reports as unknown',
+    'refuse suppressed recipients, and suppress those that are unknown or complain',
   ),
   suppressionTtlMs: setting(
     'suppressions.max_age',

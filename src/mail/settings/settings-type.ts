@@ -363,8 +363,7 @@ export interface SharedMailSettings {
   };
   readonly suppressions?: {
     /**
-     * Refuse suppressed recipients, and suppress those that a next hop reports as unknown. Default:
-     * false
+     * Refuse suppressed recipients, and suppress those that are unknown or complain. Default: false
      */
     readonly enabled?: boolean | undefined;
     /** How long a bounce suppresses its recipient. Default: 720h */

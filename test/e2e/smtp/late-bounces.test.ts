@@ -1,10 +1,13 @@
-// Late bounces and replaced bounces over real sockets, with helios-cli and with released nodes.
+// Reports and replaced bounces over real sockets, with helios-cli and with released nodes.
 
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { complaintText } from '../../harness/feedback-report.js';
 import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -192,3 +195,25 @@ for (const release of ['0.6.0', '0.7.0'] as const) {
     expect((await arrival(rig, SENDER)).text).toContain('dead@b.test');
   });
 }
+
+it.skipIf(!hasRelease('0.10.0'))(
+  'shares a complaint with 0.10.0, and shows it as text',
+  async () => {
+    const rig = await ListsRig.open(urlOf(store));
+    const node = await rig.node(RETURNS);
+    await sendOne(node.smtpPort, { from: SENDER, to: ['ann@b.test'] });
+    const { text, queueId } = await arrival(rig, 'ann@b.test');
+    const body = complaintText(text, ['Feedback-Type: abuse', 'User-Agent: \x1b[2JLoop']);
+    expect(await sendOne(node.smtpPort, { from: '', to: [SENDER], body })).toMatch(/^250/);
+    const shown = 'complained: abuse report from \\x1b[2JLoop';
+    expect((await rig.cli('queue history --outcome complained')).out).toContain(shown);
+    const listed = (await rig.cli('smtp suppressions --source complaint')).out;
+    expect(listed).toMatch(/ann@b\.test.*abuse report from +\[2JLoop/);
+
+    const program = join(releaseDirectory('0.10.0'), 'bin/helios-cli');
+    const released = async (...words: string[]): Promise<string> =>
+      (await promisify(execFile)(program, ['--url', urlOf(store), ...words])).stdout;
+    expect(await released('queue', 'show', queueId)).toMatch(/^<ann@b\.test> delivered$/m);
+    expect(await released('smtp', 'suppressions')).toMatch(/ann@b\.test.*manual/);
+  },
+);

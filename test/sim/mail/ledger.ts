@@ -120,6 +120,8 @@ export class Ledger {
   readonly actions: OperatorAction[] = [];
   /** Live mailboxes that another recipient of their transaction has reported as dead. */
   readonly slandered = new Set<string>();
+  /** Live mailboxes whose owners have complained. */
+  readonly objectors = new Set<string>();
   /** Violations that were noticed while they happened. */
   readonly violations: string[] = [];
   /** How often each fault has occurred. */

@@ -12,6 +12,7 @@ export interface MailMutant {
 }
 
 const REPORT_MATCH = 'mail/reports/report-match.ts';
+const COMPLAINT_MATCH = 'mail/reports/complaint-match.ts';
 const POLICY = 'client/connection/call-policy.ts';
 const DELIVERY = 'mail/deliver/delivery.ts';
 const NEXT_STEP = 'mail/deliver/handover/next-step.ts';
@@ -515,13 +516,13 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'early-report-is-dropped',
     file: REPORT_MATCH,
-    from: 'return isAnyPending(report, events)',
+    from: 'return isAnyPending(addresses, events)',
     to: 'return false',
     scenario: 'overtakes the reply',
   },
   {
     name: 'late-bounce-does-not-suppress',
-    file: 'mail/reports/late-bounces.ts',
+    file: 'mail/reports/report-handler.ts',
     from: 'if (refusal !== null) {',
     to: 'if (false) {',
     scenario: 'a late bounce reaches',
@@ -609,7 +610,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'attached-bounce-is-a-report',
-    file: 'mail/reports/late-bounces.ts',
+    file: 'mail/reports/report-handler.ts',
     from: '!isAutomatic(message)',
     to: 'false',
     scenario: 'a probe and a report',
@@ -679,9 +680,55 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const COMPLAINT_FAULTS: readonly MailMutant[] = [
+  {
+    name: 'complaint-is-thrown-away',
+    file: 'mail/reports/status-report.ts',
+    from: "mimeType === 'message/feedback-report'",
+    to: 'false',
+    scenario: 'address is masked',
+  },
+  {
+    name: 'any-feedback-suppresses',
+    file: COMPLAINT_MATCH,
+    from: ' && OBJECTIONS.includes(feedbackType)',
+    to: '',
+    scenario: 'other feedback',
+  },
+  {
+    name: 'repeated-complaint-counts',
+    file: COMPLAINT_MATCH,
+    from: '!known.has(to)',
+    to: 'true',
+    scenario: 'other feedback',
+  },
+  {
+    name: 'shared-token-lets-a-complaint-suppress',
+    file: COMPLAINT_MATCH,
+    from: 'token.recipients === 1 && ',
+    to: '',
+    scenario: 'nobody suppresses another',
+  },
+  {
+    name: 'member-complains-for-its-list',
+    file: COMPLAINT_MATCH,
+    from: ' && event.finalTo === undefined',
+    to: '',
+    scenario: 'nobody suppresses another',
+  },
+  {
+    name: 'complaint-misses-its-mailbox',
+    file: 'mail/receive/incoming-report.ts',
+    from: "result === 'complaint' && ",
+    to: 'false && ',
+    scenario: 'mailbox through mynetworks',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
   ...OTHER_FAULTS,
   ...REPORT_FAULTS,
+  ...COMPLAINT_FAULTS,
 ];

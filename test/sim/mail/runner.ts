@@ -5,6 +5,7 @@ import { dayScenario } from './ordinary/day-run.js';
 import { randomDay } from './ordinary/random-day.js';
 import { ProbeCounter } from './probes.js';
 import { type RunResult, runSeed } from './random-run.js';
+import { COMPLAINT_SCENARIOS } from './scenarios/complaints.js';
 import { DELIVERY_SCENARIOS } from './scenarios/delivery.js';
 import { FATE_SCENARIOS } from './scenarios/fate.js';
 import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
@@ -39,6 +40,7 @@ const SCENARIOS = [
   ...OUTAGE_SCENARIOS,
   ...FATE_SCENARIOS,
   ...RETURN_SCENARIOS,
+  ...COMPLAINT_SCENARIOS,
   ...STORE_CALL_SCENARIOS,
   ...ORDINARY_DAY_SCENARIOS,
 ];

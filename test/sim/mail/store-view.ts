@@ -17,6 +17,7 @@ export interface HistoryEvent {
   readonly cause?: string;
   readonly late?: true;
   readonly finalTo?: string;
+  readonly feedbackType?: string;
 }
 
 const QUEUE = `${NAMESPACE}{q}:`;

@@ -12,7 +12,8 @@ export function checkSuppressions(world: MailWorld, suppressed: readonly string[
   const { ledger } = world;
   const optedOut = ledger.actions
     .filter(({ what }) => what === 'suppress')
-    .map((one) => one.target);
+    .map((one) => one.target)
+    .concat([...ledger.objectors]);
   const wrong = suppressed.filter(
     (to) => mailboxState(to) !== 'dead' && !optedOut.includes(to) && !mayBeMisled(world, to),
   );

@@ -63,7 +63,8 @@ for (const name of readdirSync(directory).filter((file) => file.endsWith('.eml')
       return one.finalAddress === address && one.action === action && statuses.includes(one.status);
     });
   if (isRight) counts.right += 1;
-  else console.log(`${name}: ${report.is === 'report' ? JSON.stringify(found) : report.reason}`);
+  else
+    console.log(`${name}: ${report.is === 'unreadable' ? report.reason : JSON.stringify(found)}`);
   if (isRight && report.is === 'report' && report.messageId !== '') counts.returned += 1;
 }
 const share = counts.right / counts.standard;

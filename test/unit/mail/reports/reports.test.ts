@@ -6,6 +6,7 @@ import { newReportToken } from '../../../../src/mail/message/report-token.js';
 import { matchReport } from '../../../../src/mail/reports/report-match.js';
 import { parseReport, type StatusReport } from '../../../../src/mail/reports/status-report.js';
 import { systemEntropy } from '../../../../src/platform/entropy.js';
+import { complaintText } from '../../../harness/feedback-report.js';
 
 const TOKEN = newReportToken('q1', 1, systemEntropy);
 const RETURNED = `${TOKEN.field}Message-ID: <42@app.test>\r\n\r\nHello\r\n`;
@@ -26,7 +27,7 @@ function reportOf(
 
 async function read(text: string): Promise<StatusReport> {
   const report = await parseReport(Buffer.from(text));
-  if (report.is !== 'report') throw new Error(report.reason);
+  if (report.is !== 'report') throw new Error(JSON.stringify(report));
   return report;
 }
 
@@ -85,6 +86,41 @@ describe('parseReport', () => {
     ['too many parts', multipart('a', ...Array<string>(200).fill('\n'), reportOf(GONE))],
   ])('cannot read %s', async (_, text) => {
     expect((await parseReport(Buffer.from(text))).is).toBe('unreadable');
+  });
+});
+
+describe('parseReport with feedback', () => {
+  const ABUSE = complaintText(RETURNED, ['Feedback-Type: abuse']);
+  const parse = (text: string) => parseReport(Buffer.from(text));
+
+  it('reads the fields as providers write them', async () => {
+    const fields = ['feedback-type: Abuse (spam)', 'User-Agent: Loop/1.0'].concat(
+      ['<ann@b.test>', 'redacted', 'rfc822; bob@b.test'].map((to) => `Original-Rcpt-To: ${to}`),
+    );
+    const text = complaintText(RETURNED, fields).replace('message/rfc822', 'text/rfc822-header');
+    expect(await parse(text)).toMatchObject({
+      feedbackType: 'abuse',
+      userAgent: 'Loop/1.0',
+      addresses: ['ann@b.test', 'bob@b.test'],
+      tokens: [{ hash: TOKEN.hash }],
+    });
+  });
+
+  it('bounds the number of addresses and the length of a field', async () => {
+    const addresses = Array<string>(3_000).fill('Original-Rcpt-To: a@b.test');
+    const fields = [`User-Agent: ${'x'.repeat(50_000)}`, ...addresses];
+    expect(await parse(complaintText(RETURNED, fields))).toMatchObject({
+      userAgent: 'x'.repeat(2_000),
+      addresses: Array(1_001).fill('a@b.test'),
+    });
+  });
+
+  it.each([
+    ['is attached', multipart('a', `Content-Type: message/rfc822\n\n${ABUSE}`)],
+    ['follows too many parts', multipart('a', ...Array<string>(200).fill('\n'), ABUSE)],
+    ['follows 256 KB', multipart('a', `\n${'x\n'.repeat(140_000)}`, ABUSE)],
+  ])('cannot read a report that %s', async (_, text) => {
+    expect((await parse(text)).is).toBe('unreadable');
   });
 });
 

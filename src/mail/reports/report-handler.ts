@@ -1,5 +1,5 @@
-// Handles the reports that arrive for a return domain. A failure that quotes the token of a
-// delivery becomes a `bounced` event. Reports that cannot be read or matched are listed separately.
+// Handles the reports that arrive for a return domain. One that quotes the token of a delivery
+// becomes a `bounced` or a `complained` event. The others are listed separately.
 
 import { reasonOf } from '../../base/errors.js';
 import { Semaphore } from '../../base/semaphore.js';
@@ -10,8 +10,15 @@ import type { HistoryRecorder } from '../history/recorder.js';
 import type { SuppressionGuard } from '../lists/suppression-guard.js';
 import { timeOfQueueId } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
+import { type Complaint, type ComplaintMatch, matchComplaint } from './complaint-match.js';
 import { failuresIn, type LateFailure, matchReport, type ReportMatch } from './report-match.js';
-import { isAutomatic, type ParsedReport, parseReport, type StatusReport } from './status-report.js';
+import {
+  type FeedbackReport,
+  isAutomatic,
+  type ParsedReport,
+  parseReport,
+  type StatusReport,
+} from './status-report.js';
 
 /** `ignored`: a report of a delay or of success. */
 export const REPORT_RESULTS = [
@@ -23,7 +30,7 @@ export const REPORT_RESULTS = [
 ] as const;
 export type ReportResult = (typeof REPORT_RESULTS)[number];
 
-export interface LateBounceParts {
+export interface ReportHandlerParts {
   readonly config: {
     readonly historySubjects: boolean;
     readonly nodeId: string;
@@ -44,6 +51,8 @@ export interface ReportEnvelope {
   readonly client: string;
 }
 
+type ReportKind = 'report' | 'complaint' | 'no report';
+
 /** A nearby gateway can report a failure before its 250 reply has been recorded. */
 const EARLY_PAUSES_MS = [100, 400, 1_500];
 /** A lookup may read the history's whole index, and any client can cause one. */
@@ -53,11 +62,11 @@ export const NOT_NOW = new SmtpReply(
   '4.3.0 The report cannot be processed now, try again later',
 );
 
-export class LateBounces {
-  readonly #parts: LateBounceParts;
+export class ReportHandler {
+  readonly #parts: ReportHandlerParts;
   readonly #lookups = new Semaphore(CONCURRENT_LOOKUPS);
 
-  constructor(parts: LateBounceParts) {
+  constructor(parts: ReportHandlerParts) {
     this.#parts = parts;
   }
 
@@ -65,7 +74,7 @@ export class LateBounces {
    * Resolves with a reply if the client has to try again. Mail from the null sender always counts
    * as a report. Never rejects.
    */
-  async read(message: Buffer, envelope: ReportEnvelope): Promise<'read' | 'no report' | SmtpReply> {
+  async read(message: Buffer, envelope: ReportEnvelope): Promise<ReportKind | SmtpReply> {
     const { onReport, log } = this.#parts;
     const hasSender = envelope.from !== '';
     if (hasSender && !isAutomatic(message)) return 'no report';
@@ -75,7 +84,7 @@ export class LateBounces {
       const result = await this.#handle(report, envelope);
       if (result === 'early') return NOT_NOW;
       onReport(result);
-      return 'read';
+      return report.is === 'feedback' ? 'complaint' : 'report';
     } catch (error) {
       log.warn('Report refused with 451', { reason: reasonOf(error) });
       return NOT_NOW;
@@ -87,7 +96,7 @@ export class LateBounces {
       this.#listUnmatched(report, envelope, report.reason);
       return 'unreadable';
     }
-    if (failuresIn(report).length === 0) return 'ignored';
+    if (report.is === 'report' && failuresIn(report).length === 0) return 'ignored';
     let match = await this.#match(report);
     for (const ms of EARLY_PAUSES_MS) {
       if (match.is !== 'early') break;
@@ -96,27 +105,43 @@ export class LateBounces {
     }
     if (match.is === 'unmatched') this.#listUnmatched(report, envelope, match.reason);
     if (match.is !== 'matched') return match.is;
-    await Promise.all(match.failures.map((one) => this.#record(one, envelope)));
-    return match.failures.length > 0 ? 'matched' : 'repeated';
+    const writes =
+      'failures' in match
+        ? match.failures.map((one) => this.#recordFailure(one, envelope))
+        : match.complaints.map((one) => this.#recordComplaint(one));
+    await Promise.all(writes);
+    return writes.length > 0 ? 'matched' : 'repeated';
   }
 
-  async #match(report: StatusReport): Promise<ReportMatch> {
-    let match: ReportMatch = { is: 'unmatched', reason: 'it quotes no token' };
+  async #match(report: StatusReport | FeedbackReport): Promise<ReportMatch | ComplaintMatch> {
+    let match: ReportMatch | ComplaintMatch = { is: 'unmatched', reason: 'it quotes no token' };
     for (const token of report.tokens) {
       const events = await this.#lookups.take(() =>
         this.#parts.history.eventsOf(token.queueId, timeOfQueueId(token.queueId)),
       );
-      match = matchReport(report, token, events);
+      match =
+        report.is === 'report'
+          ? matchReport(report, token, events)
+          : matchComplaint(report, token, events);
       if (match.is !== 'unmatched') break;
     }
     return match;
   }
 
-  async #record({ event, refusal }: LateFailure, envelope: ReportEnvelope): Promise<void> {
+  async #recordComplaint({ event, maySuppress }: Complaint): Promise<void> {
+    const { config, history, suppressions, log } = this.#parts;
+    const { queueId: id, to, reply = '' } = event;
+    // The event comes last, because it turns the reporter's next attempt into a repeat.
+    if (maySuppress) await history.withRoom(async () => suppressions?.addComplaint(to, reply));
+    await history.writeReported({ ...event, node: config.nodeId });
+    log.info('Complaint', { id, to, type: event.feedbackType });
+  }
+
+  async #recordFailure({ event, refusal }: LateFailure, envelope: ReportEnvelope): Promise<void> {
     const { config, history, suppressions, log } = this.#parts;
     const { queueId: id, from, to, status, reply } = event;
     try {
-      await history.writeLateBounce({ ...event, node: config.nodeId });
+      await history.writeReported({ ...event, node: config.nodeId });
     } finally {
       // A write without a reply may have happened, and the next report would then be a repeat.
       if (refusal !== null) {
@@ -130,21 +155,30 @@ export class LateBounces {
   #listUnmatched(report: ParsedReport, { from, to, client }: ReportEnvelope, reason: string): void {
     const { config, history } = this.#parts;
     const [failure] = report.is === 'report' ? failuresIn(report) : [];
-    const claim =
-      failure && `${failure.finalAddress} failed: ${failure.diagnostic || failure.status}`;
+    const claim = claimOf(report);
     history.append([
       {
         type: 'unmatched',
         queueId: '',
         from,
         to,
-        messageId: report.is === 'report' ? report.messageId : undefined,
+        messageId: report.is === 'unreadable' ? undefined : report.messageId,
         subject: config.historySubjects ? report.subject : undefined,
         node: config.nodeId,
         client,
         status: failure?.status,
-        reply: claim === undefined ? reason : `${reason}; it says that ${claim}`,
+        reply: claim === '' ? reason : `${reason}; ${claim}`,
       },
     ]);
   }
+}
+
+function claimOf(report: ParsedReport): string {
+  if (report.is === 'feedback') {
+    const who = report.addresses[0] ?? 'an unnamed recipient';
+    return `it is feedback of the type ${report.feedbackType} from ${who}`;
+  }
+  const [failure] = report.is === 'report' ? failuresIn(report) : [];
+  if (failure === undefined) return '';
+  return `it says that ${failure.finalAddress} failed: ${failure.diagnostic || failure.status}`;
 }

@@ -1,0 +1,153 @@
+// Feedback reports: who may cause an event or a suppression, and which reports reach a mailbox.
+
+import assert from 'node:assert/strict';
+import { complaintText } from '../../../harness/feedback-report.js';
+import { CALL_FAULTS } from '../../runtime/store-link.js';
+import { LateReports } from '../late-reports.js';
+import { type Copy, REPORT_SENDER, REPORT_TAG } from '../ledger.js';
+import { FATE, NAMESPACE, REPORTER_ADDRESS } from '../settings.js';
+import type { MailWorld } from '../world.js';
+import { historyOf, type Scenario } from './scenario.js';
+
+const ONE_NODE = { nodes: 1, settings: FATE };
+
+/** Delivers one message to b.test, and returns a copy. */
+async function deliver(world: MailWorld, ...to: string[]): Promise<Copy> {
+  world.provider('b.test');
+  world.submit({ to, user: 'shop' });
+  await world.settle();
+  return world.ledger.copies.at(-1)!;
+}
+
+/** Sends a report until it is accepted. */
+async function complain(
+  world: MailWorld,
+  { from, text }: Copy,
+  fields: readonly string[],
+  sender = REPORT_SENDER,
+): Promise<void> {
+  const report = `Message-ID: <${REPORT_TAG}@b.test>\r\n${complaintText(text, fields)}`;
+  new LateReports(world).send(from, report, 0, sender);
+  await world.settle();
+  await world.advance('2s');
+}
+
+function complaintsAtWebhook({ internet }: MailWorld): string[] {
+  const events = internet.webhook.events.filter(({ type }) => type === 'complained');
+  return events.map(({ to, feedbackType, finalTo = '' }) =>
+    `${to} ${feedbackType} ${finalTo}`.trim(),
+  );
+}
+
+async function assertSuppressed(world: MailWorld, addresses: readonly string[]): Promise<void> {
+  for (const address of addresses) world.ledger.objectors.add(address);
+  assert.deepEqual(await world.finish(world.operator.suppressed()), addresses);
+}
+
+const abuseBy = (to: string): string[] => ['Feedback-Type: abuse', `Original-Rcpt-To: <${to}>`];
+
+export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'complaint: it suppresses its recipient permanently, even if the address is masked',
+    options: { settings: FATE },
+    async story(world) {
+      await complain(world, await deliver(world, 'ann@b.test'), abuseBy('ann@b.test'));
+      await complain(world, await deliver(world, 'bob@b.test'), abuseBy('4f2a91@b.test'), '');
+      await complain(world, await deliver(world, 'cat@b.test'), ['Feedback-Type: opt-out']);
+      const expected = ['ann@b.test abuse', 'bob@b.test abuse', 'cat@b.test opt-out'];
+      assert.deepEqual(complaintsAtWebhook(world), expected);
+      assert.equal(world.ledger.copies.length, 3, 'nothing is relayed');
+      const search = world.operator.queue.history.search({ outcomes: ['complained'] }, 50);
+      assert.equal((await world.finish(search)).messages.length, 3);
+      const entries = world.store.call(
+        'zrange',
+        `${NAMESPACE}{cluster}:lists:suppressions`,
+        '0',
+        '-1',
+      );
+      assert.match((entries as string[])[0]!, /^b.test ann\t\t\d+\tcomplaint\tabuse report$/);
+      await assertSuppressed(world, ['ann@b.test', 'bob@b.test', 'cat@b.test']);
+    },
+  },
+  {
+    name: 'complaint: other feedback suppresses nobody, and a repeat changes nothing',
+    options: ONE_NODE,
+    async story(world) {
+      const copy = await deliver(world, 'ann@b.test');
+      for (const type of ['not-spam', 'auth-failure', 'new1', 'new2'])
+        await complain(world, copy, [`Feedback-Type: ${type}`]);
+      await assertSuppressed(world, []);
+      await complain(world, copy, abuseBy(copy.to));
+      await assertSuppressed(world, [copy.to]);
+      world.store.call('del', ...(world.store.call('keys', '*:lists:suppress*') as string[]));
+      await world.skip('2h');
+      await complain(world, copy, abuseBy(copy.to));
+      await assertSuppressed(world, []);
+      assert.deepEqual(
+        complaintsAtWebhook(world),
+        ['not-spam', 'auth-failure', 'other', 'abuse'].map((type) => `${copy.to} ${type}`),
+      );
+    },
+  },
+  {
+    name: 'complaint: nobody suppresses another address',
+    options: ONE_NODE,
+    async story(world) {
+      const shared = await deliver(world, 'eve@b.test', 'ann@b.test');
+      await complain(world, shared, abuseBy('ann@b.test'));
+      await complain(world, shared, ['Feedback-Type: abuse']);
+      const list = await deliver(world, 'team@b.test');
+      await complain(world, list, abuseBy('member@c.test'));
+      const own = await deliver(world, 'bob@b.test');
+      const guessed = own.text.replace(/(Token: \S+)\w{8}\r\n/, '$1abcdef00\r\n');
+      await complain(world, { ...own, text: guessed }, abuseBy(own.to));
+      const expected = ['ann@b.test abuse', 'abuse', 'team@b.test abuse member@c.test'];
+      assert.deepEqual(complaintsAtWebhook(world), expected);
+      await assertSuppressed(world, []);
+      const search = world.operator.queue.history.search({ outcomes: ['unmatched'] }, 50);
+      const [unmatched] = (await world.finish(search)).messages;
+      assert.match(unmatched!.recipients[0]!.events[0]!.reply!, /token.*abuse from bob@b.test/);
+    },
+  },
+  {
+    name: 'complaint: it counts once, whatever happens to its writes',
+    options: ONE_NODE,
+    async story(world) {
+      const addresses: string[] = [];
+      for (const write of [/ .*:history$/, / .*:lists:suppressions$/]) {
+        for (const fault of CALL_FAULTS) {
+          const copy = await deliver(world, `user${addresses.length + 10}@b.test`);
+          await world.advance('2s');
+          let faults = 0;
+          world.faultOf = (call) =>
+            /^(?:script|history_append|suppressions_add)/.test(call) &&
+            write.test(call) &&
+            faults++ === 0
+              ? fault
+              : null;
+          await complain(world, copy, abuseBy(copy.to));
+          assert(faults > 0, `the write had a ${fault}`);
+          assert.deepEqual(historyOf(world, copy.to), ['accepted', 'delivered', 'complained']);
+          addresses.push(copy.to);
+        }
+      }
+      await assertSuppressed(world, addresses);
+    },
+  },
+  ...[{ relay_domains: ['app.test'] }, { mynetworks: ['10.0.0.0/8', REPORTER_ADDRESS] }].map(
+    (access): Scenario => ({
+      name: `complaint: it still reaches a mailbox through ${Object.keys(access)[0]}`,
+      options: {
+        nodes: 1,
+        hasSmarthost: true,
+        settings: { ...FATE, smtp: { ...FATE.smtp, ...access } },
+      },
+      async story(world) {
+        const copy = await deliver(world, 'ann@b.test');
+        await complain(world, copy, abuseBy(copy.to));
+        assert.equal(world.ledger.copiesOf(REPORT_TAG, copy.from).length, 1);
+        await assertSuppressed(world, [copy.to]);
+      },
+    }),
+  ),
+];
