@@ -82,6 +82,7 @@ export class DeliveryWorker {
     const handover = new PeerHandover({
       health,
       record,
+      nodeId: options.nodeId,
       source,
       peers,
       clock,

@@ -48,6 +48,16 @@ export function isLeftInPause(job: Job): boolean {
   return isHandedOver(job) && handoverOf(job).rule === 'paused';
 }
 
+/**
+ * True if `node` may believe its resolver, which denies the job's domain: all `peers` have left the
+ * job, and the last of them after a denial of its own.
+ */
+export function isDenialConfirmed(job: Job, node: string, peers: readonly string[]): boolean {
+  const { leftBy, mark, cause } = handoverOf(job);
+  const isPeersDenial = leftBy.at(-1) !== node && mark === undefined && cause.startsWith('5.');
+  return peers.every((peer) => isPeersDenial && leftBy.includes(peer));
+}
+
 export function handoverReason({ leftBy, rule, mark, cause }: StoredHandover): string {
   const nodes = [...new Set(leftBy)].map(encodeURIComponent).join(',');
   return `handed over by ${nodes}: ${mark ? MARKS[mark] : ''}rule ${rule}: ${cause}`;

@@ -725,10 +725,35 @@ const COMPLAINT_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const RESOLVER_FAULTS: readonly MailMutant[] = [
+  {
+    name: 'unconfirmed-denial-bounces',
+    file: NEXT_STEP,
+    from: '!recipient.isDenialConfirmed && ',
+    to: 'false && ',
+    scenario: 'the denying node restarts',
+  },
+  {
+    name: 'node-confirms-its-own-denial',
+    file: 'mail/queue/handover-format.ts',
+    from: 'leftBy.at(-1) !== node && ',
+    to: '',
+    scenario: 'has failed to connect there',
+  },
+  {
+    name: 'two-resolvers-decide-on-a-domain',
+    file: 'mail/queue/handover-format.ts',
+    from: 'isPeersDenial && leftBy.includes(peer)',
+    to: 'isPeersDenial',
+    scenario: 'two resolvers are broken',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
   ...OTHER_FAULTS,
   ...REPORT_FAULTS,
   ...COMPLAINT_FAULTS,
+  ...RESOLVER_FAULTS,
 ];

@@ -13,6 +13,7 @@ import { ORDINARY_DAY_SCENARIOS } from './scenarios/ordinary-days.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
 import { QUEUE_SCENARIOS } from './scenarios/queue.js';
 import { REFUSAL_SCENARIOS } from './scenarios/refusals.js';
+import { RESOLVER_SCENARIOS } from './scenarios/resolvers.js';
 import { RETURN_SCENARIOS } from './scenarios/returns.js';
 import type { Scenario } from './scenarios/scenario.js';
 import { SICK_NODE_SCENARIOS } from './scenarios/sick-node.js';
@@ -35,6 +36,7 @@ const SCENARIOS = [
   ...QUEUE_SCENARIOS,
   ...SICK_NODE_SCENARIOS,
   ...REFUSAL_SCENARIOS,
+  ...RESOLVER_SCENARIOS,
   ...SUPPRESSION_SCENARIOS,
   ...OPERATOR_SCENARIOS,
   ...OUTAGE_SCENARIOS,

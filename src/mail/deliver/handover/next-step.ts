@@ -23,6 +23,8 @@ export interface AttemptRecord {
   readonly hasWaitingCompanion: boolean;
   /** A server of its domain has replied lately. */
   readonly wasReached: boolean;
+  /** If DNS denies its domain, the peers' resolvers agree. */
+  readonly isDenialConfirmed: boolean;
 }
 
 export interface DestinationView {
@@ -55,6 +57,8 @@ export function nextStep(recipient: AttemptRecord, view: DestinationView): NextS
       return afterDeferral(recipient, view);
     case 'no such domain':
       if (recipient.wasReached) return { step: 'retry here', rule: 'known-domain' };
+      if (!recipient.isDenialConfirmed && !recipient.isLastTry)
+        return { step: 'retry here', rule: 'await-peer' };
       return { step: 'bounce', rule: 'final' };
   }
 }

@@ -6,6 +6,7 @@ import type { Logger } from '../../../observe/logger.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import {
   handoverOf,
+  isDenialConfirmed,
   isHandedOver,
   isLeftInPause,
   refusalsOf,
@@ -34,6 +35,7 @@ import { allOf, type TrackRecord } from './track-record.js';
 interface HandoverParts extends DeferredMailOptions {
   readonly health: NodeHealth;
   readonly record: TrackRecord;
+  readonly nodeId: string;
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
   readonly log: Logger;
@@ -165,7 +167,7 @@ export class PeerHandover {
 
   #decide(ended: HandoverCase, peers: readonly DeliveringNode[]): Decision[] {
     const { job, target, result, isLastAttempt, isSubstitute } = ended;
-    const { source, record, clock, retryScheduleMs } = this.#parts;
+    const { nodeId, source, record, clock, retryScheduleMs } = this.#parts;
     const view = record.viewOf(target, peers, source);
     const facts = factsOf(job);
     const { owner, progress } = facts;
@@ -179,6 +181,7 @@ export class PeerHandover {
     const hasWaitingCompanion = result.refused.some(
       (one) => mayBeGreylisting(one) && !concerns('full mailbox', one.reason),
     );
+    const peerIds = peers.map(({ id }) => id);
     return result.refused.filter(isJudged).map((refusal) => {
       const reply = isRejected(refusal) ? 'permanent' : 'temporary';
       const recipient: AttemptRecord = {
@@ -195,6 +198,7 @@ export class PeerHandover {
           !isSubstitute && result.accepted.length === 0 && (isRejected(refusal) || mayTravel),
         hasWaitingCompanion,
         wasReached: wasReached || (owner !== undefined && !isOwner && deferredMs < OWNERSHIP_MS),
+        isDenialConfirmed: isDenialConfirmed(job, nodeId, peerIds),
       };
       return { refusal, recipient, ...nextStep(recipient, view) };
     });

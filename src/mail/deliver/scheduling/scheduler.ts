@@ -23,6 +23,7 @@ import type { GroupHints } from '../../queue/group-hints.js';
 import {
   handoverOf,
   handoverReason,
+  isDenialConfirmed,
   isHandedOver,
   isLeftInPause,
   type StoredHandover,
@@ -212,16 +213,16 @@ export class Scheduler {
     return null;
   }
 
-  /** After a failed DNS lookup, another node's resolver gets one try. Null if there is none. */
+  /** A failed DNS lookup goes to one peer, and a denial to all. Null if this node has to decide. */
   async handOver({ job }: DeliveryRequest, { kind, message }: SendError): Promise<Deferral | null> {
-    if (job === null || isHandedOver(job, this.#options.nodeId)) return null;
+    const { nodeId } = this.#options;
+    if (job === null || isHandedOver(job, nodeId)) return null;
     // The paused node has found the domain, and may not return to the job before its pause ends.
     if (isLeftInPause(job)) return null;
-    // A node that handed the job over for another reason has not confirmed a permanent failure.
+    if (isHandedOver(job) && kind.is === 'unanswered') return null;
+    const peers = await this.#readPeers();
+    if (peers.length === 0 || isDenialConfirmed(job, nodeId, peers)) return null;
     const reason = oneLine(message);
-    if (isHandedOver(job) && (kind.is === 'unanswered' || handoverOf(job).cause === reason))
-      return null;
-    if ((await this.#readPeers()).length === 0) return null;
     const handover = { rule: 'second-lookup', isNew: true };
     return { is: 'wait', group: job.group, pauseMs: 0, reason, handover };
   }

@@ -20,6 +20,7 @@ const ORDINARY: Omit<Situation, 'reply'> = {
   isComparable: true,
   hasWaitingCompanion: false,
   wasReached: false,
+  isDenialConfirmed: true,
   standing: 'healthy',
   peers: ['b', 'c'],
   standsOut: false,
@@ -91,4 +92,6 @@ table('temporary', [
 table('no such domain', [
   [{}, 'bounce, final'],
   [{ wasReached: true }, 'retry here, known-domain'],
+  [{ isDenialConfirmed: false }, 'retry here, await-peer'],
+  [{ isDenialConfirmed: false, isLastTry: true }, 'bounce, final'],
 ]);
