@@ -20,7 +20,7 @@ const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.8', 8],
   ['0.9', 9],
   ['0.10', 9],
-  ['0.11', 9],
+  ['0.11', 10],
 ]);
 
 /** The highest level that a version such as `0.6.0` supports. Null for an unknown or later one. */
@@ -255,3 +255,8 @@ export const FLUSHED_MAIL_LEVEL = 8;
 export const COMMIT_RING_LEVEL = 9;
 /** Members report the keys that their clients wait for, so a pop can share its push's commit. */
 export const WAITED_KEYS_LEVEL = 9;
+
+// Level 10: version 0.11.0.
+
+/** `apply` checks the destination that SORT and COPY really use if they repeat STORE or DB. */
+export const EXACT_DESTINATIONS_LEVEL = 10;

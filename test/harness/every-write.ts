@@ -68,6 +68,17 @@ export function fixtureFor({ group }: Command, tag: string): string[][] {
 
 /** All keys of the call have the hash tag `tag`. */
 export function randomCall(command: Command, tag: string, rng: Rng): string[] {
+  const syntax = syntaxTree(syntaxOf(command));
+  return [...command.name.split('|'), ...randomWords(command, syntax, tag, rng)];
+}
+
+/** The arguments for some parts of a command's syntax. */
+export function randomWords(
+  command: Command,
+  nodes: readonly SyntaxNode[],
+  tag: string,
+  rng: Rng,
+): string[] {
   const pick = <T>(from: readonly T[]): T => from[rng.below(from.length)]!;
   const operandsOf = ({ type, parts, name }: SyntaxNode): string[] => {
     if (type === 'pure-token') return [];
@@ -80,5 +91,5 @@ export function randomCall(command: Command, tag: string, rng: Rng): string[] {
     if (node.token === 'BLOCK' || (node.optional && rng.below(3) > 0)) return [];
     return node.token === '' ? operandsOf(node) : [node.token, ...operandsOf(node)];
   };
-  return [...command.name.split('|'), ...syntaxTree(syntaxOf(command)).flatMap(wordsOf)];
+  return nodes.flatMap(wordsOf);
 }

@@ -2,7 +2,7 @@
 // COMMAND, ACL, dispatch, the state machine, scripts and the slow log all read the rows, and no
 // other table is keyed by command name.
 
-import { BASE_LEVEL } from '../../base/feature-levels.js';
+import { BASE_LEVEL, EXACT_DESTINATIONS_LEVEL } from '../../base/feature-levels.js';
 import type { Rng } from '../../base/rng.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -143,6 +143,8 @@ interface OptionalMetadata {
   readonly level: number;
   /** The databases that a call uses. Null means the selected database, if the call has keys. */
   readonly databases: ((args: readonly string[], selected: number) => readonly number[]) | null;
+  /** What `apply` checks instead below EXACT_DESTINATIONS_LEVEL; null if that is the same. */
+  readonly legacyFootprint: Footprint | null;
   /** What is different from Redis 7.2, and why, for the manual; empty if nothing is. */
   readonly differs: string;
   /**
@@ -151,6 +153,14 @@ interface OptionalMetadata {
    * propagated.
    */
   readonly effects: Effects | null;
+}
+
+/** The keys and databases that a command declares. */
+export type Footprint = Pick<OptionalMetadata, 'keys' | 'databases'>;
+
+/** For checks in `apply`. A node checks its own clients against the row itself, at any level. */
+export function footprintAt(command: Command, level: number): Footprint {
+  return level < EXACT_DESTINATIONS_LEVEL ? (command.legacyFootprint ?? command) : command;
 }
 
 /** A change that a command has made. */
@@ -178,7 +188,7 @@ export type Propagate = (args: readonly string[], db?: Database) => void;
 export type Effects = (change: Change, propagate: Propagate) => void;
 
 /** The highest feature level that this build supports. base/feature-levels.ts lists the gates. */
-export const FEATURE_LEVEL = 9;
+export const FEATURE_LEVEL = 10;
 
 export interface Command extends OptionalMetadata {
   /** Lower case; `parent|child` for a subcommand. */
@@ -220,6 +230,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   times: null,
   level: BASE_LEVEL,
   databases: null,
+  legacyFootprint: null,
   differs: '',
   effects: null,
 };

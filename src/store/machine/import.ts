@@ -3,7 +3,12 @@
 
 import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import type { ImportedCommand, ImportHost, ImportStatus } from '../commands/spec.js';
+import {
+  footprintAt,
+  type ImportedCommand,
+  type ImportHost,
+  type ImportStatus,
+} from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
@@ -88,7 +93,8 @@ export class Import implements ImportHost, StatePart {
     const { flags } = command;
     const isChange = flags.includes('write') ? !flags.includes('admin') : flags.includes('pubsub');
     if (!isChange) return `${name} is no change that can be taken over`;
-    const others = this.level < CHECKED_IMPORT_LEVEL ? [] : (command.databases?.(args, db) ?? []);
+    const footprint = footprintAt(command, this.level);
+    const others = this.level < CHECKED_IMPORT_LEVEL ? [] : (footprint.databases?.(args, db) ?? []);
     const used = [db, ...others].find((index) => !databases.includes(index));
     return used === undefined ? null : `${name} is for database ${used}, which is in use here`;
   }

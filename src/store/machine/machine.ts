@@ -705,7 +705,7 @@ export class Machine {
       return IMPORT_IN_PROGRESS;
     }
     if (this.keyspace.feeds === null) return this.#executeWithEffects(command, context, args);
-    const refused = this.feeds.refusalOf(command, args, context.db.index);
+    const refused = this.feeds.refusalOf(command, args, context.db.index, this.level);
     return refused ?? this.#withFeedEvents(this.#executeWithEffects(command, context, args));
   }
 

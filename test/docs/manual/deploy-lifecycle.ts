@@ -98,7 +98,7 @@ function testUpgrades(): void {
       await interruptAt(['node-.: reloading', 'verifying'], '--finalize');
       expect(await site.runSection(DEPLOY_PAGE, 'Finalize')).toContain('The upgrade is final');
     });
-    await expectOnStores(/raft_feature_level:9\b/);
+    await expectOnStores(/raft_feature_level:10\b/);
     await site.healthy();
     await site.run('! ls -d hosts/*/opt/helios/releases/0.6.*');
     expect(await site.deploy(1, '--rollback')).toContain('the hosts have no previous release');

@@ -81,7 +81,7 @@ function testReleases(): void {
     expect(await site.deploy(0)).toContain('The upgrade is not final');
     expect(await info()).toMatch(/raft_feature_level:8\b/);
     expect(await site.deploy(0, '--finalize')).toContain('The upgrade is final');
-    expect(await info()).toMatch(/raft_feature_level:9\b/);
+    expect(await info()).toMatch(/raft_feature_level:10\b/);
   });
 }
 

@@ -7,6 +7,7 @@ import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { SYNTAX } from '../errors.js';
 import { type KeySpecification, key, optionKey } from '../key-specifications.js';
+import { lastOperand, type OperandCounts, optionsOf } from '../option-list.js';
 import { resultMemberBytes } from '../sorted-sets/combined-scores.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSortedSet } from '../typed-lookup.js';
@@ -78,13 +79,11 @@ const OPTION_PARSERS: Readonly<
     search.size = parseBox(args, at + 1);
     return 3;
   },
-  store: (search, args, at) => {
-    search.destination = args[at + 1]!;
+  store: (search) => {
     search.savesDistance = false;
     return 1;
   },
-  storedist: (search, args, at) => {
-    search.destination = args[at + 1]!;
+  storedist: (search) => {
     search.savesDistance = true;
     return 1;
   },
@@ -150,8 +149,10 @@ function parseSearch(args: Args, form: SearchVariant, set: SortedSetValue | unde
       search.size = parseRadius(args, at + 1);
     }
     at += 3;
-  } else if (form.allowsStore) {
-    search.destination = args[1]!;
+  }
+  if (form.allowsStore) {
+    const [destinationAt] = form.centre === 'option' ? [1] : findStoreKey(args, at);
+    if (destinationAt !== undefined) search.destination = args[destinationAt]!;
   }
   for (; at < args.length; at++) at += readOption(search, args, at, form, set);
   validateSearch(search, form, args[0]!);
@@ -236,18 +237,19 @@ function storeMatches(
 
 /** Key specs for STORE and STOREDIST, searched from args[from] on. The last option wins. */
 function storeKeySpecs(from: number): readonly KeySpecification[] {
-  const last = findStoreKey(from);
+  const last = (args: Args): readonly number[] => findStoreKey(args, from);
   return [optionKey(from, 'OW update', 'STORE', last), optionKey(from, 'OW update', 'STOREDIST')];
 }
 
-function findStoreKey(from: number): (args: Args) => readonly number[] {
-  return (args) => {
-    let found = 0;
-    for (let at = from; at < args.length - 1; at++) {
-      if (/^store(?:dist)?$/i.test(args[at]!)) found = ++at;
-    }
-    return found === 0 ? [] : [found];
-  };
+/** The operands of the other options are numbers, so they need not be skipped. */
+const STORE_OPERAND_COUNTS: OperandCounts = new Map([
+  ['store', 1],
+  ['storedist', 1],
+]);
+
+/** Finds the destination, for the key specification and for the command itself. */
+function findStoreKey(args: Args, from: number): readonly number[] {
+  return lastOperand(args, optionsOf(args, from, STORE_OPERAND_COUNTS), 'store', 'storedist');
 }
 
 const row = rowsOf('geo');

@@ -14,6 +14,7 @@ import { argument, database } from '../arguments.js';
 import { asValues } from '../effects.js';
 import { NO_SUCH_KEY, OUT_OF_MEMORY, SAME_OBJECT, SYNTAX } from '../errors.js';
 import { key, keysFrom } from '../key-specifications.js';
+import { type CommandOption, lastOperand, type OperandCounts, optionsOf } from '../option-list.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { chargeForRead, lengthOf } from '../typed-lookup.js';
 
@@ -108,7 +109,19 @@ function move(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
+const COPY_KEYS = [key(1, 'RO access'), key(2, 'OW update')];
+const COPY_OPERAND_COUNTS: OperandCounts = new Map([['db', 1]]);
+
+function optionsOfCopy(args: Args): Iterable<CommandOption> {
+  return optionsOf(args, 3, COPY_OPERAND_COUNTS);
+}
+
 function databasesOfCopy(args: Args, selected: number): readonly number[] {
+  return [selected, ...lastOperand(args, optionsOfCopy(args), 'db').map((at) => Number(args[at]))];
+}
+
+/** Names the first DB option, although COPY uses the last. */
+function legacyDatabasesOfCopy(args: Args, selected: number): readonly number[] {
   const option = args.findIndex((arg, at) => at > 2 && arg.toLowerCase() === 'db');
   return option < 0 ? [selected] : [selected, Number(args[option + 1])];
 }
@@ -118,10 +131,9 @@ function copy(context: CommandContext, args: Args): Reply {
   const [, from, to] = args as [string, string, string];
   let target = db;
   let replace = false;
-  for (let i = 3; i < args.length; i++) {
-    const word = args[i]!.toLowerCase();
+  for (const { word, operandAt } of optionsOfCopy(args)) {
     if (word === 'replace') replace = true;
-    else if (word === 'db') target = database(context, argument(args, ++i));
+    else if (word === 'db') target = database(context, argument(args, operandAt));
     else throw SYNTAX;
   }
   if (target === db && from === to) throw SAME_OBJECT;
@@ -176,8 +188,9 @@ export const keyCommands: readonly Command[] = [
     docs: ['1.0.0', 'O(1)', 'Moves a key to another database.'],
   }),
   row('copy', -3, ['write', 'denyoom'], copy, {
-    keys: [key(1, 'RO access'), key(2, 'OW update')],
+    keys: COPY_KEYS,
     databases: databasesOfCopy,
+    legacyFootprint: { keys: COPY_KEYS, databases: legacyDatabasesOfCopy },
     effects: asValues,
     docs: ['6.2.0', 'O(N) for N elements', 'Copies a value and its expiry to another key.'],
   }),

@@ -11,11 +11,12 @@ import { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { isString } from '../../keyspace/value.js';
 import { countCopy, countLookups, countReads, countSort } from '../../keyspace/work.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
-import { argument, integer } from '../arguments.js';
+import { integer } from '../arguments.js';
 import { store } from '../collection-arguments.js';
 import { asValues } from '../effects.js';
 import { SYNTAX, WRONG_TYPE } from '../errors.js';
-import { key, optionKeys } from '../key-specifications.js';
+import { type KeySpecification, key, optionKeys } from '../key-specifications.js';
+import { lastOperand, type OperandCounts, optionsOf } from '../option-list.js';
 import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js';
 import { chargeForRead, forFieldLookups, lengthOf, textOf } from '../typed-lookup.js';
 import {
@@ -45,6 +46,14 @@ const RESULT_BYTES = 24;
 /** Longer values are stored as strings, so reading them makes no copy. */
 const SHARED_TEXT_BYTES_MAX = 16_383;
 const SHARED_TEXTS_MAX = 2 ** 22;
+
+const FIRST_OPTION_INDEX = 2;
+const OPERAND_COUNTS: OperandCounts = new Map([
+  ['by', 1],
+  ['get', 1],
+  ['limit', 2],
+  ['store', 1],
+]);
 
 interface SortOptions {
   descending: boolean;
@@ -103,20 +112,20 @@ function parseOptions(context: CommandContext, args: Args, readOnly: boolean): S
     get: [],
     sharedTexts: limitsElements(context) ? null : new Map(),
   };
-  for (let i = 2; i < args.length; i++) {
-    const word = args[i]!.toLowerCase();
+  for (const { word, operandAt: at } of optionsOf(args, FIRST_OPTION_INDEX, OPERAND_COUNTS)) {
+    if (at + (OPERAND_COUNTS.get(word) ?? 0) > args.length) throw SYNTAX;
     if (word === 'asc' || word === 'desc') options.descending = word === 'desc';
     else if (word === 'alpha') options.alpha = true;
     else if (word === 'by') {
-      setByPattern(options, argument(args, ++i));
-      if (!options.keepOrder) checkPatternAccess(context, args, 'BY', i);
+      setByPattern(options, args[at]!);
+      if (!options.keepOrder) checkPatternAccess(context, args, 'BY', at);
     } else if (word === 'get') {
-      options.get.push(argument(args, ++i));
-      checkPatternAccess(context, args, 'GET', i);
-    } else if (word === 'store' && !readOnly) options.store = argument(args, ++i);
-    else if (word === 'limit' && i + 2 < args.length) {
-      options.offset = integer(args[++i]!);
-      options.count = integer(args[++i]!);
+      options.get.push(args[at]!);
+      checkPatternAccess(context, args, 'GET', at);
+    } else if (word === 'store' && !readOnly) options.store = args[at]!;
+    else if (word === 'limit') {
+      options.offset = integer(args[at]!);
+      options.count = integer(args[at + 1]!);
     } else throw SYNTAX;
   }
   return options;
@@ -337,23 +346,21 @@ function runSort(context: CommandContext, args: Args, readOnly: boolean): Reply 
   return store(context, options.store, list, 'sortstore');
 }
 
-/** The position of the last STORE key. */
-function findStoreKey(args: Args): readonly number[] {
-  let store = 0;
-  for (let i = 2; i < args.length; i++) {
-    const word = args[i]!.toLowerCase();
-    if (word === 'limit') i += 2;
-    else if (word === 'get' || word === 'by') i++;
-    else if (word === 'store' && i + 1 < args.length) store = i + 1;
-  }
-  return store === 0 ? [] : [store];
+function sortKeys(counts: OperandCounts): readonly KeySpecification[] {
+  const findDestination = (args: Args): readonly number[] =>
+    lastOperand(args, optionsOf(args, FIRST_OPTION_INDEX, counts), 'store');
+  return [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', findDestination)];
 }
+
+/** Reads a destination as an option too, so `STORE by STORE x` hides `x`. */
+const LEGACY_OPERAND_COUNTS: OperandCounts = new Map([...OPERAND_COUNTS, ['store', 0]]);
 
 const row = rowsOf('generic');
 
 export const sortCommands: readonly Command[] = [
   row('sort', -2, ['write', 'denyoom'], (context, args) => runSort(context, args, false), {
-    keys: [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', findStoreKey)],
+    keys: sortKeys(OPERAND_COUNTS),
+    legacyFootprint: { keys: sortKeys(LEGACY_OPERAND_COUNTS), databases: null },
     categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
     effects: asValues,
     docs: ['1.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set; may store the result.'],

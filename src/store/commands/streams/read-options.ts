@@ -3,6 +3,7 @@
 import { ErrorReply } from '../../resp/reply.js';
 import { integer, milliseconds } from '../arguments.js';
 import { SYNTAX } from '../errors.js';
+import type { OperandCounts } from '../option-list.js';
 import type { Args } from '../spec.js';
 
 const GROUP_IN_XREAD = new ErrorReply(
@@ -38,24 +39,26 @@ export function parseRead(args: Args, isGroup: boolean, inScript: boolean): Stre
     consumer: '',
     noAck: false,
   };
-  const keysAt = readOptions(options, args, isGroup, inScript);
+  const keysAt = findKeys(args);
+  readOptions(options, args, keysAt - 1, isGroup, inScript);
+  if (keysAt === args.length) throw SYNTAX;
   const count = (args.length - keysAt) / 2;
   if (!Number.isInteger(count)) throw unbalancedStreamsError(isGroup);
   if (isGroup && options.group === null) throw NO_GROUP_OPTION;
   return { ...options, keys: args.slice(keysAt, keysAt + count), ids: args.slice(keysAt + count) };
 }
 
-/** Returns the position of the first key, which comes after STREAMS. */
+/** Reads up to STREAMS at `end`. If `end` is negative, this throws the first error of the call. */
 function readOptions(
   options: ReadOptions,
   args: Args,
+  end: number,
   isGroup: boolean,
   inScript: boolean,
-): number {
-  for (let at = 1; ; at++) {
+): void {
+  for (let at = 1; at !== end; at++) {
     const word = args[at]?.toLowerCase();
     const left = args.length - 1 - at;
-    if (word === 'streams' && left > 0) return at + 1;
     if (word === 'block' && left > 0) {
       if (inScript) throw blockInScriptError(args[0]!);
       options.block = milliseconds(args[++at]!);
@@ -87,14 +90,19 @@ function unbalancedStreamsError(isGroup: boolean): ErrorReply {
   );
 }
 
-/** Returns the first key's index, or -1. COMMAND GETKEYS and ACLs need no option validation. */
+const OPERAND_COUNTS: OperandCounts = new Map([
+  ['block', 1],
+  ['count', 1],
+  ['group', 2],
+  ['noack', 0],
+]);
+
+/** Returns the first key's index, or -1, for the key specification and for the command itself. */
 export function findKeys(args: Args): number {
-  const words: Readonly<Record<string, number>> = { block: 1, count: 1, group: 2, noack: 0 };
   for (let at = 1; at < args.length; at++) {
     const word = args[at]!.toLowerCase();
     if (word === 'streams') return at + 1;
-    const more = Object.hasOwn(words, word) ? words[word]! : args.length;
-    at += more;
+    at += OPERAND_COUNTS.get(word) ?? args.length;
   }
   return -1;
 }

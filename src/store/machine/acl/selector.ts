@@ -7,7 +7,14 @@ import type { KeyPredicate } from '../../../base/queue-rules.js';
 import { absentCommands } from '../../commands/absent-commands.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type KeyUse, keysOf } from '../../commands/key-specifications.js';
-import { type Args, CATEGORIES, type Command, type Denial } from '../../commands/spec.js';
+import {
+  type Args,
+  CATEGORIES,
+  type Command,
+  type Denial,
+  type Footprint,
+  footprintAt,
+} from '../../commands/spec.js';
 
 const READ = 1;
 const WRITE = 2;
@@ -47,6 +54,12 @@ function endsInWildcard(pattern: string): boolean {
 function rightsFor(use: KeyUse): number {
   const writes = use.includes('insert') || use.includes('update') || use.includes('delete');
   return (use.includes('access') ? READ : 0) | (writes ? WRITE : 0);
+}
+
+/** The parts of a key check that depend on the feature level. */
+export interface KeyRules {
+  readonly level: number;
+  readonly isReserved: KeyPredicate;
 }
 
 export interface SelectorDump {
@@ -114,14 +127,15 @@ export class Selector {
     return command !== undefined && this.#allows(command, []);
   }
 
-  denial(command: Command, args: Args, isReserved: KeyPredicate, db: number): Denial | null {
+  denial(command: Command, args: Args, { isReserved, level }: KeyRules, db: number): Denial | null {
     if (!this.#allows(command, args)) return COMMAND_DENIED;
-    if (this.#databases !== null && !databasesOf(command, args, db).every(this.allowsDatabase)) {
+    const footprint = footprintAt(command, level);
+    if (this.#databases !== null && !databasesOf(footprint, args, db).every(this.allowsDatabase)) {
       return { reason: 'database', at: 0 };
     }
     const guards = args.some(isReserved) && !this.#canManageUsers;
     if ((this.#keyPatterns !== null || guards) && command.keys.length > 0) {
-      for (const { at, use } of keysOf(command.keys, args)) {
+      for (const { at, use } of keysOf(footprint.keys, args)) {
         const mustBeNamed = guards && isReserved(args[at]!);
         if (!this.#allowsKey(args[at]!, rightsFor(use), mustBeNamed)) return { reason: 'key', at };
       }
@@ -339,9 +353,9 @@ export class Selector {
   }
 }
 
-function databasesOf(command: Command, args: Args, db: number): readonly number[] {
-  if (command.databases !== null) return command.databases(args, db);
-  return command.keys.length > 0 ? [db] : [];
+function databasesOf({ keys, databases }: Footprint, args: Args, db: number): readonly number[] {
+  if (databases !== null) return databases(args, db);
+  return keys.length > 0 ? [db] : [];
 }
 
 /** Parses `alldbs` (null), `resetdbs` or `db=0,1`. Returns undefined for any other rule. */

@@ -1,10 +1,11 @@
 // One user's ACL rules: credentials and permissions. ACL SETUSER edits a copy and then swaps it in,
 // which makes the command atomic.
 
-import { isReservedKey, type KeyPredicate } from '../../../base/queue-rules.js';
+import { RESERVED_KEYS_LEVEL, SEALED_LISTS_LEVEL } from '../../../base/feature-levels.js';
+import { isPlaintextReservedKey, isReservedKey } from '../../../base/queue-rules.js';
 import type { Catalogue } from '../../commands/catalogue.js';
-import type { Command, Denial, Permissions } from '../../commands/spec.js';
-import { Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
+import { type Command, type Denial, FEATURE_LEVEL, type Permissions } from '../../commands/spec.js';
+import { type KeyRules, Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
 
 const NOT_A_HASH =
   'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters';
@@ -63,10 +64,10 @@ export class UserRules {
   }
 
   /** Null if unrestricted. Reserved keys need an explicit pattern. */
-  permissionsOf(userName: string, isReserved: KeyPredicate = isReservedKey): Permissions | null {
+  permissionsOf(userName: string, level = FEATURE_LEVEL): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;
-    return new RestrictedPermissions(userName, selectors, this.#catalogue, isReserved);
+    return new RestrictedPermissions(userName, selectors, this.#catalogue, keyRulesAt(level));
   }
 
   /** Applies a rule at a feature level. Returns an error message, or null. */
@@ -148,29 +149,34 @@ export class UserRules {
   }
 }
 
+function keyRulesAt(level: number): KeyRules {
+  if (level >= SEALED_LISTS_LEVEL) return { level, isReserved: isReservedKey };
+  return { level, isReserved: level < RESERVED_KEYS_LEVEL ? () => false : isPlaintextReservedKey };
+}
+
 class RestrictedPermissions implements Permissions {
   readonly userName: string;
   readonly #selectors: readonly Selector[];
   readonly #catalogue: Catalogue;
-  readonly #isReserved: KeyPredicate;
+  readonly #keyRules: KeyRules;
 
   constructor(
     userName: string,
     selectors: readonly Selector[],
     catalogue: Catalogue,
-    isReserved: KeyPredicate,
+    keyRules: KeyRules,
   ) {
     this.userName = userName;
     this.#selectors = selectors;
     this.#catalogue = catalogue;
-    this.#isReserved = isReserved;
+    this.#keyRules = keyRules;
   }
 
   /** Like Redis, reports the most specific denial among the selectors. */
   denial(command: Command, args: readonly string[], db = 0): Denial | null {
     let found: Denial | null = null;
     for (const selector of this.#selectors) {
-      const denial = selector.denial(command, args, this.#isReserved, db);
+      const denial = selector.denial(command, args, this.#keyRules, db);
       if (denial === null) return null;
       if (found === null || isMoreSpecific(denial, found)) found = denial;
     }
@@ -189,13 +195,12 @@ class RestrictedPermissions implements Permissions {
     const command = this.#catalogue.find(args);
     if (command === null) return false;
     return this.#selectors.some(
-      (each) =>
-        each.readsPrefix(prefix) && each.denial(command, args, this.#isReserved, db) === null,
+      (each) => each.readsPrefix(prefix) && each.denial(command, args, this.#keyRules, db) === null,
     );
   }
 
   hides(key: string): boolean {
-    return this.#isReserved(key);
+    return this.#keyRules.isReserved(key);
   }
 }
 

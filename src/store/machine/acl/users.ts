@@ -4,11 +4,11 @@
 import {
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
+  EXACT_DESTINATIONS_LEVEL,
   RESERVED_KEYS_LEVEL,
   SEALED_LISTS_LEVEL,
 } from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
-import { isPlaintextReservedKey } from '../../../base/queue-rules.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import type { Denial, Permissions, UsersHost } from '../../commands/spec.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
@@ -75,6 +75,8 @@ export class User {
   #legacyPermissions: Permissions | null = null;
   /** The permissions that `apply` uses from there until SEALED_LISTS_LEVEL. */
   #permissionsBeforeLists: Permissions | null = null;
+  /** The permissions that `apply` uses from there until EXACT_DESTINATIONS_LEVEL. */
+  #permissionsBeforeDestinations: Permissions | null = null;
   deleted = false;
   readonly endedLogins = new RevokedLogins();
   /** The length of the name and of the rules as text. */
@@ -91,14 +93,16 @@ export class User {
   setRules(rules: UserRules): void {
     this.rules = rules;
     this.permissions = rules.permissionsOf(this.name);
-    this.#legacyPermissions = rules.permissionsOf(this.name, () => false);
-    this.#permissionsBeforeLists = rules.permissionsOf(this.name, isPlaintextReservedKey);
+    this.#legacyPermissions = rules.permissionsOf(this.name, BASE_LEVEL);
+    this.#permissionsBeforeLists = rules.permissionsOf(this.name, RESERVED_KEYS_LEVEL);
+    this.#permissionsBeforeDestinations = rules.permissionsOf(this.name, SEALED_LISTS_LEVEL);
     this.bytes = this.name.length + String(rules).length;
   }
 
   /** The permissions that `apply` uses at this feature level. */
   permissionsAt(level: number): Permissions | null {
-    if (level >= SEALED_LISTS_LEVEL) return this.permissions;
+    if (level >= EXACT_DESTINATIONS_LEVEL) return this.permissions;
+    if (level >= SEALED_LISTS_LEVEL) return this.#permissionsBeforeDestinations;
     return level < RESERVED_KEYS_LEVEL ? this.#legacyPermissions : this.#permissionsBeforeLists;
   }
 
@@ -113,6 +117,7 @@ export class User {
       hides: () => true,
     };
     this.#legacyPermissions = this.permissions;
+    this.#permissionsBeforeDestinations = this.permissions;
   }
 }
 

@@ -9,7 +9,13 @@ import { keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { FEEDS_MAX, type FeedDefinition, staysInOneSlot } from '../../commands/feeds/definition.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import type { Args, Command, FeedHost } from '../../commands/spec.js';
+import {
+  type Args,
+  type Command,
+  type FeedHost,
+  type Footprint,
+  footprintAt,
+} from '../../commands/spec.js';
 import type { Database } from '../../keyspace/database.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { StreamValue } from '../../keyspace/stream.js';
@@ -92,16 +98,18 @@ export class Feeds implements FeedHost, StatePart {
   // Protection of the streams.
 
   /** The error for a command that would change a feed's stream; null if the command may run. */
-  refusalOf(command: Command, args: Args, db: number): ErrorReply | null {
+  refusalOf(command: Command, args: Args, db: number, level: number): ErrorReply | null {
     if (!command.isWrite || command.allowedOnFeed) return null;
     if (!arityMatches(command, args.length)) return null;
     const { onlyKeyAt } = command;
     const isRefused =
-      onlyKeyAt > 0 ? this.isStream(db, args[onlyKeyAt]!) : this.#writesStream(command, args, db);
+      onlyKeyAt > 0
+        ? this.isStream(db, args[onlyKeyAt]!)
+        : this.#writesStream(footprintAt(command, level), args, db);
     return isRefused ? STREAM_IS_PROTECTED : null;
   }
 
-  #writesStream({ keys, databases }: Command, args: Args, db: number): boolean {
+  #writesStream({ keys, databases }: Footprint, args: Args, db: number): boolean {
     // A command with a destination database, such as COPY, checks its destination itself.
     if (databases !== null) return false;
     for (const { at, use } of keysOf(keys, args)) {

@@ -4,7 +4,7 @@ import { BASE_LEVEL, SHARD_CHANNELS_LEVEL } from '../../../base/feature-levels.j
 import { KeySpan, keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { keyPositions } from '../../commands/key-specifications.js';
-import type { Command } from '../../commands/spec.js';
+import { type Command, footprintAt } from '../../commands/spec.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
@@ -41,7 +41,7 @@ export class SlotGuard {
   refusal(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
     // With a wrong number of arguments, keys may be missing. The command then fails by itself.
     if (this.#state.map === null || !arityMatches(command, args.length)) return null;
-    const positions = keyPositions(command.keys, args);
+    const positions = this.#keyPositions(command, args);
     const slot = positions.length > 1 ? this.#writableKeys.setTo(args, positions) : -1;
     if (slot >= 0 && this.#state.owns(slot) && !this.#state.isFrozen(slot)) return null;
     this.#writableKeys.clear();
@@ -50,13 +50,17 @@ export class SlotGuard {
 
   /** For a command of the script that `refusal` has just admitted. */
   refusalInScript(command: Command, args: readonly string[], writes: boolean): ErrorReply | null {
-    const refused = this.#checkEachKey(command, args, keyPositions(command.keys, args), writes);
+    const refused = this.#checkEachKey(command, args, this.#keyPositions(command, args), writes);
     return refused === null || refused instanceof Undecided ? refused : NOT_LOCAL;
   }
 
   /** Fast path for `refusalInScript`: the command's only key is in the script's slot. */
   isLikeScript({ onlyKeyAt }: Command, args: readonly string[]): boolean {
     return onlyKeyAt > 0 && this.#writableKeys.has(args[onlyKeyAt]!);
+  }
+
+  #keyPositions(command: Command, args: readonly string[]): readonly number[] {
+    return keyPositions(footprintAt(command, this.level).keys, args);
   }
 
   #checkEachKey(

@@ -12,6 +12,8 @@ import {
   type CommandFacts,
   type CommandFlag,
   type CommandLookup,
+  FEATURE_LEVEL,
+  footprintAt,
   type Run,
 } from '../../commands/spec.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
@@ -90,6 +92,7 @@ const KEYLESS = refusal('The command has no key arguments');
 function keysReply(
   args: readonly string[],
   commands: CommandLookup,
+  level: number,
   describe: (key: string, use: string) => Reply,
 ): Reply {
   const full = args.slice(2);
@@ -97,20 +100,20 @@ function keysReply(
   if (command === null) return INVALID_COMMAND;
   if (command.keys.length === 0) return KEYLESS;
   if (!arityMatches(command, full.length)) return INVALID_COUNT;
-  const keys = keysOf(command.keys, full);
+  const keys = keysOf(footprintAt(command, level).keys, full);
   if (keys.length === 0 && !command.flags.includes('no_mandatory_keys')) return INVALID_ARGUMENTS;
   return keys.map(({ at, use }) => describe(full[at]!, use));
 }
 
-function getKeys(args: readonly string[], commands: CommandLookup): Reply {
-  return keysReply(args, commands, (key) => key);
+function getKeys(args: readonly string[], commands: CommandLookup, level: number): Reply {
+  return keysReply(args, commands, level, (key) => key);
 }
 
-function getKeysAndFlags(args: readonly string[], commands: CommandLookup): Reply {
-  return keysReply(args, commands, (key, use) => [key, words(use.split(' '))]);
+function getKeysAndFlags(args: readonly string[], commands: CommandLookup, level: number): Reply {
+  return keysReply(args, commands, level, (key, use) => [key, words(use.split(' '))]);
 }
 
-type CatalogueQuery = (args: readonly string[], commands: CommandLookup) => Reply;
+type CatalogueQuery = (args: readonly string[], commands: CommandLookup, level: number) => Reply;
 
 /** Scripts see the commands that all members know. */
 function row(
@@ -124,9 +127,11 @@ function row(
     name,
     arity,
     flags,
-    (_client, args, server) => reply(args, server.commands),
+    (_client, args, server) => reply(args, server.commands, FEATURE_LEVEL),
     {
-      run: inScripts(({ scripting, level }, args) => reply(args, scripting!.commands.upTo(level))),
+      run: inScripts(({ scripting, level }, args) =>
+        reply(args, scripting!.commands.upTo(level), level),
+      ),
       ...facts,
     },
   );
@@ -147,7 +152,7 @@ export const commandCommands: readonly ServerCommand[] = [
     tips: ['nondeterministic_output_order'],
     docs: ['2.8.13', 'O(N) for N commands', 'Describes commands.'],
   }),
-  row('command|docs', -2, ALWAYS, commandDocs, {
+  row('command|docs', -2, ALWAYS, (args, commands) => commandDocs(args, commands), {
     run: inScripts(docsInScript),
     differs: 'In a script, it omits descriptions and arguments, which change between versions.',
     categories: ['+connection'],

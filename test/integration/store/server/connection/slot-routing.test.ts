@@ -32,6 +32,7 @@ it.each([
   'ZUNIONSTORE #1 1 #2 WEIGHTS 3',
   'XREAD COUNT 1 STREAMS #1 #2 0 0',
   'SORT #1 STORE #2',
+  'SORT #1 STORE by STORE #2',
   'GEORADIUS #1 0 0 1 m STORE #2',
 ])(
   '%s gets MOVED for keys in one remote slot, and CROSSSLOT for keys in different slots',
