@@ -21,6 +21,7 @@ import { type OutageOptions, Outages } from './outages.js';
 import { type CallKind, PolicyCall, type PolicyCallParts } from './policy-call.js';
 import { isFrequentRead } from './read-connections.js';
 import { type Store, StoreUnavailableError } from './store.js';
+import { BACKLOG_MS_MAX } from './store-clients.js';
 
 /** The store, for calls of one kind. `up` is false during an outage. */
 export interface StoreCalls extends JobStore, Pick<Store, 'up' | 'run'> {
@@ -67,7 +68,7 @@ export class CallPolicy {
     this.committing = this.#view({ repeatMs: deadlineMs, unknownMs });
     this.owed = this.owedFor(Number.POSITIVE_INFINITY);
     this.advisory = this.#view({ repeatMs: 0 });
-    this.commitMsMax = unknownMs + commandTimeoutMs;
+    this.commitMsMax = unknownMs + Math.max(deadlineMs, BACKLOG_MS_MAX);
     const start = this.#outages.begin(homeKey(), clock.monotonic(), 'the store is not connected');
     start.waiters.add(() => {
       this.#hasAnswered = true;

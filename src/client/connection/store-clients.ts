@@ -42,8 +42,8 @@ export interface StoreClientOptions {
   readonly commandTimeoutMs: number;
   /**
    * Makes `commandTimeoutMs` limit a node's silence, after which the connection is replaced. While
-   * other replies arrive, a command may take this long: a repeat would only queue up behind it.
-   * While the store is slow, the limit on silence rises up to this value too.
+   * the store is slow, that limit rises up to this value. While the replies to earlier commands
+   * arrive, a command waits for up to BACKLOG_MS_MAX: a repeat would only queue up behind it.
    */
   readonly busyTimeoutMs?: number;
   readonly tls: StoreTls;
@@ -62,6 +62,8 @@ type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
 /** Error replies that make the client fail over to another host. */
 const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
+/** How long a command may wait for its turn on a connection that is slow, but not silent. */
+export const BACKLOG_MS_MAX = 60_000;
 const LOOKUP_RETRY_MS = 500;
 const CONNECT_TIMEOUT_MS_MIN = 1_000;
 
@@ -123,13 +125,19 @@ export class StoreClients {
     });
   }
 
-  /** A handshake does not wait for the quorum, so it keeps the configured limit. */
+  /** A handshake does not wait for the quorum, so it keeps the configured limits. */
   #supplySilenceLimit(client: Redis, timeoutMs: number): void {
     const { silenceLimit } = this;
     if (silenceLimit === null) return;
     Object.defineProperty(client.options, 'socketTimeout', {
       enumerable: true,
       get: () => (client.status === 'ready' ? Math.max(timeoutMs, silenceLimit.ms) : timeoutMs),
+    });
+    const { commandTimeout = 0 } = client.options;
+    const backlogMs = Math.max(commandTimeout, BACKLOG_MS_MAX);
+    Object.defineProperty(client.options, 'commandTimeout', {
+      enumerable: true,
+      get: () => (client.status === 'ready' ? backlogMs : commandTimeout),
     });
   }
 

@@ -7,9 +7,10 @@ import type { QueueKeys } from '../../client/jobs/keys.js';
 import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueOptions } from '../../client/jobs/queue.js';
 import { loadData, loadStates, readState } from '../../client/jobs/records.js';
-import type { JobStore } from '../../client/jobs/store.js';
+import { clockOf, type JobStore } from '../../client/jobs/store.js';
 import { noteStreamedBytes } from '../../platform/short-lived-buffers.js';
 import { BODY_QUEUE, QueueLayout } from '../queue-layout.js';
+import { PartWindow } from './part-window.js';
 
 export interface LargeBody {
   /** The message's queue id, or the job's id if the body was detached at a deferral. */
@@ -26,11 +27,6 @@ export class PartMissingError extends Error {}
 const ORPHAN_CHECK_MS = 3_600_000;
 const ORPHAN_CHECKS_MAX = 1_000;
 const CHECK_BATCH_SIZE = 100;
-/**
- * Parts in flight across all messages, per direction. Each message may always have one. Each
- * further window of a message costs a round trip.
- */
-const SHARED_PARTS = 32;
 const READ_AHEAD_PARTS = 16;
 
 /** The id of a message's job with the 0-based index `at`. */
@@ -47,11 +43,14 @@ export class BodyStore {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
   readonly #jobStatesKey: string;
-  #partsBeingStored = 0;
+  readonly #writes: PartWindow;
+  readonly #reads: PartWindow;
   #activeReaders = 0;
 
   constructor(store: JobStore, options: Partial<QueueOptions> & { prefix: string }) {
     this.#store = store;
+    this.#writes = new PartWindow(clockOf(store));
+    this.#reads = new PartWindow(clockOf(store));
     this.#queue = new JobQueue(store, BODY_QUEUE, options);
     const { bodies, messages } = new QueueLayout(options.prefix);
     this.#keys = bodies;
@@ -60,11 +59,9 @@ export class BodyStore {
 
   /** Stores a part of a body, which expires unless keep() follows. */
   async put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
-    this.#partsBeingStored += 1;
     try {
-      await this.#queue.parts.put(id, part, bytes, expireMs);
+      await this.#writes.measure(this.#queue.parts.put(id, part, bytes, expireMs));
     } finally {
-      this.#partsBeingStored -= 1;
       noteStreamedBytes(bytes.length);
     }
   }
@@ -76,12 +73,12 @@ export class BodyStore {
 
   /** How many calls of put() one message may have in flight now. */
   get putWindow(): number {
-    return this.#partsBeingStored < SHARED_PARTS ? SHARED_PARTS : 1;
+    return this.#writes.isFull ? 1 : this.#writes.size;
   }
 
   /** Reads one part. Rejects with PartMissingError if it does not exist. */
   async part(id: string, part: number): Promise<Buffer> {
-    const bytes = await this.#queue.parts.get(id, part);
+    const bytes = await this.#reads.measure(this.#queue.parts.get(id, part));
     if (bytes === null)
       throw new PartMissingError(`part ${part} of the message is not in the store`);
     noteStreamedBytes(bytes.length);
@@ -121,7 +118,7 @@ export class BodyStore {
     let next = first;
     // Parts that are requested together share one linearizable read.
     const readAhead = (): void => {
-      const window = Math.min(Math.ceil(SHARED_PARTS / this.#activeReaders), READ_AHEAD_PARTS);
+      const window = Math.min(Math.ceil(this.#reads.size / this.#activeReaders), READ_AHEAD_PARTS);
       if (ahead.length > window / 2) return;
       for (; next < parts && ahead.length < window; next += 1) {
         const reading = this.part(id, next);

@@ -749,6 +749,23 @@ const RESOLVER_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const SLOW_LINK_FAULTS: readonly MailMutant[] = [
+  {
+    name: 'backlog-counts-as-an-outage',
+    file: 'client/connection/store-clients.ts',
+    from: '? backlogMs :',
+    to: '? commandTimeout :',
+    scenario: 'many attachments at once',
+  },
+  {
+    name: 'attachment-fills-a-slow-link',
+    file: 'mail/queue/part-window.ts',
+    from: 'isSlow ? -1 : 1',
+    to: '1',
+    scenario: 'makes way for other calls',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
@@ -756,4 +773,5 @@ export const MUTANTS: readonly MailMutant[] = [
   ...REPORT_FAULTS,
   ...COMPLAINT_FAULTS,
   ...RESOLVER_FAULTS,
+  ...SLOW_LINK_FAULTS,
 ];

@@ -17,6 +17,7 @@ import { RESOLVER_SCENARIOS } from './scenarios/resolvers.js';
 import { RETURN_SCENARIOS } from './scenarios/returns.js';
 import type { Scenario } from './scenarios/scenario.js';
 import { SICK_NODE_SCENARIOS } from './scenarios/sick-node.js';
+import { SLOW_LINK_SCENARIOS } from './scenarios/slow-link.js';
 import { STORE_CALL_SCENARIOS } from './scenarios/store-calls.js';
 import { SUPPRESSION_SCENARIOS } from './scenarios/suppression.js';
 import { failureOf, MailWorld } from './world.js';
@@ -44,6 +45,7 @@ const SCENARIOS = [
   ...RETURN_SCENARIOS,
   ...COMPLAINT_SCENARIOS,
   ...STORE_CALL_SCENARIOS,
+  ...SLOW_LINK_SCENARIOS,
   ...ORDINARY_DAY_SCENARIOS,
 ];
 const PROGRESS_SEEDS = 25;

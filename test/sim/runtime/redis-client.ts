@@ -25,8 +25,8 @@ export class SimRedis extends EventEmitter implements RedisClient {
   stream = { writable: false, writableCorked: 1 };
   readonly #process: SimProcess;
   readonly #open: (onClose: () => void) => StoreSocket;
-  /** Rejects the commands that await a reply. */
-  readonly #pending = new Set<(error: Error) => void>();
+  /** Rejects the commands that await a reply, each with the time of its timeout. */
+  readonly #pending = new Map<(error: Error) => void, number>();
   #socket: StoreSocket | null = null;
   /** The next reconnection, or the limit on the store's silence. */
   #timer: Timer | null = null;
@@ -90,15 +90,25 @@ export class SimRedis extends EventEmitter implements RedisClient {
     }
     return new Promise((resolve, reject) => {
       if (this.#timer === null) this.#limitSilence(this.options.socketTimeout);
-      this.#pending.add(reject);
+      const { commandTimeout = Number.POSITIVE_INFINITY } = this.options;
+      this.#pending.set(reject, this.#process.loop.now + commandTimeout);
       socket.send(words.map(latin1Of), (reply) => {
         if (socket !== this.#socket) return;
+        this.#timeOutCommands();
         this.#pending.delete(reject);
         this.#limitSilence(this.#pending.size > 0 ? this.options.socketTimeout : undefined);
         if (reply instanceof Error) reject(reply);
         else resolve(reply);
       });
     });
+  }
+
+  /** Checked at each reply, which saves a timer for each command. Silence has its own timer. */
+  #timeOutCommands(): void {
+    for (const [reject, at] of this.#pending) {
+      if (at > this.#process.loop.now) return;
+      reject(new Error('Command timed out'));
+    }
   }
 
   #limitSilence(ms: number | undefined): void {
@@ -123,7 +133,7 @@ export class SimRedis extends EventEmitter implements RedisClient {
       this.#timer = this.#process.after(retryMs, () => void this.connect());
     }
     const error = new Error('Reached the max retries per request limit (maxRetriesPerRequest)');
-    for (const reject of this.#pending) reject(error);
+    for (const reject of this.#pending.keys()) reject(error);
     this.#pending.clear();
     this.emit('close');
   }

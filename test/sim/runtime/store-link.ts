@@ -24,6 +24,8 @@ export class StoreLink {
   lateMs: () => number = () => 100 + this.#rng.below(5_000);
   /** The one-way delay varies between this value and three times as much. */
   latencyMs = 0.5;
+  /** The bandwidth of each connection, in each direction. */
+  bytesPerSecond = Number.POSITIVE_INFINITY;
   /** By SHA-1 or source, for the trace. */
   readonly scriptNames = new Map<string, string>();
   readonly #store: SimStore;
@@ -95,7 +97,10 @@ export class StoreLink {
       if (this.#state === 'down') reset();
       if (!isOpen || this.#state === 'silent') return;
       const answer = replies.reserve((reply) => {
-        if (this.#state !== 'silent') process.receive(toClient(), () => onReply(reply));
+        if (this.#state !== 'silent')
+          process.receive(toClient(Buffer.isBuffer(reply) ? reply.length : 0), () =>
+            onReply(reply),
+          );
       });
       if (words.length === 0) answer(null);
       else if (this.#state === 'no quorum') answer(NO_QUORUM);
@@ -105,7 +110,10 @@ export class StoreLink {
     this.#breakers.add(reset);
     process.onCrash.add(close);
     return {
-      send: (words, onReply) => process.loop.after(toStore(), () => serve(words, onReply)),
+      send: (words, onReply) => {
+        const bytes = words.reduce((sum, word) => sum + word.length, 0);
+        process.loop.after(toStore(bytes), () => serve(words, onReply));
+      },
       close,
     };
   }
@@ -126,11 +134,12 @@ export class StoreLink {
   }
 
   /** Returns random delays with which no message overtakes an earlier one. */
-  #orderedDelay(): () => number {
+  #orderedDelay(): (bytes?: number) => number {
     const { loop } = this.#process;
     let lastAt = 0;
-    return () => {
+    return (bytes = 0) => {
       lastAt = Math.max(lastAt, loop.now + this.latencyMs * (1 + this.#rng.below(9) / 4));
+      lastAt += (1_000 * bytes) / this.bytesPerSecond;
       return lastAt - loop.now;
     };
   }

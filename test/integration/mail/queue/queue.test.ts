@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Store } from '../../../../src/client/connection/store.js';
 import { parseStoreUrl, type StoreAddress } from '../../../../src/client/connection/store-url.js';
 import type { Job } from '../../../../src/client/jobs/job.js';
@@ -41,7 +41,7 @@ const failuresOf = (reason: string, bounce: NewMessage | null = null): Failures 
 
 function storeAt(
   address: StoreAddress,
-  more: { log?: Logger; commandTimeoutMs?: number } = {},
+  more: { log?: Logger; commandTimeoutMs?: number; busyTimeoutMs?: number } = {},
 ): Store {
   return new Store({
     address,
@@ -81,6 +81,18 @@ it('many callers can wait for an unavailable store without a warning', async () 
   store.close();
   process.off('warning', onWarning);
   expect(warnings).toEqual([]);
+});
+
+it('a command outlasts its timeout while the replies to earlier ones arrive', async () => {
+  const server = await startStore();
+  const store = storeAt(parseStoreUrl(urlOf(server)) as StoreAddress, { busyTimeoutMs: 1_000 });
+  onTestFinished(() => {
+    store.close();
+    return removeStore(server);
+  });
+  await store.waitUntilUp(10_000);
+  const pops = Array.from({ length: 12 }, () => store.command('blpop', 'empty', 0.1));
+  expect(await Promise.all(pops)).toEqual(Array(12).fill(null));
 });
 
 describe('MailQueue', () => {
