@@ -31,5 +31,9 @@ export function assembleCheckout(release: string, target: string): void {
   for (const name of DRIVERS) copy(REPOSITORY, name);
   symlinkSync(join(REPOSITORY, 'node_modules'), join(target, 'node_modules'));
   // The release's global setup would rebuild dist/, and the mixed source does not compile.
-  writeFileSync(join(target, 'test/harness/fresh-build.ts'), 'export function setup() {}\n');
+  // A stale build makes the tests load that source, of which dist/ has only this version's files.
+  writeFileSync(
+    join(target, 'test/harness/fresh-build.ts'),
+    'export function setup() {}\nexport const isBuildStale = () => true;\n',
+  );
 }
