@@ -7,6 +7,7 @@ import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { readPath } from '../address/path.js';
 import { tagPrefixes } from '../address/tags.js';
+import { visibleMailboxes } from '../message/visible-mailboxes.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface SenderRule {
@@ -31,6 +32,10 @@ export const senderKind: Kind<SenderRule> = kind(
   { itemKeys: ['user', 'sender'] },
 );
 
+/** In characters. The header editor keeps only the first 64 KB of a field. */
+const FROM_LENGTH_MAX = 16_000;
+const SHOWN_LENGTH_MAX = 254;
+
 export class SenderRules {
   /** The users to whom each address, `@domain` or `*` is assigned. Empty without rules. */
   readonly #owners = new Map<string, Set<string>>();
@@ -52,13 +57,14 @@ export class SenderRules {
     return new SmtpReply(553, `5.7.1 Sender address rejected: not owned by user ${user}`);
   }
 
-  /** Null if the user may use every address in the From fields. */
+  /** Null if the user owns every mailbox that a reader could see in the From fields. */
   refuseAuthors(user: string, from: readonly string[]): SmtpReply | null {
     if (!this.#isRestricted(user)) return null;
-    const authors = from.flatMap((text) => parseAddresses(text, { flatten: true }));
-    const wrong = authors.find(({ address = '' }) => !this.#isAllowed(user, address));
+    if (from.some((text) => text.length > FROM_LENGTH_MAX))
+      return new SmtpReply(550, '5.7.1 Sender address rejected: the From field is too long');
+    const wrong = from.flatMap(authorsIn).find((author) => !this.#isAllowed(user, author));
     if (wrong === undefined) return null;
-    const what = `From: ${wrong.address || wrong.name} is not owned by user ${user}`;
+    const what = `From: ${wrong.slice(0, SHOWN_LENGTH_MAX)} is not owned by user ${user}`;
     return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
   }
 
@@ -81,6 +87,13 @@ export class SenderRules {
     }
     return false;
   }
+}
+
+/** An entry without an address appears with its name, without any `@`, so that no user owns it. */
+function authorsIn(field: string): string[] {
+  const entries = parseAddresses(field, { flatten: true });
+  const parsed = entries.map(({ address, name }) => address || name.replaceAll('@', ' at '));
+  return [...parsed, ...visibleMailboxes(field)];
 }
 
 /** Addresses are compared case-insensitively, as in Postfix. */

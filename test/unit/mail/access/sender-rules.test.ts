@@ -53,9 +53,40 @@ describe('a user', () => {
     [['ann@example.org', 'boss@example.org'], false],
     [['Team: ann@example.org, boss@example.org;'], false],
     [['The Boss'], false],
+    [['"ann@example.org"'], true],
+    [[' ann@example.org <ann@example.org>\r\n'], true],
+    [["'ann@example.org' <ann@example.org>"], true],
+    [['=?utf-8?q?ann@example.org?= <ann@example.org>'], true],
+    [['=?utf-8?B?w4RubmU=?=\r\n <ann@example.org>'], true],
+    [['"Ann \\"Boss\\" <boss@example.org>, Sales" <ann@example.org>'], true],
+    [['ann@example.org (Ann, for boss@example.org)'], true],
+    [['Smith, Ann B. [Sales] <ann@example.org>'], true],
+    [['Ann :-) <ann@example.org>'], true],
+    [['"ann"@example.org'], true],
+    [['<ann@example.org> <ann+shop@example.org>'], true],
+    [['<ann@example.org> <boss@example.org>'], false],
+    [['<ann@example.org><boss>'], false],
+    [['ann@example.org boss@example.org'], false],
+    [['boss@example.org <ann@example.org>'], false],
+    [['<ann@example.org> "boss"@example.org'], false],
+    [['<ann@example.org> boss (x) @\r\n example.org'], false],
+    [['<ann@example.org boss@example.org>'], false],
+    [['boss. ann@example.org'], false],
+    [['ann@example.org (x).evil.test'], false],
+    [['boss@example.org: ann@example.org;'], false],
+    [['<ann@example.org> "<boss@example.org>'], false],
+    [['<ann@example.org> (<boss@example.org>'], false],
+    [['<ann@example.org> (") <boss@example.org> (")'], false],
+    [['\\" <boss@example.org> \\"" <ann@example.org>'], false],
+    [['=?utf-8?q?"?= <boss@example.org> =?utf-8?q?"?= <ann@example.org>'], false],
   ])('may use the From headers %j: %s', (from, isAllowed) => {
     expect(senders.refuseAuthors('ann', from) === null).toBe(isAllowed);
     expect(new SenderRules([], []).refuseAuthors('ann', from)).toBeNull();
     expect(senders.refuseAuthors('app', from)).toBeNull();
+  });
+
+  it('may not hide an address beyond the part of From that is checked', () => {
+    const padded = `<ann@example.org>${'\r\n (x)'.repeat(12_000)}`;
+    expect(senders.refuseAuthors('ann', [padded])?.message).toContain('too long');
   });
 });
