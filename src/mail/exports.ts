@@ -6,7 +6,7 @@ export type { Counted, LimitRow } from './limits/limit.js';
 export type { Taken } from './limits/limits.js';
 export type { Caller } from './limits/uses.js';
 export type { QueueDepth } from './queue/queue.js';
-export type { CustomServerOptions } from './receive/adapter/program-checks.js';
+export type { CustomServerOptions } from './receive/adapter/program-options.js';
 export type { ListedSession } from './receive/sessions.js';
 export type { SharedMailSettings } from './settings/settings-type.js';
 export { SharedMail } from './shared-mail.js';

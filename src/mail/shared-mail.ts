@@ -16,7 +16,7 @@ import { systemMailPlatform } from './platform.js';
 import type { QueueDepth } from './queue/queue.js';
 import type { ServerOptions } from './receive/adapter/callbacks.js';
 import { RULES, watchCustomServers } from './receive/adapter/custom-servers.js';
-import type { CustomServerOptions } from './receive/adapter/program-checks.js';
+import type { CustomServerOptions } from './receive/adapter/program-options.js';
 import { hasLogins } from './receive/adapter/protocol.js';
 import type { ListedSession } from './receive/sessions.js';
 import { mailConfigFrom } from './settings/config.js';

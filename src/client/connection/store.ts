@@ -77,8 +77,8 @@ export class Store implements JobStore {
   readonly entropy: Entropy;
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
-  readonly #zonePreference: ZonePreference | null = null;
-  readonly #memberFailover: MemberFailover;
+  #zonePreference: ZonePreference | null;
+  #memberFailover: MemberFailover;
   readonly #reads: ReadConnections;
   readonly #gate = new CommandGate();
   #loginCheck: LoginCheck | null = null;
@@ -97,36 +97,51 @@ export class Store implements JobStore {
   readonly #connectWaiters = new Set<() => void>();
 
   constructor(options: StoreOptions) {
-    const { clock, log, cluster, zone = '' } = options;
-    const clients = new StoreClients(options);
     this.#options = options;
-    this.clock = clock;
+    this.clock = options.clock;
     this.entropy = options.entropy ?? systemEntropy;
-    this.#clients = clients;
-    this.#reads = new ReadConnections(clock);
-    this.#client = this.#attachListeners(cluster ? clients.cluster(new Map()) : clients.single());
-    const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
-      this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
-    this.#memberFailover = new MemberFailover({
-      clients,
-      learnsMembers: options.learnsMembers === true && options.address.hosts.length > 0,
+    this.#clients = new StoreClients(options);
+    this.#reads = new ReadConnections(options.clock);
+    this.#client = this.#openClient(Boolean(options.cluster));
+    this.#memberFailover = this.#createMemberFailover();
+    this.#zonePreference = this.#createZonePreference();
+  }
+
+  #openClient(isCluster: boolean): StoreClient {
+    const clients = this.#clients;
+    return this.#attachListeners(isCluster ? clients.cluster(new Map()) : clients.single());
+  }
+
+  #createMemberFailover(): MemberFailover {
+    const { clock, log, learnsMembers, address } = this.#options;
+    return new MemberFailover({
+      clients: this.#clients,
+      learnsMembers: learnsMembers === true && address.hosts.length > 0,
       clock,
       log,
       current: () => this.#client,
       reader: () => this.#reads.forAllKeys(this.#client),
       replace: (from, to) => this.#trySwitchClient(from, to),
-      move,
+      move: (from, to) => this.#switchWhenIdle(from, to),
     });
-    if (zone === '') return;
-    this.#zonePreference = new ZonePreference({
+  }
+
+  #createZonePreference(): ZonePreference | null {
+    const { clock, log, zone = '' } = this.#options;
+    if (zone === '') return null;
+    return new ZonePreference({
       zone,
       entropy: this.entropy,
-      clients,
+      clients: this.#clients,
       clock,
       log,
       current: () => this.#client,
-      move,
+      move: (from, to) => this.#switchWhenIdle(from, to),
     });
+  }
+
+  #switchWhenIdle(from: StoreClient, to: StoreClient): Promise<boolean> {
+    return this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
   }
 
   #trySwitchClient(from: StoreClient, to: StoreClient): boolean {
@@ -371,6 +386,16 @@ export class Store implements JobStore {
         resolve();
       });
     });
+  }
+
+  /** Undoes close(), and connects in the background. */
+  reopen(): void {
+    if (!this.#isClosed) return;
+    this.#isClosed = false;
+    this.#isUp = false;
+    this.#client = this.#openClient(this.isCluster);
+    this.#memberFailover = this.#createMemberFailover();
+    this.#zonePreference = this.#createZonePreference();
   }
 
   close(): void {

@@ -20,7 +20,8 @@ export class Leases {
   readonly #remove: (unit: LimitUnit) => void;
   readonly #log: Logger;
   readonly #membersByKey = new Map<string, Set<string>>();
-  readonly #timer: Timer;
+  readonly #clock: Clock;
+  #timer: Timer | null = null;
   #isRenewing = false;
 
   /** `remove` deletes an entry from the store. */
@@ -28,11 +29,17 @@ export class Leases {
     this.#steps = steps;
     this.#remove = remove;
     this.#log = log;
-    this.#timer = clock.every(LEASE_MS / 3, () => void this.#renew());
+    this.#clock = clock;
+    this.start();
+  }
+
+  start(): void {
+    this.#timer ??= this.#clock.every(LEASE_MS / 3, () => void this.#renewAll());
   }
 
   stop(): void {
-    this.#timer.cancel();
+    this.#timer?.cancel();
+    this.#timer = null;
   }
 
   /** The number of this node's open connections that are counted under `key`. */
@@ -59,12 +66,18 @@ export class Leases {
       for (const member of members) this.hold({ key: nameOf(key), member });
   }
 
-  async #renew(): Promise<void> {
+  async #renewAll(): Promise<void> {
     if (this.#isRenewing) return;
     this.#isRenewing = true;
     const units = [...this.#membersByKey].flatMap(([key, members]) =>
       [...members].map((member) => ({ key, member })),
     );
+    await this.renew(units);
+    this.#isRenewing = false;
+  }
+
+  /** Writes the entries of those units that are held. Never rejects. */
+  async renew(units: readonly LimitUnit[]): Promise<void> {
     try {
       for (let from = 0; from < units.length; from += BATCH_SIZE) {
         const batch = units.slice(from, from + BATCH_SIZE).filter((unit) => this.#isHeld(unit));
@@ -77,7 +90,6 @@ export class Leases {
     } catch (error) {
       this.#log.debug('Failed to renew connection leases', { reason: reasonOf(error) });
     }
-    this.#isRenewing = false;
   }
 
   #isHeld({ key, member }: LimitUnit): boolean {

@@ -49,6 +49,8 @@ export interface Receipt extends Taken {
   readonly refund: (withinMs?: number) => Promise<void>;
   /** Releases the charge to the default connection limit. */
   readonly waiveDefault: () => void;
+  /** How many more events fit, apart from one for each other node. 0 if that is unknown. */
+  readonly spare: () => number;
 }
 
 type MessageOutcome = 'sent' | 'abandoned';
@@ -93,7 +95,9 @@ const EMPTY_RECEIPT: Receipt = {
   isRepeat: false,
   refund: () => Promise.resolve(),
   waiveDefault: () => undefined,
+  spare: () => 0,
 };
+const UNLIMITED: Receipt = { ...EMPTY_RECEIPT, spare: () => Number.POSITIVE_INFINITY };
 /** How long a message's outcome is stored. An SMTP transaction is far shorter. */
 const OUTCOME_TTL_MS = 86_400_000;
 /** Minimum interval between log lines about the same client, user or domain. */
@@ -122,6 +126,12 @@ function isWaivable({ limit }: LimitCharge): boolean {
 function chargesIn(answer: ChargeAnswer, amount: number): Charge[] {
   if (typeof answer === 'string' || answer.exceeded !== undefined) return [];
   return answer.units.map((unit) => ({ ...unit, takenAt: answer.time, amount }));
+}
+
+/** How many more units the fullest limit allows. 0 if its counter was not read. */
+function roomAfter({ units, usage }: LimitDecision): number {
+  const rooms = units.map(({ limit }, at) => limit.burst - (usage[at]?.used ?? limit.burst));
+  return Math.min(...rooms);
 }
 
 function refundMsOf(charges: readonly Charge[]): number {
@@ -170,6 +180,12 @@ export class RateLimits {
     await this.#options.overrides?.refresh();
   }
 
+  /** Undoes stop(). */
+  resume(): void {
+    this.#options.overrides?.start();
+    this.#leases.start();
+  }
+
   stop(): void {
     this.#options.overrides?.stop();
     this.#leases.stop();
@@ -183,7 +199,7 @@ export class RateLimits {
     options: TakeOptions = {},
   ): Promise<Receipt> {
     const units = this.#unitsOf(of, caller, options.nameOf);
-    if (units.length === 0) return EMPTY_RECEIPT;
+    if (units.length === 0) return UNLIMITED;
     const { calls, clock } = this.#options;
     const deadline = clock.monotonic() + (options.withinMs ?? Number.POSITIVE_INFINITY);
     if (calls.store.spreadAt !== null) {
@@ -332,8 +348,11 @@ export class RateLimits {
   };
 
   /** Adopts a connection that another node has admitted, without checking the limits again. */
-  takeOver(of: readonly Counted[], caller: Caller): Receipt {
-    return this.#admit(this.#unitsOf(of, caller), Promise.resolve([]));
+  takeOver(of: readonly Counted[], caller: Caller, { nameOf }: TakeOptions = {}): Receipt {
+    const units = this.#unitsOf(of, caller, nameOf);
+    const receipt = this.#admit(units, Promise.resolve([]));
+    void this.#leases.renew(units);
+    return receipt;
   }
 
   #unitsOf(of: readonly Counted[], caller: Caller, nameOf?: TakeOptions['nameOf']): LimitCharge[] {
@@ -367,7 +386,7 @@ export class RateLimits {
 
   #toReceipt(answer: LimitDecision, amount: number): Receipt {
     const { units, exceeded, retryMs, pauseMs, foreign, isRepeat } = answer;
-    const { log } = this.#options;
+    const { log, nodeCount } = this.#options;
     if (foreign !== '') log.warn('Deleted foreign data from a rate limit key', { key: foreign });
     if (this.#isDecidingLocally) log.info('Store available; shared rate limits resumed');
     this.#isDecidingLocally = false;
@@ -376,7 +395,8 @@ export class RateLimits {
       return this.#refuse(exceeded, this.#limitReply(exceeded.limit, exceeded.subject, retryMs));
     }
     const charges = chargesIn(answer, amount);
-    return { ...this.#admit(units, Promise.resolve(charges)), pauseMs, charges, isRepeat };
+    const spare = (): number => roomAfter(answer) - Math.max(0, nodeCount() - 1);
+    return { ...this.#admit(units, Promise.resolve(charges)), pauseMs, charges, isRepeat, spare };
   }
 
   /** Decides locally. Once the store has answered `asked`, its counters follow that decision. */

@@ -12,7 +12,9 @@ const POLL_MS = 1_000;
 export class OverrideCache {
   readonly #store: OverrideStore;
   readonly #log: Logger;
-  readonly #timer: Timer;
+  readonly #clock: Clock;
+  readonly #onPoll: (() => void) | undefined;
+  #timer: Timer | null = null;
   #version: string | null = null;
   #overrides: readonly Override[] = [];
   /** Keyed by object identity, so a configuration reload rebuilds the tables. */
@@ -23,14 +25,21 @@ export class OverrideCache {
   constructor(store: OverrideStore, clock: Clock, log: Logger, onPoll?: () => void) {
     this.#store = store;
     this.#log = log;
-    this.#timer = clock.every(POLL_MS, () => {
+    this.#clock = clock;
+    this.#onPoll = onPoll;
+    this.start();
+  }
+
+  start(): void {
+    this.#timer ??= this.#clock.every(POLL_MS, () => {
       void this.refresh();
-      onPoll?.();
+      this.#onPoll?.();
     });
   }
 
   stop(): void {
-    this.#timer.cancel();
+    this.#timer?.cancel();
+    this.#timer = null;
   }
 
   /** Reloads the overrides if their version has changed. Never rejects. */

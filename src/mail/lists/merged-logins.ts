@@ -12,8 +12,8 @@ import { hasPassword, isUnchangedSince, type LoginRecord, passwordDigest } from 
 /** How a session has logged in. */
 export type LoginProof =
   | { readonly by: 'password'; readonly user: string; readonly digest: string }
-  /** On another node, before helios-proxy moved the session; perhaps with a custom `onAuth`. */
-  | { readonly by: 'proxy'; readonly at: number; readonly mayBeCustom: boolean };
+  /** On another node, before helios-proxy moved the session. */
+  | { readonly by: 'proxy'; readonly user: string; readonly at: number };
 
 export interface FileLogins {
   readonly authUsers: readonly AuthUser[];
@@ -58,6 +58,10 @@ export class MergedLogins {
     return this.#fileUsers.has(name);
   }
 
+  has(name: string): boolean {
+    return this.isInFiles(name) || this.#storedLogin(name) !== null;
+  }
+
   resolve(name: string): string {
     return this.#storedLogin(name)?.name ?? this.#fileUsers.resolve(name);
   }
@@ -87,12 +91,11 @@ export class MergedLogins {
     if (this.#cache === null || user === '') return null;
     if (this.#isUnknown(user)) return new SmtpReply(451, UNAVAILABLE);
     // A program's `onAuth` may have renamed the user.
-    if (proof?.by === 'password' && proof.user !== user)
-      return this.refuseSession(proof.user, proof);
+    if (proof !== undefined && proof.user !== user) return this.refuseSession(proof.user, proof);
     if (this.#isDisabled(user)) return REVOKED;
     if (proof === undefined || this.isInFiles(user)) return null;
     const stored = this.#storedLogin(user);
-    if (stored === null) return proof.by === 'proxy' && proof.mayBeCustom ? null : REVOKED;
+    if (stored === null) return REVOKED;
     const now = this.#clock.now();
     const isValid =
       proof.by === 'password'

@@ -25,7 +25,7 @@ import { mailKeys } from '../keys.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
 import { SmtpListener } from '../receive/adapter/listener.js';
-import type { CustomServerOptions } from '../receive/adapter/program-checks.js';
+import type { CustomServerOptions } from '../receive/adapter/program-options.js';
 import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
 import { planMailReload } from '../settings/reload.js';
@@ -99,7 +99,7 @@ export class SmtpNode {
       key: new ProxyKey(calls.advisory, mailKeys(config.namespace)),
       clock,
       unready: () => this.#notReadyReasons(),
-      accept: (socket, client) => this.#servers.serveProxied(socket, client),
+      accept: (socket, client) => void this.#servers.serveProxied(socket, client),
       log: log.child('proxy'),
     });
     this.#statusHandler = this.#buildHandler(
@@ -162,6 +162,7 @@ export class SmtpNode {
 
   /** Starts delivery only, without listening or joining the node registry. */
   async deliver(): Promise<void> {
+    this.#resume();
     await this.service.calls.isAvailable(this.#config.commandTimeoutMs);
     await this.service.capacity.measure();
     await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
@@ -171,6 +172,7 @@ export class SmtpNode {
   }
 
   async #start(hasHttp: boolean, customServer?: SMTPServer): Promise<void> {
+    this.#resume();
     try {
       if (customServer !== undefined) this.#servers.takeServer(customServer);
       if (hasHttp) this.#http = await listenStatus(this.#config, this.#log, this.#statusHandler);
@@ -185,6 +187,7 @@ export class SmtpNode {
     } catch (error) {
       this.#proxyPort.close();
       await this.#http?.close();
+      this.#http = null;
       this.service.limits.stop();
       this.service.store.close();
       throw error;
@@ -199,6 +202,13 @@ export class SmtpNode {
       ...this.#listener.userPorts,
       http: this.httpPort,
     });
+  }
+
+  /** A failed start has closed the store connection, so that the process can exit. */
+  #resume(): void {
+    if (this.#shutdown !== null) return;
+    this.service.store.reopen();
+    this.service.limits.resume();
   }
 
   async #listenForProxies(): Promise<void> {

@@ -6,13 +6,14 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Origin } from '../receive/adapter/proxy-header.js';
+import { LOGIN_LOST } from '../receive/proxied-session.js';
 import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
 import { LinkLostError, type NodeLink } from './node-link.js';
 import type { NodePool, ProxyNode } from './node-pool.js';
 import { ReplayState } from './replay-state.js';
-import { isLeaving, type NodeReply } from './reply.js';
+import { isLeaving, type NodeReply, replyOf } from './reply.js';
 
 export interface ConversationOptions {
   readonly pool: NodePool;
@@ -52,6 +53,7 @@ const CRASHES_MAX = 3;
 /** A link that carried data for this long resets the count of node failures. */
 const STABLE_LINK_MS = 10_000;
 const RETRY_MS = 250;
+const LOG_IN_AGAIN = replyOf(421, LOGIN_LOST);
 
 export class Conversation {
   readonly #options: ConversationOptions;
@@ -60,6 +62,8 @@ export class Conversation {
   #client: ConversationClient = { address: '', port: 0, purpose: 'relay' };
   #replay = new ReplayState(false, 0);
   #link: NodeLink | null = null;
+  /** The link from before STARTTLS. It keeps the connection counted until the next link opens. */
+  #plainLink: NodeLink | null = null;
   #node: ProxyNode | null = null;
   #linkCounter = 0;
   #isGreeted = false;
@@ -93,8 +97,7 @@ export class Conversation {
   /** Resolves with the reply to a line of the client. Rejects with NoNodeError. */
   async ask(line: string): Promise<NodeReply> {
     const reply = await this.#withFailover((link) => link.ask(line));
-    this.#replay.note(line, reply);
-    return reply;
+    return this.#replay.note(line, reply);
   }
 
   /** Sends the next part of a message, after DATA. Rejects with NoNodeError. */
@@ -129,13 +132,14 @@ export class Conversation {
 
   /** Resets the session after the client's TLS handshake. */
   restart(): void {
-    this.#link?.close();
+    this.#plainLink = this.#link;
     this.#link = null;
     this.#replay = new ReplayState(true, this.#replay.messages);
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#plainLink?.close();
     this.#link?.close();
     void this.#replay.discard();
   }
@@ -175,6 +179,7 @@ export class Conversation {
   async #connect(): Promise<{ readonly link: NodeLink; readonly greeting: NodeReply }> {
     const { pool, affinity, clock, waitTimeoutMs } = this.#options;
     const { address } = this.#client;
+    this.#plainLink?.close();
     const deadline = clock.monotonic() + waitTimeoutMs;
     const tried = new Set<ProxyNode>();
     const usual = await affinity.nodeOf(address);
@@ -229,12 +234,13 @@ export class Conversation {
   }
 
   #nextHandshake(): Parameters<NodeConnector['open']>[1] {
-    const { tls, user, loginAt, messages, envelope } = this.#replay;
+    const { tls, named, loginAt, messages, envelope } = this.#replay;
     const connection = this.#linkCounter;
     this.#linkCounter += 1;
     const facts = {
       tls,
-      user,
+      user: named.user,
+      account: named.account,
       loginAt,
       messages,
       repeated: envelope.length,
@@ -260,11 +266,26 @@ export class Conversation {
   async #replaySession(link: NodeLink): Promise<void> {
     const { hello, login, envelope, data } = this.#replay;
     if (hello !== '') await replayCommand(link, hello, 250);
+    if (this.#replay.unnamedLogin.length > 0) await this.#repeatLogin(link);
     for (const line of login) await replayCommand(link, line, 334);
     for (const line of envelope) await replayCommand(link, line, 250);
     if (data === null) return;
     await replayCommand(link, 'DATA', 354);
     for await (const bytes of data.read()) await link.send(bytes);
+  }
+
+  async #repeatLogin(link: NodeLink): Promise<void> {
+    const exchange = this.#replay.unnamedLogin;
+    // The answer to another node's challenge would count as a failed login.
+    if (/\sCRAM-MD5/i.test(exchange[0]!)) throw new NodeRefusedError(LOG_IN_AGAIN);
+    for (const line of exchange) {
+      const reply = await link.ask(line);
+      if (reply.code === 235) return this.#replay.noteRepeatedLogin(reply);
+      if (reply.code === 454 || isLeaving(reply))
+        throw new ReplayError(`AUTH was answered with ${reply.code} ${reply.lines.join(' ')}`);
+      if (reply.code !== 334) break;
+    }
+    throw new NodeRefusedError(LOG_IN_AGAIN);
   }
 }
 

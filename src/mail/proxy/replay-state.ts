@@ -1,6 +1,9 @@
-// Records the commands needed to replay a session on another node. A password is kept only until
-// the login completes.
+// Records the commands needed to replay a session on another node. The proxy never reads a user's
+// name from AUTH: the node names the user, and the password is then forgotten. If the node does
+// not, as before 0.11.0 or for a user that is an object, the next node checks the login again.
 
+import { splitLogin } from '../receive/adapter/proxy-link.js';
+import type { NamedLogin } from '../receive/proxied-session.js';
 import { MessageSpool } from './message-spool.js';
 import type { NodeReply } from './reply.js';
 
@@ -8,7 +11,9 @@ export class ReplayState {
   readonly tls: boolean;
   /** The EHLO or HELO command; empty until one succeeds. */
   hello = '';
-  user = '';
+  named: NamedLogin = { user: '', account: '' };
+  /** The lines of a successful AUTH exchange whose user the node has not named. */
+  unnamedLogin: readonly string[] = [];
   /** Unix ms. Tells the next node whether the password may have been revoked since. */
   loginAt = 0;
   /** The lines of an AUTH exchange in progress. */
@@ -32,16 +37,21 @@ export class ReplayState {
     return this.mail === '' ? [] : [this.mail, ...this.recipients.values()];
   }
 
-  /** Updates the state from a command and the node's reply. */
-  note(line: string, { code }: NodeReply): void {
+  /** Updates the state from a command and the node's reply. Returns the reply for the client. */
+  note(line: string, reply: NodeReply): NodeReply {
+    const { code } = reply;
     const verb = line.slice(0, 4).toUpperCase();
-    if (this.login.length > 0 || verb === 'AUTH') {
-      this.#noteLogin(line, code);
-    } else if (code === 354) {
-      this.data = new MessageSpool();
-    } else if (code === 250 || code === 251) {
-      this.#noteSuccess(verb, line);
-    }
+    if (code === 235) return this.#noteLogin([...this.login, line], reply);
+    if (code === 334) this.login.push(line);
+    else if (this.login.length > 0) this.login = [];
+    else if (code === 354) this.data = new MessageSpool();
+    else if (code === 250 || code === 251) this.#noteSuccess(verb, line);
+    return reply;
+  }
+
+  /** Call when another node has accepted `unnamedLogin`. */
+  noteRepeatedLogin(reply: NodeReply): void {
+    this.#noteLogin(this.unnamedLogin, reply);
   }
 
   /** Ends the transaction after the reply to its data. */
@@ -57,14 +67,13 @@ export class ReplayState {
     await data?.discard();
   }
 
-  #noteLogin(line: string, code: number): void {
-    this.login.push(line);
-    if (code === 334) return;
-    if (code === 235) {
-      this.user = userOf(this.login);
-      this.loginAt = Date.now();
-    }
+  #noteLogin(exchange: readonly string[], { code, lines }: NodeReply): NodeReply {
+    const { text, login } = splitLogin(lines.at(-1) ?? '');
+    if (login !== null) this.named = login;
+    this.unnamedLogin = login === null ? exchange : [];
+    this.loginAt = Date.now();
     this.login = [];
+    return { code, lines: [...lines.slice(0, -1), text] };
   }
 
   #noteSuccess(verb: string, line: string): void {
@@ -82,13 +91,4 @@ export class ReplayState {
     this.mail = '';
     this.recipients.clear();
   }
-}
-
-/** The user of a successful login with AUTH PLAIN or AUTH LOGIN. */
-function userOf([first = '', second = '']: readonly string[]): string {
-  const [, method = '', initial = second] = first.trim().split(/\s+/);
-  const text = Buffer.from(initial, 'base64').toString();
-  if (method.toUpperCase() === 'LOGIN') return text;
-  const [authorize = '', authenticate = ''] = text.split('\0');
-  return authenticate || authorize;
 }

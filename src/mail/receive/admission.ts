@@ -22,6 +22,8 @@ import { SmtpReply } from '../smtp-reply.js';
 import type { ConnectionCharge, TransactionCharges } from './charges.js';
 import type { ClientNames } from './client-names.js';
 import { EarlyCheck } from './early-check.js';
+import { PendingLogins } from './pending-logins.js';
+import type { ProxiedClient } from './proxied-session.js';
 
 export interface ClientIdentity {
   readonly client: string;
@@ -55,21 +57,22 @@ export interface AdmissionOptions {
   readonly log: Logger;
 }
 
-export interface AcceptedLogin {
-  readonly user: string;
-  /** True if the program has accepted it, so that the node knows no such password. */
-  readonly isCustom: boolean;
-}
+const CONNECTION_EVENTS: readonly Counted[] = ['connections', 'open-connections'];
 
-/** A program's own check of a login. Resolves with its user, its refusal, or null for our check. */
-export type CustomLogin = () => Promise<string | SmtpReply | null>;
+/**
+ * A proxied session has several links to nodes, one after another. They share the name of the
+ * connection's charge, so that a login on any of them can release it. Each has its own lease.
+ */
+function chargeNamesOf({ session, connection }: ProxiedClient): TakeOptions {
+  return { nameOf: (of) => (of === 'connections' ? session : `${session}.${connection}`) };
+}
 
 export class ClientAdmission {
   readonly #options: AdmissionOptions;
   readonly #allowlist: AccessList;
   readonly #denylist: AccessList;
   readonly #balancers: Balancers;
-  readonly #pendingLogins = new Map<string, Promise<unknown>>();
+  readonly #loginsByClient = new Map<string, PendingLogins>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -79,23 +82,26 @@ export class ClientAdmission {
   }
 
   /**
-   * The caller must release `charge`. `isCounted` marks a session that has failed over from a node
-   * that already admitted it, or a load balancer's health check.
+   * The caller must release `charge`. `isCounted` marks a load balancer's health check, or a
+   * proxied session that was admitted before its STARTTLS or failover.
    */
   async connect(
     charge: ConnectionCharge,
     client: string,
     isCounted: boolean,
+    proxied?: ProxiedClient,
   ): Promise<SmtpReply | null> {
+    const options = proxied === undefined ? {} : chargeNamesOf(proxied);
     if (isCounted) {
-      const taken = this.#isExempt({ client }) ? [] : ['open-connections' as const];
-      charge.hold(Promise.resolve(this.#options.limits.takeOver(taken, { client })));
+      const wasCharged = proxied !== undefined && proxied.connection > 0;
+      const taken = wasCharged && !this.#isExempt({ client }) ? CONNECTION_EVENTS : [];
+      charge.hold(Promise.resolve(this.#options.limits.takeOver(taken, { client }, options)));
       return null;
     }
     if (this.#denylist.hasClient(client) && !this.#allowlist.hasClient(client)) {
       return new SmtpReply(554, `5.7.1 ${canonicalIp(client)} may not send mail here`);
     }
-    const taken = this.#charge(['connections', 'open-connections'], { client });
+    const taken = this.#charge(CONNECTION_EVENTS, { client }, 1, options);
     charge.hold(taken);
     const receipt = await taken;
     // A connection that closes before its greeting is a health check, and does not count.
@@ -113,63 +119,47 @@ export class ClientAdmission {
     return this.#options.users.resolve(name);
   }
 
-  /**
-   * Serializes each client's logins. A login counts as failed until it is verified, so concurrent
-   * valid logins could otherwise hit the limit.
-   */
+  /** Runs `check` within the limit of failed logins. Resolves with the user or the refusal. */
   async login(
     client: string,
     name: string,
     password: string,
-    customLogin?: CustomLogin,
-  ): Promise<AcceptedLogin | SmtpReply> {
-    const before = this.#pendingLogins.get(client);
-    const own = (async () => {
-      await before?.catch(() => undefined);
-      return this.#verifyLogin(client, name, password, customLogin);
-    })();
-    this.#pendingLogins.set(client, own);
-    try {
-      return await own;
-    } finally {
-      if (this.#pendingLogins.get(client) === own) this.#pendingLogins.delete(client);
-    }
-  }
-
-  async #verifyLogin(
-    client: string,
-    name: string,
-    password: string,
-    customLogin: CustomLogin | undefined,
-  ): Promise<AcceptedLogin | SmtpReply> {
-    const { users, log } = this.#options;
+    check: () => Promise<string | SmtpReply>,
+  ): Promise<string | SmtpReply> {
+    const { users } = this.#options;
     const unavailable = users.refuseLogin(name);
     if (unavailable !== null) return unavailable;
-    // The attempt counts before the password is checked, so parallel guesses cannot exceed the
-    // limit. A device that repeats an outdated password makes one guess.
-    const nameOf = (): string => users.fingerprint(name, password);
-    const taken = await this.#charge(['failed-logins'], { client, user: name }, 1, { nameOf });
-    if (taken.refusal !== null) return taken.refusal;
-    const custom = (await customLogin?.()) ?? null;
-    if (typeof custom === 'string') {
-      taken.giveBack();
-      return { user: custom, isCustom: true };
-    }
-    if (custom !== null) {
-      // A temporary refusal says nothing about the password.
-      if (custom.responseCode < 500 && !taken.isRepeat) taken.giveBack();
-      return custom;
-    }
-    const isCorrect = await users.accepts(name, password).catch((error: unknown) => {
+    // A device that repeats an outdated password makes one guess.
+    const guess = users.fingerprint(name, password);
+    const charge = (): Promise<Receipt> =>
+      this.#charge(['failed-logins'], { client, user: name }, 1, { nameOf: () => guess });
+    return this.#withLoginsOf(client, (logins) => logins.attempt(guess, charge, check));
+  }
+
+  /** Null if the password is correct. Call it only from the `check` of login(). */
+  async checkPassword(client: string, name: string, password: string): Promise<SmtpReply | null> {
+    const { users, log } = this.#options;
+    const isCorrect = await this.#withLoginsOf(client, ({ hashing }) =>
+      hashing.take(() => users.accepts(name, password)),
+    ).catch((error: unknown) => {
       log.error('Password verification failed', { user: name, reason: reasonOf(error) });
       return null;
     });
-    // If a repeated guess could not be verified, its earlier failure must stay counted.
-    if (isCorrect === true || (isCorrect === null && !taken.isRepeat)) taken.giveBack();
-    if (isCorrect === true) return { user: name, isCustom: false };
     if (isCorrect === null)
       return new SmtpReply(454, '4.7.0 Too many concurrent logins, try again later');
-    return new SmtpReply(535, '5.7.8 User name or password is wrong');
+    return isCorrect ? null : new SmtpReply(535, '5.7.8 User name or password is wrong');
+  }
+
+  async #withLoginsOf<T>(client: string, work: (logins: PendingLogins) => Promise<T>): Promise<T> {
+    const logins = this.#loginsByClient.get(client) ?? new PendingLogins();
+    this.#loginsByClient.set(client, logins);
+    logins.callers += 1;
+    try {
+      return await work(logins);
+    } finally {
+      logins.callers -= 1;
+      if (logins.callers === 0) this.#loginsByClient.delete(client);
+    }
   }
 
   async sender(

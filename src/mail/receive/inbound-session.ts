@@ -12,11 +12,10 @@ import { acceptedEvents, filterEvents } from '../queue/entry-events.js';
 import { isSubmission } from '../settings/ports.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { logAccepted, logDropped, logFailedLogin, logHeld } from '../telemetry/mail-log.js';
-import type { CustomLogin } from './admission.js';
 import { ConnectionCharge } from './charges.js';
 import { type ClientLink, isText } from './client-link.js';
 import type { AcceptedMessage, MessageData } from './intake.js';
-import { type ProxiedClient, ProxiedSession } from './proxied-session.js';
+import { type NamedLogin, type ProxiedClient, ProxiedSession } from './proxied-session.js';
 import type { ReceptionState } from './reception-state.js';
 import { loggedClient, logRefusal, type RefusedCommand } from './refusal-log.js';
 import type { SessionListing } from './sessions.js';
@@ -26,6 +25,24 @@ import { InboundTransaction, type TransactionOwner } from './transaction.js';
 const AUTH_FAILURES_MAX = 3;
 const TOO_MANY_LOGINS = new SmtpReply(421, '4.7.0 Too many failed logins');
 export const STOPPING_REPLY = new SmtpReply(421, '4.3.2 This server is stopping');
+/** The queue cannot keep that promise, since a next hop may lack TLS (RFC 8689). */
+const NO_REQUIRETLS = new SmtpReply(555, '5.5.4 REQUIRETLS is not supported');
+
+/** Checks a password against the node's logins. Resolves with the user or the refusal. */
+export type PasswordCheck = (username: string, password: string) => Promise<string | SmtpReply>;
+
+/** A program's own check of a login. Resolves with its user, its refusal, or null for our check. */
+export type CustomLogin = (ours: PasswordCheck) => Promise<string | SmtpReply | null>;
+
+/** Thrown at the end of a message's data, so that this message is received in its place. */
+export class MessageReplacedError extends Error {
+  readonly data: MessageData;
+
+  constructor(data: MessageData) {
+    super('the program has replaced the message');
+    this.data = data;
+  }
+}
 
 export class InboundSession implements TransactionOwner {
   readonly #reception: ReceptionState;
@@ -64,10 +81,21 @@ export class InboundSession implements TransactionOwner {
     return this.#proxied !== null && this.#listing?.state.state !== 'data';
   }
 
-  /** Marks the client as one of helios-proxy. Call it before connect(). */
+  /** What helios-proxy carries to the next node. Null unless the user has a name. */
+  get namedLogin(): NamedLogin | null {
+    const { user } = this.link;
+    return user === '' ? null : { user, account: this.#loginProof?.user ?? '' };
+  }
+
+  /** Marks the client as one of helios-proxy, and continues its login. Call it before connect(). */
   useProxy(client: ProxiedClient): void {
     assert(this.#proxied === null && this.#listing === null, 'a proxy introduces its client first');
     this.#proxied = new ProxiedSession(client);
+    const { user, account, loginAt = this.#reception.options.clock.now() } = client;
+    if (user === '') return;
+    assert(account !== undefined, 'a node has named the user');
+    this.link.user = user;
+    if (account !== '') this.#loginProof = { by: 'proxy', user: account, at: loginAt };
   }
 
   /** Resolves with null if the client is to be greeted. */
@@ -81,24 +109,13 @@ export class InboundSession implements TransactionOwner {
       return this.#refuse('CONNECT', STOPPING_REPLY);
     }
     const isCounted = proxied?.isCounted === true || link.isBalancers;
-    const refusal = await admission.connect(this.#charge, link.address, isCounted);
+    const refusal = await admission.connect(this.#charge, link.address, isCounted, proxied);
     // close() has already run, so nothing would ever remove this session from the registry.
     if (this.#isClosed) return refusal;
     metrics.connections.inc();
     if (refusal !== null) return this.#refuse('CONNECT', refusal);
-    this.#restoreLogin();
     this.#listing ??= this.#register();
     return null;
-  }
-
-  /** Continues a login that another node has checked. The proxy passes the name as it was typed. */
-  #restoreLogin(): void {
-    const { options, hasCustomServer } = this.#reception;
-    const proxied = this.#proxied?.client;
-    if (proxied?.user) this.link.user = options.admission.resolveUser(proxied.user);
-    if (this.link.user === '') return;
-    const at = proxied?.loginAt ?? options.clock.now();
-    this.#loginProof = { by: 'proxy', at, mayBeCustom: hasCustomServer };
   }
 
   #register(): SessionListing {
@@ -131,13 +148,21 @@ export class InboundSession implements TransactionOwner {
     const { link } = this;
     await lists.ensureLoaded();
     const user = admission.resolveUser(username);
-    const login = await admission.login(link.address, user, password, customLogin);
+    let proof: LoginProof | undefined;
+    const checkPassword: PasswordCheck = async (typed, secret) => {
+      const name = admission.resolveUser(typed);
+      const refusal = await admission.checkPassword(link.address, name, secret);
+      if (refusal === null) proof = { by: 'password', user: name, digest: passwordDigest(secret) };
+      return refusal ?? name;
+    };
+    const check = async (): Promise<string | SmtpReply> =>
+      (await customLogin?.(checkPassword)) ?? checkPassword(username, password);
+    const login = await admission.login(link.address, user, password, check);
     if (!(login instanceof SmtpReply)) {
-      if (!login.isCustom)
-        this.#loginProof = { by: 'password', user, digest: passwordDigest(password) };
-      this.#listing?.update({ user: login.user, tls: link.isSecure });
+      this.#loginProof = proof;
+      this.#listing?.update({ user: login, tls: link.isSecure });
       this.#charge.noteLogin();
-      return login.user;
+      return login;
     }
     logFailedLogin(log, { ...loggedClient(link), method, user, reason: login.message });
     this.#authFailures += 1;
@@ -157,7 +182,7 @@ export class InboundSession implements TransactionOwner {
     if (link.user !== '') this.#charge.noteLogin();
     const token = probeTokenIn(sender.address);
     if (token !== null) return this.#answerProbe(token);
-    const refusal = this.#refuseMail(sender.address) ?? (await transaction.checkSender(sender));
+    const refusal = this.#refuseMail(sender) ?? (await transaction.checkSender(sender));
     if (refusal !== null) return this.#refuse('MAIL', refusal, sender.address);
     if (link.user === '' && admission.isOwn({ client: link.address, user: '' })) {
       hiddenProxies.note(link.address, link.helo);
@@ -173,10 +198,11 @@ export class InboundSession implements TransactionOwner {
   }
 
   /** The checks of MAIL that need no store. */
-  #refuseMail(sender: string): SmtpReply | null {
+  #refuseMail({ address, args }: SMTPServerAddress): SmtpReply | null {
     const { draining, options } = this.#reception;
     if (draining) return STOPPING_REPLY;
-    if (!isText(sender)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
+    if (!isText(address)) return new SmtpReply(501, '5.1.7 The address is not UTF-8');
+    if (args && 'REQUIRETLS' in args) return NO_REQUIRETLS;
     const needsLogin =
       isSubmission(this.link.purpose) || this.#proxied?.isSubmission || options.config.authRequired;
     // smtp-server does not enforce a login while AUTH is hidden, as it is before STARTTLS.
@@ -211,7 +237,7 @@ export class InboundSession implements TransactionOwner {
     this.#reception.options.metrics.received.inc();
     listing?.update({ state: 'data' });
     try {
-      const message = await this.#currentTransaction().receive(data);
+      const message = await this.#receive(data);
       if (message === null) {
         this.#reception.options.metrics.accepted.inc();
         return '2.0.0 Ok: report received';
@@ -226,6 +252,15 @@ export class InboundSession implements TransactionOwner {
       return this.#countRefusal(new SmtpReply(451, `4.3.0 ${reasonOf(error)}`));
     } finally {
       listing?.update({ state: 'connected', mailFrom: '', recipients: 0 });
+    }
+  }
+
+  async #receive(data: MessageData): Promise<AcceptedMessage | null> {
+    try {
+      return await this.#currentTransaction().receive(data);
+    } catch (error) {
+      if (error instanceof MessageReplacedError) return this.#receive(error.data);
+      throw error;
     }
   }
 

@@ -2,6 +2,16 @@
 
 import { isSubmission, type Purpose } from '../settings/ports.js';
 
+/** The text of the 421 reply for a session whose login cannot move to another node. */
+export const LOGIN_LOST = '4.7.0 The server of this session has stopped; log in again';
+
+/** A login, as the node that checked it has named it. */
+export interface NamedLogin {
+  readonly user: string;
+  /** The node's login whose password was checked. Empty if a program's onAuth has decided. */
+  readonly account: string;
+}
+
 /** The proxy's handshake line: the client, and the state of its session. */
 export interface ProxiedClient {
   /** Unique among all sessions of all proxies. */
@@ -17,6 +27,8 @@ export interface ProxiedClient {
   readonly tls: boolean;
   /** The authenticated user; empty without a login. */
   readonly user: string;
+  /** See NamedLogin. Proxies before 0.11.0 omit it, and give as `user` what the client typed. */
+  readonly account?: string;
   /** Unix ms of the login. Proxies before 0.6.0 omit it. */
   readonly loginAt?: number;
   /** The number of messages completed in this session. */

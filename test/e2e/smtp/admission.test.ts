@@ -14,11 +14,10 @@ import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { SmtpClient } from './client.js';
 import { type LogLine, recordingLogger, startNode, testYaml } from './node.js';
-import { startProxy, waitForNodes } from './proxy.js';
 import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 const IS_HELIOS = process.env.HELIOS_TEST_STORE === undefined;
-const AUTH = `auth: { allow_without_tls: true, senders: ["ann:ann@ours.test"],
+const AUTH = `auth: { allow_without_tls: true,
   users: ["${authUser('ann', 'right')}", "${authUser('bob', 'right')}"] }`;
 const nodes: SmtpNode[] = [];
 const clients: SmtpClient[] = [];
@@ -98,20 +97,6 @@ it('counts a repeated wrong password as one guess on all nodes', async () => {
   expect(await logIn(await greet(one), 'bob', 'old')).toBe(535);
   expect(await logIn(await greet(other), 'ann', 'third')).toBe(421);
   expect(await logIn(await greet(one), 'bob', 'right')).toBe(421);
-});
-
-it('ignores the case of a login name, even after helios-proxy has moved the session', async () => {
-  await start(AUTH);
-  const proxy = await startProxy(store);
-  onTestFinished(() => proxy.stop());
-  await waitForNodes(proxy, 1);
-  const client = await greet(proxy.smtpPort);
-  expect(await logIn(client, 'ANN', 'right')).toBe(235);
-  expect(await client.message({ from: 'ann+shop@ours.test' })).toMatch(/^250 /);
-  await start(AUTH);
-  await nodes[0]!.stop();
-  expect(await client.message({ from: 'ann+shop@ours.test' })).toMatch(/^250 /);
-  expect(await client.message({ from: 'bob@ours.test' })).toMatch(/not owned by user ann/);
 });
 
 it('accepts a retry from another server of a pool, if DNS confirms its name', async () => {

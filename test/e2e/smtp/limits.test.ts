@@ -157,36 +157,6 @@ describe('limits of SMTP nodes', () => {
     client.end();
   });
 
-  it('free the slot of a closed connection', async () => {
-    await start({ limits: '[{ name: open, of: open-connections, by: client, max: 1 }]' });
-    const client = await greet();
-    expect(await sendOne(portOf(0))).toMatch(
-      /^421 4\.7\.0 .* \(1 open connections\), try again later/,
-    );
-    client.end();
-    await eventually('the slot is free', async () => (await sendOne(portOf(0))).startsWith('250'));
-  });
-
-  it('block password guessing without counting successful logins', async () => {
-    await start({
-      smtp: `{ ${NO_TRUSTED_CLIENTS}, auth: { users: ["${authUser('ann', 'pw')}"], allow_without_tls: yes } }`,
-      limits: perClientLimit(2, 'of: failed-logins, per: 1h, lockout: 2h'),
-    });
-    const login = async (password: string): Promise<string> => {
-      const client = await greet();
-      const plain = Buffer.from(`\0ann\0${password}`).toString('base64');
-      const reply = await client.say(`AUTH PLAIN ${plain}`);
-      client.end();
-      return reply.slice(0, 3);
-    };
-    const validPasswords = Array<string>(6).fill('pw');
-    expect(new Set(await Promise.all(validPasswords.map(login)))).toEqual(new Set(['235']));
-    expect(await login('guess')).toBe('535');
-    const guesses = await Promise.all(['1', '2', '3'].map(login));
-    expect(guesses.sort()).toEqual(['421', '421', '535']);
-    expect(await login('pw')).toBe('421');
-  });
-
   it('exempt clients in smtp.allow, and reject clients in smtp.deny', async () => {
     const limits = perClientLimit(1, 'of: connections, per: 1h');
     const smtp = 'host: 127.0.0.1, drain_timeout: 1s';

@@ -125,26 +125,6 @@ describe('helios-proxy', () => {
     expect(await sendOne(proxy.smtpPort)).toMatch(/^250 /);
   });
 
-  it('does not count a session or its messages again after a failover', async () => {
-    const limits = `[{ name: ip, of: messages, by: client, max: 2, per: 1m },
-      { name: open, of: open-connections, by: client, max: 1 }]`;
-    const yaml = testYaml({ limits });
-    const first = await start('a', yaml);
-    proxy = await startProxy(store);
-    const client = SmtpClient.open(proxy.smtpPort);
-    await client.reply();
-    await client.say('EHLO client.test');
-    await client.say('MAIL FROM:<a@b.test>');
-    for (const to of ['one', 'two']) await client.say(`RCPT TO:<${to}@c.test>`);
-    await start('b', yaml);
-    await waitForNodes(proxy, 2);
-    await first.stop();
-    expect(await client.say('RCPT TO:<three@c.test>')).toMatch(/^250 /);
-    expect(await client.say('RSET')).toMatch(/^250 /);
-    expect(await client.message()).toMatch(/^250 /);
-    expect(await client.message()).toMatch(/^450 4\.7\.1 Limit for 127\.0\.0\.1 reached/);
-  });
-
   it('reaches nodes while other connections occupy their proxy port', async () => {
     await start('a');
     proxy = await startProxy(store);

@@ -19,13 +19,13 @@ export const ANN = authUser('ann', 'secret');
 export const loginCommand = (user: string, password: string): string =>
   `AUTH PLAIN ${Buffer.from(`\0${user}\0${password}`).toString('base64')}`;
 
-const FILES = certificate(temporaryDirectory(), 'own.test');
-export const KEY_PAIR = { cert: readFileSync(FILES.cert), key: readFileSync(FILES.key) };
+export const TLS_FILES = certificate(temporaryDirectory(), 'own.test');
+export const KEY_PAIR = { cert: readFileSync(TLS_FILES.cert), key: readFileSync(TLS_FILES.key) };
 
 const LOGINS: Record<string, SharedMailSettings> = {
   users: { smtp: { auth: { users: [ANN] } } },
   'lists.secret': { lists: { secret: 'a-secret-for-these-tests-0123456789-0123456789' } },
-  'users and smtp.tls': { smtp: { auth: { users: [ANN] }, tls: FILES } },
+  'users and smtp.tls': { smtp: { auth: { users: [ANN] }, tls: TLS_FILES } },
   'users in clear text': { smtp: { auth: { users: [ANN], allow_without_tls: true } } },
 };
 
@@ -139,7 +139,8 @@ async function checkServer(port: number, own: SMTPServerOptions, logins: string)
     const expected = [allowsClearText ? ['AUTH'] : [], hasCertificate ? ['STARTTLS'] : []].flat();
     expect(await offers(plain)).toEqual(expected);
     expect(await plain.say('VRFY ann')).toMatch(/^500 /);
-    if (!allowsClearText) expect(await plain.say(loginCommand('ann', 'secret'))).toMatch(/^500 /);
+    const refusal = hasCertificate ? /^530 5\.7\.0 Must issue a STARTTLS/ : /^500 /;
+    if (!allowsClearText) expect(await plain.say(loginCommand('ann', 'secret'))).toMatch(refusal);
     if (!hasCertificate) expect(await plain.say('STARTTLS')).toMatch(/^500 /);
     plain.end();
   }

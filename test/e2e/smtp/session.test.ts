@@ -195,7 +195,7 @@ describe('SMTP node', () => {
     const capabilities = await plain.say('EHLO client.test');
     expect(capabilities).toContain('STARTTLS');
     expect(capabilities).not.toContain('AUTH');
-    expect(await plain.say('AUTH PLAIN AGFsaWNlAHNlOmNyZXQ=')).toMatch(/^500 /);
+    expect(await plain.say('AUTH PLAIN AGFsaWNlAHNlOmNyZXQ=')).toMatch(/^530 /);
     await plain.say('MAIL FROM:<a@b>');
     expect(await plain.say('RCPT TO:<x@elsewhere.test>')).toMatch(/^554 5\.7\.1 /);
     expect(await plain.say('RCPT TO:<x@OURS.test>')).toMatch(/^250 /);

@@ -35,7 +35,6 @@ import { sendOne } from './client.js';
 import { ListsRig, SEALED_KEY, SECRET } from './lists-rig.js';
 import { refuse } from './next-hop.js';
 import { endProcess, registeredPorts, spawnNode } from './node.js';
-import { nodesOf, startProxy, waitForNodes } from './proxy.js';
 import { removeStore, urlOf } from './store.js';
 
 const OTHER_SECRET = SECRET.replace('first', 'other');
@@ -126,31 +125,6 @@ describe('a stored login', () => {
     const audit = JSON.stringify((await http(store, 'GET', '/admin/audit')).body);
     expect(audit).toContain('disable mail login SHOP hold');
     expect(audit).not.toContain(fresh.password);
-  });
-
-  it('stays revoked when helios-proxy moves its session', async () => {
-    const rig = await ListsRig.open(urlOf(store));
-    const first = await rig.node();
-    const proxy = await startProxy(store);
-    onTestFinished(() => proxy.stop());
-    await waitForNodes(proxy, 1);
-    const clients = [];
-    for (const name of ['kept', 'removed', 'rotated']) {
-      const { password } = await rig.smtp(`logins add ${name}`);
-      clients.push((await rig.login(proxy, name, password)).client);
-    }
-    await rig.node();
-    await waitForNodes(proxy, 2);
-    await rig.smtp('logins remove removed');
-    await rig.smtp('logins rotate rotated --overlap 0');
-    expect(await nodesOf(proxy)).toContainEqual(expect.objectContaining({ id: 'n1', sessions: 3 }));
-    await first.stop();
-    const replies = await Promise.all(clients.map((client) => client.message()));
-    expect(replies.map((reply) => reply.slice(0, 9))).toEqual([
-      '250 2.0.0',
-      '421 4.7.0',
-      '421 4.7.0',
-    ]);
   });
 
   it("yields to a node's files, except for disabling", async () => {

@@ -42,6 +42,8 @@ export class SmtpCallbacks {
   readonly #clients = new WeakMap<SMTPServerSession, ServedClient>();
   /** Connected clients by id, for a program that passes us a copy of smtp-server's session. */
   readonly #connected = new Map<string, ServedClient>();
+  /** The onAuth callbacks that accept only the node's own logins. */
+  readonly builtInLogins = new WeakSet<ServerOptions['onAuth']>();
   /** The server of a program that uses the library; null until the program passes it to start(). */
   customServer: SMTPServer | null = null;
   /** The mail node of a test cluster wraps the callbacks of its own servers. */
@@ -56,7 +58,7 @@ export class SmtpCallbacks {
   optionsFor(purpose: Purpose): ServerOptions {
     const { config, tls } = this.#reception.options;
     const connect = this.#connect.bind(this);
-    return this.customize({
+    const options: ServerOptions = {
       ...protocolOptions(config, tls, purpose),
       resolver: {
         reverse: (address, done) => {
@@ -99,12 +101,15 @@ export class SmtpCallbacks {
         this.sessionOf(state).close();
         this.#connected.delete(state.id);
       },
-    });
+    };
+    this.builtInLogins.add(options.onAuth);
+    return this.customize(options);
   }
 
   /** Our own servers call this for each new connection. Other servers' ports count as `relay`. */
   open(connection: SMTPConnection, purpose: Purpose, pipelined: () => Iterable<string>): void {
     this.#add(new ServerLink(connection.session, purpose, pipelined), connection);
+    this.#trackById(connection.session);
   }
 
   /** Marks a new connection as one from helios-proxy. */

@@ -6,6 +6,7 @@
 //
 // The commands that a program disables for its server or for a session stay disabled too.
 
+import { TLSSocket } from 'node:tls';
 import type { SMTPServer } from 'smtp-server';
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { ReceptionState } from '../reception-state.js';
@@ -15,6 +16,7 @@ import { hasCertificate, missingCertificate, removeSampleKey } from './sample-ke
 
 const INSECURE_AUTH_IGNORED =
   'allowInsecureAuth has no effect; set smtp.auth.allow_without_tls to allow logins in clear text';
+const NEEDS_STARTTLS = '5.7.0 Must issue a STARTTLS command first';
 const OLD_PACKAGE = 'smtp-server is older than 3.21; create the server with mail.createServer()';
 
 export class CommandRules {
@@ -50,6 +52,7 @@ export class CommandRules {
     const isSupported = connection._isSupported.bind(connection);
     connection._isSupported = (name) =>
       isSupported(name) && this.#allows(connection, name.trim().toUpperCase());
+    this.#askForTls(connection, () => isSupported('AUTH') && this.#loginAwaitsTls(connection));
     if (this.#reception.hasCustomServer) this.#keepDemandingLogin(connection, isSupported);
   }
 
@@ -58,7 +61,9 @@ export class CommandRules {
     return Boolean(options.allowInsecureAuth) && !this.#reception.options.config.authInsecure;
   }
 
-  #allows({ session, _server: { options } }: SMTPConnection, command: string): boolean {
+  #allows(connection: SMTPConnection, command: string, isSecure?: boolean): boolean {
+    const { session, _server: server } = connection;
+    const { options } = server;
     // In smtp-server, a session's list replaces the server's list.
     if (options.disabledCommands.includes(command)) return false;
     if (session.disabledCommands?.some((name) => String(name).toUpperCase() === command))
@@ -67,7 +72,29 @@ export class CommandRules {
     if (command !== 'AUTH') return true;
     const { hasCustomServer, options: node } = this.#reception;
     const hasLogins = hasCustomServer || !node.lists.logins.isEmpty;
-    return hasLogins && (session.secure || node.config.authInsecure);
+    return hasLogins && ((isSecure ?? session.secure) || node.config.authInsecure);
+  }
+
+  /** True if the client could log in after STARTTLS. */
+  #loginAwaitsTls(connection: SMTPConnection): boolean {
+    if (connection.session.secure || !this.#allows(connection, 'AUTH', true)) return false;
+    // A session in clear text on a TLS socket comes from helios-proxy, which answers STARTTLS.
+    return connection._socket instanceof TLSSocket || connection._isSupported('STARTTLS');
+  }
+
+  /** smtp-server answers a hidden AUTH like an unknown command, with 500. RFC 3207 has 530. */
+  #askForTls(connection: SMTPConnection, awaitsTls: () => boolean): void {
+    const onCommand = connection._onCommand.bind(connection);
+    const send = connection.send.bind(connection);
+    let isAuth = false;
+    connection._onCommand = (command, done) => {
+      isAuth = /^AUTH(?: |$)/i.test(command.toString('latin1', 0, 5));
+      onCommand(command, done);
+    };
+    connection.send = (code, data, context) => {
+      if (code === 500 && isAuth && awaitsTls()) send(530, NEEDS_STARTTLS, false);
+      else send(code, data, context);
+    };
   }
 
   /** smtp-server demands no login while AUTH is hidden, and a program may rely on that demand. */

@@ -17,8 +17,10 @@ import { acceptProxyHeaders } from './balanced-sockets.js';
 import type { SmtpCallbacks } from './callbacks.js';
 import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handshake-log.js';
 import { MailServer } from './mail-server.js';
-import { type CustomServerOptions, ProgramChecks } from './program-checks.js';
+import { ProgramChecks } from './program-checks.js';
+import { type CustomServerOptions, customServerOptions } from './program-options.js';
 import { hasLogins } from './protocol.js';
+import { endUnnamedSession, hasTypedName, nameLogins, resolveTypedName } from './proxied-login.js';
 import { missingCertificate } from './sample-key.js';
 
 export interface ListenerOptions {
@@ -45,12 +47,15 @@ interface Address {
 
 const DRAIN_POLL_MS = 25;
 const CLOSE_GRACE_MS = 500;
+const LISTEN_SYSCALLS: readonly unknown[] = ['listen', 'bind', 'getaddrinfo'];
 
 export class SmtpListener {
   readonly #options: ListenerOptions;
   #connections: Connections = new Set();
   #ports: readonly ServerPort[] = [];
   #proxyServers: Readonly<Record<'relay' | 'submission', SMTPServer>> | null = null;
+  /** The servers from `serverOptions` that start() has seen, which may fail and run again. */
+  readonly #equipped = new WeakSet<SMTPServer>();
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -73,11 +78,15 @@ export class SmtpListener {
   /** Builds a server for a program, which may pass it to takeServer() or listen by itself. */
   createCustomServer(program: CustomServerOptions): SMTPServer {
     const { callbacks, reception } = this.#options;
-    const options = new ProgramChecks(program, callbacks, reception).serverOptions();
+    const ours = callbacks.optionsFor('relay');
+    const options = customServerOptions(program, ours, reception.options.config);
     reception.hasCustomServer = true;
-    // The store calls of a pipelined recipient must not precede the program's check.
-    const looksAhead = program.onRcptTo === undefined;
-    const server = this.#createServer('relay', options, new Set(), looksAhead);
+    const server = this.#createServer(
+      'relay',
+      options,
+      new Set(),
+      (created) => new ProgramChecks({ server: created, program, ours, callbacks, reception }),
+    );
     callbacks.rules.secure(server);
     return server;
   }
@@ -86,11 +95,7 @@ export class SmtpListener {
   takeServer(server: SMTPServer): void {
     if (!(server instanceof MailServer)) this.#equipForeignServer(server);
     const { smtpHost, smtpPort: port } = this.#options.config;
-    const address = server.server.address();
-    const opened =
-      typeof address === 'object' && address !== null
-        ? { host: address.address, port: address.port }
-        : { host: smtpHost, port: 0 };
+    const opened = boundAddress(server) ?? { host: smtpHost, port: 0 };
     this.#options.callbacks.customServer = server;
     this.#connections = server.connections;
     this.#ports = [{ port, purpose: 'relay', server, opened }];
@@ -104,6 +109,8 @@ export class SmtpListener {
       if (problem !== null) throw new OperationalError('E_CONFIG', problem);
       callbacks.rules.secure(server);
     }
+    if (this.#equipped.has(server)) return;
+    this.#equipped.add(server);
     this.#listenForErrors(server);
     acceptProxyHeaders(server);
   }
@@ -128,7 +135,12 @@ export class SmtpListener {
   /** Rejects with E_LISTEN. After stop(), it binds the same ports again. */
   async listen(): Promise<void> {
     try {
-      for (const one of this.#ports.filter(({ server }) => !server.server.listening)) {
+      for (const one of this.#ports) {
+        if (one.server.server.listening) {
+          // A program's own call of listen() may have completed only after takeServer().
+          one.opened = boundAddress(one.server) ?? one.opened;
+          continue;
+        }
         const { host, port: last } = one.opened;
         const port = await listenOrExplain(withIpv4Fallback(host, last || one.port), 'SMTP', (at) =>
           bindServer(one.server, at),
@@ -143,13 +155,21 @@ export class SmtpListener {
   }
 
   /** Serves the client of a proxy. The proxy waits for the greeting. */
-  serveProxied(socket: TLSSocket, client: ProxiedClient): void {
+  async serveProxied(socket: TLSSocket, client: ProxiedClient): Promise<void> {
+    const { callbacks, reception } = this.#options;
     if (this.#proxyServers === null) {
       socket.destroy();
       return;
     }
     const { relay, submission } = this.#proxyServers;
     const server = isSubmission(client.purpose ?? 'relay') ? submission : relay;
+    if (hasTypedName(client)) {
+      // A program's onAuth may have given the session to any user.
+      const isTrusted = callbacks.builtInLogins.has(server.onAuth);
+      const named = isTrusted ? await resolveTypedName(client, reception.options) : null;
+      if (socket.destroyed) return;
+      return named === null ? endUnnamedSession(socket, client) : this.serveProxied(socket, named);
+    }
     // An earlier connection of the same session may still be open, so the id includes a counter.
     const id = `${client.session}.${client.connection}`;
     server.connect(socket, { id, remoteAddress: client.address, remotePort: client.port });
@@ -158,7 +178,10 @@ export class SmtpListener {
       if (connection._socket !== socket) continue;
       connection.secure = client.tls;
       connection.session.secure = client.tls;
-      this.#options.callbacks.useProxy(connection.session, client);
+      callbacks.useProxy(connection.session, client);
+      // An older proxy would pass the name on to the client.
+      if (client.account === undefined) continue;
+      nameLogins(connection, () => callbacks.sessionOf(connection.session).namedLogin);
     }
   }
 
@@ -176,18 +199,21 @@ export class SmtpListener {
     purpose: Purpose,
     options: SMTPServerOptions = this.#options.callbacks.optionsFor(purpose),
     connections = this.#connections,
-    looksAhead = true,
+    addChecks?: (server: MailServer) => ProgramChecks,
   ): MailServer {
     const { callbacks, reception } = this.#options;
-    const server = new MailServer(options, connections, {
+    const server: MailServer = new MailServer(options, connections, {
+      // The store calls of a pipelined recipient must not precede the program's check.
       onOpen: (connection, pipelined) =>
-        callbacks.open(connection, purpose, looksAhead ? pipelined : () => []),
+        callbacks.open(connection, purpose, () => (checks?.checksRecipients ? [] : pipelined())),
+      hidesAuth: () => checks?.offersAuth() === false,
       onRefused: (state, command, code, text) =>
         callbacks.sessionOf(state).noteRefusal(command, code, text),
       skipsGreetingDelay: (client) => isSubmission(purpose) || reception.mayRelay(client),
     });
-    const onSecure = server.onSecure.bind(server);
-    server.onSecure = (socket, session, done) => {
+    const checks = addChecks?.(server);
+    const onSecure = server.view.onSecure.bind(server);
+    server.view.onSecure = (socket, session, done) => {
       // With the option `secured`, something in front of the server has terminated TLS.
       if (socket instanceof TLSSocket) callbacks.noteTls(socket, session);
       onSecure(socket, session, done);
@@ -201,7 +227,12 @@ export class SmtpListener {
   /** An unhandled error event would crash the process when a client resets its connection. */
   #listenForErrors(server: SMTPServer): void {
     const { log } = this.#options;
-    server.on('error', (error: HandshakeFailure) => {
+    server.prependListener('error', (error: HandshakeFailure & NodeJS.ErrnoException) => {
+      if (LISTEN_SYSCALLS.includes(error.syscall)) {
+        // As with any server, a port that cannot be opened ends a program that does not handle it.
+        if (server.listenerCount('error') === 1) throw error;
+        return;
+      }
       const client = error.remoteAddress ?? error.meta?.remoteAddress ?? 'unknown';
       if (isTlsError(error)) logFailedHandshake(log, client, error);
       else log.debug('SMTP connection failed', { reason: error.message });
@@ -247,10 +278,16 @@ function bindServer(server: SMTPServer, at: Address): Promise<number> {
     server.once('error', reject);
     server.listen({ ...at, backlog: LISTEN_BACKLOG }, () => {
       server.off('error', reject);
-      const address = server.server.address();
-      resolve(typeof address === 'object' && address !== null ? address.port : at.port);
+      resolve(boundAddress(server)?.port ?? at.port);
     });
   });
+}
+
+function boundAddress({ server }: SMTPServer): Address | null {
+  const bound = server.address();
+  return typeof bound === 'object' && bound !== null
+    ? { host: bound.address, port: bound.port }
+    : null;
 }
 
 function disconnect(connection: Connection): void {

@@ -16,6 +16,7 @@ export interface ServerHooks {
   /** `pipelined` lists the recipients that directly follow the connection's current command. */
   onOpen(connection: SMTPConnection, pipelined: () => Iterable<string>): void;
   onRefused(session: SMTPServerSession, command: RefusedCommand, code: number, text: string): void;
+  hidesAuth?(): boolean;
   /** Exempts an address from the 100 ms delay with which smtp-server detects early talkers. */
   skipsGreetingDelay(client: string): boolean;
 }
@@ -24,6 +25,11 @@ type Done = () => void;
 
 export class MailServer extends SMTPServer {
   readonly hooks: ServerHooks;
+  /**
+   * The server as its connections see it. It inherits everything, but callbacks that are set here
+   * stay in place whatever a program assigns to the server.
+   */
+  readonly view: MailServer = Object.create(this);
 
   /** `connections` may be shared, so that `maxClients` covers several servers. */
   constructor(options: SMTPServerOptions, connections: Set<SMTPConnection>, hooks: ServerHooks) {
@@ -33,7 +39,7 @@ export class MailServer extends SMTPServer {
   }
 
   override connect(socket: Socket, options?: SMTPConnectionOptions): void {
-    const connection = new MailConnection(this, socket, options);
+    const connection = new MailConnection(this.view, socket, options);
     this.connections.add(connection);
     connection.on('error', (error) => this.emit('error', error));
     connection.on('connect', (client) => this.emit('connect', client));
@@ -123,8 +129,9 @@ class MailConnection extends SMTPConnection {
 
   /** The library demands a login only where AUTH is supported. `smtp test` needs no login. */
   override _isSupported(name: string): boolean {
+    if (name !== 'AUTH') return super._isSupported(name);
     const isProbe = this.#command?.verb === 'MAIL' && probeTokenIn(this.#command.address) !== null;
-    return !(isProbe && name === 'AUTH') && super._isSupported(name);
+    return !isProbe && !this.#hooks.hidesAuth?.() && super._isSupported(name);
   }
 
   override handler_MAIL(command: Buffer, callback: Done): void {

@@ -24,7 +24,6 @@ export function protocolOptions(
     closeTimeout: config.drainTimeoutMs,
     hideENHANCEDSTATUSCODES: false,
     hideDSN: false,
-    // REQUIRETLS cannot be honoured, since a next hop may lack TLS.
     hideREQUIRETLS: true,
     disabledCommands,
     authMethods: ['PLAIN', 'LOGIN'],

@@ -1,5 +1,6 @@
 // The protocol between helios-proxy and a node. Both authenticate with TLS-PSK, using a key from
 // the store. The proxy sends a ProxiedClient as one line of JSON, followed by ordinary SMTP.
+// The node names the user at the end of its 235 reply, and the proxy removes that name.
 
 import type { ConnectionOptions } from 'node:tls';
 import type { StoreCalls } from '../../../client/connection/call-policy.js';
@@ -7,6 +8,7 @@ import { script } from '../../../client/jobs/lua.js';
 import { systemEntropy } from '../../../platform/entropy.js';
 import type { MailKeys } from '../../keys.js';
 import * as lua from '../../lua/texts.js';
+import type { NamedLogin } from '../proxied-session.js';
 
 export const HELLO_BYTES_MAX = 4_096;
 export const PROXY_IDENTITY = 'helios-proxy';
@@ -21,6 +23,22 @@ export const PROXY_TLS = {
   minVersion: 'TLSv1.2',
   maxVersion: 'TLSv1.2',
 } as const satisfies ConnectionOptions;
+
+const LOGIN_SUFFIX = / login=([\w-]+)$/;
+
+/** Appends the login to the text of a 235 reply, unless it would not fit into a handshake. */
+export function withLogin(text: string, { user, account }: NamedLogin): string {
+  const json = Buffer.from(JSON.stringify({ user, account }));
+  return json.length > HELLO_BYTES_MAX / 2 ? text : `${text} login=${json.toString('base64url')}`;
+}
+
+/** Splits the text of a 235 reply. `login` is null if the node has not named the user. */
+export function splitLogin(line: string): { text: string; login: NamedLogin | null } {
+  const match = LOGIN_SUFFIX.exec(line);
+  if (match === null) return { text: line, login: null };
+  const login = JSON.parse(Buffer.from(match[1]!, 'base64url').toString()) as NamedLogin;
+  return { text: line.slice(0, match.index), login };
+}
 
 const KEY_BYTES = 32;
 
