@@ -1,40 +1,40 @@
 // `doctor` checks for mail that does not leave, whatever the cause. These are only warnings,
-// because a few mistyped addresses look like an outage while no other mail is sent.
+// because many mistyped addresses in a row look like an outage.
 
 import { QUOTED_REPLY } from '../base/advice-commands.js';
 import { formatDuration, pluralize } from '../base/quantities.js';
 import { escapeControls } from '../base/visible-text.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { type MessageTally, readBacklog, readFailureRun } from '../mail/queue/backlog.js';
+import { OUTAGE_MESSAGES } from '../mail/queue/stalled-mail.js';
 import type { Finding } from './findings.js';
-
-/** More than a few typos. The alert HeliosMailStalled has the same threshold. */
-const OUTAGE_MESSAGES = 10;
 
 const OLD_ADVICE =
   'A few such messages are normal: mistyped domains and full mailboxes are retried until ' +
   'queue.max_age. helios-cli queue --older 1h shows the replies.';
 const STALLED_ADVICE =
-  'helios-cli queue shows the replies. Fix the cause, then run helios-cli queue flush.';
+  'helios-cli queue destinations shows the replies. Fix the cause, then run helios-cli queue flush.';
 const FAILED_ADVICE =
   'helios-cli queue --state failed shows the replies. This finding ends within a minute of the ' +
   'next delivery.';
 
 export async function backlogFindings(store: JobStore, namespace: string): Promise<Finding[]> {
-  const [{ old, stalled }, failed] = await Promise.all([
+  const [{ old, stalled, stalledDestinations }, failed] = await Promise.all([
     readBacklog(store, namespace),
     readFailureRun(store, namespace),
   ]);
   const waiting =
     stalled.count >= OUTAGE_MESSAGES
-      ? warnOf(
-          stalled,
-          'stalled: the next hop has accepted no mail for over an hour',
-          STALLED_ADVICE,
-        )
+      ? warnOf(stalled, stalledText(stalledDestinations), STALLED_ADVICE)
       : warnOf(old, 'waiting for over an hour', OLD_ADVICE);
   if (failed.count < OUTAGE_MESSAGES) return waiting;
   return [...waiting, ...warnOf(failed, 'failed since mail was last delivered', FAILED_ADVICE)];
+}
+
+function stalledText([worst = '', ...others]: readonly string[]): string {
+  const more =
+    others.length === 0 ? 'has' : `and ${pluralize(others.length, 'other destination')} have`;
+  return `stalled: ${worst} ${more} accepted no mail for over an hour`;
 }
 
 function warnOf(

@@ -22,6 +22,8 @@ const SLICE_MS = 5;
 const COMMANDS_PER_CLOCK_CHECK = 50;
 /** One of these can take a whole slice, so the clock is checked before each. */
 const BULK_COMMANDS = new Set(['hscan', 'mget']);
+/** So can a command with more arguments than this. */
+const BULK_ARGUMENTS = 100;
 /** ASCII text is the same in Latin-1 and UTF-8, so it needs no conversion. */
 const ASCII = /^[ -~]*$/;
 
@@ -51,7 +53,9 @@ export class LocalReads implements Pick<JobStore, 'command'> {
     const { commands, group, clock } = this.#server;
     this.#commandCount += 1;
     const isCheckDue =
-      BULK_COMMANDS.has(name) || this.#commandCount % COMMANDS_PER_CLOCK_CHECK === 0;
+      BULK_COMMANDS.has(name) ||
+      args.length > BULK_ARGUMENTS ||
+      this.#commandCount % COMMANDS_PER_CLOCK_CHECK === 0;
     if (isCheckDue && clock.monotonic() > this.#yieldAt) {
       await pause(clock, 0);
       this.#yieldAt = clock.monotonic() + SLICE_MS;

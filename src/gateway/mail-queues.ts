@@ -3,7 +3,13 @@
 
 import { repeatFor } from '../client/calls/time-limit.js';
 import { evaluate, type JobStore } from '../client/jobs/store.js';
-import type { DomainPage, MailPage, MailState } from '../mail/queue/mail-entry.js';
+import type {
+  DestinationOverview,
+  DestinationPage,
+  DomainPage,
+  MailPage,
+  MailState,
+} from '../mail/queue/mail-entry.js';
 import { type MailFilter, QueueControl } from '../mail/queue/queue-control.js';
 import { QueueScan } from '../mail/queue/queue-scan.js';
 import type { Server } from '../store/server/server.js';
@@ -45,6 +51,7 @@ export class MailQueues {
   readonly #server: Server;
   /** An LRU cache of listings, by query. */
   readonly #listCache = new Map<string, CachedValue<Listing>>();
+  readonly #overviewCache = new Map<string, CachedValue<DestinationOverview>>();
   /** Counts changes made through this node. Each change invalidates the cached listings. */
   #changeCount = 0;
 
@@ -110,32 +117,48 @@ export class MailQueues {
     return { domains, ...scan.continuation };
   }
 
+  async destinations(call: MailCall, limit: number): Promise<DestinationPage> {
+    const destinations = await (await this.read(call)).destinations();
+    const make = async (): Promise<DestinationOverview> => (await this.read(call)).overview(limit);
+    return {
+      destinations,
+      ...(await this.#cached(this.#overviewCache, call, [limit], make).get()),
+    };
+  }
+
   #cachedList(
     call: MailCall,
     filter: MailFilter,
     limit: number,
     range: ScanRange,
   ): CachedValue<Listing> {
-    const query = [call.input.namespace, filter, limit, range.scan, range.cursor];
-    const cacheKey = JSON.stringify([call.caller!.user.name, query]);
     const make = async (): Promise<Listing> => {
       const scan = new QueueScan(range.scan, range.cursor);
       const found = await (await this.read(call)).list(filter, limit, scan);
       return { ...found, is_partial: scan.isPartial, ...scan.continuation };
     };
-    const list =
-      this.#listCache.get(cacheKey) ??
+    return this.#cached(this.#listCache, call, [filter, limit, range.scan, range.cursor], make);
+  }
+
+  #cached<T>(
+    cache: Map<string, CachedValue<T>>,
+    call: MailCall,
+    query: readonly unknown[],
+    make: () => Promise<T>,
+  ): CachedValue<T> {
+    const cacheKey = JSON.stringify([call.caller!.user.name, call.input.namespace, query]);
+    const value =
+      cache.get(cacheKey) ??
       new CachedValue(this.#server.clock, make, {
         dutyCycle: DUTY_CYCLE,
         maxTtlMs: TTL_MS_MAX,
         version: () => this.#changeCount,
       });
-    this.#listCache.delete(cacheKey);
-    this.#listCache.set(cacheKey, list);
-    const [oldest] = this.#listCache.keys();
-    if (this.#listCache.size > CACHED_LISTS_MAX && oldest !== undefined)
-      this.#listCache.delete(oldest);
-    return list;
+    cache.delete(cacheKey);
+    cache.set(cacheKey, value);
+    const [oldest] = cache.keys();
+    if (cache.size > CACHED_LISTS_MAX && oldest !== undefined) cache.delete(oldest);
+    return value;
   }
 
   #queueControl({ input }: MailCall, store: JobStore): QueueControl {

@@ -17,6 +17,9 @@ type SideKey =
   | 'flushes'
   // history/streams.ts
   | 'history'
+  // queue/destination-figures.ts
+  | 'figures'
+  | 'figure-expiry'
   // queue/kept-mail.ts
   | 'kept-unreported'
   // queue/waiting-bounces.ts
@@ -29,9 +32,7 @@ type SideKey =
   | 'wanted'
   | 'pauses'
   | 'paused'
-  | 'pause-expiry'
-  | 'parked'
-  | 'parking';
+  | 'pause-expiry';
 
 export class QueueLayout {
   readonly messages: QueueKeys;

@@ -1,4 +1,4 @@
-// helios-cli and the dashboard show a paused destination and the reason.
+// helios-cli, the HTTP API and the dashboard show a paused destination and the reason.
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -19,7 +19,7 @@ beforeAll(async () => {
   gateway = `127.0.0.1:${await freePort()}`;
   store = await startAlone(join(temporaryDirectory(), 'data'), [`-gateway-listen=${gateway}`]);
   rig = await OutboundRig.open(urlOf(store));
-  const hop = await rig.provider((verb) => (verb === 'AUTH' ? REFUSAL : undefined));
+  const hop = await rig.provider((verb) => (verb === 'AUTH' ? `${REFUSAL} \x1b[2J` : undefined));
   await rig.start(`host: "${hop.address}", user: ann, password: pw`);
   await rig.send(1);
   await rig.logged('deferred');
@@ -35,6 +35,21 @@ it('helios-cli lists a destination that is paused after a refused login', async 
   expect(await jsonAt(store, 'queue', 'destinations')).toMatchObject([
     { state: 'paused', cause: 'login' },
   ]);
+});
+
+it('helios-cli and the HTTP API show the same destination with its waiting mail', async () => {
+  const { out } = await at(store, 'queue', 'destinations');
+  expect(out).toMatch(
+    /^127\.0\.0\.1:\d+ +paused, probe in .* 1 .*\n +last refusal.* 535 5\.7\.8 /m,
+  );
+  expect(out).not.toContain('\x1b');
+  const overview = [{ state: 'paused', waiting: 1, restrictions: [{ cause: 'login' }] }];
+  expect(await jsonAt(store, 'queue', 'destinations', '--figures')).toMatchObject({ overview });
+  expect(await (await fetch(`http://${gateway}/v1/mail/destinations`)).json()).toMatchObject({
+    destinations: [{ state: 'paused', cause: 'login' }],
+    overview,
+    total: 1,
+  });
 });
 
 it.skipIf(!HAS_BROWSER)(

@@ -179,7 +179,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} messages wait for a next hop that has accepted no mail for an hour"
+          summary: "{{ $value }} messages wait for a destination that has accepted no mail for an hour"
       - alert: HeliosBounceUndeliverable
         expr: max by (job) (queue_resendable_messages{job="helios-mail"}) > 0
         labels: {severity: warning}

@@ -4,12 +4,7 @@ import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { describeReach } from '../../mail/history/reader.js';
-import type {
-  DestinationStatus,
-  MailDetails,
-  MailEntry,
-  MailList,
-} from '../../mail/queue/mail-entry.js';
+import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
 import {
   AGES_MINUTES,
   MAIL_STATES,
@@ -20,6 +15,7 @@ import {
 import { describeRefusal, type ResendRefusal } from '../../mail/queue/resend.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
+import { overviewLines, restrictionLines } from './mail-destinations.js';
 import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
@@ -43,6 +39,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   NAMESPACE,
 ];
 const ALL_OPTION: SubcommandOption = { flags: '--all', help: 'all messages' };
+const DESTINATIONS_SHOWN = 20;
 const DEFAULT_LIMIT = 10_000;
 const LIMIT_OPTION: SubcommandOption = {
   flags: '--limit <n>',
@@ -68,8 +65,19 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
   {
     name: 'queue destinations',
     args: '',
-    help: 'list destinations that are throttled or paused',
-    options: [NAMESPACE],
+    help: 'show how mail stands with each destination, the worst first',
+    options: [
+      {
+        flags: '--limit <n>',
+        help: `maximum number of destinations to list (default: ${DESTINATIONS_SHOWN})`,
+        read: wholeNumber,
+      },
+      {
+        flags: '--figures',
+        help: 'with --json, print the figures, not only pauses and throttling',
+      },
+      NAMESPACE,
+    ],
     run: listDestinations,
   },
   HISTORY_SUBCOMMAND,
@@ -219,7 +227,7 @@ async function showSummary(
   const control = await openQueue(session, given);
   const domains = await control.summary(filterOf(given), given.senders === true ? 'from' : 'to');
   const restricted = await control.destinations();
-  const below = restricted.length === 0 ? [] : ['', ...destinationLines(restricted)];
+  const below = restricted.length === 0 ? [] : ['', ...restrictionLines(restricted, Date.now())];
   if (domains.length === 0) return { lines: ['No messages.', ...below], data: [] };
   const last = `${AGES_MINUTES.at(-1)}+`;
   const heading = ['DOMAIN', ' TOTAL', ...[...AGES_MINUTES, last].map((limit) => ` ${limit}`)];
@@ -236,18 +244,11 @@ async function listDestinations(
   _args: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const found = await (await openQueue(session, given)).destinations();
-  if (found.length === 0) return { lines: ['No destination is throttled or paused.'], data: [] };
-  return { lines: destinationLines(found), data: found };
-}
-
-function destinationLines(found: readonly DestinationStatus[]): string[] {
-  const now = Date.now();
-  const rows = found.map(({ name, state, connections, until, reason }) => {
-    const probe = until === null || until <= now ? '' : `, probe in ${formatDuration(until - now)}`;
-    return [name, state + probe, String(connections), reason];
-  });
-  return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
+  const control = await openQueue(session, given);
+  if (session.isJson && given.figures !== true)
+    return { lines: [], data: await control.destinations() };
+  const found = await control.overview(Number(given.limit ?? DESTINATIONS_SHOWN));
+  return { lines: overviewLines(found, Date.now()), data: found };
 }
 
 async function showMessage(

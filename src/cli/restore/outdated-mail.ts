@@ -8,6 +8,7 @@ import { decodeEvents, isFinal } from '../../mail/history/events.js';
 import type { MailEvent } from '../../mail/history/history-types.js';
 import { BEFORE_ALL, historyKeys } from '../../mail/history/streams.js';
 import { QueueControl } from '../../mail/queue/queue-control.js';
+import { QueueLayout } from '../../mail/queue-layout.js';
 import { systemClock } from '../../platform/clock.js';
 import type { Database } from '../../store/keyspace/database.js';
 import { StreamValue } from '../../store/keyspace/stream.js';
@@ -19,7 +20,12 @@ export async function removeOutdatedMail(
   namespace: string,
   backup: Database,
 ): Promise<string[]> {
-  const held = await store.command('zrangebyscore', `${namespace}{q}:delayed`, HELD_UNTIL, '+inf');
+  const held = await store.command(
+    'zrangebyscore',
+    new QueueLayout(namespace).messages.named('delayed'),
+    HELD_UNTIL,
+    '+inf',
+  );
   const queue = new QueueControl(store, namespace, systemClock);
   const sent: string[] = [];
   const doubtful: string[] = [];

@@ -14,6 +14,8 @@ export interface JobRecord {
   readonly data: string | null;
   /** The stack trace of the last failure, with tabs for line breaks; empty if there is none. */
   readonly stack: string;
+  /** The job's lane (lanes.ts), or its position in a queue without lanes. */
+  readonly lane: string;
   readonly job: Omit<Job, 'id' | keyof StoredData>;
 }
 
@@ -21,19 +23,20 @@ export interface JobRecord {
 const MGET_BYTES_MAX = 1024 * 1024;
 
 const STATE_RECORD =
-  /^([wld])(\d+) (\S*) (\d)\d{14} (\d+) (\d+) (\d+) (\d+) ([^\n\t]*)\t?([^\n]*)(?:\n(.*))?$/s;
+  /^([wld])(\d+) (\S*) (\d)(\d{14}) (\d+) (\d+) (\d+) (\d+) ([^\n\t]*)\t?([^\n]*)(?:\n(.*))?$/s;
 
 /** Parses a state record (lua/state.lua). Returns null if it is malformed. */
 export function readState(text: string): JobRecord | null {
   const found = STATE_RECORD.exec(text);
   if (found === null) return null;
-  const [, place, token = '', group = '', digit, tries, attempts, size, parts, ...texts] = found;
-  const [reason = '', stack = '', data = null] = texts;
+  const [, place, token = '', group = '', digit, lane = '', ...rest] = found;
+  const [tries, attempts, size, parts, reason = '', stack = '', data = null] = rest;
   return {
     isDead: place === 'd',
     size: Number(size),
     data,
     stack,
+    lane,
     job: {
       token,
       group,

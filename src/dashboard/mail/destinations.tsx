@@ -1,30 +1,134 @@
-// Where queued mail is going, and which destinations are throttled or paused.
+// How mail stands with each destination, and where queued mail is going.
 
-import type { DestinationStatus, DomainPage, DomainSummary } from '../../mail/queue/mail-entry.js';
+import type {
+  DestinationPage,
+  DestinationReport,
+  DestinationStatus,
+  DomainPage,
+  DomainSummary,
+  OutcomeCounts,
+} from '../../mail/queue/mail-entry.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
 import { Pager, usePages } from '../components/pager.js';
 import { Table, type TableColumn } from '../components/table.js';
-import { count, relativeTime, sum } from '../format.js';
+import { Badge } from '../components/values.js';
+import { age, count, pluralize, relativeTime, sum } from '../format.js';
 import { useApi } from '../shell/polling.js';
 import { linkTo, withQuery } from '../shell/url.js';
 import { SCAN_SIZE, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
+const DESTINATIONS_SHOWN = 25;
+const POLL_MS = 3000;
 const DOMAINS_SHOWN = 50;
 
-function stateText({ state, until }: DestinationStatus): string {
-  return until === null || until <= Date.now()
-    ? state
-    : `${state}, next probe ${relativeTime(until)}`;
+function restrictionText({ name, destination, state, connections }: DestinationStatus): string {
+  if (state === 'throttled') return `Throttled to ${pluralize(connections, 'connection')}`;
+  return name === destination ? 'All mail is paused' : `Paused (${name})`;
 }
 
-const columns: readonly TableColumn<DestinationStatus>[] = [
-  { name: 'Destination', cell: ({ name }) => name },
-  { name: 'State', kind: 'short', cell: stateText, odd: () => true },
-  { name: 'Connections', kind: 'number', cell: ({ connections }) => count(connections) },
-  { name: 'Reason', cell: ({ reason }) => reason },
+function destinationCell({ name, refusal, restrictions }: DestinationReport) {
+  return (
+    <>
+      <strong>{name}</strong>
+      {refusal && (
+        <p>
+          <span class="quiet">
+            Last refusal{refusal.at !== null && ` ${relativeTime(refusal.at)}`}
+            {refusal.domain !== '' && ` for ${refusal.domain}`}:
+          </span>{' '}
+          {refusal.reply}
+        </p>
+      )}
+      {restrictions.map((status) => (
+        <p key={`${status.state} ${status.name}`} class="quiet">
+          {restrictionText(status)}
+          {status.reason !== refusal?.reply && `: ${status.reason}`}
+        </p>
+      ))}
+    </>
+  );
+}
+
+function stateCell({ state, until, stalled }: DestinationReport) {
+  return (
+    <>
+      {stalled > 0 && <Badge tone="bad">{count(stalled)} stalled</Badge>}
+      {state !== 'open' && <Badge tone="odd">{state}</Badge>}
+      {state === 'open' && stalled === 0 && <Badge>open</Badge>}
+      {until !== null && until > Date.now() && <p class="quiet">probe {relativeTime(until)}</p>}
+    </>
+  );
+}
+
+function waitingCell({ waiting, oldestAt }: DestinationReport) {
+  return (
+    <>
+      {count(waiting)}
+      {oldestAt !== null && <p class="quiet">oldest {age(oldestAt)}</p>}
+    </>
+  );
+}
+
+function outcomeColumn(name: string, outcome: keyof OutcomeCounts): TableColumn<DestinationReport> {
+  return {
+    name,
+    kind: 'number',
+    cell: ({ hour, day }) => (
+      <>
+        {count(hour[outcome])} <span class="quiet">/ {count(day[outcome])}</span>
+      </>
+    ),
+  };
+}
+
+const columns: readonly TableColumn<DestinationReport>[] = [
+  { name: 'Destination', cell: destinationCell },
+  { name: 'State', kind: 'short', cell: stateCell },
+  { name: 'Waiting', kind: 'number', cell: waitingCell },
+  outcomeColumn('Delivered', 'delivered'),
+  outcomeColumn('Deferred', 'deferred'),
+  outcomeColumn('Failed', 'failed'),
+  outcomeColumn('Complaints', 'complaints'),
+  {
+    name: 'Last delivery',
+    kind: 'short',
+    cell: ({ deliveredAt }) => (deliveredAt === null ? 'none' : relativeTime(deliveredAt)),
+  },
 ];
+
+function Overview() {
+  const page = useApi<DestinationPage>(
+    withQuery('v1/mail/destinations', { limit: String(DESTINATIONS_SHOWN) }),
+    { everyMs: POLL_MS, timeoutMs: SCAN_TIMEOUT_MS },
+  );
+  return (
+    <Card title="Destinations, worst first">
+      <Loaded from={page}>
+        {({ overview, total, is_estimate }) => (
+          <>
+            <Table
+              id="destinations"
+              columns={columns}
+              items={overview}
+              keyOf={({ name }) => name}
+              empty={<Empty icon="mail" title="No mail waits, and none was sent in the last day" />}
+            />
+            {total > 0 && (
+              <p class="quiet">
+                Counts are recipients in the last hour / day.
+                {total > overview.length &&
+                  ` These are the worst ${overview.length} of ${count(total)} destinations.`}
+                {is_estimate && ' Waiting mail is estimated from a sample.'}
+              </p>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
 
 const domainColumns: readonly TableColumn<DomainSummary>[] = [
   { name: 'Domain', cell: ({ domain }) => domain || 'notices' },
@@ -34,7 +138,6 @@ const domainColumns: readonly TableColumn<DomainSummary>[] = [
 ];
 
 export function Destinations() {
-  const restricted = useApi<{ destinations: readonly DestinationStatus[] }>('v1/mail/destinations');
   const pages = usePages('domains');
   const query = { scan: String(SCAN_SIZE), cursor: pages.cursors.at(-1) };
   // The summary scans the queue, so it is not polled.
@@ -49,19 +152,7 @@ export function Destinations() {
     : 'The mail queue is empty';
   return (
     <>
-      <Card title="Throttled and paused destinations">
-        <Loaded from={restricted}>
-          {({ destinations }) => (
-            <Table
-              id="destinations"
-              columns={columns}
-              items={destinations}
-              keyOf={({ state, name }) => `${state} ${name}`}
-              empty={<Empty icon="good" title="No destination is throttled or paused" />}
-            />
-          )}
-        </Loaded>
-      </Card>
+      <Overview />
       <Card title="Queued mail by domain" tools={<Button onClick={summary.reload}>Refresh</Button>}>
         {isPartial && (
           <p class="quiet">

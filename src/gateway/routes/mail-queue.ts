@@ -40,10 +40,10 @@ const readRoutes: readonly Route[] = [
     {
       ...readSpec,
       path: '/v1/mail/destinations',
-      summary: 'Mail destinations that are throttled or paused',
-      input: z.object({ namespace }),
+      summary: 'Figures, refusals and pauses of mail destinations, worst first',
+      input: z.object({ namespace, limit: limitField(100) }),
     },
-    async (call) => ({ destinations: await (await call.services.mail.read(call)).destinations() }),
+    (call) => call.services.mail.destinations(call, call.input.limit),
   ),
   route(
     {

@@ -60,6 +60,8 @@ export class DeliveryAttempt {
   /** In monotonic ms. */
   readonly startedAt: number;
   readonly sessions: RecipientSessions = new Map();
+  /** The name of the destination that was last tried for each recipient. */
+  readonly destinations = new Map<string, string>();
   /** A server has got the final dot and has not replied, so it may have the message. */
   awaitsFinalReply = false;
   readonly #parts: AttemptParts;
@@ -214,6 +216,7 @@ export class DeliveryAttempt {
     });
     if (sent.is === 'wait') return sent;
     const { result, isInDoubt } = sent;
+    for (const { to } of result.refused) this.destinations.set(to, sent.destination);
     if (!isInDoubt) this.awaitsFinalReply = false;
     if (storeError !== null) {
       return { is: 'tried', result: afterStoreError(result, request.recipients, storeError) };

@@ -10,6 +10,7 @@ import type { Logger } from '../../observe/logger.js';
 import { pause } from '../../platform/deadline.js';
 import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
+import { destinationOfGroup } from '../queue/destination-names.js';
 import { LeaseLostError } from '../queue/lease-check.js';
 import { type Failures, factsFor, type MessageFacts, type QueuedMessage } from '../queue/queue.js';
 import { parkedMs } from '../queue/retry.js';
@@ -241,6 +242,10 @@ export class Delivery {
     if (!recorded) {
       await history.correctDeleted(events.filter(({ type }) => type === 'delivered'));
       return 'lost';
+    }
+    for (const { to } of failed) {
+      const destination = attempt.destinations.get(to) ?? destinationOfGroup(job.group);
+      queue.figures.note('failed', destination, about.now);
     }
     if (outcome.isHeld) log.warn('Message held after a refusal', { id: job.id, reason });
     if (outcome.deferred.length > 0) return 'retried';

@@ -3,12 +3,14 @@
 
 import type { Job } from '../../client/jobs/job.js';
 import type { Clock } from '../../platform/clock.js';
+import type { FigureRecorder } from '../queue/figure-recorder.js';
 import type { DeliveryTarget, NodeHealth } from './handover/node-health.js';
 import type { PeerHandover } from './handover/peer-handover.js';
 import type { TrackRecord } from './handover/track-record.js';
 import { hasVerdict, isRejected } from './replies/refusal.js';
 import { isBlockedSession } from './replies/reply-causes.js';
 import { LookupError, SendError } from './replies/send-error.js';
+import { sanitizeName } from './routing/destination-limits.js';
 import type { Destination } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
 import { mergeResults, refusedBy, type SentTo } from './smtp/answers.js';
@@ -20,6 +22,8 @@ export interface RouteResult {
   readonly result: SentTo;
   /** The destination that was tried last. */
   readonly to: Destination;
+  /** Its name in the figures (queue/destination-names.ts). */
+  readonly destination: string;
   /** A server may have the message, so no other server may get it in this attempt. */
   readonly isInDoubt: boolean;
   readonly isFromBackupMx: boolean;
@@ -33,6 +37,7 @@ interface DispatcherParts {
   readonly health: NodeHealth;
   readonly handover: PeerHandover;
   readonly record: TrackRecord;
+  readonly figures: FigureRecorder;
   readonly clock: Clock;
 }
 
@@ -131,9 +136,20 @@ export class Dispatcher {
     if (handover !== null) return handover;
     const isUntouched =
       !isInDoubt && result.accepted.length === 0 && !result.refused.some(hasVerdict);
-    return wait !== null && isUntouched
-      ? wait
-      : { is: 'tried', to, result, isInDoubt, isFromBackupMx };
+    if (wait !== null && isUntouched) return wait;
+    const destination = permit?.limits.name ?? sanitizeName(to.name);
+    this.#parts.figures.noteReplies(
+      {
+        destination,
+        host: to.host === null ? null : sanitizeName(to.name),
+        isBounce: content.from === '',
+        accepted: result.accepted,
+        refused: result.refused,
+        deferred: result.refused.filter((one) => !isRejected(one)).length,
+      },
+      details.endedAt,
+    );
+    return { is: 'tried', to, destination, result, isInDoubt, isFromBackupMx };
   }
 
   async #transmit(

@@ -12,6 +12,7 @@ import { JobWorker, LEFT } from '../../client/jobs/worker.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
+import type { MailEventData } from '../history/history-types.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import type { LegacyMigration } from '../queue/legacy-migration.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
@@ -92,7 +93,16 @@ export class DeliveryWorker {
       hurry: (ids) => options.queue.jobs.admin.hurry(ids),
     });
     const scheduler = this.#scheduler;
-    const dispatcher = new Dispatcher({ scheduler, nextHops, health, handover, record, clock });
+    const { figures } = options.queue;
+    const dispatcher = new Dispatcher({
+      scheduler,
+      nextHops,
+      health,
+      handover,
+      record,
+      figures,
+      clock,
+    });
     this.#health = health;
     this.#record = record;
     this.#handover = handover;
@@ -147,7 +157,7 @@ export class DeliveryWorker {
     const slots = this.#slotStore(this.#options.calls.advisory);
     this.#timers = [
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
-      clock.every(SAVE_EVERY_MS, () => void queue.lastDeliveries.save()),
+      clock.every(SAVE_EVERY_MS, () => void this.#saveFigures()),
       clock.every(HANDOVER_MS, () => void this.#handover.check()),
       startUnblocker(slots, clock, (error) => onError(error, null)),
     ];
@@ -186,7 +196,7 @@ export class DeliveryWorker {
     this.#timers = [];
     void this.#delivery.holdLeases();
     void this.#scheduler.close();
-    void this.#options.queue.lastDeliveries.save();
+    void this.#saveFigures();
     await Promise.all([this.#worker?.stop(drainMs), this.#options.takeover.stop()]);
     this.#options.nextHops.close();
   }
@@ -196,7 +206,8 @@ export class DeliveryWorker {
     await this.#worker?.stop(answerMs);
     this.#options.nextHops.end();
     await this.#worker?.stop(ABORT_GRACE_MS);
-    await settledWithin(this.#options.clock, this.#scheduler.close(), ABORT_GRACE_MS);
+    const closing = Promise.all([this.#scheduler.close(), this.#saveFigures()]);
+    await settledWithin(this.#options.clock, closing, ABORT_GRACE_MS);
   }
 
   async #run(job: Job, signal: AbortSignal): Promise<typeof LEFT> {
@@ -220,6 +231,21 @@ export class DeliveryWorker {
       if (result !== 'waiting') onResult(result, clock.monotonic() - started, job.tries + 1);
     }
     return LEFT;
+  }
+
+  async #saveFigures(): Promise<void> {
+    const { lastDeliveries, figures } = this.#options.queue;
+    await Promise.all([lastDeliveries.save(), figures.save()]);
+  }
+
+  /** Counts a late bounce or a complaint at the recipient's destination. Never rejects. */
+  async noteReport({ type, from, to, feedbackType }: MailEventData): Promise<void> {
+    if (feedbackType === 'not-spam' || feedbackType === 'auth-failure') return;
+    const { queue, routing, clock } = this.#options;
+    const destination = await this.#scheduler.nameOf(routing.destinationOf(to, from));
+    queue.figures.note(type === 'complained' ? 'complaints' : 'failed', destination, clock.now());
+    // A node that delivers nothing has no timer for this.
+    if (this.#timers.length === 0) await queue.figures.save();
   }
 
   async #purge(): Promise<void> {

@@ -268,6 +268,7 @@ export class MailService {
       history: this.history.recorder,
       suppressions: this.lists.suppressions,
       onReport: (result) => reports.inc({ result }),
+      onRecorded: (event) => void this.#latestWorker?.noteReport(event),
       clock,
       log: log.child('reports'),
     });

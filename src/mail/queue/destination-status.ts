@@ -11,11 +11,19 @@ type Commands = Pick<JobStore, 'command'>;
 /** Prefix of the job groups that the scheduler manages. 0.3.0 nodes create no such groups. */
 export const GROUP_PREFIX = '>';
 
+/** The reason of a parked message begins with this text. */
+export const PAUSED_REASON = 'delivery paused: ';
+
 /** Marks per-node pause records, to separate them from the records that 0.4.0 nodes write. */
 export const PAUSE_SUFFIX = ' *';
 
 /** Maximum entries per state. This bounds the number of time series in metrics. */
 const ENTRIES_MAX = 100;
+const RECORDS_PER_COMMAND = 1_000;
+/** The first server in the name of a scope (deliver/scheduling/lua/pauses.lua). */
+const FIRST_SERVER = /^(?:.*? at )?([^ ,]*)/;
+/** The scopes of all mail to some servers, whatever its sender and recipient. */
+const WHOLE_SCOPE = /^(?:mail at |TLS \S+ at |login .+ at )?\S+(?: as \S+)?$/;
 
 interface DestinationRecord {
   readonly window: number;
@@ -26,6 +34,8 @@ interface DestinationRecord {
 
 interface PauseRecord {
   readonly paths?: Readonly<Record<string, { readonly round: number; readonly nodes: object }>>;
+  /** Released nodes do not record it. */
+  readonly destination?: string;
   readonly endsAt: number;
   readonly reason: string;
 }
@@ -70,10 +80,11 @@ export async function resumeDestinations(store: Commands, namespace: string): Pr
 export async function restrictedDestinations(
   store: Commands,
   namespace: string,
+  entriesMax = ENTRIES_MAX,
 ): Promise<DestinationStatus[]> {
   const layout = new QueueLayout(namespace);
   const latest = async (key: string): Promise<string[]> =>
-    (await store.command('zrevrange', key, 0, ENTRIES_MAX - 1)) as string[];
+    (await store.command('zrevrange', key, 0, entriesMax - 1)) as string[];
   const [paused, shrunk, held] = await Promise.all([
     latest(layout.key('paused')),
     latest(layout.key('throttled')),
@@ -82,32 +93,52 @@ export async function restrictedDestinations(
   const atLimit = held
     .filter((group) => group.startsWith(GROUP_PREFIX))
     .map((group) => group.slice(GROUP_PREFIX.length));
-  const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, ENTRIES_MAX);
+  const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, entriesMax);
   const [pauses, destinations] = await Promise.all([
     recordsOf<PauseRecord>(store, layout.key('pauses'), paused.sort()),
     recordsOf<DestinationRecord>(store, layout.key('destinations'), throttled.sort()),
   ]);
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
-  return [
-    ...pauses.map((pause) => pausedStatus(pause, nodes?.map(({ id }) => id) ?? [])),
-    ...destinations.map(throttledStatus),
-  ];
+  const delivering = nodes?.map(({ id }) => id) ?? [];
+  const statuses = pauses.map((pause) => pausedStatus(pause, delivering));
+  // The limit of a destination that takes no mail at all explains nothing.
+  const closed = new Set(statuses.filter(pausesAllMail).map(({ destination }) => destination));
+  return [...statuses, ...destinations.filter(([name]) => !closed.has(name)).map(throttledStatus)];
+}
+
+/** False for the pause of one sender, domain, mailbox or node. */
+export function pausesAllMail({ name, state, nodes }: DestinationStatus): boolean {
+  return state === 'paused' && nodes === undefined && WHOLE_SCOPE.test(name);
 }
 
 async function recordsOf<T>(store: Commands, key: string, names: string[]): Promise<[string, T][]> {
-  if (names.length === 0) return [];
-  const texts = (await store.command('hmget', key, ...names)) as (string | null)[];
-  return texts.flatMap((text, at) => (text === null ? [] : [[names[at]!, JSON.parse(text) as T]]));
+  const records: [string, T][] = [];
+  for (let from = 0; from < names.length; from += RECORDS_PER_COMMAND) {
+    const batch = names.slice(from, from + RECORDS_PER_COMMAND);
+    const texts = (await store.command('hmget', key, ...batch)) as (string | null)[];
+    for (const [at, text] of texts.entries()) {
+      if (text !== null) records.push([batch[at]!, JSON.parse(text) as T]);
+    }
+  }
+  return records;
 }
 
 function pausedStatus(
-  [field, { paths = {}, endsAt, reason }]: [string, PauseRecord],
+  [field, { paths = {}, destination, endsAt, reason }]: [string, PauseRecord],
   delivering: readonly string[],
 ): DestinationStatus {
   const name = field.endsWith(PAUSE_SUFFIX) ? field.slice(0, -PAUSE_SUFFIX.length) : field;
   const cause = name.startsWith('login ') ? 'login' : 'failures';
-  const status = { name, state: 'paused', cause, connections: 0, until: endsAt, reason } as const;
+  const status = {
+    name,
+    destination: destination ?? FIRST_SERVER.exec(name)![1]!,
+    state: 'paused',
+    cause,
+    connections: 0,
+    until: endsAt,
+    reason,
+  } as const;
   const pausesOf = (id: string) => Object.values(paths).filter((pause) => id in pause.nodes);
   const nodes = delivering.filter((id) => pausesOf(id).some(({ round }) => round > 0)).sort();
   const hasHealthyNode = !('*' in paths) && delivering.some((id) => pausesOf(id).length === 0);
@@ -117,7 +148,13 @@ function pausedStatus(
 
 function throttledStatus([name, record]: [string, DestinationRecord]): DestinationStatus {
   const { window, concurrency, rate, reason } = record;
-  const status = { name, state: 'throttled', connections: window, until: null } as const;
+  const status = {
+    name,
+    destination: name,
+    state: 'throttled',
+    connections: window,
+    until: null,
+  } as const;
   if (reason !== '') return { ...status, cause: 'feedback', reason };
   const connections = `${window} of ${concurrency} connections`;
   const limit = rate > 0 ? `${rate} messages per minute, ${connections}` : connections;

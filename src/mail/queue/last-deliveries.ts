@@ -1,6 +1,6 @@
-// When each next hop last accepted mail, which tells an outage from mail that has its own reason to
-// wait (backlog.ts). The times are fields of the queue's `counts` hash. Nodes save them
-// periodically, so a delivery costs no further write.
+// When each configured host, and any MX host, last accepted mail. Unlike the figures of the
+// destinations, these times never expire, and 0.10.0 nodes write and read them too. They are fields
+// of the queue's `counts` hash. Nodes save them periodically, so a delivery costs no further write.
 
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
@@ -8,7 +8,7 @@ import { QueueLayout } from '../queue-layout.js';
 type Commands = Pick<JobStore, 'command'>;
 
 /** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
-export const OTHER_HOPS = '*';
+const OTHER_HOPS = '*';
 /** Holds the time since which nodes record their deliveries. Those before 0.10.0 do not. */
 const FIRST_START = '';
 const FIELD_PREFIX = 'delivered-at:';
@@ -16,13 +16,21 @@ const FIELD_PREFIX = 'delivered-at:';
 const HOST_IN_GROUP = /^(?:@[^@]*@)?>(lmtp:[\w.:/[\]-]+|(?:[\w.-]+|\[[\da-f:.]+\]):\d+(?![\w.:-]))/;
 
 /** The configured host of a job group. The group of a rule in next_hop.limits names none. */
-export function nextHopOfGroup(group: string): string {
+function nextHopOfGroup(group: string): string {
   return HOST_IN_GROUP.exec(group)?.[1] ?? OTHER_HOPS;
 }
 
-/** `times` is the result of `read`. An unrecorded delivery may be as recent as the first start. */
-export function lastDeliveryTo(nextHop: string, times: ReadonlyMap<string, number>): number {
-  return times.get(nextHop) ?? times.get(FIRST_START) ?? 0;
+/**
+ * The last delivery to the configured host of a job group. `times` is the result of `read`. An
+ * unrecorded delivery may be as recent as the first start.
+ */
+export function lastDeliveryTo(group: string, times: ReadonlyMap<string, number>): number {
+  const nextHop = nextHopOfGroup(group);
+  return (nextHop === OTHER_HOPS ? undefined : times.get(nextHop)) ?? times.get(FIRST_START) ?? 0;
+}
+
+export function hasDelivered(times: ReadonlyMap<string, number>): boolean {
+  return [...times.keys()].some((nextHop) => nextHop !== FIRST_START);
 }
 
 export class LastDeliveries {

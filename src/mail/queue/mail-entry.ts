@@ -57,7 +57,9 @@ export interface MailPage extends MailList {
 
 /** A destination to which delivery is slowed down or suspended. */
 export interface DestinationStatus {
+  /** The destination, or the part of its mail that is paused. */
   readonly name: string;
+  readonly destination: string;
   readonly state: 'throttled' | 'paused';
   /** Throttled by its `limit` or by the server's `feedback`; paused for `failures` or a `login`. */
   readonly cause: 'limit' | 'feedback' | 'failures' | 'login';
@@ -68,6 +70,54 @@ export interface DestinationStatus {
   /** The paused nodes, if other nodes have no such failures. */
   readonly nodes?: readonly string[];
   readonly reason: string;
+}
+
+/** Counts of recipients. `deferred` counts each attempt. */
+export interface OutcomeCounts {
+  readonly delivered: number;
+  readonly deferred: number;
+  readonly failed: number;
+  readonly complaints: number;
+}
+
+/** How mail stands with one destination. Times are Unix ms. */
+export interface DestinationReport {
+  readonly name: string;
+  /** `partly paused`: only for some senders, recipients or nodes. */
+  readonly state: 'open' | 'throttled' | 'partly paused' | 'paused';
+  /** When the pause allows the next probe. Throttling has no set end. */
+  readonly until: number | null;
+  /** Messages in the queue, except those on hold. */
+  readonly waiting: number;
+  readonly stalled: number;
+  /** When the oldest waiting message was accepted. */
+  readonly oldestAt: number | null;
+  readonly hour: OutcomeCounts;
+  readonly day: OutcomeCounts;
+  readonly deliveredAt: number | null;
+  /** The last one. If only a waiting message tells of it, its time and domain are unknown. */
+  readonly refusal: {
+    readonly at: number | null;
+    readonly domain: string;
+    readonly reply: string;
+  } | null;
+  /** The first few, widest first. */
+  readonly restrictions: readonly DestinationStatus[];
+}
+
+export interface DestinationOverview {
+  /** Worst first. */
+  readonly overview: readonly DestinationReport[];
+  /** The number of destinations, including those beyond the limit. */
+  readonly total: number;
+  /** True if the waiting mail was only sampled. */
+  readonly is_estimate: boolean;
+}
+
+/** The destinations as the gateway returns them. */
+export interface DestinationPage extends DestinationOverview {
+  /** Only the pauses and the throttling. */
+  readonly destinations: readonly DestinationStatus[];
 }
 
 /** A summary as the gateway returns it. */

@@ -8,7 +8,7 @@ import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
-import type { JobStore } from '../../client/jobs/store.js';
+import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
 import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
@@ -16,12 +16,14 @@ import { MailHistory } from '../history/reader.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
+import { readOverview } from './destination-overview.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { baseEvent } from './entry-events.js';
 import { handoverOf } from './handover-format.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LegacyQueue } from './legacy-queue.js';
 import type {
+  DestinationOverview,
   DestinationStatus,
   DomainSummary,
   MailDetails,
@@ -29,6 +31,7 @@ import type {
   MailList,
   MailState,
 } from './mail-entry.js';
+import { nextAttemptAt } from './next-attempt.js';
 import type { MailPayload } from './queue.js';
 import { QueueScan } from './queue-scan.js';
 import { Removals } from './removals.js';
@@ -80,6 +83,8 @@ const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
 /** Each of these jobs can add an event for 100 recipients. */
 const CHANGES_PER_STEP = 100;
+/** The latest pauses, which include those that are still running. */
+const PAUSES_READ_MAX = 1_000;
 const CONCURRENT_RESENDS = 8;
 const EVENT_OF_CHANGE = { hold: 'held', release: 'released', remove: 'deleted' } as const;
 
@@ -99,9 +104,12 @@ export class QueueControl {
   readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
+  readonly #readPauses: () => Promise<DestinationStatus[]>;
   readonly #endPauses: () => Promise<void>;
   /** The destinations that are throttled or paused. */
   readonly destinations: () => Promise<DestinationStatus[]>;
+  /** The `limit` worst destinations. */
+  readonly overview: (limit: number) => Promise<DestinationOverview>;
   readonly history: MailHistory;
 
   constructor(store: JobStore, prefix: string, clock: Clock) {
@@ -113,8 +121,10 @@ export class QueueControl {
     this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
+    this.#readPauses = () => restrictedDestinations(store, prefix, PAUSES_READ_MAX);
     this.#endPauses = () => resumeDestinations(store, prefix);
     this.destinations = () => restrictedDestinations(store, prefix);
+    this.overview = (limit) => readOverview(store, prefix, limit);
     this.history = new MailHistory(store, prefix, clock, (ids) => this.#waitingRecipients(ids));
   }
 
@@ -127,7 +137,7 @@ export class QueueControl {
       for (const entry of entries) kept.set(entry.id, entry);
       if (kept.size > 2 * limit) kept = oldestOf(kept, limit);
     }
-    const messages = [...oldestOf(kept, limit).values()];
+    const messages = await this.#withNextAttempts([...oldestOf(kept, limit).values()]);
     return { total: Math.max(total, messages.length), messages };
   }
 
@@ -150,7 +160,7 @@ export class QueueControl {
       const { jobs, contents } = await this.#withPayloads(await admin.outlines(ids));
       entries.push(...(await this.#entriesOf(jobs, contents, now)));
     }
-    return entries;
+    return this.#withNextAttempts(entries);
   }
 
   async show(id: string): Promise<MailDetails | null> {
@@ -162,7 +172,8 @@ export class QueueControl {
     const header =
       first === undefined || first.done === true ? '' : headerOf(first.value).toString('utf8');
     const { failures = [] } = content ?? {};
-    const [entry] = await this.#entriesOf([job], [content], this.#clock.now());
+    const entries = await this.#entriesOf([job], [content], this.#clock.now());
+    const [entry] = await this.#withNextAttempts(entries);
     const { rule } = handoverOf({ reason: job.reason, payload: content });
     return {
       ...entry!,
@@ -390,6 +401,19 @@ export class QueueControl {
         resendableBatches(copies.get(job.id), contents[at]),
       ),
     );
+  }
+
+  /** Corrects the times of deferred mail whose destination is paused. */
+  async #withNextAttempts(entries: MailEntry[]): Promise<MailEntry[]> {
+    const deferred = entries.filter(({ state }) => state === 'deferred').map(({ id }) => id);
+    const pauses = deferred.length === 0 ? [] : await this.#readPauses().catch(nullIfDenied);
+    if (!pauses?.some(({ state }) => state === 'paused')) return entries;
+    const jobs = new Map((await this.#jobs.admin.outlines(deferred)).map((job) => [job.id, job]));
+    return entries.map((entry) => {
+      const job = jobs.get(entry.id);
+      if (job === undefined || entry.at === null) return entry;
+      return { ...entry, at: nextAttemptAt(job, entry.at, pauses) };
+    });
   }
 
   /** Yields the body, stopping at the first missing part. */

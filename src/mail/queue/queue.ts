@@ -20,6 +20,7 @@ import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { AvoidedGroups } from './avoided-groups.js';
 import { BodyStore, jobIdOf, type LargeBody } from './bodies.js';
 import { acceptedEvents, filterEvents } from './entry-events.js';
+import { FigureRecorder } from './figure-recorder.js';
 import { GroupHints } from './group-hints.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LastDeliveries } from './last-deliveries.js';
@@ -182,6 +183,7 @@ export class MailQueue {
   readonly #owedBodies: BodyStore;
   readonly kept: KeptMail;
   readonly lastDeliveries: LastDeliveries;
+  readonly figures: FigureRecorder;
   readonly leases: LeaseCheck;
   /** The queue that delivery workers lease from. */
   readonly jobs: JobQueue;
@@ -211,6 +213,7 @@ export class MailQueue {
     this.#bodies = new BodyStore(withRoom(storeFor('waiting')), options);
     this.#owedBodies = new BodyStore(storeFor('owed'), options);
     this.kept = new KeptMail(storeFor('owed'), prefix, clock);
+    this.figures = new FigureRecorder(storeFor('advisory'), prefix);
     this.lastDeliveries = new LastDeliveries(storeFor('advisory'), prefix);
   }
 

@@ -12,3 +12,10 @@ export function senderLane({ user, envelope: { from } }: ReceivedMessage): strin
   const sender = user ? `login ${user}` : (registeredDomain(domain) ?? domain);
   return laneOf(sender, stableSender(from.toLowerCase()));
 }
+
+/** The last digit of a stored lane only orders the jobs within it. */
+const BOUNCE_LANE = laneOf('', '').slice(0, -1);
+
+export function isBounceLane(lane: string): boolean {
+  return lane.startsWith(BOUNCE_LANE);
+}

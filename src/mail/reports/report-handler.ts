@@ -6,6 +6,7 @@ import { Semaphore } from '../../base/semaphore.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import type { MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { SuppressionGuard } from '../lists/suppression-guard.js';
 import { timeOfQueueId } from '../queue/queue.js';
@@ -38,6 +39,8 @@ export interface ReportHandlerParts {
   readonly history: HistoryRecorder;
   readonly suppressions: SuppressionGuard | null;
   readonly onReport: (result: ReportResult) => void;
+  /** Called for each late bounce and complaint that has been recorded. */
+  readonly onRecorded: (event: MailEventData) => void;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -134,6 +137,7 @@ export class ReportHandler {
     // The event comes last, because it turns the reporter's next attempt into a repeat.
     if (maySuppress) await history.withRoom(async () => suppressions?.addComplaint(to, reply));
     await history.writeReported({ ...event, node: config.nodeId });
+    this.#parts.onRecorded(event);
     log.info('Complaint', { id, to, type: event.feedbackType });
   }
 
@@ -149,6 +153,7 @@ export class ReportHandler {
         void suppressions?.learn(facts, [refusal]);
       }
     }
+    this.#parts.onRecorded(event);
     log.info('Late bounce', { id, to, status, reply });
   }
 

@@ -6,6 +6,7 @@
 //   POST   /queue/messages/ID/retry   also hold, release and resend
 //   DELETE /queue/messages/ID
 //   GET    /queue/summary             messages by domain and age; ?by=from and the options above
+//   GET    /queue/destinations        how mail stands with each destination, worst first; ?limit=
 //   POST   /queue/retry               all that fit the options; also the other changes
 //   GET    /queue/history             searches the history (mail/history/history-api.ts)
 //   GET    /queue/history/ID          the timeline of a message
@@ -62,6 +63,11 @@ const ROUTER = new Router<QueueRoute>([
     method: 'GET',
     path: '/queue/summary',
     answer: (queue, input) => queue.summary(filterOf(input), input.by),
+  },
+  {
+    method: 'GET',
+    path: '/queue/destinations',
+    answer: (queue, input) => queue.overview(input.limit),
   },
   { method: 'GET', path: MESSAGE_PATH, answer: (queue, { id }) => showMessage(queue, id) },
   {

@@ -25,7 +25,7 @@ export function addBacklogMetrics(
   });
   new Gauge({
     name: 'queue_stalled_messages',
-    help: 'Messages that have waited for an hour in which their next hop accepted no mail',
+    help: 'Messages that have waited for an hour in which their destination accepted no mail',
     registers: [registry],
     collect: collectorOf(({ stalled }) => stalled.count),
   });

@@ -32,6 +32,7 @@ export async function checkRun(world: MailWorld, findings: readonly string[]): P
   return [
     ...checkOutcomes(world, failed),
     ...checkFates(world),
+    ...checkDelayWarnings(world),
     ...checkAdmission(world),
     ...checkSuppressions(world, await world.operator.suppressed()),
     ...checkCounters(world),
@@ -43,6 +44,23 @@ export async function checkRun(world: MailWorld, findings: readonly string[]): P
 
 function hadStore({ ledger }: MailWorld, { process, startedAt, endedAt }: Submission): boolean {
   return !ledger.wasDisturbed(process, WITHOUT_STORE, startedAt - NOTICE_MS, endedAt);
+}
+
+/** A warning that is delivered twice keeps its Message-ID. A resend is a new message. */
+function checkDelayWarnings({ ledger }: MailWorld): string[] {
+  const warningsAbout = new Map<string, Set<string>>();
+  for (const { from, tag, text } of ledger.copies) {
+    const message = ledger.submissions.find((one) => text.includes(`<${one.tag}@app.test>`));
+    if (from !== '' || message === undefined) continue;
+    for (const [, to] of text.matchAll(/Final-Recipient: rfc822; (\S+)\r\nAction: delayed/g)) {
+      const subject = `${message.tag} for ${to}`;
+      warningsAbout.set(subject, (warningsAbout.get(subject) ?? new Set<string>()).add(tag));
+    }
+  }
+  const resends = ledger.actions.filter(({ what }) => what === 'resend').length;
+  return [...warningsAbout]
+    .filter(([, { size }]) => size > 1 + resends)
+    .map(([subject, { size }]) => `${size} delay warnings: ${subject}`);
 }
 
 function checkAdmission(world: MailWorld): string[] {

@@ -18,6 +18,7 @@ import { RETURN_SCENARIOS } from './scenarios/returns.js';
 import type { Scenario } from './scenarios/scenario.js';
 import { SICK_NODE_SCENARIOS } from './scenarios/sick-node.js';
 import { SLOW_LINK_SCENARIOS } from './scenarios/slow-link.js';
+import { STALLED_MAIL_SCENARIOS } from './scenarios/stalled-mail.js';
 import { STORE_CALL_SCENARIOS } from './scenarios/store-calls.js';
 import { SUPPRESSION_SCENARIOS } from './scenarios/suppression.js';
 import { failureOf, MailWorld } from './world.js';
@@ -41,6 +42,7 @@ const SCENARIOS = [
   ...SUPPRESSION_SCENARIOS,
   ...OPERATOR_SCENARIOS,
   ...OUTAGE_SCENARIOS,
+  ...STALLED_MAIL_SCENARIOS,
   ...FATE_SCENARIOS,
   ...RETURN_SCENARIOS,
   ...COMPLAINT_SCENARIOS,

@@ -268,7 +268,7 @@ tests:
         alertname: HeliosMailStalled
         exp_alerts:
           - exp_labels: {job: helios-mail, severity: critical}
-            exp_annotations: {summary: 20 messages wait for a next hop that has accepted no mail for an hour}
+            exp_annotations: {summary: 20 messages wait for a destination that has accepted no mail for an hour}
       - {eval_time: 30m, alertname: HeliosMailWaits}
       - eval_time: 45m
         alertname: HeliosMailWaits

@@ -149,6 +149,14 @@ describe('imports', () => {
     expect(matches(receiving, /\._[a-z]\w*/g, 'private member')).toEqual([]);
   });
 
+  it("of QueueLayout replace every other spelling of the mail queue's keys", () => {
+    const spelling =
+      /\{(?:q|bodies)\}:(?:\w|`)[^\n]*[`']|(?:QueueKeys|JobQueue)\([^)]*'(?:q|bodies)'/;
+    const users = src.filter(({ path }) => !/(?:queue-layout|base\/queue-rules)\.ts$/.test(path));
+    const spells = ({ text }: Source): boolean => spelling.test(text.replace(/^ *\/[/*].*/gm, ''));
+    expect(users.filter(spells).map(({ path }) => path)).toEqual([]);
+  });
+
   it('of the level package occur only in platform/key-value', () => {
     const wrong = (specifier: string, source: Source): boolean =>
       specifier === 'level' && source.path !== 'src/platform/key-value.ts';

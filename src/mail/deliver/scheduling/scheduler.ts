@@ -18,7 +18,11 @@ import { pause } from '../../../platform/deadline.js';
 import type { Entropy } from '../../../platform/entropy.js';
 import type { Hashing } from '../../../platform/hashing.js';
 import type { AvoidedGroups } from '../../queue/avoided-groups.js';
-import { type DeliveringNode, GROUP_PREFIX } from '../../queue/destination-status.js';
+import {
+  type DeliveringNode,
+  GROUP_PREFIX,
+  PAUSED_REASON,
+} from '../../queue/destination-status.js';
 import type { GroupHints } from '../../queue/group-hints.js';
 import {
   handoverOf,
@@ -35,7 +39,11 @@ import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
 import { UNANSWERED } from '../replies/refusal.js';
 import { concerns, isBlockedSession } from '../replies/reply-causes.js';
 import { SendError } from '../replies/send-error.js';
-import type { DestinationLimits, LimitTable } from '../routing/destination-limits.js';
+import {
+  type DestinationLimits,
+  type LimitTable,
+  sanitizeName,
+} from '../routing/destination-limits.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { oneLine } from '../smtp/sending.js';
 import { isReservedGroup, unreservedGroup } from './reservation.js';
@@ -43,7 +51,6 @@ import { PauseScopes, type ScopedRoute } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
 import {
   PAUSE_MS_MAX,
-  PAUSED_REASON,
   type PausedReply,
   type ReportReply,
   type SlotReply,
@@ -163,6 +170,13 @@ export class Scheduler {
     return to.fallback === undefined
       ? size
       : Math.min(size, await this.transactionSize(to.fallback, count));
+  }
+
+  /** The name of the destination. It is the domain if the MX lookup fails. */
+  async nameOf(to: Destination): Promise<string> {
+    const { table, servers } = this.#options;
+    const [host] = await servers.namesOf(to).catch(() => []);
+    return host === undefined ? sanitizeName(to.name) : table.limitsOf(to, host).name;
   }
 
   /** Every permit must be passed to finish(). Rejects with SendError if the MX lookup fails. */

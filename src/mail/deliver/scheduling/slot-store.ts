@@ -18,7 +18,12 @@ import { queueScript, type Script } from '../../../client/jobs/lua.js';
 import { QueueSteps, type StepOptions } from '../../../client/jobs/steps.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Clock } from '../../../platform/clock.js';
-import { GROUP_PREFIX, PAUSE_SUFFIX, resumeDestinations } from '../../queue/destination-status.js';
+import {
+  GROUP_PREFIX,
+  PAUSE_SUFFIX,
+  PAUSED_REASON,
+  resumeDestinations,
+} from '../../queue/destination-status.js';
 import { QueueLayout } from '../../queue-layout.js';
 import type { Signal } from '../replies/feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
@@ -26,8 +31,6 @@ import * as lua from './lua/texts.js';
 import type { FailureScopes, ScopedRoute } from './scopes.js';
 
 export const PAUSE_MS_MAX = 300_000;
-/** The reason of a parked message begins with this text. */
-export const PAUSED_REASON = 'delivery paused: ';
 /** Shorter than a job's lease, since the slots of a crashed node hold up other mail. */
 export const SLOT_LEASE_MS = 7_500;
 const SWEEP_BATCH = 200;

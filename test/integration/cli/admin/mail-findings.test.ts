@@ -55,33 +55,48 @@ function addOldMail(queue: JobQueue, count: number, options: object): Promise<st
   return Promise.all(ids.map((id) => queue.enqueue({ id, payload: 0, ...options })));
 }
 
+async function addDeferredMail(prefix: string, count: number, group: string, reason: string) {
+  const queue = new JobQueue(server.store, 'q', { prefix });
+  await addOldMail(queue, count, { group });
+  for (let left = count; left > 0; ) {
+    const jobs = await queue.lease({ max: Math.min(left, 1_000), leaseMs: 60_000 });
+    await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
+    left -= jobs.length;
+  }
+  queue.close();
+}
+
 const SMARTHOST = '>relay.test:587';
 const DENIED = '454 4.7.1 Relay access denied';
 const TYPO = '450 4.1.2 Domain not found';
 const FIRST_START = 'no host since the first start';
 let queueCount = 0;
 
+// These deliveries are those of a released node, which keeps no figures.
 it.each([
-  ['stalled', SMARTHOST, TYPO, SMARTHOST, 6],
+  ['stalled', SMARTHOST, '450 Not now', SMARTHOST, 6],
   ['stalled', SMARTHOST, DENIED, SMARTHOST, 4],
   ['stalled', SMARTHOST, DENIED, '>10.0.0.5:25', 0],
-  ['stalled', '>mx.a.test', 'connect ETIMEDOUT', '>lmtp:unix:/run/lmtp', 0],
-  ['stalled', SMARTHOST, TYPO, FIRST_START, 6],
   ['stalled', SMARTHOST, DENIED, FIRST_START, 4],
-  ['waiting', SMARTHOST, TYPO, FIRST_START, 4],
-  ['waiting', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 4],
+  ['stalled', SMARTHOST, '450 4.1.8 <a@b.test>: Sender address rejected', SMARTHOST, 4],
+  ['stalled', SMARTHOST, '452 4.3.1 Insufficient system storage', SMARTHOST, 4],
+  ['stalled', '>[::1]:25', 'connect ECONNREFUSED', SMARTHOST, 0],
+  ['stalled', '>lmtp:unix:/run/lmtp', '451 4.2.0 <user@a.test> Internal error', FIRST_START, 6],
+  ['stalled', '>mx.a.test', 'delivery paused: mx.a.test:25: 421 4.7.0 Not now', 'b.test', 0],
+  ['stalled', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 6],
+  ['waiting', SMARTHOST, '450 Not now', SMARTHOST, 4],
+  ['waiting', SMARTHOST, TYPO, SMARTHOST, 6],
+  ['waiting', SMARTHOST, 'delivery paused: 452 4.2.2 Out of storage space', SMARTHOST, 6],
+  ['waiting', SMARTHOST, '451 4.7.1 Greylisted', SMARTHOST, 6],
   ['waiting', `@source@${SMARTHOST}`, DENIED, SMARTHOST, 0],
-  ['waiting', SMARTHOST, TYPO, SMARTHOST, 4],
+  ['waiting', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 4],
   ['waiting', '>mx.a.test', 'connect ETIMEDOUT', 'b.test', 4],
+  ['waiting', '>[ipv6:::1]', 'connect ETIMEDOUT', 'b.test', 0],
 ])(
   'mail is %s at %s after "%s", if %s took mail %i hours ago',
   async (state, group, reason, deliveredTo, hours) => {
     const prefix = `backlog${++queueCount}:`;
-    const queue = new JobQueue(server.store, 'q', { prefix });
-    await addOldMail(queue, 20, { group });
-    const jobs = await queue.lease({ max: 20, leaseMs: 60_000 });
-    await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
-    queue.close();
+    await addDeferredMail(prefix, 20, group, reason);
     const deliveries = new LastDeliveries(server.store, prefix);
     if (deliveredTo === FIRST_START) deliveries.noteStart(Date.now() - hours * HOUR_MS);
     else deliveries.note(deliveredTo, Date.now() - hours * HOUR_MS);
@@ -95,6 +110,14 @@ it.each([
     expect(await backlogFindings(server.store, prefix)).toMatchObject([{ level: 'warning', what }]);
   },
 );
+
+it('a sample does not scale a few stalled messages up to an outage', async () => {
+  await addDeferredMail('few:', 9, SMARTHOST, DENIED);
+  await addDeferredMail('few:', 5_000, SMARTHOST, TYPO);
+  const { old, stalled } = await readBacklog(server.store, 'few:');
+  expect(old).toMatchObject({ count: 5_009, isEstimate: true });
+  expect(stalled.count).toBe(9);
+});
 
 it('held mail and waiting bounces are no backlog and hide none, and a long one is estimated', async () => {
   const queue = new JobQueue(server.store, 'q', { prefix: 'held:' });

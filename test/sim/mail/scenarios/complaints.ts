@@ -67,6 +67,10 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
       );
       assert.match((entries as string[])[0]!, /^b.test ann\t\t\d+\tcomplaint\tabuse report$/);
       await assertSuppressed(world, ['ann@b.test', 'bob@b.test', 'cat@b.test']);
+      await complain(world, await deliver(world, 'dan@b.test'), ['Feedback-Type: not-spam']);
+      await world.advance('10s');
+      const { overview } = await world.finish(world.operator.queue.overview(1));
+      assert.deepEqual([overview[0]!.name, overview[0]!.hour.complaints], ['mx1.b.test', 3]);
     },
   },
   {

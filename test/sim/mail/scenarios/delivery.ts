@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { LISTS, SMARTHOST, WEBHOOK } from '../settings.js';
 import type { MailWorld } from '../world.js';
-import { historyOf, mailboxesOf, type Scenario } from './scenario.js';
+import { historyOf, mailboxesOf, type Scenario, timesLogged } from './scenario.js';
 
 const ANN = 'ann@b.test';
 
@@ -135,6 +135,22 @@ export const DELIVERY_SCENARIOS: readonly Scenario[] = [
     name: 'deferred mail expires with a bounce, and leaves no key',
     options: { nodes: 1, settings: { queue: { max_age: '12s', delay_warning: '5s' } } },
     story: expiry,
+  },
+  {
+    name: 'a sender gets one delay warning, however often the mail is retried or parked',
+    options: {
+      settings: { queue: { retry_schedule: '2s,...', max_age: '20s', delay_warning: '3s' } },
+    },
+    async story(world) {
+      world.provider('b.test');
+      world.provider('c.test').state = 'down';
+      world.submit({ to: ['busy@b.test'] });
+      for (let count = 0; count < 6; count += 1) world.submit({ to: [`busy${count}@c.test`] });
+      await world.settle('1m');
+      assert(timesLogged(world, 'Delivery paused') > 0);
+      const warnings = world.ledger.copies.filter(({ text }) => text.includes('Action: delayed'));
+      assert(warnings.length >= 7);
+    },
   },
   {
     name: 'a flush leaves a login disabled, and doctor reports the lost suppressions',

@@ -30,7 +30,8 @@ async function nextHopOutage(world: MailWorld): Promise<void> {
   world.setStore('up');
   world.provider(SMARTHOST).state = 'up';
   await world.settle('2m');
-  await world.advance('3s');
+  // The nodes measure the queue again, and report its size in their next heartbeats.
+  await world.advance('5s');
   world.submit({ node: 2, tries: 1 });
   await world.settle('1m');
   assert.equal(submissions.at(-1)!.result, 'accepted');

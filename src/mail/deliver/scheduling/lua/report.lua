@@ -48,6 +48,7 @@ local function countFailure(scope, across, threshold)
     or { failures = 0, round = 0, startedAt = 0, endsAt = 0, nodes = {}, seen = {} }
   records[scope.field] = records[scope.field] or { paths = {} }
   records[scope.field].paths[scope.path] = pause
+  records[scope.field].destination = name
   pause.failures, pause.reason, pause.failedAt = pause.failures + 1, request.reason, now
   pause.nodes[route.node] = true
   -- Deliveries that were under way when the pause began do not prolong it.

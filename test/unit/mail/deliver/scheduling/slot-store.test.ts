@@ -5,9 +5,9 @@ import { type Job, JobQueue } from '../../../../../src/client/jobs/jobs.js';
 import type { ScopedRoute } from '../../../../../src/mail/deliver/scheduling/scopes.js';
 import {
   type DeliveryFeedback,
-  PAUSED_REASON,
   SlotStore,
 } from '../../../../../src/mail/deliver/scheduling/slot-store.js';
+import { PAUSED_REASON } from '../../../../../src/mail/queue/destination-status.js';
 import { senderLane } from '../../../../../src/mail/queue/sender-lane.js';
 import { MemoryJobStore, TestClock } from '../../../../../src/testing/exports.js';
 

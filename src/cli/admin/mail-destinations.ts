@@ -1,0 +1,85 @@
+// Formats the mail destinations for the terminal.
+
+import { countText, formatDuration, pluralize } from '../../base/quantities.js';
+import type {
+  DestinationOverview,
+  DestinationReport,
+  DestinationStatus,
+} from '../../mail/queue/mail-entry.js';
+import { table } from './table.js';
+
+const OUTCOMES = ['delivered', 'deferred', 'failed', 'complaints'] as const;
+const HEADING = [
+  'DESTINATION',
+  'STATE',
+  ' WAITING',
+  ' OLDEST',
+  ...OUTCOMES.map((outcome) => ` ${outcome.toUpperCase()}`),
+  'LAST DELIVERY',
+];
+
+export function overviewLines(
+  { overview, total, is_estimate }: DestinationOverview,
+  now: number,
+): string[] {
+  if (total === 0) return ['No mail waits, and none was sent in the last day.'];
+  const [heading, ...rows] = table(
+    HEADING,
+    overview.map((report) => cellsOf(report, now)),
+  );
+  const restrictions = overview.flatMap((report) => report.restrictions);
+  const notes = [
+    'Counts are recipients in the last hour/day.',
+    is_estimate && 'Waiting mail is estimated from a sample.',
+    total > overview.length &&
+      `These are the worst ${overview.length} of ${pluralize(total, 'destination')}; --limit shows more.`,
+  ];
+  return [
+    heading!,
+    ...overview.flatMap((report, at) => [rows[at]!, ...refusalLines(report, now)]),
+    '',
+    notes.filter(Boolean).join(' '),
+    ...(restrictions.length === 0 ? [] : ['', ...restrictionLines(restrictions, now)]),
+  ];
+}
+
+function cellsOf(report: DestinationReport, now: number): string[] {
+  const { name, state, until, waiting, stalled, oldestAt, hour, day, deliveredAt } = report;
+  const states = [
+    stalled > 0 && `${countText(stalled)} stalled`,
+    state !== 'open' && state + probeText(until, now),
+  ];
+  return [
+    name,
+    states.filter(Boolean).join(', ') || state,
+    countText(waiting),
+    oldestAt === null ? '-' : timeSince(oldestAt, now),
+    ...OUTCOMES.map((outcome) => `${countText(hour[outcome])}/${countText(day[outcome])}`),
+    deliveredAt === null ? 'none' : `${timeSince(deliveredAt, now)} ago`,
+  ];
+}
+
+function refusalLines({ refusal }: DestinationReport, now: number): string[] {
+  if (refusal === null) return [];
+  const when = refusal.at === null ? '' : ` ${timeSince(refusal.at, now)} ago`;
+  const domain = refusal.domain === '' ? '' : ` for ${refusal.domain}`;
+  return [`    last refusal${when}${domain}: ${refusal.reply}`];
+}
+
+export function restrictionLines(found: readonly DestinationStatus[], now: number): string[] {
+  const rows = found.map(({ name, state, connections, until, reason }) => [
+    name,
+    state + probeText(until, now),
+    String(connections),
+    reason,
+  ]);
+  return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
+}
+
+function probeText(until: number | null, now: number): string {
+  return until === null || until <= now ? '' : `, probe in ${formatDuration(until - now)}`;
+}
+
+function timeSince(time: number, now: number): string {
+  return formatDuration(Math.max(0, now - time));
+}

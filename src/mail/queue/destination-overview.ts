@@ -1,0 +1,138 @@
+// The operator's view of the destinations, for helios-cli, the HTTP APIs and the dashboard. It
+// joins the waiting mail, the nodes' figures, and the scheduler's pauses and throttling.
+
+import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { safeText } from '../history/events.js';
+import {
+  countsIn,
+  type DestinationFigures,
+  NO_FIGURES,
+  readAllFigures,
+} from './destination-figures.js';
+import { pausesAllMail, restrictedDestinations } from './destination-status.js';
+import { LastDeliveries } from './last-deliveries.js';
+import type {
+  DestinationOverview,
+  DestinationReport,
+  DestinationStatus,
+  OutcomeCounts,
+} from './mail-entry.js';
+import { estimateOf, oldestOf, QueueSample, type SampledMessage } from './queue-sample.js';
+import { byDestination, OUTAGE_MESSAGES, stalledCount, stalledMail } from './stalled-mail.js';
+
+type Commands = Pick<JobStore, 'command'>;
+
+/** Above this many messages in one state, the numbers of waiting mail are estimates. */
+const SAMPLE_SIZE = 100_000;
+const RESTRICTIONS_READ_MAX = 25_000;
+/** A provider can have a pause for each of many mailboxes. */
+const RESTRICTIONS_SHOWN_MAX = 5;
+
+interface DestinationFacts {
+  readonly name: string;
+  readonly figures: DestinationFigures;
+  readonly waiting: readonly SampledMessage[];
+  readonly stalled: readonly SampledMessage[];
+  readonly restrictions: readonly DestinationStatus[];
+}
+
+/** Lists the `limit` worst destinations that have waiting mail, a restriction or a day's figures. */
+export async function readOverview(
+  store: Commands,
+  namespace: string,
+  limit: number,
+): Promise<DestinationOverview> {
+  const now = await storeTime(store);
+  const [messages, figures, lastDeliveries, restricted] = await Promise.all([
+    new QueueSample(store, namespace, now).waiting(SAMPLE_SIZE, SAMPLE_SIZE),
+    readAllFigures(store, namespace),
+    new LastDeliveries(store, namespace).read(),
+    restrictedDestinations(store, namespace, RESTRICTIONS_READ_MAX),
+  ]);
+  const waiting = byDestination(messages);
+  const stalled = stalledMail(waiting, { now, figures, lastDeliveries });
+  const restrictions = new Map<string, DestinationStatus[]>();
+  for (const status of restricted) {
+    const list = restrictions.get(status.destination) ?? [];
+    list.push(status);
+    restrictions.set(status.destination, list);
+  }
+  const active = [...figures].flatMap(([name, one]) =>
+    Object.values(countsIn(one, 'day', now)).some(Boolean) ? name : [],
+  );
+  const names = new Set([...waiting.keys(), ...restrictions.keys(), ...active]);
+  const ranked = [...names].map((name) => {
+    const facts = {
+      name,
+      figures: figures.get(name) ?? NO_FIGURES,
+      waiting: waiting.get(name) ?? [],
+      stalled: stalled.get(name) ?? [],
+      restrictions: restrictions.get(name) ?? [],
+    };
+    return { facts, rank: rankOf(facts, now) };
+  });
+  ranked.sort((a, b) => compareRanks(a.rank, b.rank) || (a.facts.name < b.facts.name ? -1 : 1));
+  return {
+    overview: ranked.slice(0, limit).map(({ facts }) => reportOf(facts, now)),
+    total: names.size,
+    is_estimate: messages.some(({ weight }) => weight > 1),
+  };
+}
+
+/** The first number that differs decides, and a higher one is worse. */
+function rankOf({ figures, waiting, stalled, restrictions }: DestinationFacts, now: number) {
+  const lost = ({ failed, complaints }: OutcomeCounts): number => failed + complaints;
+  const refused = estimateOf(waiting.filter(({ reason }) => reason !== ''));
+  const day = countsIn(figures, 'day', now);
+  return [
+    stalled.length < OUTAGE_MESSAGES ? 0 : stalledCount(stalled),
+    refused + lost(countsIn(figures, 'hour', now)),
+    Number(restrictions.length > 0),
+    day.deferred + lost(day),
+    estimateOf(waiting),
+    day.delivered,
+  ];
+}
+
+function compareRanks(a: readonly number[], b: readonly number[]): number {
+  const at = a.findIndex((value, index) => value !== b[index]);
+  return at < 0 ? 0 : b[at]! - a[at]!;
+}
+
+function reportOf(facts: DestinationFacts, now: number): DestinationReport {
+  const { name, figures, waiting, stalled } = facts;
+  const oldest = oldestOf(waiting);
+  const restrictions = facts.restrictions.toSorted((a, b) => breadthOf(b) - breadthOf(a));
+  const [widest] = restrictions;
+  return {
+    name,
+    state: stateOf(widest),
+    until: widest?.until ?? null,
+    waiting: estimateOf(waiting),
+    stalled: stalledCount(stalled),
+    oldestAt: oldest && Math.round(now - oldest.ageMs),
+    hour: countsIn(figures, 'hour', now),
+    day: countsIn(figures, 'day', now),
+    deliveredAt: figures.deliveredAt || null,
+    refusal: figures.refusal ?? storedRefusal(waiting),
+    restrictions: restrictions.slice(0, RESTRICTIONS_SHOWN_MAX),
+  };
+}
+
+/** The pause of one mailbox or node says less about a destination than its throttling. */
+function breadthOf(status: DestinationStatus): number {
+  if (pausesAllMail(status)) return 3;
+  if (status.state === 'throttled') return 1;
+  return status.nodes !== undefined || status.name.startsWith('mailbox ') ? 0 : 2;
+}
+
+function stateOf(widest: DestinationStatus | undefined): DestinationReport['state'] {
+  if (widest === undefined) return 'open';
+  return widest.state === 'paused' && !pausesAllMail(widest) ? 'partly paused' : widest.state;
+}
+
+/** For a destination whose figures are not saved yet, or have been displaced. */
+function storedRefusal(waiting: readonly SampledMessage[]): DestinationReport['refusal'] {
+  const reason = waiting.find((one) => one.reason !== '')?.reason;
+  return reason === undefined ? null : { at: null, domain: '', reply: safeText(reason) };
+}
