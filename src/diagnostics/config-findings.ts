@@ -3,11 +3,13 @@
 import { type ConfigStatus, parseConfigStatus } from '../base/config-status.js';
 import { lookAtCluster } from '../client/coordination/cluster.js';
 import { policyPrefix } from '../client/coordination/refusals.js';
+import type { ClusterNode } from '../client/coordination/view.js';
 import type { JobStore } from '../client/jobs/store.js';
 import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
 import type { StoreView } from './cluster-view.js';
 import { DEPLOY, editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
+import { differingSettingFindings } from './setting-findings.js';
 
 const DEPLOY_AGAIN = `Run ${DEPLOY}, which reloads or restarts one node at a time.`;
 
@@ -19,9 +21,12 @@ export function storeConfigFindings({ members }: StoreView): Finding[] {
 }
 
 export async function mailConfigFindings(store: JobStore, namespace: string): Promise<Finding[]> {
-  const check = async (program: string, prefix: string): Promise<Finding[]> => {
-    const { nodes } = await lookAtCluster(store, prefix);
-    return nodes
+  const prefixes = [namespace, policyPrefix(namespace), proxyReportPrefix(namespace)];
+  const [smtp = [], policy = [], proxy = []] = await Promise.all(
+    prefixes.map(async (prefix) => (await lookAtCluster(store, prefix)).nodes),
+  );
+  const check = (program: string, nodes: readonly ClusterNode[]): Finding[] =>
+    nodes
       .filter(({ isRunning }) => isRunning)
       .flatMap(({ id, facts }) =>
         [
@@ -33,13 +38,12 @@ export async function mailConfigFindings(store: JobStore, namespace: string): Pr
           what: `${program} ${id}: ${finding.what}`,
         })),
       );
-  };
-  const found = await Promise.all([
-    check('SMTP node', namespace),
-    check('helios-policy at', policyPrefix(namespace)),
-    check('helios-proxy at', proxyReportPrefix(namespace)),
-  ]);
-  return found.flat();
+  return [
+    ...check('SMTP node', smtp),
+    ...differingSettingFindings(smtp),
+    ...check('helios-policy at', policy),
+    ...check('helios-proxy at', proxy),
+  ];
 }
 
 export function staleHostFindings(list: string, hosts: unknown): Finding[] {

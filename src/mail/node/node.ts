@@ -28,6 +28,7 @@ import { SmtpListener } from '../receive/adapter/listener.js';
 import type { CustomServerOptions } from '../receive/adapter/program-options.js';
 import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
+import { commonSettingDigests } from '../settings/common-settings.js';
 import { planMailReload } from '../settings/reload.js';
 import type { MailConfig } from '../settings/settings.js';
 import { requestAuditor } from '../status/audit.js';
@@ -53,6 +54,7 @@ const FAILED_NODE_TTL_MS = 4 * 86_400_000;
 
 export class SmtpNode {
   #config: MailConfig;
+  #settingDigests: Record<string, string>;
   readonly #log: Logger;
   readonly service: MailService;
   readonly cluster: Cluster;
@@ -69,6 +71,7 @@ export class SmtpNode {
     const { config, log } = parts;
     const { clock } = parts.platform;
     this.#config = config;
+    this.#settingDigests = commonSettingDigests(config);
     this.#log = log;
     const service = new MailService(parts, {
       nodeCount: () => this.#runningNodeCount(),
@@ -224,6 +227,7 @@ export class SmtpNode {
     const { config } = reload;
     this.service.lists.checkSecrets(config.listSecrets);
     this.#config = config;
+    this.#settingDigests = commonSettingDigests(config);
     reload.updateCredentials(this.service.store, files.storeTls);
     this.service.use({ ...files, config });
     this.#listener.renew();
@@ -299,6 +303,7 @@ export class SmtpNode {
           accepted: this.service.reception.accepted,
           deliveries: this.#maintenance.deliveries,
           delivers: this.#config.concurrency > 0,
+          settings: this.#settingDigests,
           ...this.service.deliveryFacts,
           holds_refused: this.#config.holdsRefused,
           queue_bytes: capacity.use.bytes,

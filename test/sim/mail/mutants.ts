@@ -794,6 +794,23 @@ const SLOW_LINK_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const SETTING_FAULTS: readonly MailMutant[] = [
+  {
+    name: 'differing-settings-go-unseen',
+    file: 'mail/node/node.ts',
+    from: 'settings: this.#settingDigests,',
+    to: '',
+    scenario: 'missed reload',
+  },
+  {
+    name: 'accepting-node-must-have-the-routes',
+    file: 'diagnostics/setting-findings.ts',
+    from: ' && facts.delivers === true',
+    to: '',
+    scenario: 'missed reload',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
@@ -802,4 +819,5 @@ export const MUTANTS: readonly MailMutant[] = [
   ...COMPLAINT_FAULTS,
   ...RESOLVER_FAULTS,
   ...SLOW_LINK_FAULTS,
+  ...SETTING_FAULTS,
 ];

@@ -1,6 +1,7 @@
-// A resend obeys today's lists, and a flush that erases mail is reported.
+// A resend obeys today's lists. A flush that erases mail is reported, and so is a missed reload.
 
 import assert from 'node:assert/strict';
+import type { MailConfig } from '../../../../src/mail/settings/settings.js';
 import { LISTS } from '../settings.js';
 import type { MailWorld } from '../world.js';
 import { historyOf, mailboxesOf, NO_RETRY, type Scenario } from './scenario.js';
@@ -80,6 +81,21 @@ async function flushedQueue(world: MailWorld): Promise<void> {
   assert.deepEqual(node.run!.node.service.lists.erased, ['queue']);
 }
 
+async function missedReload(world: MailWorld): Promise<void> {
+  const reload = async (node: number, changes: Partial<MailConfig>): Promise<string[]> => {
+    const machine = world.node(node);
+    machine.files = { ...machine.files, config: { ...machine.files.config, ...changes } };
+    machine.reload();
+    await world.advance('4s');
+    return world.doctor();
+  };
+  assert.deepEqual(await reload(3, { concurrency: 0, nextHopPort: 27 }), []);
+  assert.deepEqual(await reload(1, { nextHopPort: 26 }), [
+    'warning: SMTP nodes differ in next_hop.port: (mx1) against (mx2)',
+  ]);
+  assert.deepEqual(await reload(2, { nextHopPort: 26 }), []);
+}
+
 export const OPERATOR_SCENARIOS: readonly Scenario[] = [
   {
     name: 'a resend obeys suppressions and disabled logins, and keeps what they refuse',
@@ -91,5 +107,10 @@ export const OPERATOR_SCENARIOS: readonly Scenario[] = [
     name: 'an erased queue is reported although no node was running, and an empty one is not',
     options: { nodes: 1, settings: { queue: NO_RETRY } },
     story: flushedQueue,
+  },
+  {
+    name: 'doctor names the setting of a missed reload',
+    options: { nodes: 3 },
+    story: missedReload,
   },
 ];
