@@ -10,6 +10,8 @@ import type { FeedbackReport, FeedbackType } from './status-report.js';
 export interface Complaint {
   readonly event: MailEventData;
   readonly maySuppress: boolean;
+  /** A recipient that tells the destination, even if the event names none. */
+  readonly routedTo: string;
 }
 
 export type ComplaintMatch =
@@ -47,7 +49,11 @@ export function matchComplaint(
   const mayAnySuppress = token.recipients === 1 && OBJECTIONS.includes(feedbackType);
   const complaints = found
     .filter(({ to }) => !known.has(to))
-    .map((event) => ({ event, maySuppress: mayAnySuppress && event.finalTo === undefined }));
+    .map((event) => ({
+      event,
+      maySuppress: mayAnySuppress && event.finalTo === undefined,
+      routedTo: event.to || deliveries[0]!.to,
+    }));
   return { is: 'matched', complaints };
 }
 

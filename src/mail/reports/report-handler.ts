@@ -131,13 +131,13 @@ export class ReportHandler {
     return match;
   }
 
-  async #recordComplaint({ event, maySuppress }: Complaint): Promise<void> {
+  async #recordComplaint({ event, maySuppress, routedTo }: Complaint): Promise<void> {
     const { config, history, suppressions, log } = this.#parts;
     const { queueId: id, to, reply = '' } = event;
     // The event comes last, because it turns the reporter's next attempt into a repeat.
     if (maySuppress) await history.withRoom(async () => suppressions?.addComplaint(to, reply));
     await history.writeReported({ ...event, node: config.nodeId });
-    this.#parts.onRecorded(event);
+    this.#parts.onRecorded({ ...event, to: routedTo });
     log.info('Complaint', { id, to, type: event.feedbackType });
   }
 

@@ -111,6 +111,10 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
       const search = world.operator.queue.history.search({ outcomes: ['unmatched'] }, 50);
       const [unmatched] = (await world.finish(search)).messages;
       assert.match(unmatched!.recipients[0]!.events[0]!.reply!, /token.*abuse from bob@b.test/);
+      await world.advance('15s');
+      const { overview } = await world.finish(world.operator.queue.overview(100));
+      const counts = overview.map(({ hour }) => hour.complaints);
+      assert.deepEqual(counts, [3], 'a complaint without an address counts at b.test too');
     },
   },
   {
