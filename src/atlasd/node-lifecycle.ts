@@ -410,7 +410,7 @@ export class NodeLifecycle {
     this.#stopping = true;
     this.#shards?.stop();
     // Keep the ports open during the transfer: clients are still told that this node is the master.
-    await this.#member.handOver();
+    await this.#member.giveUpLeadership();
     await this.#handoverHold?.released();
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.

@@ -68,16 +68,16 @@ export const ABANDONED_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'retransmitted-write-runs',
-    file: 'store/server/connection/departure.ts',
-    from: "if (this.#state === 'waiting') this.#state = 'left';",
+    file: 'store/server/connection/session.ts',
+    from: 'if (this.#departure?.awaitsEnd) this.state.abandon();',
     to: '',
     profile: 'abandoned',
   },
   {
     name: 'rest-of-a-pipeline-runs',
-    file: 'store/server/connection/departure.ts',
-    from: "hasEnded ? 'left' : 'silent'",
-    to: "'silent'",
+    file: 'store/server/connection/session.ts',
+    from: 'if (this.hasEnded || isOverdue) this.state.abandon();',
+    to: '',
     profile: 'abandoned',
   },
   {

@@ -271,7 +271,7 @@ export class GroupMember {
   }
 
   /** Transfers leadership to another member if possible. Call before drain(). */
-  async handOver(): Promise<void> {
+  async giveUpLeadership(): Promise<void> {
     this.#stopping = true;
     this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();

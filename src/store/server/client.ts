@@ -144,8 +144,10 @@ export interface Client {
   sendBytes(parts: readonly Buffer[]): void;
   /** Closes the connection after the current reply, as when a client kills itself. */
   closesAfterReply: boolean;
-  /** Closes the connection once all received commands are answered, and no WATCH is open. */
-  closesWhenAnswered: boolean;
+  /** True during a planned handover that the client may leave (connection/handover-hold.ts). */
+  readonly isHeld: boolean;
+  /** Closes the connection after a reply, once all commands are answered and no WATCH is open. */
+  leaveAfterNextReply(): void;
   /** Closes the connection immediately, and logs `why`. */
   disconnect(why: string): void;
   /** `soon` first sends the pending output. So does `quit`, which expects no more input. */

@@ -23,44 +23,39 @@ const RETRANSMISSION_MS_MAX = 120_000;
 const DETECTION_MS = 2000;
 
 export class Departure {
-  #state: 'silent' | 'waiting' | 'present' | 'left';
+  #input: 'none' | 'waiting' | 'running' = 'none';
   readonly #clock: Clock;
   /** Later input is not a retransmission. In monotonic ms. */
   readonly #suspectUntil: number;
   readonly #runInput: () => void;
 
   /** `runInput` is called when delayed input may run. */
-  constructor(clock: Clock, absentMs: number, hasEnded: boolean, runInput: () => void) {
-    this.#state = hasEnded ? 'left' : 'silent';
+  constructor(clock: Clock, absentMs: number, runInput: () => void) {
     this.#clock = clock;
     this.#suspectUntil =
       clock.monotonic() + Math.min(absentMs + DETECTION_MS, RETRANSMISSION_MS_MAX);
     this.#runInput = runInput;
   }
 
-  get hasLeft(): boolean {
-    return this.#state === 'left';
+  /** True while the end of the connection would show that the client has given up. */
+  get awaitsEnd(): boolean {
+    return this.#input === 'waiting';
   }
 
   /** Call when input arrives. True if it has to wait. */
   delaysInput(bufferedBytes: number): boolean {
-    if (this.#state === 'silent') {
+    if (this.#input === 'none') {
       if (this.#clock.monotonic() < this.#suspectUntil) this.#waitForEnd();
-      else this.#state = 'present';
+      else this.#input = 'running';
     }
-    return this.#state === 'waiting' && bufferedBytes <= WAITING_BYTES_MAX;
-  }
-
-  /** Call when the client has half-closed the connection. */
-  noteEnd(): void {
-    if (this.#state === 'waiting') this.#state = 'left';
+    return this.awaitsEnd && bufferedBytes <= WAITING_BYTES_MAX;
   }
 
   #waitForEnd(): void {
-    this.#state = 'waiting';
+    this.#input = 'waiting';
     this.#clock.after(END_WAIT_MS, () =>
       this.#clock.endOfTurn(() => {
-        if (this.#state === 'waiting') this.#state = 'present';
+        this.#input = 'running';
         this.#runInput();
       }),
     );

@@ -71,7 +71,7 @@ class ActiveHold {
   constructor(server: RespServer, awaitWrites: AwaitWrites) {
     this.#server = server;
     this.#established = [...server.clients.values()].filter((each) => each.commandsProcessed > 0);
-    for (const session of this.#established) session.mayResend = !session.isInProcess;
+    for (const session of this.#established) if (!session.isInProcess) session.state.hold();
     server.onReset = (session) => this.#onReset(session);
     this.quiet = this.#answerClients(awaitWrites);
     this.released = this.quiet.then(() => this.#awaitDepartures()).then(() => this.#release());
@@ -80,7 +80,7 @@ class ActiveHold {
   async #answerClients(awaitWrites: AwaitWrites): Promise<void> {
     const { clients, clock, group } = this.#server;
     await quiesce(this.#server, this.#gate(), LIMITS);
-    for (const session of this.#established) if (isStreaming(session)) session.mayResend = false;
+    for (const session of this.#established) if (isStreaming(session)) session.state.release();
 
     const deadline = clock.monotonic() + ANSWER_MS_MAX;
     const msLeft = (): number => (group.leads ? deadline - clock.monotonic() : 0);
@@ -134,7 +134,7 @@ class ActiveHold {
   /** A client that has ended its connection while this node leads expects its writes to count. */
   #keepEndedClients(): void {
     if (!this.#server.group.leads) return;
-    for (const session of this.#established) if (session.hasEnded) session.mayResend = false;
+    for (const session of this.#established) if (session.hasEnded) session.state.release();
   }
 
   /** A removed node could only refuse the held commands, so it makes their clients resend too. */
@@ -144,7 +144,7 @@ class ActiveHold {
       const isHeld = session.backpressure.gate !== null && session.replies.length === 0;
       if (!isHeld || !(session.hasEnded || removed)) continue;
       if (wouldResend(session)) session.close('soon');
-      session.mayResend = false;
+      session.state.release();
     }
   }
 
@@ -159,7 +159,7 @@ class ActiveHold {
   }
 
   #release(): void {
-    for (const session of this.#established) session.mayResend = false;
+    for (const session of this.#established) session.state.release();
     this.#server.onReset = null;
     this.#server.gates.open('handover');
     // Start the held commands before a stopping node closes other gates.
@@ -177,8 +177,8 @@ function beginsHandshake({ name }: GatedCommand, client?: GatedClient): boolean 
 }
 
 /** Call while a command is held. A client that ends with QUIT has not abandoned its commands. */
-function wouldResend({ mayResend, replyMode, decoder }: Session): boolean {
-  return mayResend && replyMode === 'on' && !decoder.isFollowedBy('quit');
+function wouldResend({ isHeld, replyMode, decoder }: Session): boolean {
+  return isHeld && replyMode === 'on' && !decoder.isFollowedBy('quit');
 }
 
 /** True within a pipeline that outlasts the time limit, such as a bulk import. */
@@ -188,7 +188,7 @@ function isStreaming(session: Session): boolean {
 }
 
 function awaitsReply(session: Session): boolean {
-  const { subscribed, monitoring, isReplica, mayResend, outputBytes, replies } = session;
-  if (!mayResend || subscribed || monitoring || isReplica) return false;
+  const { subscribed, monitoring, isReplica, isHeld, outputBytes, replies } = session;
+  if (!isHeld || subscribed || monitoring || isReplica) return false;
   return outputBytes > 0 || (replies.length > 0 && !session.answersLater);
 }

@@ -18,8 +18,8 @@ export interface IntakeOwner {
   readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
   /** True while a command's reply is deferred. */
   readonly answersLater: boolean;
-  /** True while the end of the connection may drop its held commands. */
-  readonly mayResend: boolean;
+  /** True while a handover drops the waiting commands if the connection ends. */
+  readonly isHeld: boolean;
   readonly inputBytes: number;
   /** True if more input may be buffered. */
   readonly hasRoom: boolean;
@@ -54,7 +54,7 @@ export class Intake {
   get #mayBufferInput(): boolean {
     const owner = this.#owner;
     if (owner.backpressure.isHeld(HOLD.SLICE)) return false;
-    if (owner.mayResend && owner.backpressure.isHeld(HOLD.GATE)) {
+    if (owner.isHeld && owner.backpressure.isHeld(HOLD.GATE)) {
       return owner.inputBytes < HANDOVER_BYTES_MAX && owner.hasRoom;
     }
     return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;

@@ -57,7 +57,7 @@ export class ReplyDelivery {
     const outcome = this.#outcome(now);
     if (outcome !== 'pending' && this.#keepsConnectionOpen) {
       const session = this.#session;
-      if (--session.repliesInDoubt === 0 && session.closesWhenAnswered) session.needsFlush();
+      if (--session.repliesInDoubt === 0 && session.state.closesWhenAnswered) session.needsFlush();
     }
     return outcome;
   }
@@ -75,12 +75,11 @@ export class ReplyDelivery {
   }
 
   #progress(): ReplyOutcome {
-    const { closed, wasFlushedAtClose, replies, connection, sentBytes, outputBytes } =
-      this.#session;
+    const { closed, state, replies, connection, sentBytes, outputBytes } = this.#session;
     if (connection.isBroken === true) return 'lost';
     if (this.#endOffset === null) {
       if (replies.firstSlot <= this.#slot) return closed ? 'lost' : 'pending';
-      if (closed && !wasFlushedAtClose) return 'lost';
+      if (closed && !state.wasFlushedAtClose) return 'lost';
       this.#endOffset = sentBytes + outputBytes - connection.pendingBytes;
     }
     if (sentBytes - connection.pendingBytes >= this.#endOffset) return 'sent';

@@ -207,7 +207,7 @@ export class RespServer implements SessionServer {
         old.close('now');
         continue;
       }
-      const rest = old.handOver();
+      const rest = old.detach();
       const connection = old.connection as MovedConnection;
       const user = this.access.users.find(old.user.name);
       if (user === undefined) {

@@ -1,5 +1,6 @@
 // One client connection: it decodes input, dispatches commands, sends replies and closes. Its parts
-// are the decoder, the reply queue, the output, backpressure and the transaction state.
+// are the decoder, the reply queue, the output, backpressure, the transaction state, and the state
+// that decides when it is held or closed (session-state.ts).
 //
 // Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
 // wait in the reply queue if necessary. A server command that is not `immediate` waits until no
@@ -27,6 +28,7 @@ import { MultiState } from './multi-state.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
 import type { ScriptForecasts } from './script-forecast.js';
+import { SessionState } from './session-state.js';
 import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
 import type { WatchTable } from './watches.js';
@@ -100,9 +102,6 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   monitoring = false;
   isReplica = false;
   closesAfterReply = false;
-  closesWhenAnswered = false;
-  /** True while the end of the connection may drop its held commands (handover-hold.ts). */
-  mayResend = false;
   /** Replies that count as lost if the connection ends now (reply-delivery.ts). */
   repliesInDoubt = 0;
   /** Bytes of the server command that runs now. */
@@ -116,8 +115,6 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   lastWriteIndex = 0;
   /** The reply slot of the proposal that was applied last. */
   proposalSlot = 0;
-  /** True if the connection was closed after its remaining replies were written. */
-  wasFlushedAtClose = false;
   /** When a command first had to wait for the data to load (loading.ts), in monotonic ms. */
   loadWaitStartedAt: number | null = null;
   inExec = false;
@@ -127,6 +124,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   readonly redirected: boolean;
 
   readonly server: SessionServer;
+  readonly state = new SessionState();
   readonly decoder: RequestDecoder;
   readonly backpressure: Backpressure;
   readonly replies: ReplyQueue;
@@ -176,7 +174,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     connection.onClose(() => {
       this.#lingerTimer?.cancel();
       if (!this.closed) server.onReset?.(this);
-      this.#dispose();
+      this.#dispose(false);
     });
   }
 
@@ -252,7 +250,11 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** True if the client gave up while this node was absent. Its commands must not run. */
   get hasLeft(): boolean {
-    return this.#departure?.hasLeft === true;
+    return this.state.tag === 'abandoned';
+  }
+
+  get isHeld(): boolean {
+    return this.state.tag === 'held';
   }
 
   get answersLater(): boolean {
@@ -285,9 +287,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const { clock, arrivals, settings } = this.server;
     // Backpressure hides the end of a long pipeline, so only its age can tell that it is abandoned.
     const isOverdue = this.#intake.paused && absentMs > settings.values.writeTimeout;
+    if (this.hasEnded || isOverdue) this.state.abandon();
     if (isOverdue) this.leave();
     const runInput = (): void => arrivals.add(this, this.decoder.buffered);
-    this.#departure = new Departure(clock, absentMs, this.hasEnded || isOverdue, runInput);
+    this.#departure = this.hasLeft ? null : new Departure(clock, absentMs, runInput);
   }
 
   #onData(chunk: Buffer): void {
@@ -330,7 +333,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    * command is treated as disconnected.
    */
   #onHalfClose(): void {
-    this.#departure?.noteEnd();
+    if (this.#departure?.awaitsEnd) this.state.abandon();
     this.server.arrivals.run();
     this.#isHalfClosed = true;
     if (this.#deferred === null) this.wake();
@@ -488,24 +491,23 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   flush(): void {
     if (this.closed) return;
     this.lastActiveAt = this.server.executor.now;
-    if (!this.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
+    if (!this.state.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
       this.#output.flush();
       return;
     }
-    this.closesWhenAnswered = false;
     this.#output.flushBeforeEnd();
-    this.close('soon');
+    this.#end('soon');
   }
 
   /** Releases the connection to another server in this process. Returns the unprocessed input. */
-  handOver(): Buffer {
+  detach(): Buffer {
     this.flush();
     const rest = this.decoder.takeRest(this.backpressure.postponed);
-    this.#dispose();
+    this.#dispose(false);
     return rest;
   }
 
-  /** Restores the client's settings after `handOver`. */
+  /** Restores the client's settings after `detach`. */
   inheritFrom(previous: Session): void {
     const { name, libName, libVersion, protocol, db, loadWaitStartedAt, readOnlyMode } = previous;
     Object.assign(this, {
@@ -520,9 +522,13 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     });
   }
 
-  /** Ends the connection as soon as everything is answered. */
+  leaveAfterNextReply(): void {
+    this.state.leave();
+  }
+
+  /** Ends the connection as soon as everything is answered, even if it is idle. */
   leave(): void {
-    this.closesWhenAnswered = true;
+    this.state.leave();
     this.needsFlush();
     if (!this.isWatching) return;
     this.#watchTimer ??= this.server.clock.after(FINISH_MS_MAX, () => {
@@ -571,8 +577,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   close(when: 'soon' | 'quit' | 'now'): void {
     if (this.closed) return;
     if (when !== 'now') this.flush();
+    this.#end(when);
+  }
+
+  #end(when: 'soon' | 'quit' | 'now'): void {
     if (this.closed) return;
-    this.wasFlushedAtClose = when !== 'now' && this.#outputHolds === 0;
+    const wasFlushed = when !== 'now' && this.#outputHolds === 0;
     // Linger, because unread input causes a TCP reset that drops replies. A clean QUIT has none.
     const isFinished = when === 'quit' && this.outputBytes + this.decoder.buffered === 0;
     if (when !== 'now' && !isFinished) {
@@ -582,11 +592,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     } else {
       this.connection.destroy();
     }
-    this.#dispose();
+    this.#dispose(wasFlushed);
   }
 
-  #dispose(): void {
+  #dispose(wasFlushed: boolean): void {
     if (this.closed) return;
+    this.state.close(wasFlushed);
     this.backpressure.hold(HOLD.CLOSED);
     this.#watchTimer?.cancel();
     this.#output.clear();

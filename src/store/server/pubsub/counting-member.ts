@@ -42,6 +42,6 @@ function standsInForPrimary(client: Client, before: ShardAtReadOnly, server: Ser
   if (leader.isSelf) return true;
   if (isSameRun(leader.id) || !runs.has(leader.id)) return false;
   // The client may have forgotten the leader too. If so, losing its replicas makes it reload.
-  client.closesWhenAnswered = true;
+  client.leaveAfterNextReply();
   return elected.includes(nodeId);
 }

@@ -74,7 +74,7 @@ export class MaintenanceNotifications {
     await waitUntil(clock, 1000 * MOVE_SECONDS, () => this.#clients.size === 0);
     const returns = settings.values.clusterEnabled && clients.size > 0;
     this.#server.redirects = returns;
-    for (const client of clients.values()) client.closesWhenAnswered = true;
+    for (const client of clients.values()) client.leaveAfterNextReply();
     await waitUntil(
       clock,
       returns ? RECONNECT_WAIT_MS : DISCONNECT_WAIT_MS,

@@ -113,7 +113,7 @@ export class FakeClient implements Client {
   monitoring = false;
   isReplica = false;
   closesAfterReply = false;
-  closesWhenAnswered = false;
+  readonly isHeld = false;
   commandsProcessed = 0;
   featureBytes = 0;
   meanMicros = 0;
@@ -152,6 +152,7 @@ export class FakeClient implements Client {
   }
 
   push(): void {}
+  leaveAfterNextReply(): void {}
   holdReads = () => (): void => {};
   withholdOutput = () => (): void => {};
   pushShared(): void {}

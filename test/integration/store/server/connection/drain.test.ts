@@ -108,7 +108,7 @@ test.skipIf(process.platform !== 'linux')('the last reply ends together with the
   // Like a request, an empty line acknowledges the previous reply.
   client.send('\r\n');
   const [session] = node.server.clients.values();
-  session!.closesWhenAnswered = true;
+  session!.leaveAfterNextReply();
   session!.send(1);
   session!.flush();
   // Node sends the FIN later in the event loop. A client in another process can read before that.

@@ -66,7 +66,7 @@ test.each([
     await sleep(10);
     if (when === 'after') announce();
     writer.socket[end]();
-    if (when === 'before') await eventually('the node sees the end', () => !session.mayResend);
+    if (when === 'before') await eventually('the node sees the end', () => !session.isHeld);
     announce();
     await hold.released();
     await eventually('the connection is closed', () => session.closed);
