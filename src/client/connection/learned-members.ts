@@ -30,7 +30,7 @@ export function identityIn(info: InfoReply, uuid = info.raft_node_uuid ?? ''): s
   return `${info.raft_cluster_id ?? ''} ${uuid}`;
 }
 
-function membersIn(info: InfoReply): LearnedMember[] {
+export function membersIn(info: InfoReply): LearnedMember[] {
   return Object.entries(info).flatMap(([name, value]) => {
     const [, uuid, address] = /^uuid=([^,]+),addr=(\S+)/.exec(value) ?? [];
     if (!/^raft_endpoint\d+$/.test(name) || address === undefined) return [];

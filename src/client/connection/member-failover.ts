@@ -1,15 +1,19 @@
 // Moves a client to a ready Helios member when its own node is slow, silent or gone. ioredis alone
 // reacts only to a closed connection, and tries the configured hosts one timeout after another.
+//
+// Silence alone proves nothing, because a script or a large value can take seconds. A client
+// therefore leaves a silent node before its timeout only if the leader reports it as unavailable.
 
 import { Cluster, type Redis } from 'ioredis';
 import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
+import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { readLine } from './challenge.js';
-import { identityIn, type LearnedMember, LearnedMembers } from './learned-members.js';
+import { identityIn, type LearnedMember, LearnedMembers, membersIn } from './learned-members.js';
+import { OverdueCalls } from './overdue-calls.js';
 import { type StoreClient, type StoreClients, waitForReady } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
@@ -31,11 +35,18 @@ export interface MemberFailoverParts {
 const SLOW_COMMAND_MS = 200;
 const SLOW_CHECK_INTERVAL_MS = 3_000;
 const SEARCH_INTERVAL_MS = 250;
+/** While calls are overdue, the pause between checks grows by a quarter of their time so far. */
+const OVERDUE_BACKOFF = 0.25;
+const OVERDUE_CHECK_INTERVAL_MS_MAX = 3_000;
+/** Another member may be silent too, so a check does not wait for all of them. */
+const OVERDUE_CHECK_MS_MAX = 1_000;
 const CONNECT_TIMEOUT_MS = 3_000;
 /** How long configured hosts may take to answer before learned members are asked too. */
 const HEAD_START_MS = 200;
 
 export class MemberFailover {
+  /** The store reports each call here. */
+  readonly calls: OverdueCalls;
   readonly #parts: MemberFailoverParts;
   readonly #learned: LearnedMembers | null;
   /** The probe connections that are open, each with the function that closes it. */
@@ -43,6 +54,11 @@ export class MemberFailover {
   /** In monotonic ms; infinite while a check or search is running. */
   #nextSlowCheckAt = 0;
   #nextSearchAt = 0;
+  #nextOverdueCheckAt = 0;
+  /** When calls were first and last found overdue in the current period, in monotonic ms. */
+  #overdue = { since: 0, until: Number.NEGATIVE_INFINITY };
+  /** The node behind the connection, which may lead through a load balancer. See identityIn(). */
+  #identity: { readonly socket: Redis['stream']; readonly value: string } | null = null;
   /** The socket on which a command has failed, unless one has succeeded since. */
   #failedSocket: Redis['stream'] | null = null;
   #isClosed = false;
@@ -51,6 +67,7 @@ export class MemberFailover {
     const { clients, clock, log, reader, learnsMembers } = parts;
     const isReady = (host: StoreHost): Promise<boolean> => this.#isReadyNode(host);
     this.#parts = parts;
+    this.calls = new OverdueCalls(clock, () => this.#checkOverdue());
     this.#learned = learnsMembers
       ? new LearnedMembers({ clients, clock, log, reader, isReady })
       : null;
@@ -63,6 +80,16 @@ export class MemberFailover {
   /** Call for each new connection. */
   noteConnected(): void {
     this.#learned?.connected();
+    void this.#identifyNode();
+  }
+
+  async #identifyNode(): Promise<void> {
+    const client = this.#parts.current();
+    const mayMove = this.#learned !== null || this.#hasOthers;
+    if (client instanceof Cluster || !mayMove) return;
+    const socket = client.stream;
+    const info = await raftInfoOf(client);
+    if (info.raft_node_uuid) this.#identity = { socket, value: identityIn(info) };
   }
 
   /** Call after each reply with the command's duration. */
@@ -92,6 +119,7 @@ export class MemberFailover {
 
   close(): void {
     this.#isClosed = true;
+    this.calls.close();
     this.#learned?.close();
     for (const close of this.#probes.values()) close();
   }
@@ -120,6 +148,52 @@ export class MemberFailover {
     }
   }
 
+  #checkOverdue(): void {
+    const { clock, current } = this.#parts;
+    const now = clock.monotonic();
+    const isNewPeriod = now - this.#overdue.until > OVERDUE_CHECK_INTERVAL_MS_MAX;
+    this.#overdue = { since: isNewPeriod ? now : this.#overdue.since, until: now };
+    const client = current();
+    if (client.status !== 'ready' || now < this.#nextOverdueCheckAt) return;
+    this.#nextOverdueCheckAt = Number.POSITIVE_INFINITY;
+    const check =
+      client instanceof Cluster ? this.#dropUnavailable(client) : this.#leaveUnavailable(client);
+    void settledWithin(clock, check, OVERDUE_CHECK_MS_MAX).then(() => {
+      const pauseMs = OVERDUE_BACKOFF * (now - this.#overdue.since);
+      this.#nextOverdueCheckAt = now + Math.min(pauseMs, OVERDUE_CHECK_INTERVAL_MS_MAX);
+    });
+  }
+
+  async #leaveUnavailable(client: Redis): Promise<void> {
+    const { clients, log, replace } = this.#parts;
+    const own = this.#identity;
+    if (own?.socket !== client.stream || !this.#hasOthers) return;
+    const host = clients.hostOf(client);
+    const hasLeft = await this.#offerReadyMember(
+      host,
+      (next) => this.calls.hasOverdue && client.stream === own.socket && replace(client, next),
+      async (member) => unavailableIn(await raftInfoOf(member)).includes(own.value),
+    );
+    if (hasLeft) log.warn('Left an unavailable store node', { node: describeHost(host) });
+  }
+
+  /** A cluster client resends the commands of a closed connection, after it reloads the slots. */
+  async #dropUnavailable(client: Cluster): Promise<void> {
+    const { clients } = this.#parts;
+    const isWaiting = (node: Redis): boolean => node.commandQueue.length > 0;
+    const waiting = client.nodes().filter(isWaiting);
+    const askMember = async (member: Redis): Promise<void> => {
+      const info = await raftInfoOf(member);
+      const gone = membersIn(info).filter(({ identity }) => unavailableIn(info).includes(identity));
+      for (const node of waiting.filter(isWaiting)) {
+        const host = describeHost(clients.hostOf(node));
+        if (gone.some((each) => describeHost(each) === host)) node.stream.destroy();
+      }
+    };
+    const others = client.nodes().filter((node) => !isWaiting(node));
+    await Promise.any(others.map(askMember)).catch(() => {});
+  }
+
   async #leaveFailed(client: Redis): Promise<void> {
     if (!this.#hasOthers) return;
     const { clients, replace } = this.#parts;
@@ -136,20 +210,27 @@ export class MemberFailover {
     else if (this.#learned?.others.length) await this.#offerReadyMember(null, () => false);
   }
 
-  /** Passes a connection to the first ready member to `adopt`. True if it was adopted. */
+  /** Passes a connection to the first ready, suitable member to `adopt`. True if it was adopted. */
   async #offerReadyMember(
     except: StoreHost | null,
     adopt: (next: Redis) => boolean | Promise<boolean>,
+    isSuitable: (member: Redis) => Promise<boolean> = async () => true,
   ): Promise<boolean> {
     const { clients, clock } = this.#parts;
     const isOther = ({ host, port }: StoreHost): boolean =>
       host !== except?.host || port !== except.port;
-    const attempts = clients.hosts.all.filter(isOther).map((host) => this.#connectIfReady(host));
+    const ifSuitable = async (probe: Redis): Promise<Redis> => {
+      if (await isSuitable(probe)) return probe;
+      this.#closeProbe(probe);
+      throw new Error('not a suitable member');
+    };
+    const hosts = clients.hosts.all.filter(isOther);
+    const attempts = hosts.map((host) => this.#connectIfReady(host).then(ifSuitable));
     const firstReady = (): Promise<Redis | null> => Promise.any(attempts).catch(() => null);
     const configured = firstReady();
     if (!(await settledWithin(clock, configured, HEAD_START_MS)) || (await configured) === null) {
       const learned = this.#learned?.others.filter(isOther) ?? [];
-      attempts.push(...learned.map((member) => this.#connectIfConfirmed(member)));
+      attempts.push(...learned.map((member) => this.#connectIfConfirmed(member).then(ifSuitable)));
     }
     const next = await firstReady();
     if (next !== null) clients.confirmedMember = clients.hostOf(next);
@@ -176,8 +257,7 @@ export class MemberFailover {
   async #connectIfConfirmed(member: LearnedMember): Promise<Redis> {
     if (!(await this.#isReadyNode(member))) throw new Error('not a ready Helios node');
     const probe = await this.#connectIfReady(member);
-    const info = parseInfo(await probe.info('raft').catch(() => ''));
-    if (identityIn(info) === member.identity) return probe;
+    if (identityIn(await raftInfoOf(probe)) === member.identity) return probe;
     this.#closeProbe(probe);
     throw new Error('not the expected member');
   }
@@ -213,4 +293,15 @@ export class MemberFailover {
     if (!(await waitForReady(probe, this.#parts.clock, CONNECT_TIMEOUT_MS))) return '';
     return probe.call('raft.ready').then(String, reasonOf);
   }
+}
+
+/** Empty if the node does not say, as for a user who may not run INFO. */
+async function raftInfoOf(node: Redis): Promise<InfoReply> {
+  return parseInfo(await node.info('raft').catch(() => ''));
+}
+
+/** The identities of the members that cannot serve. Only a leader lists them. */
+function unavailableIn(info: InfoReply): string[] {
+  const uuids = info.raft_unavailable_members?.split(',') ?? [];
+  return uuids.filter((uuid) => uuid !== '').map((uuid) => identityIn(info, uuid));
 }

@@ -240,6 +240,7 @@ export class Store implements JobStore {
   async run<T>(name: string, send: (client: StoreClient) => Promise<T>): Promise<T> {
     const started = this.clock.monotonic();
     const client = this.#isUp ? this.#client : null;
+    const interval = this.#memberFailover.calls.begin();
     let failed = true;
     try {
       if (!this.#isUp)
@@ -259,6 +260,7 @@ export class Store implements JobStore {
       }
       throw classifyError(name, error);
     } finally {
+      this.#memberFailover.calls.end(interval);
       this.#options.observe(name, this.clock.monotonic() - started, failed);
     }
   }
