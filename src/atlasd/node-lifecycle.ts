@@ -42,6 +42,7 @@ import { followUsers } from '../store/server/acl/user-connections.js';
 import { BlockedClients } from '../store/server/blocking/blocked-clients.js';
 import { ClientTls } from '../store/server/client-tls.js';
 import { allCommands } from '../store/server/commands/registry.js';
+import { Dismissal } from '../store/server/connection/dismissal.js';
 import { drainClients } from '../store/server/connection/drain.js';
 import { HandoverHold } from '../store/server/connection/handover-hold.js';
 import { listenOnAll } from '../store/server/connection/listener.js';
@@ -53,7 +54,7 @@ import { MemoryPolicy } from '../store/server/eviction/memory-policy.js';
 import { MemoryWarnings } from '../store/server/eviction/memory-warnings.js';
 import { SHUTDOWN_GATE } from '../store/server/instruments/gates.js';
 import { Instruments } from '../store/server/instruments/instruments.js';
-import { announceLeaders } from '../store/server/pubsub/failover-notifications.js';
+import { FailoverNotifications } from '../store/server/pubsub/failover-notifications.js';
 import { KeyspaceNotifications } from '../store/server/pubsub/keyspace-notifications.js';
 import { MaintenanceNotifications } from '../store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../store/server/pubsub/pubsub.js';
@@ -135,6 +136,7 @@ export class NodeLifecycle {
   #popSettler: PopSettler | null = null;
   #maintenance: MaintenanceNotifications | null = null;
   #handoverHold: HandoverHold | null = null;
+  #dismissal: Dismissal | null = null;
   #shards: Shards | null = null;
   #tickTimer: Timer | null = null;
   #sharedSettings: SharedSettings | null = null;
@@ -164,6 +166,7 @@ export class NodeLifecycle {
         this.#memoryPolicy?.check();
         this.#blockedClients?.serve();
         this.#server?.topology.endTurn();
+        this.#dismissal?.endTurn();
         this.#server?.endGroupTurn();
         this.#popSettler?.endTurn();
       },
@@ -410,7 +413,7 @@ export class NodeLifecycle {
     this.#stopping = true;
     this.#shards?.stop();
     // Keep the ports open during the transfer: clients are still told that this node is the master.
-    await this.#member.giveUpLeadership();
+    await this.#member.giveUpLeadership(this.values.raftElectionTimeout);
     await this.#handoverHold?.released();
     const { clusterEnabled } = this.#options.config;
     // Cluster clients reconnect to be redirected, so notify them before the ports close.
@@ -522,7 +525,8 @@ export class NodeLifecycle {
     this.#configuredUsers.guard(server);
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
-    announceLeaders(server);
+    new FailoverNotifications(server);
+    this.#dismissal = new Dismissal(server, this.#blockedClients);
     this.#handoverHold = new HandoverHold(server, (ms) => this.#member.awaitAcceptedWrites(ms));
     parts.leadership.clientHold = this.#handoverHold;
     this.#maintenance = new MaintenanceNotifications(server);

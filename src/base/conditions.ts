@@ -231,6 +231,8 @@ export const SHORT_OF_SPACE = CONDITION['disk-low'] | CONDITION['disk-full'];
 
 const SILENT = CONDITION.unreachable | CONDITION.unresponsive;
 const LOST = where(({ quorum }) => quorum === 'lost');
+/** Commands fail or hang, and not only for a moment or because of a planned stop. */
+export const CANNOT_SERVE = (LOST | REFUSES_WRITES) & ~(CONDITION.overloaded | CONDITION.stopping);
 const UNDEPENDABLE = where(({ quorum }) => quorum !== 'counts');
 const UNADVERTISED = where(({ advertised }) => !advertised);
 const INELIGIBLE = where(({ leadership }) => leadership !== 'eligible');

@@ -101,6 +101,7 @@ export const INFO_NAMES = [
   'raft_set_aside_log',
   'raft_split_from',
   'raft_unreachable_peers',
+  'raft_unavailable_members',
   'raft_clocks_ahead_ms',
   'raft_certificate_days_left',
   'raft_ca_days_left',

@@ -32,7 +32,7 @@ export class SentinelPool {
 
   private constructor(sentinels: readonly number[]) {
     this.#subscribers = sentinels.map((port) =>
-      new Redis(port, HOST, { retryStrategy: () => 100 })
+      new Redis(port, HOST, { retryStrategy: () => 100, disableClientInfo: true })
         .on('error', () => {})
         .on('message', (_, text) => this.#switchTo(Number(text.split(' ')[4]))),
     );

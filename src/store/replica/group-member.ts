@@ -75,7 +75,7 @@ export interface GroupMemberOptions {
   readonly fatal: (error: unknown) => void;
 }
 
-const HAND_OVER_MS_MAX = 1000;
+const TRANSFER_WAIT_MS_MIN = 1000;
 const ACCEPTED_WRITES_MS_MAX = 2000;
 const DRAIN_MS_MAX = 5000;
 const COMMIT_MS_MAX = 2000;
@@ -271,7 +271,7 @@ export class GroupMember {
   }
 
   /** Transfers leadership to another member if possible. Call before drain(). */
-  async giveUpLeadership(): Promise<void> {
+  async giveUpLeadership(electionTimeoutMs: number): Promise<void> {
     this.#stopping = true;
     this.#peerPort.contact?.stopWaiting();
     this.#seeds?.stop();
@@ -280,7 +280,8 @@ export class GroupMember {
     administration.announceShutdown();
     if (core.role !== 'leader' || (await leadership.transfer(null)) !== null) return;
     const followsOther = (): boolean => core.role !== 'leader' && core.leader !== '';
-    const given = await waitUntil(clock, HAND_OVER_MS_MAX, followsOther);
+    const limitMs = Math.max(TRANSFER_WAIT_MS_MIN, 2 * electionTimeoutMs);
+    const given = await waitUntil(clock, limitMs, followsOther);
     if (given) this.#options.logger.child('raft').info('Leadership transferred');
   }
 

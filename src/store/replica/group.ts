@@ -268,6 +268,8 @@ export interface Reports {
 export interface GroupRequests {
   write(write: PendingWrite): void;
   read(read: PendingRead): void;
+  /** Fails the pending writes of these connections now, as their timeout would. */
+  abandonWrites(sources: ReadonlySet<WriteSource>): void;
   /** A linearizable read may run at once: this is a group of one, or the lease is valid. */
   readonly canReadNow: boolean;
   /** Bytes of this node's writes that are not applied yet. */
@@ -296,6 +298,8 @@ export interface GroupView {
   readonly confirmedAt: number;
   /** True if a leader is known, and no heartbeat or answer to one is overdue. */
   readonly isInContact: boolean;
+  /** True while a quorum is known to have no leader, so that an election is under way. */
+  readonly isQuorumElecting: boolean;
   /** This node was removed from its cluster. */
   readonly removed: boolean;
   /** Empty if no leader is known. */

@@ -22,6 +22,7 @@ export function loadingGroup(nodeId: string, commands: Catalogue, clock: Clock):
     safeExpiryTime: () => 0,
     write: (write) => clock.endOfTurn(() => write.onFailed(SHUTTING_DOWN)),
     read: (read) => clock.endOfTurn(() => read.onFailed(SHUTTING_DOWN)),
+    abandonWrites: () => {},
     canReadNow: false,
     waitingBytes: 0,
     refusal: () => null,
@@ -44,6 +45,7 @@ function emptyView(nodeId: string, clock: Clock): Omit<GroupView, 'conditions'> 
   return {
     leads: false,
     isInContact: false,
+    isQuorumElecting: false,
     confirmedAt: Number.NEGATIVE_INFINITY,
     removed: false,
     leaderId: '',

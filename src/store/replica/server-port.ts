@@ -27,6 +27,7 @@ import type {
   PendingWrite,
   PersistenceStatus,
   Reports,
+  WriteSource,
 } from './group.js';
 import { WAITING_BYTES_MAX } from './health/own-conditions.js';
 import type { Members } from './membership/members.js';
@@ -107,6 +108,10 @@ export class ServerPort implements Group {
     return leader !== '' && (isAlone || this.#replica.silentTicks < 1.5 * TICKS_PER_HEARTBEAT);
   }
 
+  get isQuorumElecting(): boolean {
+    return this.#parts.health.isQuorumElecting;
+  }
+
   get removed(): boolean {
     return this.#members.gone;
   }
@@ -160,6 +165,10 @@ export class ServerPort implements Group {
     this.#replica.schedule();
     this.#writes.add(write);
     if (this.waitingBytes > WAITING_BYTES_MAX) this.#parts.health.refresh();
+  }
+
+  abandonWrites(sources: ReadonlySet<WriteSource>): void {
+    this.#writes.proposals.abandonFrom(sources);
   }
 
   read(read: PendingRead): void {

@@ -40,10 +40,6 @@ const HANDOVERS: Record<string, (leader: Daemon, other: Daemon) => Promise<unkno
   removal: (leader, other) => ask(other.port, `RAFT.REMOVEPEER ${leader.id}`),
 };
 
-/** The answer of a removed leader to a client that has not heard of the new leader yet. */
-const REFUSED_AS_REMOVED =
-  'CLUSTERDOWN This node was removed from the cluster; the command was not executed. Connect to another node';
-
 it('no handover repeats a write of a client that leaves at +switch-master', async () => {
   const cluster = await Cluster.start(3, [], { command: FAULT_DAEMON });
   onTestFinished(() => cluster.stop(/was removed from the cluster/));
@@ -61,9 +57,8 @@ it('no handover repeats a write of a client that leaves at +switch-master', asyn
     await eventually('the client resends', () => pool.resent > 0);
 
     const { sent, failed } = await stop();
-    const { [REFUSED_AS_REMOVED]: refused = 0, ...otherErrors } = failed;
-    expect(otherErrors, name).toEqual({});
-    expect(Number(await ask(other.port, `GET ${name}`)), name).toBe(sent - refused);
+    expect(failed, name).toEqual({});
+    expect(Number(await ask(other.port, `GET ${name}`)), name).toBe(sent);
     pool.close();
   }
 });

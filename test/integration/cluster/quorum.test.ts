@@ -34,7 +34,8 @@ describe('a node without a quorum', () => {
     async (survivor) => {
       const leader = await cluster.leader();
       const alone = survivor === 'leader' ? leader : cluster.others(leader)[0]!;
-      const client = connect(alone.port);
+      let connections = 0;
+      const client = connect(alone.port).on('ready', () => connections++);
       const reader = connect(alone.port);
       expect(await client.set('a', '1')).toBe('OK');
       expect(await reader.readonly()).toBe('OK');
@@ -47,6 +48,8 @@ describe('a node without a quorum', () => {
       // unknown.
       const first = await replyOrError(client.set('a', '2'));
       expect(first).toMatch(/^(CLUSTERDOWN|UNKNOWN)/);
+      // A former leader closes the connection once, so that its client looks for another node.
+      if (survivor === 'leader') await eventually('the client is back', () => connections === 2);
       await eventually('writes are refused at once', async () =>
         (await replyOrError(client.set('maybe', '1'))).startsWith('CLUSTERDOWN'),
       );
@@ -65,6 +68,7 @@ describe('a node without a quorum', () => {
       expect(await client.get('b')).toBe('3');
       expect(await client.get('never')).toBeNull();
       if (first.startsWith('CLUSTERDOWN')) expect(await client.get('a')).toBe('1');
+      expect(connections).toBe(survivor === 'leader' ? 2 : 1);
       await dead[1]!.start();
       expect(new Set(await cluster.digests()).size).toBe(1);
       expect(await client.del('a', 'b', 'maybe')).toBeGreaterThan(0);

@@ -38,8 +38,10 @@ it('members follow one leader again after all their connections went silent', as
   expect(await ask(cluster.ports[0]!, 'SET before 1')).toBe('OK');
   const silent = proxies.reduce((sum, proxy) => sum + proxy.swallow(), 0);
   expect(silent).toBeGreaterThanOrEqual(6);
+  // The old leader cannot tell this from a partition, so it may fail a write that has to wait.
+  const writes = async () => (await ask(cluster.ports[0]!, 'SET after 1')) === 'OK';
+  await eventually('a write succeeds', writes);
   await cluster.leader();
-  expect(await ask(cluster.ports[0]!, 'SET after 1')).toBe('OK');
 });
 
 it('the leader reaches a member again whose connections went silent', async () => {

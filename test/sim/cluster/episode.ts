@@ -98,6 +98,11 @@ export class ScriptedClient implements Actor {
     });
   }
 
+  /** True once there is a reply, or the node has closed the connection. */
+  get isAnswered(): boolean {
+    return this.received.length > 0 || this.#isClosed;
+  }
+
   hasReceived(text: string): boolean {
     return this.received.some((reply) => reply.includes(text));
   }
@@ -111,11 +116,7 @@ export class ScriptedClient implements Actor {
 
   async ask(line: string): Promise<string> {
     await this.send(line);
-    await until(
-      this.#context,
-      `no reply to ${line}`,
-      () => this.received.length > 0 || this.#isClosed,
-    );
+    await until(this.#context, `no reply to ${line}`, () => this.isAnswered);
     return this.received[0] ?? '-CLOSED the node has closed the connection';
   }
 

@@ -48,7 +48,7 @@ export class MixedTimeoutsRun extends BaseRun {
     leader.resume(true);
     await this.runFor(20, () => false);
     this.net.heal();
-    await until(this.#context, 'a read gets no reply', () => reader.received.length > 0);
+    await until(this.#context, 'a read gets no reply', () => reader.isAnswered);
     expect(!reader.hasReceived('\nold'), `${leader.id} answers a stale read`);
   }
 

@@ -33,7 +33,7 @@ export interface LeadershipParts
 /** Keeps local clients from having a command in progress when they learn of a new leader. */
 export interface ClientHold {
   /** `transfer` must begin the transfer synchronously. It may run after this node was deposed. */
-  around<T>(transfer: () => Promise<T>): Promise<T>;
+  around<T>(transfer: () => Promise<T>, options?: { isRemoval: boolean }): Promise<T>;
 }
 
 const NO_SUCCESSOR = 'no other voter can be reached';

@@ -439,14 +439,18 @@ export class Administration {
       allMembers(core.membership).every(isDependable),
     );
     const commit = (): Promise<AdminOutcome> => this.#commitChange(plan);
-    return this.#deposesLeader(plan) ? leadership.clientHold.around(commit) : commit();
+    const role = this.#ownRoleAfter(plan);
+    if (role === 'voter') return commit();
+    return leadership.clientHold.around(commit, { isRemoval: role === 'none' });
   }
 
-  #deposesLeader(plan: Planner): boolean {
+  /** What the change makes of this leader. A change that will be refused leaves it a voter. */
+  #ownRoleAfter(plan: Planner): 'voter' | 'learner' | 'none' {
     const { core, changes, nodeId } = this.#parts;
-    if (core.role !== 'leader' || !core.membershipSettled) return false;
+    if (core.role !== 'leader' || !core.membershipSettled) return 'voter';
     const planned = plan(core.membership, changes.facts);
-    return typeof planned !== 'string' && !planned.voters.includes(nodeId);
+    if (typeof planned === 'string' || planned.voters.includes(nodeId)) return 'voter';
+    return planned.learners.includes(nodeId) ? 'learner' : 'none';
   }
 
   async #commitChange(plan: Planner): Promise<AdminOutcome> {

@@ -195,6 +195,10 @@ export class Proposals implements ResultSink {
     this.#abandon(CANCELLED, ({ source }) => source?.hasEnded === true);
   }
 
+  abandonFrom(sources: ReadonlySet<WriteSource>): void {
+    this.#abandon(CANCELLED, ({ source }) => source !== undefined && sources.has(source));
+  }
+
   /**
    * Fails the selected writes, and the later writes of their connections, so that a pipeline gets
    * no hole. A write without a sequence number gets `notExecuted`; otherwise its outcome is

@@ -34,6 +34,9 @@ const EARLY_POP_GRACE_MS = 250;
 const ANY_POP: GatedCommand = { name: '', isPop: true, usesData: true };
 
 const UNBLOCKED = new ErrorReply('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+const UNKNOWN_POP = new ErrorReply(
+  'UNKNOWN outcome: this node cannot serve clients; the pop may or may not have been executed',
+);
 
 export class BlockedClients {
   readonly #server: Server;
@@ -44,6 +47,8 @@ export class BlockedClients {
   readonly #returns: PopReturns;
   readonly #fairness: FairnessDelay;
   readonly #longWork: LongWork;
+  /** The queues in which a handover has made waiters miss their turn. */
+  readonly #heldQueues = new Set<WaitQueue>();
   #isServeScheduled = false;
 
   constructor(server: Server, rng: Rng) {
@@ -79,6 +84,7 @@ export class BlockedClients {
   serve(): void {
     this.#returns.send();
     this.serveEarly();
+    if (this.#heldQueues.size > 0) this.#retryHeldQueues();
     if (!this.#queues.hasChanged || !this.#canWrite) return;
     for (let served = 0; served < KEYS_PER_TURN_MAX; served++) {
       const queue = this.#queues.takeChanged();
@@ -86,6 +92,12 @@ export class BlockedClients {
       this.#serveQueue(queue);
     }
     this.#serveSoon();
+  }
+
+  #retryHeldQueues(): void {
+    if (this.#server.gates.find('handover')) return;
+    for (const queue of this.#heldQueues) this.#queues.touch(queue);
+    this.#heldQueues.clear();
   }
 
   /** Proposes the pops that pending pushes will serve. Call before the turn's writes are sent. */
@@ -111,7 +123,7 @@ export class BlockedClients {
       const { waiter } = place;
       // A pop is linearizable, so it can take the place of a read index.
       if (waiter.state !== 'waiting' && waiter.state !== 'confirming') continue;
-      if (waiter.wait.isLossy || waiter.deferred !== null) return;
+      if (waiter.wait.isLossy || waiter.deferred !== null || waiter.client.isHeld) return;
       free--;
       hold ??= new ReadHold(expected.lastPusher);
       this.#pop(waiter, { queue, hold, undo: waiter.wait.undo });
@@ -158,6 +170,16 @@ export class BlockedClients {
     }
   }
 
+  /** Answers a blocked client without waiting for its pop, whose outcome is then unknown. */
+  unblockNow(client: Client, error: ErrorReply): void {
+    const waiter = this.#waiters.get(client);
+    if (waiter === undefined) return;
+    const { pop } = waiter;
+    pop?.hold?.release();
+    this.#abandon(waiter);
+    client.resolve(pop === null || pop.undo !== undefined ? error : UNKNOWN_POP);
+  }
+
   #unblockAfterGrace(waiter: KeyWaiter, error: ErrorReply): void {
     this.#server.clock.after(EARLY_POP_GRACE_MS, () => {
       if (waiter.state === 'ended') return;
@@ -198,6 +220,10 @@ export class BlockedClients {
       const { waiter } = place;
       if (waiter.state !== 'waiting') {
         waiter.missed.add(queue);
+        continue;
+      }
+      if (waiter.client.isHeld) {
+        this.#heldQueues.add(queue);
         continue;
       }
       free--;

@@ -8,6 +8,7 @@ import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
 import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
+import { NO_PRIMARY } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import {
   clusterInfo,
@@ -31,6 +32,19 @@ const BAD_COUNT = refusal('Invalid slot or number of keys');
 function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
   const { self } = server.group.machine.slots;
   return shardsSeenBy(server, client).find(({ id }) => id === self)!.members;
+}
+
+/**
+ * Refuses to route clients without a primary, so that they ask the next node. A sharded cluster
+ * answers anyway, because the client may know no other way to the remaining shards.
+ */
+function routing(answer: ClusterHandler): ClusterHandler {
+  return (server, client, args) => {
+    const isUnsharded = server.group.machine.slots.map === null;
+    return isUnsharded && server.topology.primary === null
+      ? NO_PRIMARY
+      : answer(server, client, args);
+  };
 }
 
 /** As in Redis, failed replicas are left out, but a range always names its primary. */
@@ -79,8 +93,8 @@ function mapOfDefined(fields: Readonly<Record<string, Reply | undefined>>): MapR
 }
 
 /** One line for each member of a group, in the format of Redis' nodes.conf. */
-function shardNodeLines({ members, ranges }: ViewedShard, epoch: number): string[] {
-  const [leader] = members;
+function shardNodeLines({ members, ranges, hasPrimary }: ViewedShard, epoch: number): string[] {
+  const leader = hasPrimary ? members[0] : undefined;
   return members.map((member) => {
     const { name, host, port, peerPort, isSelf, hasLink, isAdvertised } = member;
     const leads = member === leader;
@@ -92,7 +106,7 @@ function shardNodeLines({ members, ranges }: ViewedShard, epoch: number): string
       name,
       `${host}:${port}@${peerPort}`,
       flags.filter((flag) => flag).join(','),
-      leads ? '-' : leader!.name,
+      leads ? '-' : (leader?.name ?? '-'),
       0,
       0,
       epoch,
@@ -136,7 +150,8 @@ function replicas(server: Server, client: Client, [, , id]: readonly string[]): 
   const all = shardsSeenBy(server, client);
   const shard = all.find(({ members }) => members.some(({ name }) => name === wanted));
   if (shard === undefined) return refusal(`Unknown node ${id}`);
-  if (shard.members[0]!.name !== wanted) return refusal('The specified node is not a master');
+  const isMaster = shard.hasPrimary && shard.members[0]!.name === wanted;
+  if (!isMaster) return refusal('The specified node is not a master');
   return shardNodeLines(shard, server.group.status().term).slice(1);
 }
 
@@ -195,11 +210,11 @@ const supportedCommands: readonly ServerCommand[] = [
       docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
     },
   ),
-  row('cluster|slots', 2, ALWAYS, clusterOnly(clusterSlots), {
+  row('cluster|slots', 2, ALWAYS, clusterOnly(routing(clusterSlots)), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
   }),
-  row('cluster|shards', 2, ALWAYS, clusterOnly(clusterShards), {
+  row('cluster|shards', 2, ALWAYS, clusterOnly(routing(clusterShards)), {
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
   }),

@@ -18,7 +18,6 @@ const serverRow = rowsOf('server');
 function role(client: Client, _args: Args, server: Server): Reply {
   const { group, topology, replication } = server;
   const status = group.status();
-  const { leader } = topology;
   if (topology.isMasterFor(client)) {
     const replicas = replicasOf(server, client)
       .filter(({ state }) => state === 'online')
@@ -26,7 +25,8 @@ function role(client: Client, _args: Args, server: Server): Reply {
     return ['master', replication?.offset ?? status.lastIndex, replicas];
   }
   const link = status.leaderId === '' ? 'connect' : 'connected';
-  return ['slave', hostFor(client, leader), leader.port, link, status.appliedIndex];
+  const { host, port } = topology.masterFor(client);
+  return ['slave', host, port, link, status.appliedIndex];
 }
 
 const NO_FAILOVER = refusal('No failover in progress.');

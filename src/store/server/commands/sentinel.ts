@@ -15,7 +15,7 @@ import {
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
 import { connectedToPort } from '../instruments/client-port.js';
-import type { TopologyMember } from '../instruments/topology.js';
+import { NO_PRIMARY, type TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import { ask } from './raft.js';
 import { ADMIN, ALWAYS, mapReply, refusal, rowsOf } from './row.js';
@@ -48,12 +48,14 @@ function reportedRole(role: 'master' | 'slave'): Record<string, Reply> {
   return { 'info-refresh': '0', 'role-reported': role, 'role-reported-time': '0' };
 }
 
-function masterMap(client: Client, server: Server, name: string): MapReply {
+/** Null if this node knows no primary. */
+function masterMap(client: Client, server: Server, name: string): MapReply | null {
   const { term, voters } = server.group.status();
-  const { leader, members } = server.topology.seenBy(client);
+  const { primary, members } = server.topology.seenBy(client);
+  if (primary === null) return null;
   const others = String(members.length - 1);
   return mapReply({
-    ...instanceFields(server, leader, name, 'master'),
+    ...instanceFields(server, primary, name, 'master'),
     ...reportedRole('master'),
     'config-epoch': String(term),
     'num-slaves': others,
@@ -69,18 +71,18 @@ function majorityOf(voters: number): number {
 }
 
 function replicas(client: Client, _args: readonly string[], server: Server): Reply {
-  const { leader, members } = server.topology.seenBy(client);
+  const { primary, members } = server.topology.seenBy(client);
   const up = server.group.status().leaderId !== '';
   return members
-    .filter(({ id }) => id !== leader.id)
+    .filter(({ id }) => id !== primary?.id)
     .map((member) =>
       mapReply({
         ...instanceFields(server, member, formatEndpoint(member), 'slave'),
         ...reportedRole('slave'),
         'master-link-down-time': '0',
         'master-link-status': up ? 'ok' : 'err',
-        'master-host': leader.host,
-        'master-port': String(leader.port),
+        'master-host': primary?.host ?? '?',
+        'master-port': String(primary?.port ?? 0),
         'slave-priority': '100',
         'slave-repl-offset': String(member.match),
         'replica-announced': '1',
@@ -92,7 +94,7 @@ function replicas(client: Client, _args: readonly string[], server: Server): Rep
 function sentinels(client: Client, _args: readonly string[], server: Server): Reply {
   const { sentinelPort } = server.settings.values;
   const { term } = server.group.status();
-  const { leader, members } = server.topology.seenBy(client);
+  const { primary, members } = server.topology.seenBy(client);
   return members
     .filter(({ isSelf }) => !isSelf)
     .map((member) => {
@@ -100,7 +102,7 @@ function sentinels(client: Client, _args: readonly string[], server: Server): Re
       return mapReply({
         ...instanceFields(server, { ...member, port }, sha1Hex(member.id), 'sentinel'),
         'last-hello-message': '0',
-        'voted-leader': sha1Hex(leader.id),
+        'voted-leader': primary === null ? '?' : sha1Hex(primary.id),
         'voted-leader-epoch': String(term),
       });
     });
@@ -167,20 +169,23 @@ const serverRow = rowsOf('server');
 const row: typeof serverRow = (name, arity, flags, serve, facts) =>
   serverRow(name, arity, flags, restrictToSentinelPort(serve), facts);
 
-/** A node that was removed does not know who leads now: clients ask the next one. */
-const masterAddress: Serve = (client, args, { topology, group, masterNames }) => {
-  if (group.removed) return NULL_ARRAY;
+// Without a primary, each subcommand has the reply that makes its clients ask the next Sentinel.
+// redis-py gives up after an error, and node-redis keeps asking a node whose master is down.
+
+const masterAddress: Serve = (client, args, { topology, masterNames }) => {
   masterNames.use(args[2]!);
-  const { host, port } = topology.seenBy(client).leader;
-  return [host, String(port)];
+  const { primary } = topology.seenBy(client);
+  return primary === null ? NULL_ARRAY : [primary.host, String(primary.port)];
 };
 
-const masters: Serve = (client, _args, server) => [
-  masterMap(client, server, server.settings.values.sentinelMaster),
-];
+const masters: Serve = (client, _args, server) => {
+  const found = masterMap(client, server, server.settings.values.sentinelMaster);
+  return found === null ? [] : [found];
+};
+
 const master: Serve = (client, args, server) => {
   server.masterNames.use(args[2]!);
-  return masterMap(client, server, args[2]!);
+  return masterMap(client, server, args[2]!) ?? NO_PRIMARY;
 };
 
 const versionAdded = (name: string): string => (name.startsWith('master') ? '2.8.4' : '9.0.0');

@@ -3,15 +3,12 @@
 // dispatched again.
 
 import { REPLY_PHRASES } from '../../../base/error-replies.js';
-import { keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { withEarlierTimes } from '../../commands/client-times.js';
 import { NOT_IN_MULTI, OUT_OF_MEMORY, wrongArity } from '../../commands/errors.js';
 import { importRefusal } from '../../commands/import.js';
-import { keysOf } from '../../commands/key-specifications.js';
 import { noPermission } from '../../commands/permissions.js';
 import { wouldWrite } from '../../commands/scripting/script-run.js';
-import { movedTo } from '../../machine/sharding/slot-guard.js';
 import type { RequestDecoder } from '../../resp/decoder.js';
 import { ErrorReply, QUEUED, type Reply } from '../../resp/reply.js';
 import { encodeCommand } from '../../resp/request.js';
@@ -29,6 +26,7 @@ import { checkStaleness } from './local-reads.js';
 import { tryAsRead } from './optimistic-reads.js';
 import { Proposal } from './proposal.js';
 import { reportPushes } from './pushes.js';
+import { referralFor } from './referral.js';
 import type { Session, SessionServer } from './session.js';
 import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
@@ -210,12 +208,11 @@ function refusalOf(
     const denied = denialOf(server, session, entry, request);
     if (denied !== null) return denied;
   }
-  if (session.hasLeft) return CLIENT_LEFT;
-  if (session.redirected) {
-    const redirection = redirectToLeader(session, entry, request.arguments());
-    if (redirection !== null) return redirection;
-  }
   const { group } = server;
+  if (session.state.tag !== 'serving' || session.redirected || group.removed) {
+    const referral = session.hasLeft ? CLIENT_LEFT : referralFor(session, entry);
+    if (referral !== null) return referral;
+  }
   const { machine, quarantine, entries } = group;
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
@@ -366,21 +363,6 @@ function queueInTransaction(
   } else {
     reject(server, session, entry, TRANSACTION_TOO_LARGE);
   }
-}
-
-/**
- * While a node with `cluster-enabled` shuts down, it answers new connections with MOVED, so that
- * cluster clients retry at the leader. Null for a command without keys.
- */
-function redirectToLeader(
-  session: Session,
-  { row }: CommandEntry,
-  args: readonly string[],
-): ErrorReply | null {
-  const [key] = keysOf(row.keys, args);
-  const { leader } = session.server.topology.seenBy(session);
-  if (key === undefined || leader.isSelf) return null;
-  return movedTo(keySlot(args[key.at]!), leader);
 }
 
 // One handler per route.

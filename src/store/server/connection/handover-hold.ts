@@ -1,28 +1,41 @@
-// Holds the commands of a leader's clients during a planned handover. Some Sentinel clients close
-// their connections at `+switch-master` and resend what has no reply, so the leader must have no
-// command in progress by then:
+// Holds the commands of those clients that will leave the leader in a planned handover. They close
+// their connections at the announcement and resend what has no reply, so the leader must have none
+// of their commands in progress by then:
 //
-// 1. It holds new commands and pops, and answers those that it has taken.
+// 1. It holds their new commands and pops, and answers those that it has taken.
 // 2. It transfers leadership. If that fails, the hold ends.
-// 3. It drops the held commands of the clients that leave, and then runs all others.
+// 3. It drops the held commands of the clients that have left, and then runs the others.
+//
+// pubsub/failover-listeners.ts selects the clients. If the leader is removed, all of them leave.
 
 import { pause } from '../../../platform/deadline.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import type { Gate, GatedClient, GatedCommand } from '../instruments/gates.js';
-import { hasFailoverSubscribers } from '../pubsub/failover-notifications.js';
+import type { Gate } from '../instruments/gates.js';
+import {
+  findLeavers,
+  hasFailoverListeners,
+  type LibraryFilter,
+} from '../pubsub/failover-listeners.js';
 import { isDataCommand, type QuiesceLimits, quiesce } from './quiesce.js';
+import { takesRedirections } from './referral.js';
 import type { RespServer } from './resp-server.js';
 import { FINISH_MS_MAX, type Session } from './session.js';
 
-const LIMITS: QuiesceLimits = { finishMs: FINISH_MS_MAX, idleWatchMs: 250 };
-/** How long the leader may take to answer the commands that it has taken. */
-const ANSWER_MS_MAX = 1000;
+const QUIESCE_LIMITS: QuiesceLimits = { finishMs: FINISH_MS_MAX, idleWatchMs: 250 };
 /** How long clients have to read their last replies before the transfer begins. */
 const READ_MS = 25;
-/** How long the hold waits for a new leader. */
-const TRANSFER_MS_MAX = 1000;
-/** How long clients have to leave after the announcement. */
-const LEAVE_MS = 250;
+
+/** In election timeouts, which operators raise for slow disks and long links. */
+const TIMEOUTS = {
+  /** For answering the commands that the leader has taken. */
+  answer: 2,
+  /** For the transfer, which can end in an ordinary election with a split vote. */
+  transfer: 6,
+  /** For the clients to leave after the announcement. */
+  leave: 0.5,
+} as const;
+/** A lower election timeout does not make clients faster. */
+const TIMEOUT_MS_MIN = 500;
 
 /** Waits up to `limitMs` for the writes that this node has proposed so far. */
 type AwaitWrites = (limitMs: number) => Promise<void>;
@@ -37,12 +50,15 @@ export class HandoverHold {
     this.#awaitWrites = awaitWrites;
   }
 
-  /** Calls `transfer` once no client has a command in progress. The hold outlasts the result. */
-  async around<T>(transfer: () => Promise<T>): Promise<T> {
+  /** Calls `transfer` once no leaving client has a command in progress. The hold outlasts it. */
+  async around<T>(transfer: () => Promise<T>, { isRemoval } = { isRemoval: false }): Promise<T> {
+    const server = this.#server;
+    const mayHold = server.group.leads && hasFailoverListeners(server);
+    const leavers = isRemoval ? () => true : mayHold ? await findLeavers(server) : null;
     while (this.#current?.isEnding) await this.released();
     if (this.#current !== null) return this.#current.quiet.then(transfer);
-    if (!this.#server.group.leads || !hasFailoverSubscribers(this.#server)) return transfer();
-    const hold = new ActiveHold(this.#server, this.#awaitWrites);
+    if (!server.group.leads || leavers === null) return transfer();
+    const hold = new ActiveHold(server, leavers, this.#awaitWrites);
     this.#current = hold;
     void hold.released.then(() => {
       this.#current = null;
@@ -63,26 +79,43 @@ class ActiveHold {
   /** True once the transfer has succeeded or failed. */
   isEnding = false;
   readonly #server: RespServer;
-  /** The connections that were in use before the hold. */
-  readonly #established: readonly Session[];
+  readonly #mayLeave: LibraryFilter;
+  /** Read at the start, because a removal closes this node's subscribers. */
+  readonly #hasListeners: boolean;
+  /** The connections that have entered the state `held`. */
+  readonly #sessions = new Set<Session>();
   /** A connection that was reset, while its last commands run. */
-  #passing: GatedClient | null = null;
+  #passing: Session | null = null;
 
-  constructor(server: RespServer, awaitWrites: AwaitWrites) {
+  constructor(server: RespServer, mayLeave: LibraryFilter, awaitWrites: AwaitWrites) {
     this.#server = server;
-    this.#established = [...server.clients.values()].filter((each) => each.commandsProcessed > 0);
-    for (const session of this.#established) if (!session.isInProcess) session.state.hold();
+    this.#mayLeave = mayLeave;
+    this.#hasListeners = hasFailoverListeners(server);
+    for (const session of server.clients.values()) {
+      const isSelected = !session.isInProcess && mayLeave(session);
+      if (isSelected && session.commandsProcessed > 0) this.#hold(session);
+    }
     server.onReset = (session) => this.#onReset(session);
     this.quiet = this.#answerClients(awaitWrites);
     this.released = this.quiet.then(() => this.#awaitDepartures()).then(() => this.#release());
   }
 
-  async #answerClients(awaitWrites: AwaitWrites): Promise<void> {
-    const { clients, clock, group } = this.#server;
-    await quiesce(this.#server, this.#gate(), LIMITS);
-    for (const session of this.#established) if (isStreaming(session)) session.state.release();
+  #hold(session: Session): void {
+    this.#sessions.add(session);
+    session.state.hold();
+  }
 
-    const deadline = clock.monotonic() + ANSWER_MS_MAX;
+  #limitMs(step: keyof typeof TIMEOUTS): number {
+    const { raftElectionTimeout } = this.#server.settings.values;
+    return TIMEOUTS[step] * Math.max(raftElectionTimeout, TIMEOUT_MS_MIN);
+  }
+
+  async #answerClients(awaitWrites: AwaitWrites): Promise<void> {
+    const { clock, group } = this.#server;
+    await quiesce(this.#server, this.#gate(), QUIESCE_LIMITS, this.#mayLeave);
+    for (const session of this.#sessions) if (isStreaming(session)) session.state.release();
+
+    const deadline = clock.monotonic() + this.#limitMs('answer');
     const msLeft = (): number => (group.leads ? deadline - clock.monotonic() : 0);
     // A blocking pop that waits for a read index may still be proposed.
     let areReadsDone = false;
@@ -92,19 +125,20 @@ class ActiveHold {
     group.read({ onReadable: onDone, onFailed: onDone });
     await waitUntil(clock, msLeft(), () => areReadsDone);
     await awaitWrites(msLeft());
-    await waitUntil(clock, msLeft(), () => ![...clients.values()].some(awaitsReply));
+    await waitUntil(clock, msLeft(), () => ![...this.#sessions].some(awaitsReply));
     await pause(clock, READ_MS);
-    this.#keepEndedClients();
+    this.#review();
   }
 
   #gate(): Gate {
     return {
       name: 'handover',
       until: Number.POSITIVE_INFINITY,
-      holds: (command, mayWrite, client) => {
-        if (client === this.#passing) return false;
-        return isDataCommand(command, mayWrite, client) || beginsHandshake(command, client);
-      },
+      holds: (command, mayWrite, client) =>
+        client !== undefined &&
+        client !== this.#passing &&
+        isDataCommand(command, mayWrite, client) &&
+        this.#mayLeave(client),
     };
   }
 
@@ -114,35 +148,42 @@ class ActiveHold {
     const isReplaced = (): boolean => !group.leads && (group.leaderId !== '' || group.removed);
     // The transfer begins in this turn.
     await endOfTurn();
-    await waitUntil(clock, TRANSFER_MS_MAX, () => {
-      this.#keepEndedClients();
+    await waitUntil(clock, this.#limitMs('transfer'), () => {
+      this.#review();
       if (!group.leads) return isReplaced();
       const { transferee, pending } = group.membership();
       return transferee === '' && pending === 'none';
     });
     this.isEnding = true;
     if (!isReplaced()) return;
-    await waitUntil(clock, LEAVE_MS, () => {
-      this.#dropDepartedClients();
-      return group.removed;
+    // Even a removed node waits: ioredis must not be reconnecting when the announcement arrives.
+    await waitUntil(clock, this.#hasListeners ? this.#limitMs('leave') : 0, () => {
+      this.#dropCommands((session) => session.hasEnded);
+      return ![...this.#sessions].some(sendsCommands);
     });
     // If this node was slow, the ends of some connections are still unread.
     await endOfTurn();
-    this.#dropDepartedClients();
+    // A removed node could only refuse the commands, so it makes standalone clients resend too.
+    this.#dropCommands((each) => each.hasEnded || (group.removed && !takesRedirections(each)));
   }
 
-  /** A client that has ended its connection while this node leads expects its writes to count. */
-  #keepEndedClients(): void {
+  #review(): void {
+    for (const session of this.#server.clients.values()) {
+      if (this.#sessions.has(session) || !hasFinishedHandshake(session)) continue;
+      this.#hold(session);
+      // The connection reads ahead from now on, to see its end.
+      session.wake();
+    }
+    // A client that has ended its connection while this node leads expects its writes to count.
     if (!this.#server.group.leads) return;
-    for (const session of this.#established) if (session.hasEnded) session.state.release();
+    for (const session of this.#sessions) if (session.hasEnded) session.state.release();
   }
 
-  /** A removed node could only refuse the held commands, so it makes their clients resend too. */
-  #dropDepartedClients(): void {
-    const { removed } = this.#server.group;
-    for (const session of this.#established) {
-      const isHeld = session.backpressure.gate !== null && session.replies.length === 0;
-      if (!isHeld || !(session.hasEnded || removed)) continue;
+  #dropCommands(isSelected: (session: Session) => boolean): void {
+    this.#review();
+    for (const session of this.#sessions) {
+      const isWaiting = session.backpressure.gate !== null && session.replies.length === 0;
+      if (!isWaiting || !isSelected(session)) continue;
       if (wouldResend(session)) session.close('soon');
       session.state.release();
     }
@@ -151,6 +192,7 @@ class ActiveHold {
   /** A client that closes with unread replies resets its connection, which discards the input. */
   #onReset(session: Session): void {
     if (session.backpressure.gate !== 'handover') return;
+    this.#review();
     if (!this.#server.group.leads && wouldResend(session)) return;
     this.#passing = session;
     session.backpressure.leaveGate('handover');
@@ -159,7 +201,10 @@ class ActiveHold {
   }
 
   #release(): void {
-    for (const session of this.#established) session.state.release();
+    for (const session of this.#sessions) {
+      session.state.release();
+      if (session.state.closesWhenAnswered) session.needsFlush();
+    }
     this.#server.onReset = null;
     this.#server.gates.open('handover');
     // Start the held commands before a stopping node closes other gates.
@@ -168,12 +213,12 @@ class ActiveHold {
 }
 
 /**
- * The commands of a new connection are never dropped, but a pool grows while its connections wait.
- * A library sends nothing that it could repeat until its handshake is answered.
+ * True for a connection that a pool has opened during the hold. A library waits for the reply to
+ * its handshake, whereas a script that pipes its commands to the port must not lose them.
  */
-function beginsHandshake({ name }: GatedCommand, client?: GatedClient): boolean {
-  if (client?.commandsProcessed !== 0 || client.isInProcess) return false;
-  return name === 'hello' || name === 'auth';
+function hasFinishedHandshake(session: Session): boolean {
+  const { backpressure, commandsProcessed, continuesPipeline } = session;
+  return backpressure.gate === 'handover' && commandsProcessed > 0 && !continuesPipeline;
 }
 
 /** Call while a command is held. A client that ends with QUIT has not abandoned its commands. */
@@ -187,8 +232,11 @@ function isStreaming(session: Session): boolean {
   return continuesPipeline && hasUnfinishedInput && !blocked && !inMulti;
 }
 
+function sendsCommands({ isHeld, subscribed, monitoring, isReplica }: Session): boolean {
+  return isHeld && !subscribed && !monitoring && !isReplica;
+}
+
 function awaitsReply(session: Session): boolean {
-  const { subscribed, monitoring, isReplica, isHeld, outputBytes, replies } = session;
-  if (!isHeld || subscribed || monitoring || isReplica) return false;
-  return outputBytes > 0 || (replies.length > 0 && !session.answersLater);
+  if (!sendsCommands(session)) return false;
+  return session.outputBytes > 0 || (session.replies.length > 0 && !session.answersLater);
 }

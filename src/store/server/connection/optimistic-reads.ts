@@ -31,6 +31,7 @@ export function tryAsRead(proposal: Proposal, request: RequestDecoder): boolean 
   const args = request.arguments();
   if (forecast === null && !changesNothing(proposal, args)) return false;
   const optimistic = new OptimisticRead(proposal, args, forecast);
+  session.optimisticRead = optimistic;
   if (group.canReadNow) {
     optimistic.onReadable();
   } else {
@@ -82,7 +83,16 @@ class OptimisticRead implements PendingRead {
     this.#returnsAtArrival = proposal.session.server.returns;
   }
 
+  /** False if the command has been answered already, because its client was dismissed. */
+  #end(): boolean {
+    const { session } = this.#proposal;
+    if (session.optimisticRead !== this) return false;
+    session.optimisticRead = null;
+    return true;
+  }
+
   onReadable(): void {
+    if (!this.#end()) return;
     const proposal = this.#proposal;
     const { session } = proposal;
     const { group } = session.server;
@@ -98,7 +108,7 @@ class OptimisticRead implements PendingRead {
   }
 
   onFailed(error: ErrorReply): void {
-    this.#proposal.onFailed(error);
+    if (this.#end()) this.#proposal.onFailed(error);
   }
 
   #refusal(): ErrorReply | null {

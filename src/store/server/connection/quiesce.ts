@@ -26,15 +26,18 @@ export function isDataCommand(
   return (usesData || mayWrite || name === 'multi') && !client?.isInProcess;
 }
 
-/** Resolves when `gate` is closed for all clients. Earlier writes may still be pending. */
+/** Resolves when `gate` is closed for the affected clients. Earlier writes may still be pending. */
 export async function quiesce(
   { clients, clock, gates, group }: RespServer,
   gate: Gate,
   { finishMs, idleWatchMs }: QuiesceLimits,
+  isAffected: (session: Session) => boolean = () => true,
 ): Promise<void> {
   const deadline = clock.monotonic() + finishMs;
   const waitWhileAny = (until: number, test: (session: Session) => boolean): Promise<boolean> => {
-    const isDone = (): boolean => group.leaderId === '' || ![...clients.values()].some(test);
+    const isDone = (): boolean =>
+      group.leaderId === '' ||
+      ![...clients.values()].some((each) => test(each) && isAffected(each));
     return waitUntil(clock, until - clock.monotonic(), isDone);
   };
   const isBusyOrWatching = (session: Session): boolean =>

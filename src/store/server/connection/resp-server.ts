@@ -24,6 +24,7 @@ import { Readiness } from '../instruments/readiness.js';
 import { ReleasedMemory } from '../instruments/released-memory.js';
 import { ServerStats } from '../instruments/stats.js';
 import { Topology } from '../instruments/topology.js';
+import { LEAVERS_REPORT, leaversReport } from '../pubsub/failover-listeners.js';
 import type { BackupStatus, Server, TrackingCounts } from '../server.js';
 import { Access } from '../settings/access.js';
 import type { Settings } from '../settings/settings.js';
@@ -172,6 +173,7 @@ export class RespServer implements SessionServer {
       if (what === INFO_REPORT) return infoReport(this);
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       if (what.startsWith(ACTIVITY_REPORT)) return activityReport(this, what);
+      if (what === LEAVERS_REPORT) return leaversReport(this);
       if (what.startsWith(MASTER_NAMES_REPORT)) return this.masterNames.report(what);
       return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));
     };

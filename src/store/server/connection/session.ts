@@ -1,6 +1,6 @@
 // One client connection: it decodes input, dispatches commands, sends replies and closes. Its parts
 // are the decoder, the reply queue, the output, backpressure, the transaction state, and the state
-// that decides when it is held or closed (session-state.ts).
+// that decides when it is held or closed (connection-state.ts).
 //
 // Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
 // wait in the reply queue if necessary. A server command that is not `immediate` waits until no
@@ -11,6 +11,7 @@ import type { Timer } from '../../../platform/clock.js';
 import type { Connection } from '../../../platform/net.js';
 import type { User } from '../../machine/acl/users.js';
 import type { ReadObserver } from '../../machine/machine.js';
+import type { PendingRead } from '../../replica/group.js';
 import { NEED_MORE, PROTOCOL_ERROR, RequestDecoder } from '../../resp/decoder.js';
 import type { RequestLimits } from '../../resp/limits.js';
 import { ErrorReply, type Reply, SeveralReplies } from '../../resp/reply.js';
@@ -20,6 +21,7 @@ import type { Server } from '../server.js';
 import type { Arrivals } from './arrivals.js';
 import { Backpressure, type BackpressureOwner, LONG_INPUT_BYTES } from './backpressure.js';
 import type { CommandEntry, CommandTable } from './command-table.js';
+import { ConnectionState } from './connection-state.js';
 import { Departure } from './departure.js';
 import type { Executor } from './executor.js';
 import { HOLD } from './hold.js';
@@ -28,7 +30,6 @@ import { MultiState } from './multi-state.js';
 import { Output, type OutputOwner } from './output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './reply-queue.js';
 import type { ScriptForecasts } from './script-forecast.js';
-import { SessionState } from './session-state.js';
 import { CHEAP_COMMAND_MICROS, type TimeSlices } from './time-slices.js';
 import type { UndecidedSlots } from './undecided-slots.js';
 import type { WatchTable } from './watches.js';
@@ -122,9 +123,13 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   meanMicros = CHEAP_COMMAND_MICROS;
   /** True if the client connected during shutdown, and is redirected to the leader. */
   readonly redirected: boolean;
+  /** True if the client may have chosen this node as the primary (dismissal.ts). */
+  isPrimaryClient: boolean;
+  /** The write that is being tried as a read, while it waits for a read index. */
+  optimisticRead: Pick<PendingRead, 'onFailed'> | null = null;
 
   readonly server: SessionServer;
-  readonly state = new SessionState();
+  readonly state = new ConnectionState();
   readonly decoder: RequestDecoder;
   readonly backpressure: Backpressure;
   readonly replies: ReplyQueue;
@@ -157,6 +162,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.user = server.access.users.default;
     this.server = server;
     this.redirected = server.redirects;
+    this.isPrimaryClient = server.topology.actsAsPrimary;
     this.decoder = new RequestDecoder(server.requestLimits);
     this.decoder.authenticated = server.access.isOpen;
     this.backpressure = new Backpressure(this, server.slices);
@@ -417,6 +423,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   holdReads(): () => void {
     return this.replies.holdReads();
+  }
+
+  /** Fails the reads that wait for a read index. Call after failing the writes before them. */
+  failReads(error: ErrorReply): void {
+    this.optimisticRead?.onFailed(error);
+    this.replies.unreadable(this.replies.pass, error);
   }
 
   // Output.

@@ -1,7 +1,13 @@
 // The sections of INFO about the replicated group: replication (in the terms of Redis), raft,
 // persistence and keyspace.
 
-import { conditionNames, standingOf } from '../../../base/conditions.js';
+import {
+  CANNOT_SERVE,
+  conditionNames,
+  hasAny,
+  listedStanding,
+  standingOf,
+} from '../../../base/conditions.js';
 import { formatSetAsideLog } from '../../../base/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
@@ -73,12 +79,12 @@ function masterFields(
   status: GroupStatus,
   client: ConnectedClient,
 ): InfoField[] {
-  const { leader } = topology;
+  const { host, port } = topology.masterFor(client);
   // After a reconnect some clients (node-redis 3) send nothing before the link is up.
   const { inSync } = standingOf(readiness.conditions);
   return [
-    ['master_host', hostFor(client, leader)],
-    ['master_port', leader.port],
+    ['master_host', host],
+    ['master_port', port],
     ['master_link_status', inSync ? 'up' : 'down'],
     ['master_last_io_seconds_ago', status.leaderId === '' ? -1 : 0],
     ['master_sync_in_progress', status.behind ? 1 : 0],
@@ -121,6 +127,7 @@ export function raftFields(server: Server): InfoField[] {
       const text = `id=${peer.id},addr=${peer.address},${progress},connected=${peer.connected}`;
       return [`raft_peer${i}`, text];
     }),
+    ['raft_unavailable_members', unavailableMembers(status, membership).join()],
     ...refusalFields(status.peerRefusals),
     ...status.applicants.map(({ id, address }, i): InfoField => {
       return [`raft_applicant${i}`, `id=${id},addr=${address}`];
@@ -149,6 +156,14 @@ export function raftFields(server: Server): InfoField[] {
     ...latencyFields('raft_replication_usec', latencies.commit),
     ...latencyFields('raft_apply_usec', latencies.apply),
   ];
+}
+
+/** The UUIDs of the members whose clients should move. Only the leader hears from all members. */
+function unavailableMembers({ role }: GroupStatus, { members }: MembershipStatus): string[] {
+  if (role !== 'Leader') return [];
+  return members
+    .filter((member) => !member.leader && hasAny(listedStanding(member).conditions, CANNOT_SERVE))
+    .map(({ uuid }) => uuid);
 }
 
 /** Where this client can reach each member (client/connection/learned-members.ts). */

@@ -34,7 +34,8 @@ export interface GatedClient {
   readonly continuesPipeline: boolean;
   readonly isWatching: boolean;
   readonly lastCommand: string;
-  readonly commandsProcessed: number;
+  readonly name: string;
+  readonly libName: string;
   readonly isInProcess: boolean;
 }
 

@@ -1,13 +1,19 @@
 // The leader and the members' client addresses. ROLE, INFO replication, HELLO, SENTINEL and CLUSTER
-// all use this view, so they never contradict each other.
+// all use this view, and so do redirections, so they never contradict each other.
 
-import { listedStanding } from '../../../base/conditions.js';
+import { CANNOT_SERVE, CONDITION, hasAny, listedStanding } from '../../../base/conditions.js';
 import { type Endpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import type { Clock } from '../../../platform/clock.js';
 import type { GroupRequests, GroupView, PeerInfo } from '../../replica/group.js';
+import { ErrorReply } from '../../resp/reply.js';
 import type { Settings } from '../settings/settings.js';
-import { asSeenByClient, type ConnectedClient, isLocalhost } from './client-port.js';
+import { asSeenByClient, type ConnectedClient, hostFor, isLocalhost } from './client-port.js';
+
+/** redis-py 4.3 strips the code, and asks another node only if the rest contains one too. */
+export const NO_PRIMARY = new ErrorReply(
+  'CLUSTERDOWN This node does not know the primary (MASTERDOWN). Ask another node',
+);
 
 /** A member with its client address. */
 export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'match'> {
@@ -27,12 +33,16 @@ export interface TopologyMember extends Endpoint, Pick<PeerInfo, 'id' | 'match'>
 }
 
 interface TopologyView {
-  readonly leader: TopologyMember;
+  readonly primary: TopologyMember | null;
   readonly members: readonly TopologyMember[];
 }
 
 const CHECKS_PER_TIMEOUT = 5;
 const PERIOD_MS_MAX = 100;
+/** In election timeouts: how long a node that cannot serve waits before it sends clients away. */
+export const OUT_OF_SERVICE_TIMEOUTS = 2;
+/** Turns are more frequent than this. A longer gap is a pause, in which nothing was observed. */
+const TURN_GAP_MS_MAX = 500;
 
 /** `leader` is null if the leader was lost. `before` is the previous leader, if any. */
 type LeaderListener = (leader: TopologyMember | null, before: TopologyMember | null) => void;
@@ -51,6 +61,8 @@ export class Topology {
   /** When a quorum last confirmed this node's leadership, in monotonic ms. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #nextCheckAt = Number.NEGATIVE_INFINITY;
+  /** Null while this node can serve. `checkedAt` is in monotonic ms. */
+  #outage: { readonly ms: number; readonly checkedAt: number } | null = null;
 
   constructor(group: GroupRequests & GroupView, clock: Clock, settings: Settings) {
     this.#group = group;
@@ -62,6 +74,7 @@ export class Topology {
   endTurn(): void {
     const { leaderId, leads } = this.#group;
     if (leads) this.#confirmLeadership();
+    this.#timeOutage();
     if (leaderId === this.#notifiedLeaderId) return;
     const leader = leaderId === '' ? null : this.leader;
     // The leader's address is unknown until its link is up.
@@ -71,6 +84,29 @@ export class Topology {
     const before = this.#lastLeader;
     this.#lastLeader = leader ?? before;
     for (const run of this.#listeners) run(leader, before);
+  }
+
+  /** A leader has no better node to offer, and an election is no member's fault. */
+  #timeOutage(): void {
+    const group = this.#group;
+    const isCutOff = this.#hearsNoLeader && !group.isQuorumElecting;
+    if (group.leads || !(isCutOff || hasAny(group.conditions, CANNOT_SERVE))) {
+      this.#outage = null;
+      return;
+    }
+    const now = this.#clock.monotonic();
+    const { ms, checkedAt } = this.#outage ?? { ms: 0, checkedAt: now };
+    this.#outage = { ms: ms + Math.min(now - checkedAt, TURN_GAP_MS_MAX), checkedAt: now };
+  }
+
+  get #hearsNoLeader(): boolean {
+    return this.#group.leaderId === '' || hasAny(this.#group.conditions, CONDITION.electing);
+  }
+
+  /** True if this node has been unable to serve for longer than an ordinary election takes. */
+  get isOutOfService(): boolean {
+    if (this.#outage === null) return false;
+    return this.#outage.ms > OUT_OF_SERVICE_TIMEOUTS * this.#settings.values.raftElectionTimeout;
   }
 
   /** The members that have become the leader after `time`, in monotonic ms. */
@@ -102,21 +138,51 @@ export class Topology {
   }
 
   /**
-   * Where Sentinel and Cluster clients send writes. If this node reaches a quorum but not the
-   * leader, it stands in: it accepts writes, and they wait for the next leader.
+   * Where Sentinel and Cluster clients send writes; null if this node does not know. If it reaches
+   * a quorum but no leader, it stands in: it accepts writes, and they wait for the next leader.
    */
-  get primary(): TopologyMember {
-    const { leader } = this;
-    const primary = !leader.hasLink && this.reachesQuorum ? this.members[0]! : leader;
-    // Clients have no alternative to the primary, so only a lost link marks it as down.
-    return { ...primary, isAdvertised: primary.hasLink };
+  get primary(): TopologyMember | null {
+    const { removed, leaderId, conditions } = this.#group;
+    if (removed) return null;
+    const { members } = this;
+    const leader = members.find(({ id, hasLink }) => id === leaderId && hasLink);
+    // Clients have no alternative to the primary, so it counts as advertised.
+    if (leader !== undefined && !this.#hearsNoLeader) return { ...leader, isAdvertised: true };
+    const serves = !this.isOutOfService && !hasAny(conditions, CANNOT_SERVE);
+    return serves && this.reachesQuorum ? { ...members[0]!, isAdvertised: true } : null;
+  }
+
+  /** True if this node is the primary, or stands in for one that was lost. */
+  get actsAsPrimary(): boolean {
+    if (this.#group.leads) return true;
+    return this.#hearsNoLeader && this.#lastLeader !== null && this.primary?.isSelf === true;
+  }
+
+  /**
+   * The member for a client that cannot stay here. Without a primary any other member will do,
+   * because each one forwards commands, and the client asks it for the topology.
+   */
+  get referral(): TopologyMember | null {
+    const { primary } = this;
+    if (primary !== null) return primary.isSelf ? null : primary;
+    const others = this.members.filter(({ isSelf }) => !isSelf);
+    const lastLeader = others.find(({ id }) => id === this.#lastLeader?.id);
+    return others.find(({ isAdvertised }) => isAdvertised) ?? lastLeader ?? others[0] ?? null;
   }
 
   /** The primary and the members, with the addresses that this client can reach. */
   seenBy(client: ConnectedClient): TopologyView {
     const seen = (member: TopologyMember): TopologyMember =>
       asSeenByClient(client, this.#settings, member);
-    return { leader: seen(this.primary), members: this.members.map(seen) };
+    const { primary, members } = this;
+    return { primary: primary && seen(primary), members: members.map(seen) };
+  }
+
+  /** The master that ROLE and INFO name on a replica. Redis writes `?` for an unknown host. */
+  masterFor(client: ConnectedClient): Endpoint {
+    const { primary } = this;
+    if (primary === null || primary.isSelf) return { host: '?', port: 0 };
+    return { host: hostFor(client, primary), port: primary.port };
   }
 
   get reachesQuorum(): boolean {
@@ -163,7 +229,7 @@ export class Topology {
     }));
   }
 
-  /** The current or last known leader. Falls back to this node, which also accepts writes. */
+  /** The current or last known leader, or else this node. Clients are told `primary` instead. */
   get leader(): TopologyMember {
     const { members } = this;
     const { leaderId } = this.#group;

@@ -132,11 +132,14 @@ export class PubSub implements SubscriptionCounts {
     }
   }
 
-  /** Sends each subscriber on this node its own version of a message. */
-  publishEach(channel: string, messageFor: (client: Client) => string): void {
+  /** Sends each subscriber on this node its own version of a message, or none for null. */
+  publishEach(channel: string, messageFor: (client: Client) => string | null): void {
     const { channels, patterns } = this.#byKind;
     const sendEach = (clients: Iterable<Client>, ...head: readonly string[]): void => {
-      for (const client of clients) client.push(new PushReply([...head, messageFor(client)]));
+      for (const client of clients) {
+        const message = messageFor(client);
+        if (message !== null) client.push(new PushReply([...head, message]));
+      }
     };
     sendEach(channels.byName.get(channel) ?? [], 'message', channel);
     patterns.byName.forEachMatch(channel, (clients, pattern) => {
@@ -163,6 +166,11 @@ export class PubSub implements SubscriptionCounts {
 
   #countRemoteReceivers(channel: string): number {
     return this.#remote.countOf('channels', channel) + this.#remote.countMatching(channel);
+  }
+
+  /** The subscribers on this node. */
+  subscribersOf(kind: SubscriptionKind, name: string): ReadonlySet<Client> {
+    return this.#byKind[kind].byName.get(name) ?? new Set();
   }
 
   // Totals across all members, for PUBSUB.

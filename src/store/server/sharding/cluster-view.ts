@@ -21,8 +21,10 @@ export interface ViewedMember
 
 export interface ViewedShard {
   readonly id: string;
-  /** The leader first. */
+  /** The primary first. */
   readonly members: readonly ViewedMember[];
+  /** If false, the first member is only the most promising one to ask. */
+  readonly hasPrimary: boolean;
   /** Inclusive and ascending. */
   readonly ranges: readonly (readonly [first: number, last: number])[];
 }
@@ -34,8 +36,10 @@ export function shardsSeenBy(server: Server, client: ConnectedClient): readonly 
   const view = (
     id: string,
     members: readonly Omit<ViewedMember, 'name' | 'plainPort'>[],
+    hasPrimary = true,
   ): ViewedShard => ({
     id,
+    hasPrimary,
     ranges: rangesOwnedBy(map, id),
     members: members.map((member) => ({
       ...asSeenByClient(client, settings, member),
@@ -44,7 +48,9 @@ export function shardsSeenBy(server: Server, client: ConnectedClient): readonly 
       plainPort: member.port === member.tlsPort ? undefined : member.port,
     })),
   });
-  const shards = [view(self, leaderFirst(topology.primary, topology.members))];
+  const { primary, members: own } = topology;
+  const first = primary ?? topology.referral ?? own[0]!;
+  const shards = [view(self, leaderFirst(first, own), primary !== null)];
   for (const { id, members, isUnreachable } of map?.shards.values() ?? []) {
     const withHealth = members.map((member) => {
       const isUp = !isUnreachable && !member.isDown;

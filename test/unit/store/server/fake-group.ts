@@ -14,6 +14,7 @@ import { buildPayload } from '../../../../src/store/machine/payload.js';
 import type { AdminOutcome } from '../../../../src/store/peer/admin-codec.js';
 import { PeerRefusals } from '../../../../src/store/peer/refusals.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
+import { UNKNOWN_OUTCOME } from '../../../../src/store/replica/errors.js';
 import type {
   Group,
   GroupServices,
@@ -25,6 +26,7 @@ import type {
   PersistenceStatus,
   Reports,
   SnapshotBacklog,
+  WriteSource,
 } from '../../../../src/store/replica/group.js';
 import { SubscriberCounts } from '../../../../src/store/replica/subscriber-counts.js';
 import type { ErrorReply } from '../../../../src/store/resp/reply.js';
@@ -186,6 +188,7 @@ export class FakeGroup implements Group {
   conditions = 0;
   leads = true;
   isInContact = true;
+  isQuorumElecting = false;
   confirmedAt = Number.NEGATIVE_INFINITY;
   waitingBytes = 0;
   canReadNow = true;
@@ -271,6 +274,13 @@ export class FakeGroup implements Group {
     this.writes.push(write);
     this.onWrite();
     this.#schedule();
+  }
+
+  abandonWrites(sources: ReadonlySet<WriteSource>): void {
+    for (const write of this.writes.splice(0)) {
+      if (write.source !== undefined && sources.has(write.source)) write.onFailed(UNKNOWN_OUTCOME);
+      else this.writes.push(write);
+    }
   }
 
   read(read: PendingRead): void {

@@ -1,7 +1,8 @@
 // Which commands a leader holds during a planned handover, and which of them it drops.
 
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { HandoverHold } from '../../../../../src/store/server/connection/handover-hold.js';
+import { atlasSettings } from '../../../../../src/store/settings/atlas-settings.js';
 import { RawClient } from '../../../../harness/raw-client.js';
 import { ask } from '../../../../harness/resp-client.js';
 import { eventually, sleep } from '../../../../harness/waiting.js';
@@ -30,10 +31,20 @@ function connect(): RawClient {
   return connection;
 }
 
-function beginTransfer(): Promise<void> {
-  return hold.around(async () => {
+async function connectAs(library: string, ...commands: string[]): Promise<RawClient> {
+  const connection = connect();
+  const lines = [`CLIENT SETINFO LIB-NAME ${library}`, ...commands];
+  await connection.expect(
+    await connection.lines(...lines, 'PING').answer(/PONG\r\n|pong\r\n\$0\r\n\r\n/),
+  );
+  return connection;
+}
+
+function beginTransfer(isRemoval = false): Promise<void> {
+  const transfer = async (): Promise<void> => {
     node.group.membership = () => ({ ...MEMBERSHIP, transferee: 'node-2' });
-  });
+  };
+  return hold.around(transfer, { isRemoval });
 }
 
 function announce(): void {
@@ -136,4 +147,95 @@ test('without a subscriber by name, nothing is held', async () => {
   await subscriber.lines('UNSUBSCRIBE', 'PSUBSCRIBE *').answer(/psubscribe/);
   await beginTransfer();
   expect(node.server.gates.areOpen).toBe(true);
+});
+
+/** Whether a write of this client waits for the handover. */
+async function isHeld(connection: RawClient): Promise<boolean> {
+  connection.lines('INCR n');
+  const waits = () => [...node.server.clients.values()].some((each) => each.backpressure.gate);
+  await eventually('the write runs or waits', () => waits() || connection.received !== '');
+  return connection.received === '';
+}
+
+test.each([
+  ['ioredis', 'SUBSCRIBE +switch-master', 'ioredis(bullmq_v6)', true],
+  ['ioredis', 'SUBSCRIBE +switch-master', '""', true],
+  ['ioredis', 'SUBSCRIBE +switch-master', 'redis-py', false],
+  ['go-redis(,go1.25)', 'SUBSCRIBE +switch-master', 'go-redis(otel,go1.24)', true],
+  ['""', 'SUBSCRIBE +switch-master', 'ioredis', false],
+  ['node-redis', 'PSUBSCRIBE +slave', 'node-redis', true],
+  ['jedis', 'SUBSCRIBE +switch-master', 'jedis', false],
+  ['jedis', 'SUBSCRIBE +switch-master', '""', false],
+])('if %s sends %s, a client of %s is held: %s', async (listener, command, library, held) => {
+  await subscriber.lines('UNSUBSCRIBE').answer(/unsubscribe/);
+  await connectAs(listener, command);
+  const writer = await connectAs(library);
+  await beginTransfer();
+  expect(await isHeld(writer)).toBe(held);
+});
+
+test("Helios's own programs are not held", async () => {
+  await connectAs('ioredis', 'SUBSCRIBE +switch-master');
+  const program = await connectAs('ioredis', 'CLIENT SETNAME helios-smtp-a');
+  await beginTransfer();
+  expect(await isHeld(program)).toBe(false);
+});
+
+test('every library is held if a member does not say who listens there', async () => {
+  node.group.peerRuns = () => new Map([['node-2', 'run']]);
+  const writer = await connectAs('redis-py');
+  await beginTransfer();
+  expect(await isHeld(writer)).toBe(true);
+});
+
+test('a worker that stays gets the element during the handover, and one that is held after it', async () => {
+  const staying = await connectAs('redis-py');
+  client.lines('BLPOP q 0');
+  await eventually('the worker waits', () => node.server.waits.keys === 1);
+  staying.lines('BLPOP q other 0');
+  await eventually('both wait', () => node.server.waits.keys === 2);
+  await beginTransfer();
+  node.group.foreign('RPUSH', 'q', 'first', 'second');
+  node.group.step();
+  await staying.answer(/first/);
+  expect(client.received).toBe('');
+  announce();
+  await hold.released();
+  node.blocked.serve();
+  await client.answer(/second/);
+});
+
+test('a connection that a pool opens during the hold has its command dropped too', async () => {
+  await beginTransfer();
+  const pooled = await connectAs('""');
+  expect(await isHeld(pooled)).toBe(true);
+  announce();
+  pooled.socket.end();
+  await hold.released();
+  expect(await ask(node.port, 'GET n')).toBe('');
+});
+
+test('the hold lasts as long as a transfer may take with the election timeout', async () => {
+  node.settings.apply([{ row: atlasSettings.raftElectionTimeout, value: 60_000 }]);
+  await beginTransfer();
+  expect(await isHeld(client)).toBe(true);
+  const { clock } = node.server;
+  const later = vi.spyOn(clock, 'monotonic').mockReturnValue(clock.monotonic() + 30_000);
+  onTestFinished(() => later.mockRestore());
+  await sleep(50);
+  expect(client.received).toBe('');
+  announce();
+  client.socket.end();
+  await hold.released();
+});
+
+test('a removal holds every client, and closes it without a reply, so that it resends', async () => {
+  await subscriber.lines('UNSUBSCRIBE').answer(/unsubscribe/);
+  const writer = await connectAs('redis-py');
+  await beginTransfer(true);
+  expect(await isHeld(writer)).toBe(true);
+  node.group.leads = false;
+  node.group.removed = true;
+  node.server.noteGap();
+  expect(await Promise.all([writer.closed(), client.closed()])).toEqual(['', '']);
 });

@@ -100,7 +100,7 @@ describe('ROLE', () => {
     becomeFollower();
     expect(run('role')).toEqual(['slave', '10.0.0.2', 7000, 'connected', 40]);
     server.group.current = { ...LEADER, role: 'Candidate', leaderId: '', leaderAddress: '' };
-    expect(run('role')).toEqual(['slave', '127.0.0.1', 6379, 'connect', 40]);
+    expect(run('role')).toEqual(['slave', '?', 0, 'connect', 40]);
   });
 
   it('lists attached Redis replicas, as INFO does', () => {

@@ -1,6 +1,7 @@
 // Which node reports itself as master, and what Sentinel clients are told.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { CONDITION } from '../../../../../src/base/conditions.js';
 import { Topology } from '../../../../../src/store/server/instruments/topology.js';
 import { clusterInfo } from '../../../../../src/store/server/sharding/cluster-view.js';
 import { atlasSettings } from '../../../../../src/store/settings/atlas-settings.js';
@@ -70,7 +71,63 @@ it('a node advertises itself in place of an unreachable leader, unless it is par
   server.group.current = follower;
   expect(master()).toEqual(['127.0.0.1', '6379']);
   server.group.current = { ...follower, peers: [{ ...up!, connected: false }, down!] };
-  expect(master()).toEqual(['10.0.0.3', '7000']);
+  expect(master()).toBeNull();
+});
+
+describe('a node names no primary', () => {
+  beforeEach(() => {
+    server.settings.apply([{ row: atlasSettings.clusterEnabled, value: true }]);
+    server.group.membership = currentMembership;
+    server.topology.endTurn();
+    server.group.leads = false;
+    server.group.current = { ...LEADER, role: 'Follower', leaderId: '' };
+  });
+
+  function pass(ms: number): void {
+    for (let passed = 0; passed <= ms; passed += 50) {
+      server.topology.endTurn();
+      server.clock.advance(50);
+    }
+  }
+
+  function expectNoPrimary(): void {
+    expect(run('sentinel', 'get-master-addr-by-name', 'x')).toBeNull();
+    expect(run('sentinel', 'masters')).toEqual([]);
+    for (const words of ['sentinel master x', 'cluster slots', 'cluster shards']) {
+      expect(JSON.stringify(run(...words.split(' ')))).toContain('CLUSTERDOWN');
+    }
+    expect(JSON.stringify(run('cluster', 'nodes'))).toMatch(/^(?!.*(master|0-16383)).*myself/);
+    expect(run('role')).toEqual(['slave', '?', 0, 'connect', 40]);
+    expect(run('sentinel', 'replicas', 'x')).toHaveLength(server.topology.members.length);
+  }
+
+  it('before it has reached another member', () => {
+    server.group.current = { ...server.group.current, peers: [] };
+    expectNoPrimary();
+  });
+
+  it.each(['removed', 'disk-stalled', 'behind'] as const)('in an election if it is %s', (name) => {
+    server.group.conditions = CONDITION[name];
+    server.group.removed = name === 'removed';
+    expectNoPrimary();
+  });
+
+  it('once the members behind its open links have been silent for too long', () => {
+    pass(2 * ELECTION_TIMEOUT_MS);
+    expect(server.topology.primary?.isSelf).toBe(true);
+    pass(50);
+    expectNoPrimary();
+  });
+
+  it('but stands in throughout a slow election, and after a pause of its own', () => {
+    server.group.isQuorumElecting = true;
+    pass(10 * ELECTION_TIMEOUT_MS);
+    server.group.isQuorumElecting = false;
+    pass(0);
+    server.clock.advance(60_000);
+    pass(0);
+    expect(server.topology.primary?.isSelf).toBe(true);
+  });
 });
 
 it('read replicas neither make nor break a quorum', () => {
@@ -83,10 +140,10 @@ it('read replicas neither make nor break a quorum', () => {
     group.membership = currentMembership;
     const peers = [{ ...up!, connected: isVoterUp }, down!, ...replicas];
     group.current = { ...LEADER, role: 'Follower', leaderId: down!.id, peers };
-    return [server.topology.primary.id, clusterInfo(server).cluster_state];
+    return [server.topology.primary?.id, clusterInfo(server).cluster_state];
   };
   group.leads = false;
-  expect(primaryAndState(false, true)).toEqual(['node-3', 'fail']);
+  expect(primaryAndState(false, true)).toEqual([undefined, 'fail']);
   expect(primaryAndState(true, false)).toEqual(['node-1', 'ok']);
 });
 
@@ -118,7 +175,7 @@ describe('clients with TLS', () => {
 });
 
 describe('the last known leader', () => {
-  it('is reported until a new leader is elected', () => {
+  it('is reported to listeners with the next one', () => {
     const { topology, group } = server;
     const changes: string[] = [];
     topology.onLeader((leader, before) => changes.push(`${before?.id} ${leader?.id}`));
@@ -129,7 +186,6 @@ describe('the last known leader', () => {
     };
     follow('node-2');
     follow('');
-    expect(run('sentinel', 'get-master-addr-by-name', 'x')).toEqual(['10.0.0.2', '7000']);
     follow('node-3');
     expect(changes).toEqual(['undefined node-2', 'node-2 undefined', 'node-2 node-3']);
   });

@@ -26,7 +26,7 @@ type State =
 const SERVING: State = { tag: 'serving' };
 const HELD: State = { tag: 'held', after: 'serving' };
 
-export class SessionState {
+export class ConnectionState {
   #state: State = SERVING;
 
   get tag(): State['tag'] {
