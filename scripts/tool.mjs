@@ -80,6 +80,11 @@ const SECTIONS = {
       'runs client libraries through failovers and migrations',
       `npm ci --prefix ${CLIENTS} && ${BUILD} && tsc -p ${CLIENTS} && vitest run --root ${CLIENTS}`,
     ],
+    [
+      'client-failover',
+      "times the manual's client examples through seven faults",
+      `npm ci --prefix ${CLIENTS} && ${program('tools/client-failover/main')}`,
+    ],
     ['one-address', 'runs mail applications behind HAProxy', program('tools/one-address/main')],
     [
       'job-backlog',

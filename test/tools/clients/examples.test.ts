@@ -13,6 +13,14 @@ describe('writes before and after a failover: the example for', () => {
   it('node-redis', () =>
     expectExampleSurvivesFailover('node-redis', 'sentinel', import.meta.dirname));
 
+  it('node-redis in Cluster mode', () =>
+    expectExampleSurvivesFailover('node-redis in Cluster mode', 'cluster', import.meta.dirname));
+
+  it.skipIf(fails(PYTHON, '-c', 'import redis; assert redis.VERSION >= (6,)'))(
+    'redis-py in Cluster mode',
+    () => expectExampleSurvivesFailover('redis-py in Cluster mode', 'cluster'),
+  );
+
   it.skipIf(fails(PYTHON, '-c', 'import redis'))('redis-py', () =>
     expectExampleSurvivesFailover('redis-py', 'sentinel'),
   );

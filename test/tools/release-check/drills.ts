@@ -166,6 +166,13 @@ function otherSoftwareDrills(seed: number): Drill[] {
       }),
     ),
     ...inArea(
+      [...CONNECTIONS, 'src/store/server/pubsub', 'docs/use/client-examples.md'],
+      tool('client-failover', 6, {
+        env: `HELIOS_PYTHON=${CACHE}/redis-py/bin/python`,
+        needs: [ROOT, conda('redis-py', 'redis-py', 'python'), programs('ruby', 'php')],
+      }),
+    ),
+    ...inArea(
       [...CONNECTIONS, 'examples/haproxy-store.cfg'],
       tool('one-address', 5, { needs: [programs('haproxy')] }),
     ),

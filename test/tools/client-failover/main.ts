@@ -1,0 +1,151 @@
+// `npm run tool -- client-failover`: runs the examples of docs/use/client-examples.md while the
+// leader fails, and prints for how long each one could not write. With Helios, every example must
+// recover within five seconds and lose no write, and a planned handover must repeat none.
+//
+// --fault NAME and --only PATTERN select faults and examples. --valkey FILE runs the Sentinel
+// examples against that server instead, and only reports. The drill needs root.
+
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
+import { eventually, sleep } from '../../harness/waiting.js';
+import { Application, type Example, examples, obstacleTo } from './applications.js';
+import {
+  findLeader,
+  issueCertificates,
+  type Machine,
+  type Site,
+  startHelios,
+  startValkey,
+  stopSite,
+} from './sites.js';
+
+const RECOVERY_MS_MAX = 5000;
+const WATCH_MS = 12_000;
+
+type Fault = (site: Site, leader: Machine, others: readonly Machine[]) => unknown;
+
+/** Frames for `to` go to a hardware address that nobody has, so they vanish without an error. */
+function dropPackets(from: Machine, to: Machine): void {
+  from.host.ip(`neighbour replace ${to.address} lladdr 02:00:00:00:00:99 dev eth0`);
+}
+
+const FAULTS: Readonly<Record<string, Fault>> = {
+  stop: (_, leader) => Promise.all(leader.daemons.map((daemon) => daemon.end('SIGTERM'))),
+  transfer: (site, leader) => site.transfer(leader),
+  removal: (site, leader, [other]) => site.remove!(leader, other!),
+  crash: (_, leader) => Promise.all(leader.daemons.map((daemon) => daemon.kill())),
+  'hung disk': (site, leader) => site.hangDisk(leader),
+  partition: (_, leader, others) => {
+    for (const other of others) {
+      dropPackets(leader, other);
+      dropPackets(other, leader);
+    }
+  },
+  freeze: (_, leader) => {
+    for (const daemon of leader.daemons) daemon.pause();
+  },
+};
+const PLANNED = ['stop', 'transfer', 'removal'];
+
+interface Result {
+  readonly example: Example;
+  readonly fault: string;
+  readonly gapMs: number;
+  readonly lost: number;
+  readonly repeated: number;
+  readonly lastError: string;
+}
+
+const { values } = parseArgs({
+  options: { fault: { type: 'string' }, only: { type: 'string' }, valkey: { type: 'string' } },
+});
+const { valkey } = values;
+const directory = temporaryDirectory();
+
+/** Each example runs twice: with the leader first in its list of addresses, and with it last. */
+async function measure(fault: string, site: Site, chosen: readonly Example[]): Promise<Result[]> {
+  const leader = await eventually('there is a leader', () => findLeader(site.machines));
+  const others = site.machines.filter((machine) => machine !== leader);
+  const applications = chosen.flatMap((example) =>
+    [
+      [leader, ...others],
+      [...others, leader],
+    ].map((order) => {
+      const addresses = order.map(({ address }) => address);
+      return new Application(example, { host: site.applicationHost, directory, addresses });
+    }),
+  );
+  try {
+    for (const application of applications) {
+      const { example, times } = application;
+      await eventually(`${example.name} writes`, () => times.length >= 20, 60_000).catch(() =>
+        assert.fail(`${example.name} does not start: ${application.lastError}`),
+      );
+    }
+    assert.equal(await findLeader(site.machines), leader, 'the leader changed before the fault');
+    const start = performance.now();
+    await Promise.all([FAULTS[fault]!(site, leader, others), sleep(WATCH_MS)]);
+    const results = applications.map((application) => {
+      const { example, lost, repeated, lastError } = application;
+      const gapMs = application.longestGapSince(start);
+      return { example, fault, gapMs, lost, repeated, lastError };
+    });
+    assert.ok(await findLeader(others), `${fault}: no other member has taken over`);
+    return results;
+  } finally {
+    for (const application of applications) application.stop();
+    await stopSite(site);
+  }
+}
+
+function cellOf(results: readonly Result[]): string {
+  const gapMs = Math.max(...results.map((result) => result.gapMs));
+  const time = Number.isFinite(gapMs) ? (gapMs / 1000).toFixed(1) : 'never';
+  return results.some(({ lost }) => lost > 0) ? `${time}, loses writes` : time;
+}
+
+function problemOf({ fault, gapMs, lost, repeated, lastError }: Result): string | null {
+  if (lost > 0) return `lost ${lost} writes`;
+  if (repeated > 0 && PLANNED.includes(fault)) return `repeated ${repeated} writes`;
+  return gapMs > RECOVERY_MS_MAX ? `did not recover in time: ${lastError || 'no reply'}` : null;
+}
+
+const selected = examples().filter(
+  ({ name, mode }) => new RegExp(values.only ?? '').test(name) && (!valkey || mode === 'sentinel'),
+);
+const problems = selected.flatMap((example) => obstacleTo(example) ?? []);
+const runnable = selected.filter((example) => obstacleTo(example) === null);
+const faults = Object.keys(FAULTS).filter(
+  (name) => name === (values.fault ?? name) && !(valkey && name === 'removal'),
+);
+assert.ok(faults.length > 0, `the faults are: ${Object.keys(FAULTS).join(', ')}`);
+issueCertificates(directory);
+
+const results: Result[] = [];
+for (const fault of faults) {
+  for (const mode of new Set(runnable.map((example) => example.mode))) {
+    console.error(`${fault}, ${mode} mode`);
+    const site = await (valkey
+      ? startValkey(directory, valkey)
+      : startHelios(directory, mode === 'cluster'));
+    const chosen = runnable.filter((example) => example.mode === mode);
+    results.push(...(await measure(fault, site, chosen)));
+  }
+}
+rmSync(directory, { recursive: true });
+
+console.log(`| seconds without a write | ${faults.join(' | ')} |`);
+console.log(`|---|${'---|'.repeat(faults.length)}`);
+for (const example of runnable) {
+  const own = results.filter((result) => result.example === example);
+  const cells = faults.map((fault) => cellOf(own.filter((result) => result.fault === fault)));
+  console.log(`| ${example.name} | ${cells.join(' | ')} |`);
+}
+for (const result of valkey ? [] : results) {
+  const problem = problemOf(result);
+  if (problem !== null) problems.push(`${result.example.name}, ${result.fault}: ${problem}`);
+}
+for (const problem of problems) console.error(problem);
+process.exit(problems.length === 0 ? 0 : 1);
