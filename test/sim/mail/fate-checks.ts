@@ -49,12 +49,17 @@ function usesWebhook(world: MailWorld, sender: string): boolean {
   return world.node(1).files.config.webhookSenders.includes(sender);
 }
 
-/** Within the hour, only an operator can send a bounce that waits for the webhook. */
+/**
+ * Within the hour, only an operator can send a bounce that waits for the webhook. A bounce that
+ * includes a delay warning does not wait.
+ */
 function needlessBounces(world: MailWorld): string[] {
   const { copies, actions } = world.ledger;
   if (actions.some(({ what }) => what === 'retry' || what === 'release')) return [];
   return copies
     .filter(({ from, to, at }) => from === '' && usesWebhook(world, to) && at < 3_600_000)
-    .filter(({ text }) => text.includes('Subject: Undelivered'))
+    .filter(
+      ({ text }) => text.includes('Subject: Undelivered') && !text.includes('Action: delayed'),
+    )
     .map(({ tag }) => `fate: the bounce ${tag} did not wait for the webhook`);
 }
