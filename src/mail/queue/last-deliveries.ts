@@ -29,8 +29,13 @@ export function lastDeliveryTo(group: string, times: ReadonlyMap<string, number>
   return (nextHop === OTHER_HOPS ? undefined : times.get(nextHop)) ?? times.get(FIRST_START) ?? 0;
 }
 
-export function hasDelivered(times: ReadonlyMap<string, number>): boolean {
-  return [...times.keys()].some((nextHop) => nextHop !== FIRST_START);
+/** The last delivery to any MX host. Without one, it is the first start. */
+export function lastDirectDelivery(times: ReadonlyMap<string, number>): {
+  readonly at: number;
+  readonly hasDelivered: boolean;
+} {
+  const at = times.get(OTHER_HOPS) ?? times.get(FIRST_START) ?? 0;
+  return { at, hasDelivered: times.has(OTHER_HOPS) };
 }
 
 export class LastDeliveries {

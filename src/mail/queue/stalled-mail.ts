@@ -4,7 +4,7 @@
 
 import { type DestinationFigures, NO_FIGURES } from './destination-figures.js';
 import { destinationOfGroup, isConfigured } from './destination-names.js';
-import { hasDelivered, lastDeliveryTo } from './last-deliveries.js';
+import { lastDeliveryTo, lastDirectDelivery } from './last-deliveries.js';
 import { estimateOf, type SampledMessage } from './queue-sample.js';
 
 /** Greylisting and passing faults are over by then. */
@@ -114,15 +114,14 @@ function isKnownToExist(
   return replies.filter((one) => one !== '' && !RELAY_DENIED.test(one)).length >= OUTAGE_MESSAGES;
 }
 
-/** Mail for destinations that may be typos counts only if no mail at all has left since it came. */
+/** Mail for destinations that may be typos counts only if no MX host has taken mail since it came. */
 function stoppedByTotalOutage(
   messages: readonly SampledMessage[],
   { now, lastDeliveries }: DeliveryEvidence,
 ): SampledMessage[] {
-  const idleMs = now - Math.max(0, ...lastDeliveries.values());
-  const stopped = messages.filter(({ ageMs }) => ageMs < idleMs);
-  const isOutage =
-    !hasDelivered(lastDeliveries) || byDestination(stopped).size >= OUTAGE_DESTINATIONS;
+  const { at, hasDelivered } = lastDirectDelivery(lastDeliveries);
+  const stopped = messages.filter(({ ageMs }) => ageMs < now - at);
+  const isOutage = !hasDelivered || byDestination(stopped).size >= OUTAGE_DESTINATIONS;
   // Without an attempt or an MX lookup, the destination may well be a known one.
   return stopped.filter(({ reason }) => isOutage || reason === '' || FAILED_LOOKUP.test(reason));
 }

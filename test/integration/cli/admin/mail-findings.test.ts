@@ -84,6 +84,7 @@ it.each([
   ['stalled', '>lmtp:unix:/run/lmtp', '451 4.2.0 <user@a.test> Internal error', FIRST_START, 6],
   ['stalled', '>mx.a.test', 'delivery paused: mx.a.test:25: 421 4.7.0 Not now', 'b.test', 0],
   ['stalled', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 6],
+  ['stalled', '>mx.a.test', 'connect ETIMEDOUT', '>lmtp:unix:/run/lmtp', 0],
   ['waiting', SMARTHOST, '450 Not now', SMARTHOST, 4],
   ['waiting', SMARTHOST, TYPO, SMARTHOST, 6],
   ['waiting', SMARTHOST, 'delivery paused: 452 4.2.2 Out of storage space', SMARTHOST, 6],
