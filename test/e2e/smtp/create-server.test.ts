@@ -6,8 +6,9 @@ import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createSecureContext } from 'node:tls';
 import { SMTPServer } from 'smtp-server';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { type CustomServerOptions, SmtpReply } from '../../../src/mail/exports.js';
+import { CallbackCaller } from '../../../src/mail/receive/adapter/program-callback.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { run } from '../../harness/programs.js';
 import { eventually } from '../../harness/waiting.js';
@@ -193,6 +194,18 @@ it('checks and counts once for a program that wraps its callbacks', async () => 
   const queued = reply.slice(4).trim();
   expect(results).toEqual(['onConnect', { user: 'ann' }, 'onMailFrom', 'onRcptTo', queued, 450]);
   expect(await mail.queueDepth()).toMatchObject({ pending: 1 });
+});
+
+it('logs a refusal that a wrapper of onData gives after the message was queued', async () => {
+  const report = vi.spyOn(CallbackCaller.prototype, 'report');
+  onTestFinished(() => report.mockRestore());
+  const { server, port } = await serve({});
+  const { onData } = server;
+  server.onData = (stream, session, done) =>
+    onData(stream, session, () => done(new SmtpReply(550, '5.7.1 Too late')));
+  const client = await greet(port);
+  expect(await client.message({ body: 'Subject: x\r\n\r\nx\r\n' })).toMatch(/^250 /);
+  expect(String(report.mock.calls[0]?.[0])).toContain('already queued');
 });
 
 it('queues the whole message that a wrapper of onData has read or replaced', async () => {

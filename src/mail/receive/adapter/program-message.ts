@@ -11,6 +11,7 @@ type DataCheck = SMTPServerOptions['onData'];
 type Verdict = SmtpReply | MessageReplacedError | null;
 
 const TOO_LARGE = new SmtpReply(552, '5.3.4 Message is too large for this server');
+const REFUSED_TOO_LATE = 'onData refused a message that the previous onData had already queued';
 
 export class CheckedMessage {
   readonly #caller: CallbackCaller;
@@ -44,6 +45,7 @@ export class CheckedMessage {
     // A wrapper may reword the node's reply, but cannot change what has become of the message.
     const answer = await this.#programAnswer;
     if (reply instanceof SmtpReply) return answer instanceof SmtpReply ? answer : reply;
+    if (answer instanceof SmtpReply) this.#caller.report(REFUSED_TOO_LATE, answer);
     return typeof answer === 'string' ? answer : reply;
   }
 
