@@ -65,7 +65,9 @@ export class SenderRules {
     const wrong = from.flatMap(authorsIn).find((author) => !this.#isAllowed(user, author));
     if (wrong === undefined) return null;
     const what = `From: ${wrong.slice(0, SHOWN_LENGTH_MAX)} is not owned by user ${user}`;
-    return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}`);
+    const isInName = from.flatMap(parsedAuthorsIn).every((one) => this.#isAllowed(user, one));
+    const advice = isInName ? '; put a display name in double quotes' : '';
+    return new SmtpReply(550, `5.7.1 Sender address rejected: ${what}${advice}`);
   }
 
   #isRestricted(user: string): boolean {
@@ -89,11 +91,14 @@ export class SenderRules {
   }
 }
 
-/** An entry without an address appears with its name, without any `@`, so that no user owns it. */
 function authorsIn(field: string): string[] {
+  return [...parsedAuthorsIn(field), ...visibleMailboxes(field)];
+}
+
+/** An entry without an address appears with its name, without any `@`, so that no user owns it. */
+function parsedAuthorsIn(field: string): string[] {
   const entries = parseAddresses(field, { flatten: true });
-  const parsed = entries.map(({ address, name }) => address || name.replaceAll('@', ' at '));
-  return [...parsed, ...visibleMailboxes(field)];
+  return entries.map(({ address, name }) => address || name.replaceAll('@', ' at '));
 }
 
 /** Addresses are compared case-insensitively, as in Postfix. */

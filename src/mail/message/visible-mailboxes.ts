@@ -6,6 +6,9 @@ const ENCODED_WORD = /=\?[^\s?]+\?[bq]\?([^\s?]*)\?=/gi;
 const QUOTED = '"';
 const WORD = /(?:@\[[^\s[\]]*\]|[^\s<>[\],;:])+/g;
 const IN_ANGLE_BRACKETS = /<([^<>]*)>/g;
+/** Scripts do not quote such a name, and `Support @ Acme` in it is not an address. */
+const NAME_OF_ONE_MAILBOX = /^[^<>,;:]*(?=<[^<>]*> ?$)/;
+const COMPLETE_ADDRESS = /.@(?:\[|[^.]*\.[^.])/;
 
 /** `field` is the value of the field. The result may have duplicates, and invalid addresses. */
 export function visibleMailboxes(field: string): string[] {
@@ -14,13 +17,20 @@ export function visibleMailboxes(field: string): string[] {
     .replace(/\s+/g, ' ')
     // The obsolete syntax allows spaces and comments between the parts of an address.
     .replace(/ ?([.@]) ?/g, '$1');
-  const words = (text.match(WORD) ?? []).filter((word) => word.includes('@'));
+  const name = NAME_OF_ONE_MAILBOX.exec(text)?.[0] ?? '';
+  const inName = wordsWithAt(name).filter((word) => COMPLETE_ADDRESS.test(word));
+  const words = [...inName, ...wordsWithAt(text.slice(name.length))];
   // A server completes `<bob>` with its own domain.
   const bare = [...text.matchAll(IN_ANGLE_BRACKETS)]
     .map(([, inner = '']) => inner.trim())
     .filter((inner) => inner !== '' && !inner.includes('@'));
-  // Outlook puts an address in single quotes to use it as a display name.
-  return [...words.map((word) => word.replace(/^'(.*)'$/, '$1')), ...bare];
+  return [...words, ...bare];
+}
+
+/** Outlook puts an address in single quotes to use it as a display name, and people use others. */
+function wordsWithAt(text: string): string[] {
+  const words = (text.match(WORD) ?? []).filter((word) => word.includes('@'));
+  return words.map((word) => word.replace(/^['‘“](.*)['’”]$/, '$1').replace(/['’]s$/, ''));
 }
 
 /** Removes comments, and quoted names. Null if readers may disagree on where these end. */

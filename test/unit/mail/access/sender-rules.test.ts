@@ -63,6 +63,15 @@ describe('a user', () => {
     [['Smith, Ann B. [Sales] <ann@example.org>'], true],
     [['Ann :-) <ann@example.org>'], true],
     [['"ann"@example.org'], true],
+    [['Support @ Acme Inc. <ann@example.org>'], true],
+    [['@ann <ann@example.org>'], true],
+    [[' root@web01 <ann@example.org>\r\n'], true],
+    [['=?utf-8?Q?J=C3=B6rg_@_Acme?= <ann@example.org>'], true],
+    [['“ann@example.org” <ann@example.org>'], true],
+    [["ann@example.org's Mac <ann@example.org>"], true],
+    [['boss @ example.org <ann@example.org>'], false],
+    [['boss@[10.0.0.1] <ann@example.org>'], false],
+    [['boss@web01, <ann@example.org>'], false],
     [['<ann@example.org> <ann+shop@example.org>'], true],
     [['<ann@example.org> <boss@example.org>'], false],
     [['<ann@example.org><boss>'], false],
@@ -83,6 +92,12 @@ describe('a user', () => {
     expect(senders.refuseAuthors('ann', from) === null).toBe(isAllowed);
     expect(new SenderRules([], []).refuseAuthors('ann', from)).toBeNull();
     expect(senders.refuseAuthors('app', from)).toBeNull();
+  });
+
+  it('is told how to keep an address in a display name', () => {
+    const replyTo = (from: string) => senders.refuseAuthors('ann', [from])?.message;
+    expect(replyTo('bob@x.test via Form <ann@example.org>')).toContain('in double quotes');
+    expect(replyTo('<boss@example.org>')).not.toContain('quotes');
   });
 
   it('may not hide an address beyond the part of From that is checked', () => {
