@@ -52,7 +52,14 @@ export class HostBackups implements BackupTarget {
     return '';
   }
 
+  /** Includes the backups that were taken since addHost(). */
   async folders(): Promise<readonly string[]> {
+    for (const { link, directory } of this.#hosts) {
+      // If the host was lost meanwhile, files() reports its backups as unreadable.
+      for (const name of await link.call('backupFolders', directory).catch(() => [])) {
+        if (!this.#folders.has(name)) await this.#addFolder(name, link, `${directory}/${name}`);
+      }
+    }
     return [...new Set([...this.#folders.keys(), ...this.#errors.keys()])].filter(Boolean);
   }
 
@@ -60,7 +67,12 @@ export class HostBackups implements BackupTarget {
     const found = this.#folders.get(folder);
     const error = this.#errors.get(folder);
     if (found === undefined && error !== undefined) throw placeError(error);
-    return found?.files ?? [];
+    if (found === undefined) return [];
+    const files = await found.link
+      .call('backupFiles', found.path)
+      .catch((failure: unknown) => Promise.reject(placeError(reasonOf(failure))));
+    this.#folders.set(folder, { ...found, files });
+    return files;
   }
 
   async clearTextUpgradeBackups(): Promise<readonly string[]> {

@@ -10,6 +10,7 @@ import {
   noBackupsError,
   type StoredBackup,
 } from '../../store/backup/catalogue.js';
+import { BackupReplacedError, retryIfReplaced } from '../../store/backup/removal.js';
 import { latestStateObstacles, problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { type LoadedBackup, loadBackup } from '../../store/replica/boot/restore.js';
@@ -29,10 +30,33 @@ export interface VerifyResult {
 }
 
 /** `place` is a backup target or a single backup. */
-export async function verify(
+export function verify(
   place: BackupTarget,
   warn: Warn,
   { isMetadataOnly = false } = {},
+): Promise<readonly VerifyResult[]> {
+  const loaded = new Map<string, VerifyResult>();
+  const load: BackupCheck = async (backup, all) => {
+    const result = loaded.get(backup.title) ?? (await verifyOne(backup, all, warn));
+    loaded.set(backup.title, result);
+    return result;
+  };
+  return retryIfReplaced(async () => {
+    const results = await verifyListed(place, warn, isMetadataOnly ? checkMetadata : load);
+    // Damage is reported even if retention has removed that backup since.
+    const removed = [...loaded.values()].filter(
+      ({ backup, problem }) => problem !== '' && results.every((each) => each.backup !== backup),
+    );
+    return [...removed, ...results];
+  }, warn);
+}
+
+type BackupCheck = (backup: StoredBackup, all: readonly StoredBackup[]) => Promise<VerifyResult>;
+
+async function verifyListed(
+  place: BackupTarget,
+  warn: Warn,
+  check: BackupCheck,
 ): Promise<readonly VerifyResult[]> {
   const { title: from } = place;
   const catalogue = await listBackups(place);
@@ -45,14 +69,7 @@ export async function verify(
   const results: VerifyResult[] = damaged.map(({ folder, problem }) => {
     return { backup: folder === '' ? from : `${from}/${folder}`, problem, ...EMPTY_STATS };
   });
-  for (const backup of backups) {
-    const problem = await problemOfBackup(backup);
-    if (problem !== '') results.push({ backup: backup.title, problem, ...EMPTY_STATS });
-    else
-      results.push(
-        isMetadataOnly ? completeResult(backup) : await verifyOne(backup, backups, warn),
-      );
-  }
+  results.push(...(await checkEach(backups, warn, check)));
   // Intact backups may still contradict each other.
   for (const [first] of backupsByCluster(backups)) {
     for (const { problem } of await latestStateObstacles(place, catalogue, first!.about.cluster)) {
@@ -63,9 +80,31 @@ export async function verify(
   return results;
 }
 
+/** Begins with the newest backup, which retention removes last. Results are in the given order. */
+async function checkEach(
+  backups: readonly StoredBackup[],
+  warn: Warn,
+  check: BackupCheck,
+): Promise<readonly VerifyResult[]> {
+  const newestOfClusters = backupsByCluster(backups).map((own) => own.at(-1));
+  const results: VerifyResult[] = [];
+  for (const backup of backups.toReversed()) {
+    const problem = await problemOfBackup(backup);
+    try {
+      const damaged = { backup: backup.title, problem, ...EMPTY_STATS };
+      results.unshift(problem === '' ? await check(backup, backups) : damaged);
+    } catch (error) {
+      // The successor of the newest backup is not in this listing.
+      if (!(error instanceof BackupReplacedError) || newestOfClusters.includes(backup)) throw error;
+      warn(error.message);
+    }
+  }
+  return results;
+}
+
 const EMPTY_STATS = { keys: 0, index: 0, time: '' };
 
-function completeResult({ title, last }: StoredBackup): VerifyResult {
+async function checkMetadata({ title, last }: StoredBackup): Promise<VerifyResult> {
   return { backup: title, problem: '', keys: null, index: last.index, time: isoTime(last.time) };
 }
 
@@ -94,7 +133,7 @@ async function verifyOne(
       time: isoTime(last.time),
     };
   } catch (error) {
-    if (!(error instanceof OperationalError)) throw error;
+    if (!(error instanceof OperationalError) || error instanceof BackupReplacedError) throw error;
     const problem = reasonOf(withAdvice(error, 'Use another backup.'));
     return { backup: backup.title, problem, ...EMPTY_STATS };
   }

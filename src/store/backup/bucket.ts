@@ -5,7 +5,9 @@ import { type Clock, systemClock } from '../../platform/clock.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
 import { findCredentials } from './aws-credentials.js';
 import { bucketError, type Variables } from './aws-http.js';
-import { isBackupName } from './names.js';
+import { DESCRIPTION, isBackupName } from './names.js';
+import { mapOverlapped, REQUESTS_MAX } from './overlap.js';
+import { RangedFile } from './ranged-file.js';
 import { S3Client } from './s3-client.js';
 import {
   etagOf,
@@ -25,7 +27,6 @@ export type { Variables };
 /** Minimum part size. Larger files use a multipart upload, which S3 limits to 10,000 parts. */
 const PART_BYTES_MIN = 8 * 2 ** 20;
 const PARTS_MAX = 10_000;
-const RANGE_REQUEST_BYTES = 8 * 2 ** 20;
 /** Delete markers can produce empty pages. This limit stops an endless listing. */
 const EMPTY_PAGES_MAX = 1_000;
 
@@ -94,21 +95,7 @@ class Bucket implements BackupTarget {
   async open(name: string): Promise<FileToRead> {
     const key = this.#objectKey(name);
     const size = await this.#client.send({ method: 'HEAD', key }, sizeOf);
-    let window: Buffer = Buffer.alloc(0);
-    let from = 0;
-    const read = async (position: number, room: Buffer): Promise<number> => {
-      let done = 0;
-      while (done < room.length && position + done < size) {
-        const at = position + done;
-        if (at < from || at >= from + window.length) {
-          window = await this.#downloadRange(key, at, size);
-          from = at;
-        }
-        done += window.copy(room, done, at - from);
-      }
-      return done;
-    };
-    return { size, read, close: async () => {} };
+    return new RangedFile(size, (from, to) => this.#downloadRange(key, from, to, size));
   }
 
   async write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -120,10 +107,12 @@ class Bucket implements BackupTarget {
   }
 
   async remove(folder: string, files: readonly StoredFile[]): Promise<void> {
-    for (const { name } of files) {
-      const key = this.#objectKey(pathIn(folder, name));
-      await this.#client.send({ method: 'DELETE', key }, expectNoBody);
-    }
+    const removeFile = ({ name }: StoredFile): Promise<void> =>
+      this.#removeObject(this.#objectKey(pathIn(folder, name)));
+    const description = files.find(({ name }) => name === DESCRIPTION);
+    if (description !== undefined) await removeFile(description);
+    const rest = files.filter((file) => file !== description);
+    await mapOverlapped(rest, REQUESTS_MAX, removeFile);
   }
 
   /** Handles one page of up to 1,000 uploads; the next call continues with those that remain. */
@@ -138,6 +127,10 @@ class Bucket implements BackupTarget {
 
   #objectKey(name: string): string {
     return this.#prefix + name;
+  }
+
+  #removeObject(key: string): Promise<void> {
+    return this.#client.send({ method: 'DELETE', key }, expectNoBody);
   }
 
   async #uploadInParts(
@@ -183,8 +176,7 @@ class Bucket implements BackupTarget {
     return this.#client.send({ method: 'DELETE', key, query: { uploadId } }, expectNoBody);
   }
 
-  #downloadRange(key: string, from: number, objectBytes: number): Promise<Buffer> {
-    const to = Math.min(objectBytes, from + RANGE_REQUEST_BYTES);
+  #downloadRange(key: string, from: number, to: number, objectBytes: number): Promise<Buffer> {
     const headers = { range: `bytes=${from}-${to - 1}` };
     return this.#client.send({ method: 'GET', key, headers, objectBytes }, (reply) =>
       rangeOf(reply, from, to, objectBytes),

@@ -13,6 +13,7 @@ import {
   type StoredSegment,
   storedName,
 } from './names.js';
+import { mapOverlapped } from './overlap.js';
 import { type BackupTarget, pathIn, readWhole, type StoredFile } from './target.js';
 import { oldestFirst } from './timelines.js';
 
@@ -68,31 +69,77 @@ function isBackupMarker({ name }: StoredFile): boolean {
   return name === DESCRIPTION || name === SNAPSHOT || name === SNAPSHOT + ENCRYPTED_SUFFIX;
 }
 
+/** A folder's listing may take many requests, or many file descriptors. */
+const FOLDERS_AT_ONCE = 8;
+const LISTING_PASSES_MAX = 5;
+
+/** Null if the folder is empty or gone. */
+type FolderContents = StoredBackup | BrokenBackup | null;
+
 export async function listBackups(place: BackupTarget): Promise<BackupCatalogue> {
   const own = await place.files('');
-  const isBackup = own.some(isBackupMarker);
-  const folders = isBackup ? [''] : [...(await place.folders())].sort();
-  const backups: StoredBackup[] = [];
-  const broken: BrokenBackup[] = [];
-  for (const folder of folders) {
-    let files: readonly StoredFile[] | null = null;
-    try {
-      files = folder === '' ? own : await place.files(folder);
-      backups.push(await readBackup(place, folder, files));
-    } catch (error) {
-      if (!(error instanceof OperationalError)) throw error;
-      // A member may be removing this backup right now.
-      if (files !== null && (await place.files(folder)).length === 0) continue;
-      // Rejects if the whole target has become unavailable, rather than this one backup.
-      if (files === null) await place.files('');
-      const isComplete = files?.some(({ name }) => name === DESCRIPTION) ?? true;
-      const isUnreadable = !BACKUP_ERROR_CODES.has(error.code);
-      const subject = isUnreadable ? `${backupLocation(place, folder)} is unreadable: ` : '';
-      const problem = subject + reasonOf(error);
-      broken.push({ folder, files: files ?? [], isComplete, isUnreadable, problem });
-    }
+  const found = own.some(isBackupMarker)
+    ? [await readFolder(place, '', own)]
+    : await readFolders(place);
+  const existing = found.filter((contents) => contents !== null);
+  return {
+    backups: oldestFirst(existing.filter((contents) => 'about' in contents)),
+    broken: existing.filter((contents) => 'problem' in contents),
+  };
+}
+
+/**
+ * A folder without a backup may be one that retention is removing. Its successor is then complete,
+ * but may have been missing or unfinished a moment ago, so another pass looks for it.
+ */
+async function readFolders(place: BackupTarget): Promise<readonly FolderContents[]> {
+  const found = new Map<string, FolderContents>();
+  const isComplete = (folder: string): boolean => {
+    const contents = found.get(folder) ?? null;
+    return contents !== null && ('about' in contents || contents.isComplete);
+  };
+  let folders: readonly string[] = [];
+  for (let pass = 0; pass < LISTING_PASSES_MAX; pass++) {
+    folders = await place.folders();
+    const open = folders.filter((folder) => !isComplete(folder));
+    const hasNewFolder = open.some((folder) => !found.has(folder));
+    await mapOverlapped(open, FOLDERS_AT_ONCE, async (folder) => {
+      found.set(folder, await readFolder(place, folder));
+    });
+    if (open.every(isComplete) || !(hasNewFolder || open.some(isComplete))) break;
   }
-  return { backups: oldestFirst(backups), broken };
+  return [...folders].sort().map((folder) => found.get(folder) ?? null);
+}
+
+async function readFolder(
+  place: BackupTarget,
+  folder: string,
+  listed?: readonly StoredFile[],
+): Promise<FolderContents> {
+  let files = listed;
+  const list = async (): Promise<readonly StoredFile[]> => {
+    files = await place.files(folder);
+    return files;
+  };
+  try {
+    return await readChangingBackup(place, folder, listed ?? (await list()), list);
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    // Rejects if the whole target has become unavailable, rather than this one backup.
+    if (files === undefined) await place.files('');
+    const isUnreadable = !BACKUP_ERROR_CODES.has(error.code);
+    // A removal may have begun after the last listing.
+    if (isUnreadable && files !== undefined && !hasDescription(await list())) return null;
+    if (files?.length === 0) return null;
+    const isComplete = files === undefined || hasDescription(files);
+    const subject = isUnreadable ? `${backupLocation(place, folder)} is unreadable: ` : '';
+    const problem = subject + reasonOf(error);
+    return { folder, files: files ?? [], isComplete, isUnreadable, problem };
+  }
+}
+
+function hasDescription(files: readonly StoredFile[]): boolean {
+  return files.some(({ name }) => name === DESCRIPTION);
 }
 
 /** Reads one backup. Null if it is missing, unfinished or damaged. */
@@ -100,12 +147,33 @@ export async function inspectBackup(
   place: BackupTarget,
   folder: string,
 ): Promise<StoredBackup | null> {
+  const list = (): Promise<readonly StoredFile[]> => place.files(folder);
   try {
-    return await readBackup(place, folder, await place.files(folder));
+    return await readChangingBackup(place, folder, await list(), list);
   } catch (error) {
     if (error instanceof OperationalError && BACKUP_ERROR_CODES.has(error.code)) return null;
     throw error;
   }
+}
+
+/**
+ * A listing is not atomic: it can miss a new file, and yet have a later one. So damage counts only
+ * if a second listing confirms it.
+ */
+async function readChangingBackup(
+  place: BackupTarget,
+  folder: string,
+  files: readonly StoredFile[],
+  listAgain: () => Promise<readonly StoredFile[]>,
+): Promise<StoredBackup> {
+  try {
+    const backup = await readBackup(place, folder, files, files);
+    if (!backup.hasGap && backup.lostThrough === 0) return backup;
+  } catch (error) {
+    if (!(error instanceof OperationalError) || !hasDescription(files)) throw error;
+    if (error.code !== 'E_BACKUP') throw error;
+  }
+  return readBackup(place, folder, await listAgain(), files);
 }
 
 const BACKUP_ERROR_CODES: ReadonlySet<string> = new Set(['E_BACKUP', 'E_FORMAT_VERSION']);
@@ -116,10 +184,15 @@ function backupLocation(place: BackupTarget, folder: string): string {
   return folder === '' ? place.title : `${place.title}/${folder}`;
 }
 
+/**
+ * Segments count as lost only if the `earlier` listing proves that they were written. backup.json
+ * is read after the listings, which shows that no removal has affected them.
+ */
 async function readBackup(
   place: BackupTarget,
   folder: string,
   files: readonly StoredFile[],
+  earlier: readonly StoredFile[],
 ): Promise<StoredBackup> {
   const title = backupLocation(place, folder);
   const sizeOf = (wanted: string): number => files.find(({ name }) => name === wanted)?.bytes ?? -1;
@@ -139,9 +212,11 @@ async function readBackup(
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${snapshot} ${what}`);
   }
   const isEncrypted = about.recipients !== undefined;
-  const segments = parseSegmentFiles(files).filter(
-    ({ name }) => name.endsWith(ENCRYPTED_SUFFIX) === isEncrypted,
-  );
+  const segmentsIn = (listing: readonly StoredFile[]): readonly StoredSegment[] =>
+    parseSegmentFiles(listing).filter(
+      ({ name }) => name.endsWith(ENCRYPTED_SUFFIX) === isEncrypted,
+    );
+  const segments = segmentsIn(files);
   const { pieces, last, truncatedFile } = contiguousSegments(about, segments);
   if (last.index < about.through) {
     const gap = `the log after entry ${last.index} is missing`;
@@ -152,21 +227,22 @@ async function readBackup(
     const what = `the log up to entry ${about.through} has ${logBytes} bytes instead of ${about.logBytes}`;
     throw new OperationalError('E_BACKUP', `${title} is damaged: ${what}`);
   }
-  const all = totalBytes(files);
-  const hasGap = segments.some(({ index }) => index > last.index);
-  const backup = { place, folder, title, about, pieces, bytes: all, last, hasGap, truncatedFile };
-  return { ...backup, lostThrough: await lastLostIndex(backup, files) };
-}
-
-async function lastLostIndex(
-  { place, folder, about, last }: StoredBackup,
-  files: readonly StoredFile[],
-): Promise<number> {
-  const marked = lastMarkedIndex(files);
-  if (marked <= last.index) return 0;
-  // A listing is not atomic: it can miss a new segment, and yet have the marker of the next one.
-  const now = contiguousSegments(about, parseSegmentFiles(await place.files(folder)));
-  return now.last.index < marked ? marked : 0;
+  const earlierSegments = earlier === files ? segments : segmentsIn(earlier);
+  const hasGap =
+    truncatedFile !== undefined || earlierSegments.some(({ index }) => index > last.index);
+  const marked = lastMarkedIndex(earlier);
+  return {
+    place,
+    folder,
+    title,
+    about,
+    pieces,
+    bytes: totalBytes(files),
+    last,
+    hasGap,
+    truncatedFile,
+    lostThrough: marked > last.index ? marked : 0,
+  };
 }
 
 function totalBytes(files: readonly StoredFile[]): number {

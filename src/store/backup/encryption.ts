@@ -6,7 +6,7 @@ import { AgeError, decryptAge, encryptAge } from '../../platform/age-thread.js';
 import type { FileToRead } from '../../platform/disk.js';
 import type { StoredBackup } from './catalogue.js';
 import { SNAPSHOT, storedName } from './names.js';
-import { type BackupKey, type BackupTarget, pathIn, readWhole } from './target.js';
+import { type BackupKey, type BackupTarget, pathIn, singleChunk } from './target.js';
 
 type ReadableBackup = Pick<StoredBackup, 'place' | 'folder' | 'title' | 'about'>;
 
@@ -109,29 +109,44 @@ export async function openSnapshot(backup: ReadableBackup): Promise<FileToRead> 
   return { size: about.bytes, read, close };
 }
 
-/** `name` is that of the stored file. */
-export async function readSegmentFile(backup: ReadableBackup, name: string): Promise<Buffer> {
+/** `stored` is the contents of the file `name`, which may be in clear text. */
+export async function decryptSegment(
+  backup: ReadableBackup,
+  name: string,
+  stored: Buffer,
+): Promise<Buffer> {
   const key = requireKey(backup);
-  if (key === null) return readWhole(backup.place, pathIn(backup.folder, name));
+  if (key === null) return stored;
   const copies: Buffer[] = [];
-  for await (const chunk of decryptFile(backup, name, key)) copies.push(Buffer.from(chunk));
+  for await (const chunk of decrypt(`${backup.title}/${name}`, singleChunk(stored), key))
+    copies.push(Buffer.from(chunk));
   return Buffer.concat(copies);
 }
 
 async function* decryptFile(
   { place, folder, title }: ReadableBackup,
   name: string,
-  { identity }: BackupKey,
+  key: BackupKey,
 ): AsyncGenerator<Uint8Array, void, void> {
   const file = await place.open(pathIn(folder, name));
   try {
-    yield* decryptAge(identity, chunksOf(file));
-  } catch (error) {
-    if (!(error instanceof AgeError)) throw error;
-    const problem = `${title}/${name} is damaged: it cannot be decrypted (${error.message})`;
-    throw new OperationalError('E_BACKUP', problem);
+    yield* decrypt(`${title}/${name}`, chunksOf(file), key);
   } finally {
     await file.close();
+  }
+}
+
+async function* decrypt(
+  path: string,
+  chunks: AsyncIterable<Uint8Array>,
+  { identity }: BackupKey,
+): AsyncGenerator<Uint8Array, void, void> {
+  try {
+    yield* decryptAge(identity, chunks);
+  } catch (error) {
+    if (!(error instanceof AgeError)) throw error;
+    const problem = `${path} is damaged: it cannot be decrypted (${error.message})`;
+    throw new OperationalError('E_BACKUP', problem);
   }
 }
 

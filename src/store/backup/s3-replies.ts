@@ -62,11 +62,9 @@ export function sizeOf(reply: HttpReply): number {
   return Number(length);
 }
 
-/** The bytes [from, to) of an object of `size` bytes. */
+/** The bytes [from, to) of an object, or all its `size` bytes from a store without range support. */
 export function rangeOf({ body }: HttpReply, from: number, to: number, size: number): Buffer {
-  if (body.length === to - from) return body;
-  // A store without range support sends the whole object.
-  if (body.length === size) return body.subarray(from, to);
+  if (body.length === to - from || body.length === size) return body;
   throw new Error(`the reply has ${body.length} bytes instead of ${to - from}`);
 }
 

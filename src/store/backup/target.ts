@@ -31,6 +31,7 @@ export interface BackupTarget {
   open(name: string): Promise<FileToRead>;
   /** Atomically writes a file. A chunk may be reused once the next one is requested. */
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
+  /** Removes backup.json first. Readers rely on that to tell a removal from damage. */
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
   /** The paths of the backups in `before-VERSION` folders that are not encrypted. */
   clearTextUpgradeBackups?(): Promise<readonly string[]>;

@@ -13,9 +13,11 @@ import {
   listBackups,
   type StoredBackup,
 } from '../../backup/catalogue.js';
-import { openSnapshot, readSegmentFile } from '../../backup/encryption.js';
+import { openSnapshot } from '../../backup/encryption.js';
 import { SNAPSHOT } from '../../backup/names.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
+import { readSegments } from '../../backup/read-log.js';
+import { explainReadError, retryIfReplaced } from '../../backup/removal.js';
 import type { BackupTarget } from '../../backup/target.js';
 import { survivingHistory } from '../../backup/timelines.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -63,6 +65,14 @@ export async function keyHistory(
   const place = options.place ?? (await openTarget(from, disk, options.env));
   const isStored = isBucket(from) || (await hasBackups(place));
   if (!isStored) return historyIn(await dataDirLog(disk, from), options, key);
+  return retryIfReplaced(() => historyInBackups(place, options, key));
+}
+
+async function historyInBackups(
+  place: BackupTarget,
+  options: KeyHistoryOptions,
+  key: string,
+): Promise<readonly KeyEvent[]> {
   const { backups } = await listBackups(place);
   if (backups.length === 0) {
     throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
@@ -115,15 +125,16 @@ async function backupLog(backups: readonly StoredBackup[]): Promise<LogFiles> {
   );
   const snapshot = { open: () => openSnapshot(newest) };
   async function* files(): LogFiles['files'] {
-    for (const backup of history) {
-      const { title, pieces, abandonedAfter } = backup;
-      for (const { name } of pieces) {
-        const bytes = await readSegmentFile(backup, name);
-        yield { records: recordsIn(`${title}/${name}`, bytes), abandonedAfter };
-      }
+    const segments = history.flatMap((backup) => backup.pieces.map((piece) => ({ backup, piece })));
+    for await (const { backup, piece, bytes } of readSegments(segments)) {
+      const { title, abandonedAfter = Infinity } = backup;
+      yield { records: recordsIn(`${title}/${piece.name}`, bytes), abandonedAfter };
     }
   }
-  const { aux } = await readAux(snapshot, `${newest.title}/${SNAPSHOT}`, INCLUDE_LUA_CODE);
+  const path = `${newest.title}/${SNAPSHOT}`;
+  const { aux } = await readAux(snapshot, path, INCLUDE_LUA_CODE).catch((error) =>
+    explainReadError(newest, error),
+  );
   return { files: files(), aux };
 }
 

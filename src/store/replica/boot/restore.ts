@@ -11,6 +11,7 @@ import { hasBackups, olderBackupError, type StoredBackup } from '../../backup/ca
 import { restoredClusterId } from '../../backup/lineage.js';
 import type { RestorePoint } from '../../backup/moment.js';
 import { isBucket, openTarget } from '../../backup/open-target.js';
+import { retryIfReplaced } from '../../backup/removal.js';
 import { findBackupCovering } from '../../backup/restorable.js';
 import type { BackupTarget } from '../../backup/target.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -96,8 +97,14 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const { dataDir, platform, nodeId, commands } = options;
   const { disk } = platform;
   await refuseUsedDirectory(disk, dataDir);
-  const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
-  return withValueFile(machine.keyspace, platform, dataDir, () => restoreWith(machine, options));
+  return restartIfReplaced(options, () => {
+    const machine = new Machine({ node: nodeId, incarnation: 0 }, luaOf(platform), commands);
+    return withValueFile(machine.keyspace, platform, dataDir, () => restoreWith(machine, options));
+  });
+}
+
+function restartIfReplaced<T>({ logger }: RestoreSource, load: () => Promise<T>): Promise<T> {
+  return retryIfReplaced(load, (reason) => logger.warn('Restarting the restore', { reason }));
 }
 
 async function restoreWith(machine: Machine, options: RestoreOptions): Promise<RestoreReport> {
@@ -129,10 +136,12 @@ export async function withRestoredData<T>(
   use: (machine: Machine, loaded: LoadResult) => Promise<T>,
 ): Promise<T> {
   const { platform, commands } = source;
-  const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
-  return withValueFile(machine.keyspace, platform, scratchDirectory(), async () =>
-    use(machine, await loadSource(source, machine)),
-  );
+  return restartIfReplaced(source, () => {
+    const machine = new Machine({ node: '', incarnation: 0 }, luaOf(platform), commands);
+    return withValueFile(machine.keyspace, platform, scratchDirectory(), async () =>
+      use(machine, await loadSource(source, machine)),
+    );
+  });
 }
 
 /** No node is left to confirm the pops of the source, so their elements return. */

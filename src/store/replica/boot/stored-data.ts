@@ -3,9 +3,11 @@
 
 import { OperationalError } from '../../../base/errors.js';
 import type { StoredBackup } from '../../backup/catalogue.js';
-import { openSnapshot, readSegmentFile } from '../../backup/encryption.js';
+import { openSnapshot } from '../../backup/encryption.js';
 import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
 import { SNAPSHOT, storedName } from '../../backup/names.js';
+import { readSegments } from '../../backup/read-log.js';
+import { explainReadError } from '../../backup/removal.js';
 import type { Machine } from '../../machine/machine.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
@@ -34,7 +36,9 @@ export async function loadStoredData(
   const { title, about, pieces, abandonedAfter = Infinity } = backup;
   const path = `${title}/${storedName(SNAPSHOT, about.recipients)}`;
   const files = { open: () => openSnapshot(backup) };
-  const { aux } = await loadRdbFile(files, path, machine.keyspace);
+  const { aux } = await loadRdbFile(files, path, machine.keyspace).catch((error) =>
+    explainReadError(backup, error),
+  );
   const { meta, state } = parseAux(aux, machine, path);
   machine.loadState(state);
   if (meta.index !== about.index || meta.term !== about.term) {
@@ -55,9 +59,12 @@ export async function loadStoredData(
   };
   check();
   let last: TimedIndex = about;
-  for (const piece of pieces) {
+  const final = pieces.findIndex(
+    (piece) => !isWithin(piece, moment) || piece.index > abandonedAfter,
+  );
+  const needed = final < 0 ? pieces : pieces.slice(0, final + 1);
+  for await (const { piece, bytes } of readSegments(needed.map((piece) => ({ backup, piece })))) {
     const log = new LogAssembler(machine.appliedIndex, null);
-    const bytes = await readSegmentFile(backup, piece.name);
     log.scan(`${title}/${piece.name}`, bytes, piece.first, false);
     for (const entry of log.records) {
       if (!isWithin(entry.record, moment)) return { last, endsEarly: false };

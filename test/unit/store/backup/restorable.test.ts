@@ -11,13 +11,9 @@ import { isAbandoned } from '../../../../src/store/backup/abandoned.js';
 import { hasBackups, inspectBackup, listBackups } from '../../../../src/store/backup/catalogue.js';
 import type { CopyMetadata, DataCopy } from '../../../../src/store/backup/copy.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
-import {
-  haveSameKeys,
-  openSnapshot,
-  readSegmentFile,
-  withKeys,
-} from '../../../../src/store/backup/encryption.js';
+import { haveSameKeys, openSnapshot, withKeys } from '../../../../src/store/backup/encryption.js';
 import type { RestorePoint } from '../../../../src/store/backup/moment.js';
+import { readSegments } from '../../../../src/store/backup/read-log.js';
 import { planRestore } from '../../../../src/store/backup/restorable.js';
 import { singleChunk, writeWhole } from '../../../../src/store/backup/target.js';
 import {
@@ -170,7 +166,7 @@ it('sees no loss in files that come or go while it lists them', async () => {
   const files = await place.files(folder);
   const early = files.filter(({ name }) => name !== log(57) && name !== log(59));
   vi.spyOn(place, 'files').mockResolvedValueOnce([]).mockResolvedValueOnce(early);
-  expect(await planAt()).toBe('10-56');
+  expect(await planAt()).toBe('10-60');
   const { open } = disk;
   vi.spyOn(disk, 'open').mockImplementationOnce((...args) =>
     place.remove(folder).then(() => open(...args)),
@@ -266,7 +262,9 @@ it('reads an encrypted backup only with its key, in order, and undamaged', async
     await file.close();
   }
   const name = `${log(13)}.age`;
-  expect(String(await readSegmentFile(backup, name))).toBe('log');
+  const stored = (await inspectBackup(backup.place, backup.folder))!;
+  const readLast = () => readSegments([{ backup: stored, piece: stored.pieces.at(-1)! }]).next();
+  expect(String((await readLast()).value!.bytes)).toBe('log');
   truncateSync(`${backup.title}/${name}`, 100);
-  await expect(readSegmentFile(backup, name)).rejects.toThrow('it cannot be decrypted');
+  await expect(readLast()).rejects.toThrow('it cannot be decrypted');
 });

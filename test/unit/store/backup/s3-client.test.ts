@@ -115,7 +115,7 @@ it('reads any range from a store that ignores ranges, even if it looks like an e
   const room = Buffer.alloc(2);
   const at = async (position: number) => room.toString('utf8', 0, await file.read(position, room));
   expect([await at(9), await at(7), await at(7), await at(18)]).toEqual(['23', '01', '01', '>']);
-  expect(request).toHaveBeenCalledTimes(3);
+  expect(request).toHaveBeenCalledTimes(2);
 });
 
 it('uploads no file of the wrong size, and deletes each file of a backup', async () => {
