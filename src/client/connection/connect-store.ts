@@ -4,6 +4,7 @@
 import { OperationalError } from '../../base/errors.js';
 import { unknownOptionCheck } from '../../base/options.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
+import { settledWithin } from '../../platform/deadline.js';
 import { libraryClock } from '../../platform/library-clock.js';
 import type { JobStore } from '../jobs/store.js';
 import { Store, type StoreCredentials } from './store.js';
@@ -40,6 +41,8 @@ export interface StoreConnection extends JobStore {
   useCredentials(credentials: StoreCredentials): void;
   close(): void;
 }
+
+const NODE_CHECK_MS_MAX = 1_000;
 
 const warnOfUnknownOptions = unknownOptionCheck<ConnectOptions>(
   [
@@ -107,7 +110,10 @@ export async function connectStore(
     log,
     observe: () => {},
   });
-  if (await store.waitUntilUp(connectTimeoutMs)) return store;
+  if (await store.waitUntilUp(connectTimeoutMs)) {
+    await settledWithin(libraryClock, store.nodeChecked, NODE_CHECK_MS_MAX);
+    return store;
+  }
   store.close();
   throw new OperationalError(
     'E_STORE_DOWN',

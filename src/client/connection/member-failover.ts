@@ -47,6 +47,8 @@ const HEAD_START_MS = 200;
 export class MemberFailover {
   /** The store reports each call here. */
   readonly calls: OverdueCalls;
+  /** Resolves once the client has left the node of its latest connection, if that was removed. */
+  nodeChecked: Promise<void> = Promise.resolve();
   readonly #parts: MemberFailoverParts;
   readonly #learned: LearnedMembers | null;
   /** The probe connections that are open, each with the function that closes it. */
@@ -80,16 +82,20 @@ export class MemberFailover {
   /** Call for each new connection. */
   noteConnected(): void {
     this.#learned?.connected();
-    void this.#identifyNode();
+    this.nodeChecked = this.#checkNode();
   }
 
-  async #identifyNode(): Promise<void> {
-    const client = this.#parts.current();
+  /** A removed node still accepts connections, and may stay in a URL for a long time. */
+  async #checkNode(): Promise<void> {
+    const { clients, current, move } = this.#parts;
+    const client = current();
     const mayMove = this.#learned !== null || this.#hasOthers;
     if (client instanceof Cluster || !mayMove) return;
     const socket = client.stream;
     const info = await raftInfoOf(client);
     if (info.raft_node_uuid) this.#identity = { socket, value: identityIn(info) };
+    if (info.raft_standing !== 'removed' || client !== current()) return;
+    await this.#offerReadyMember(clients.hostOf(client), (next) => move(client, next));
   }
 
   /** Call after each reply with the command's duration. */

@@ -236,6 +236,11 @@ export class Store implements JobStore {
     });
   }
 
+  /** Resolves once the store has left its first node, if that one was removed from the cluster. */
+  get nodeChecked(): Promise<void> {
+    return this.#memberFailover.nodeChecked;
+  }
+
   /** Sends a command once. Rejects with StoreUnavailableError or the store's error reply. */
   async run<T>(name: string, send: (client: StoreClient) => Promise<T>): Promise<T> {
     const started = this.clock.monotonic();

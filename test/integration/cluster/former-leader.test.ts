@@ -59,6 +59,8 @@ it('a removed leader names no primary, and redirects Cluster clients', async () 
   expect(await ask(leader.port, 'CLUSTER NODES')).not.toContain('master');
   expect(await ask(leader.port, 'CLUSTER SLOTS')).toMatch(/^CLUSTERDOWN/);
   expect(await ask(leader.port, 'SENTINEL MASTERS')).toBe('');
+  const { store } = await openStore([leader, ...others]);
+  expect(await store.command('set', 'a', '1')).toBe('OK');
 });
 
 it('connectStore waits for a busy node, and leaves a frozen one', async () => {
