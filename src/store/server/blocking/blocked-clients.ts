@@ -95,7 +95,6 @@ export class BlockedClients {
   }
 
   #retryHeldQueues(): void {
-    if (this.#server.gates.find('handover')) return;
     for (const queue of this.#heldQueues) this.#queues.touch(queue);
     this.#heldQueues.clear();
   }

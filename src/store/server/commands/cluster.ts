@@ -3,11 +3,12 @@
 
 import { keySlot, SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
+import { waitUntil } from '../../../platform/wait-until.js';
 import { integer } from '../../commands/arguments.js';
 import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
 import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import type { Serve, ServerCommand } from '../command.js';
+import { DEFERRED, type Serve, type ServerCommand } from '../command.js';
 import { NO_PRIMARY } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import {
@@ -26,6 +27,8 @@ const CLUSTER_DISABLED = refusal('This instance has cluster support disabled');
 const UNSUPPORTED_CHANGE = refusal(
   'The leader owns all slots of its group: GROUPS MOVE moves them, and RAFT commands change members',
 );
+/** How long a starting node waits for a primary before it tells a client to ask another node. */
+const START_WAIT_MS = 5000;
 const BAD_SLOT = refusal('Invalid slot');
 const BAD_COUNT = refusal('Invalid slot or number of keys');
 
@@ -38,12 +41,17 @@ function ownMembers(server: Server, client: Client): readonly ViewedMember[] {
  * Refuses to route clients without a primary, so that they ask the next node. A sharded cluster
  * answers anyway, because the client may know no other way to the remaining shards.
  */
-function routing(answer: ClusterHandler): ClusterHandler {
-  return (server, client, args) => {
-    const isUnsharded = server.group.machine.slots.map === null;
-    return isUnsharded && server.topology.primary === null
-      ? NO_PRIMARY
-      : answer(server, client, args);
+function routing(answer: ClusterHandler): Serve {
+  return (client, args, server) => {
+    if (!isInClusterMode(server)) return CLUSTER_DISABLED;
+    const { clock, group, readiness, topology } = server;
+    const canRoute = (): boolean => group.machine.slots.map !== null || topology.primary !== null;
+    const reply = (): Reply => (canRoute() ? answer(server, client, args) : NO_PRIMARY);
+    const isDecided = (): boolean => canRoute() || !readiness.isLoading;
+    if (isDecided() || client.inMulti) return reply();
+    // An application may start together with the cluster, and its other commands would wait too.
+    void waitUntil(clock, START_WAIT_MS, isDecided).then(() => client.resolve(reply()));
+    return DEFERRED;
   };
 }
 
@@ -210,11 +218,11 @@ const supportedCommands: readonly ServerCommand[] = [
       docs: ['3.0.0', 'O(N), N members', 'Lists the members in the format of nodes.conf.'],
     },
   ),
-  row('cluster|slots', 2, ALWAYS, clusterOnly(routing(clusterSlots)), {
+  row('cluster|slots', 2, ALWAYS, routing(clusterSlots), {
     ...NONDETERMINISTIC,
     docs: ['3.0.0', 'O(N), N members', 'Lists the slot ranges with their leader and followers.'],
   }),
-  row('cluster|shards', 2, ALWAYS, clusterOnly(routing(clusterShards)), {
+  row('cluster|shards', 2, ALWAYS, routing(clusterShards), {
     ...NONDETERMINISTIC,
     docs: ['7.0.0', 'O(N), N members', 'Describes the shards and their members.'],
   }),

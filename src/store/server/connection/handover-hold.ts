@@ -11,6 +11,7 @@
 import { pause } from '../../../platform/deadline.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import type { Gate } from '../instruments/gates.js';
+import { libraryOf } from '../instruments/libraries.js';
 import {
   findLeavers,
   hasFailoverListeners,
@@ -33,6 +34,8 @@ const TIMEOUTS = {
   transfer: 6,
   /** For the clients to leave after the announcement. */
   leave: 0.5,
+  /** In addition for node-redis, which first connects to a Sentinel and asks for the master. */
+  leaveAfterLookup: 3,
 } as const;
 /** A lower election timeout does not make clients faster. */
 const TIMEOUT_MS_MIN = 500;
@@ -79,7 +82,7 @@ class ActiveHold {
   /** True once the transfer has succeeded or failed. */
   isEnding = false;
   readonly #server: RespServer;
-  readonly #mayLeave: LibraryFilter;
+  #mayLeave: LibraryFilter;
   /** Read at the start, because a removal closes this node's subscribers. */
   readonly #hasListeners: boolean;
   /** The connections that have entered the state `held`. */
@@ -144,10 +147,9 @@ class ActiveHold {
 
   async #awaitDepartures(): Promise<void> {
     const { clock, group } = this.#server;
-    const endOfTurn = (): Promise<void> => new Promise((resolve) => clock.endOfTurn(resolve));
     const isReplaced = (): boolean => !group.leads && (group.leaderId !== '' || group.removed);
     // The transfer begins in this turn.
-    await endOfTurn();
+    await this.#endOfTurn();
     await waitUntil(clock, this.#limitMs('transfer'), () => {
       this.#review();
       if (!group.leads) return isReplaced();
@@ -157,14 +159,35 @@ class ActiveHold {
     this.isEnding = true;
     if (!isReplaced()) return;
     // Even a removed node waits: ioredis must not be reconnecting when the announcement arrives.
-    await waitUntil(clock, this.#hasListeners ? this.#limitMs('leave') : 0, () => {
+    await this.#letClientsLeave(this.#hasListeners ? this.#limitMs('leave') : 0);
+    if (!group.removed) {
+      this.#releaseAllBut(isNodeRedis);
+      await this.#letClientsLeave(this.#limitMs('leaveAfterLookup'));
+    }
+    // A removed node could only refuse the commands, so it makes standalone clients resend too.
+    if (group.removed) this.#dropCommands((session) => !takesRedirections(session));
+  }
+
+  async #letClientsLeave(limitMs: number): Promise<void> {
+    const haveLeft = (): boolean => {
       this.#dropCommands((session) => session.hasEnded);
       return ![...this.#sessions].some(sendsCommands);
-    });
+    };
+    if (await waitUntil(this.#server.clock, limitMs, haveLeft)) return;
     // If this node was slow, the ends of some connections are still unread.
-    await endOfTurn();
-    // A removed node could only refuse the commands, so it makes standalone clients resend too.
-    this.#dropCommands((each) => each.hasEnded || (group.removed && !takesRedirections(each)));
+    await this.#endOfTurn();
+    haveLeft();
+  }
+
+  #releaseAllBut(staysHeld: LibraryFilter): void {
+    const mayLeave = this.#mayLeave;
+    this.#mayLeave = (client) => mayLeave(client) && staysHeld(client);
+    for (const session of this.#sessions) if (!staysHeld(session)) release(session);
+    this.#server.gates.recheck('handover');
+  }
+
+  #endOfTurn(): Promise<void> {
+    return new Promise((resolve) => this.#server.clock.endOfTurn(resolve));
   }
 
   #review(): void {
@@ -201,15 +224,19 @@ class ActiveHold {
   }
 
   #release(): void {
-    for (const session of this.#sessions) {
-      session.state.release();
-      if (session.state.closesWhenAnswered) session.needsFlush();
-    }
+    for (const session of this.#sessions) release(session);
     this.#server.onReset = null;
     this.#server.gates.open('handover');
     // Start the held commands before a stopping node closes other gates.
     this.#server.flushOutputs();
   }
+}
+
+const isNodeRedis: LibraryFilter = (client) => libraryOf(client) === 'node-redis';
+
+function release(session: Session): void {
+  session.state.release();
+  if (session.state.closesWhenAnswered) session.needsFlush();
 }
 
 /**

@@ -239,3 +239,17 @@ test('a removal holds every client, and closes it without a reply, so that it re
   node.server.noteGap();
   expect(await Promise.all([writer.closed(), client.closed()])).toEqual(['', '']);
 });
+
+test('node-redis has more time to leave than the other clients', async () => {
+  await connectAs('node-redis', 'PSUBSCRIBE +slave');
+  const late = await connectAs('node-redis');
+  await beginTransfer();
+  expect(await isHeld(late)).toBe(true);
+  client.lines('INCR other');
+  announce();
+  await client.expect(':1\r\n');
+  expect(late.received).toBe('');
+  late.socket.end();
+  await hold.released();
+  expect(await ask(node.port, 'GET n')).toBe('');
+});

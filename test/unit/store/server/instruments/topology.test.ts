@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CONDITION } from '../../../../../src/base/conditions.js';
+import { DEFERRED } from '../../../../../src/store/server/command.js';
 import { Topology } from '../../../../../src/store/server/instruments/topology.js';
 import { clusterInfo } from '../../../../../src/store/server/sharding/cluster-view.js';
 import { atlasSettings } from '../../../../../src/store/settings/atlas-settings.js';
@@ -104,6 +105,16 @@ describe('a node names no primary', () => {
   it('before it has reached another member', () => {
     server.group.current = { ...server.group.current, peers: [] };
     expectNoPrimary();
+  });
+
+  it('but lets a Cluster client wait for one while it starts', async () => {
+    const client = server.connect();
+    server.readiness.loading = true;
+    server.group.current = { ...server.group.current, peers: [] };
+    expect(server.run(client, 'cluster', 'slots')).toBe(DEFERRED);
+    server.group.current = { ...LEADER, role: 'Follower', leaderId: 'node-2' };
+    server.clock.advance(10);
+    await expect.poll(() => JSON.stringify(client.resolved)).toContain('[0,16383,["10.0.0.2"');
   });
 
   it.each(['removed', 'disk-stalled', 'behind'] as const)('in an election if it is %s', (name) => {
