@@ -19,7 +19,8 @@ export interface ReportClaim {
 export const UNKNOWN_USER = '550 5.1.1 User unknown';
 const MAILBOX_FULL = '552 5.2.2 Mailbox is full';
 const TOKEN_FIELD = /^X-Helios-Report-Token: .*\r\n/m;
-/** One pass is the rule. The nodes forget it if they lose events, or an operator deletes the mail. */
+const QUEUE_ID_FIELD = /^X-Helios-Queue-Id: (\S+)/gm;
+/** One pass is the rule. The nodes overlook it if an operator deletes the mail. */
 const PASSES_MAX = 2;
 const RETRY_MS = 3_000;
 /** A report about a copy that no node has recorded is deferred until the next copy is. */
@@ -100,11 +101,20 @@ export class LateReports {
       for (const copy of copies.filter(({ from, to }) => !isOwn(from) && to.endsWith('app.test'))) {
         copy.isRoutedBack = true;
         this.#world.ledger.count('bounce routed back');
-        const passes = copy.text.split('\r\n\r\n')[0]!.split('X-Helios-Queue-Id').length - 1;
-        if (passes <= PASSES_MAX) this.send(copy.to, copy.text, 0, copy.from);
-        else this.#world.ledger.violations.push(`loop: ${copy.tag} for ${copy.to}`);
+        if (this.#isInLoop(copy))
+          this.#world.ledger.violations.push(`loop: ${copy.tag} for ${copy.to}`);
+        else this.send(copy.to, copy.text, 0, copy.from);
       }
     };
+  }
+
+  /** The nodes cannot recognize mail whose earlier passes the store has all lost. */
+  #isInLoop({ text }: Copy): boolean {
+    const { ledger, view } = this.#world;
+    const passes = [...text.split('\r\n\r\n')[0]!.matchAll(QUEUE_ID_FIELD)].map(([, id]) => id!);
+    if (passes.length <= PASSES_MAX) return false;
+    if (!ledger.wasDisturbed(null, ['flush', 'full store'])) return true;
+    return passes.slice(1).some((id) => view.hasHistoryOf(id));
   }
 
   /** Starts to send a report. It is retried until a node gives a final reply. */

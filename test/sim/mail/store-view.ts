@@ -40,6 +40,14 @@ export class StoreView {
     return this.#events;
   }
 
+  /** True if the store still has the message's history from its acceptance on. */
+  hasHistoryOf(queueId: string): boolean {
+    const first = this.history().find((event) => event.queueId === queueId);
+    if (first?.type !== 'accepted') return false;
+    const stored = this.#store.call('xrange', `${QUEUE}history`, first.id, first.id) as unknown[];
+    return stored.length > 0;
+  }
+
   /** The queue entries that have not failed, including those on hold. */
   get queued(): number {
     const all = Number(this.#store.call('hlen', `${QUEUE}state`));

@@ -113,7 +113,48 @@ const OWN_BOUNCES: readonly Scenario[] = [
 
 const IN_RELAY_DOMAIN = { smtp: { ...FATE.smtp, relay_domains: ['app.test'] } };
 
+/** A submission to a full store trims the whole history. */
+async function trimHistory(world: MailWorld): Promise<void> {
+  world.limitMemory(1);
+  world.submit({ to: ['ann@b.test'], tries: 1 });
+  await world.advance('2s');
+  world.limitMemory(null);
+  await world.advance('3s');
+}
+
 const LOOPS: readonly Scenario[] = [
+  {
+    name: 'return domain in a relay domain: a loop ends at the first pass that a full store has not trimmed',
+    options: behindSmarthost(IN_RELAY_DOMAIN),
+    async story(world) {
+      const reports = new LateReports(world);
+      const { copies } = world.ledger;
+      world.submit({ to: ['full@b.test'] });
+      await world.settle();
+      for (const isTrimmed of [true, true, false]) {
+        const { length } = copies;
+        if (isTrimmed) await trimHistory(world);
+        reports.send('news@app.test', copies.at(-1)!.text);
+        await world.settle();
+        assert.equal(copies.length - length, Number(isTrimmed));
+      }
+      assert.deepEqual(reports.replies, [250, 250, 250]);
+    },
+  },
+  {
+    name: 'return domain in a relay domain: the hop limit ends a loop that the history does not show',
+    options: behindSmarthost(IN_RELAY_DOMAIN),
+    async story(world) {
+      const reports = new LateReports(world);
+      const offer = (text: string) =>
+        world.finish(reports.offer(world.node(1).run!, '', 'news@app.test', text));
+      const hops = 'Received: by smarthost.test\r\n'.repeat(100);
+      assert.equal((await offer(`${hops}Message-ID: <${REPORT_TAG}@b.test>\r\n\r\n`))?.code, 250);
+      await world.settle();
+      await trimHistory(world);
+      assert.match((await offer(world.ledger.copies[0]!.text))!.text, /more than 100 Received/);
+    },
+  },
   {
     name: 'return domain in a relay domain: a bounce passes the smarthost once, however fast',
     options: behindSmarthost(IN_RELAY_DOMAIN),
