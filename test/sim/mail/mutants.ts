@@ -292,6 +292,19 @@ const OUTCOME_RULES: readonly MailMutant[] = [
     scenario: 'hourly limit',
   },
   {
+    name: 'sick-node-keeps-its-suppressions',
+    file: 'mail/lists/suppression-guard.ts',
+    from: '{ ...outcome, overruled }',
+    to: '{ ...outcome, overruled: [] }',
+    scenario: 'late success',
+  },
+  {
+    name: 'every-delivery-withdraws-suppressions',
+    file: 'mail/lists/lua/texts.ts',
+    from: 'isInRun and outcome.overruled[refusal.source]',
+    to: 'isInRun',
+  },
+  {
     name: 'refusals-are-never-alike',
     file: 'mail/lists/suppression-store.ts',
     from: 'update(words.join())',

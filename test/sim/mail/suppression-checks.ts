@@ -1,12 +1,13 @@
 // Checks the suppression list against what the receivers have really said.
 
-import { type Ledger, mailboxState, REPORT_SENDER, type Refusal } from './ledger.js';
+import { type Copy, type Ledger, mailboxState, REPORT_SENDER, type Refusal } from './ledger.js';
 import type { MailWorld } from './world.js';
 
 const RUN_LENGTH = 5;
 /** A node learns of an acceptance only at the end of the transaction. */
 const TRANSACTION_MS = 2_000;
 const UNKNOWN_MAILBOX = /^550 5\.1\.1 /;
+const SICKNESSES: readonly string[] = ['listed', 'no reverse DNS'];
 
 export function checkSuppressions(world: MailWorld, suppressed: readonly string[]): string[] {
   const { ledger } = world;
@@ -57,20 +58,41 @@ function mayBeDoubted(ledger: Ledger, to: string): boolean {
     });
 }
 
-/** A node's latest refusals at a destination are withdrawn if a peer disproves one there. */
+/**
+ * A peer that delivers a message for which a node was refused shows that the node is sick. That
+ * withdraws the node's suppressions since its own last delivery at the destination.
+ */
 function wasOverruled(world: MailWorld, to: string): boolean {
   const { ledger } = world;
+  const own = unknownMailboxes(ledger).findLast((one) => one.to === to);
+  if (own === undefined) return false;
   // The only rule for limits that a run can have joins all providers into one destination.
   const isOneDestination = world.node(1).files.config.destinations.length > 0;
-  const all = unknownMailboxes(ledger);
-  const own = all.findLast((one) => one.to === to);
-  if (own === undefined) return false;
-  const earlier = all
-    .filter(({ process, at }) => process === own.process && at <= own.at)
-    .filter(({ provider }) => isOneDestination || provider === own.provider);
-  return ledger.copies
-    .filter(({ process, at }) => process !== own.process && Math.abs(at - own.at) < TRANSACTION_MS)
-    .some((copy) => earlier.some((one) => one.to === copy.to));
+  const copies = ledger.copies.filter(
+    (copy) => isOneDestination || providerOf(world, copy) === own.provider,
+  );
+  const nextDelivery = copies.find(
+    ({ process, at, isAcknowledged }) => process === own.process && at > own.at && isAcknowledged,
+  );
+  // The store may learn of the node's delivery after the peer's.
+  const until = (nextDelivery?.at ?? Infinity) + TRANSACTION_MS;
+  return copies
+    .filter(({ process, at }) => process !== own.process && at > own.at - TRANSACTION_MS)
+    .some((copy) => copy.at < until && wasRefusedFor(world, own.process, copy));
+}
+
+/** Greylisting and other deferrals that every node gets say nothing about this one. */
+function wasRefusedFor(world: MailWorld, process: string, copy: Copy): boolean {
+  const { refusals, submissions } = world.ledger;
+  const submittedAt = submissions.find(({ tag }) => tag === copy.tag)?.startedAt ?? 0;
+  return refusals
+    .filter((one) => one.process === process && one.at >= submittedAt && one.at <= copy.at)
+    .filter(({ reply, cause }) => reply.startsWith('5') || SICKNESSES.includes(cause))
+    .some(({ to, provider }) => (to ? to === copy.to : provider === providerOf(world, copy)));
+}
+
+function providerOf(world: MailWorld, { to }: Copy): string {
+  return world.nextHop(to.split('@')[1]!).name;
 }
 
 /** An isolated false refusal cannot be told from a true one, nor can one that is repeated. */
@@ -82,9 +104,7 @@ function mayBeMisled(world: MailWorld, to: string): boolean {
   if (ledger.wasDisturbed(null, ['flush', 'full store', 'outage', 'partition', 'freeze', 'exit']))
     return true;
   const { provider, at } = own.at(-1)!;
-  const copies = ledger.copies.filter(
-    (copy) => world.nextHop(copy.to.split('@')[1]!).name === provider,
-  );
+  const copies = ledger.copies.filter((copy) => providerOf(world, copy) === provider);
   const hasCopyIn = (from: number, until: number): boolean =>
     copies.some((copy) => copy.at > from && copy.at < until + TRANSACTION_MS);
   if (own.length > 1 && hasCopyIn(own[0]!.at, at)) return true;

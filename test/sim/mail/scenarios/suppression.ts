@@ -54,6 +54,33 @@ async function misledSickNode(world: MailWorld): Promise<void> {
   assert(timesLogged(world, 'bounced') < 5, 'the node bounces mail after its run');
 }
 
+/** Only mx1 runs at first, so that both suppressions are its own. */
+async function lateOverruling(world: MailWorld): Promise<void> {
+  const provider = world.provider('b.test');
+  let isGreylisting = true;
+  provider.scriptedRefusal = (to, { process }) => {
+    if (to !== 'ann@b.test') return null;
+    if (process.startsWith('mx1')) return 'listed';
+    return isGreylisting ? 'greylisted' : null;
+  };
+  await world.finish(world.node(2).stop());
+  for (const to of ['dead-before@b.test', 'bob@b.test', 'dead-after@b.test']) {
+    world.submit({ to: [to], node: 1 });
+    await world.advance('1s');
+  }
+  world.node(2).start();
+  await world.advance('3s');
+  world.submit({ to: ['ann@b.test'], node: 1 });
+  await world.until('both nodes are refused', () =>
+    ['listed', 'greylisted'].every((cause) => world.ledger.counts.has(cause)),
+  );
+  await world.advance('3s');
+  const suppressed = await world.finish(world.operator.suppressed());
+  assert.deepEqual(suppressed, ['dead-after@b.test', 'dead-before@b.test']);
+  isGreylisting = false;
+  assert.deepEqual(await sendTo(world, []), ['dead-before@b.test']);
+}
+
 async function doubtEnds(world: MailWorld): Promise<void> {
   world.provider('b.test');
   const dead = addresses(5, 'dead');
@@ -157,6 +184,11 @@ export const SUPPRESSION_SCENARIOS: readonly Scenario[] = [
     name: 'a listed node that is told 5.1.1 leaves nobody suppressed',
     options: { nodes: 2 },
     story: misledSickNode,
+  },
+  {
+    name: "a peer's late success withdraws a node's suppressions since its last delivery",
+    options: { nodes: 2 },
+    story: lateOverruling,
   },
   {
     name: 'a run withdraws only its own suppressions',
