@@ -112,8 +112,11 @@ const SECTIONS = {
     ],
     [
       'object-store',
-      'runs the backup page against SeaweedFS',
-      tests(`HELIOS_TEST_WEED="\${WEED:-weed}"`, 'test/docs/manual/backup'),
+      'runs backups and retention against SeaweedFS and MinIO',
+      tests(
+        `HELIOS_TEST_WEED="\${WEED:-weed}" HELIOS_TEST_MINIO="\${MINIO:-minio}"`,
+        'test/docs/manual/backup',
+      ),
     ],
   ],
   Benchmarks: [

@@ -1,19 +1,22 @@
 // Takes backups with the commands of docs/operate/backup.md, and restores deleted keys from them.
-// If HELIOS_TEST_WEED names the SeaweedFS binary, backups go to that object store (npm run tool --
-// object-store). production.test.ts runs the page's runbooks on a production cluster.
+// `npm run tool -- object-store` does that with real object stores, and tests the schedule too.
+// production.test.ts runs the page's runbooks on a production cluster.
 
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { commandsOf } from '../../harness/manual.js';
 import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { REAL_OBJECT_STORES, STORE_VARIABLES, startObjectStore } from './real-object-stores.js';
 import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
-const SEAWEEDFS = process.env.HELIOS_TEST_WEED;
-const BACKUP_TARGET = SEAWEEDFS === undefined ? 'backups' : 's3://bucket/some/backups';
+const USES_BUCKET = REAL_OBJECT_STORES.length > 0;
+const BACKUP_TARGET = USES_BUCKET ? 's3://bucket/some/backups' : 'backups';
+const LOCATIONS = USES_BUCKET
+  ? REAL_OBJECT_STORES.map((store) => [store.name, store] as const)
+  : [['a directory', null] as const];
 const skipReason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';
 
 let directory: string;
@@ -40,39 +43,11 @@ async function startNode(line: string): Promise<void> {
   await sandbox.until(`redis-cli -p ${port} RAFT.READY`, /^OK$/m);
 }
 
-async function startObjectStore(): Promise<void> {
-  const data = join(directory, 'store');
-  mkdirSync(data);
-  const credentials = [{ accessKey: 'key', secretKey: 'secret' }];
-  const identities = [{ name: 'helios', credentials, actions: ['Admin', 'Read', 'Write', 'List'] }];
-  writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities }));
-  const ports = '-ip=127.0.0.1 -ip.bind=127.0.0.1 -s3.port.iceberg=0 -master.telemetry=false';
-  await run(
-    `${SEAWEEDFS} server ${ports} -dir=${data} -filer -s3 -s3.config=${directory}/s3.json >weed.log 2>&1 &`,
-  );
-  const program = join(directory, 'make-bucket.cjs');
-  const client = "{ accessKeyId: 'key', secretAccessKey: 'secret', service: 's3', retries: 0 }";
-  writeFileSync(
-    program,
-    `const { AwsClient } = require('aws4fetch');
-    new AwsClient(${client}).fetch('http://127.0.0.1:8333/bucket', { method: 'PUT' })
-      .then((reply) => console.log(reply.status), () => console.log('not yet'));`,
-  );
-  await sandbox.until(`node ${program}`, /^200$/m);
-}
-
-describe.skipIf(skipReason !== null)('the backup guide', () => {
-  beforeEach(() => {
+describe.skipIf(skipReason !== null).each(LOCATIONS)('the backup guide with %s', (_, store) => {
+  beforeEach(async () => {
     directory = temporaryDirectory();
-    const env =
-      SEAWEEDFS === undefined
-        ? {}
-        : {
-            AWS_ACCESS_KEY_ID: 'key',
-            AWS_SECRET_ACCESS_KEY: 'secret',
-            AWS_ENDPOINT_URL: 'http://127.0.0.1:8333',
-          };
-    sandbox = new Sandbox(installPackage(directory), env);
+    sandbox = new Sandbox(installPackage(directory), store === null ? {} : STORE_VARIABLES);
+    if (store !== null) await startObjectStore(store, sandbox, directory);
   });
   afterEach(async () => {
     await sandbox.close();
@@ -80,7 +55,6 @@ describe.skipIf(skipReason !== null)('the backup guide', () => {
   });
 
   it('restores accidentally deleted keys', async () => {
-    if (SEAWEEDFS !== undefined) await startObjectStore();
     await startNode('bin/helios-atlasd -data-dir=data/node1 -listen=:6379 &');
     await run(findCommand('helios-cli backup --to'));
     await run('redis-cli SET user:1 hello && redis-cli SADD friends ann bob');
@@ -107,4 +81,41 @@ describe.skipIf(skipReason !== null)('the backup guide', () => {
     const full = `bin/helios-cli restore --from ${BACKUP_TARGET} --at $AT --data-dir data/restored`;
     expect(await run(full)).toMatch(/^Restored 2 keys /);
   });
+
+  it.runIf(USES_BUCKET)(
+    'verifies and restores while retention removes backups',
+    async () => {
+      const schedule = '-backup-interval=3s -backup-keep=2 -backup-log-interval=50ms';
+      const node = 'bin/helios-atlasd -data-dir=data/node1 -listen=:6379';
+      await startNode(`${node} -backup-to=${BACKUP_TARGET} ${schedule} &`);
+      await run('NODE=$!');
+      // The snapshot needs a multipart upload, and several ranges to read.
+      await run('head -c 20000000 /dev/urandom >large && redis-cli -x SET large <large');
+      await run('redis-cli SAVE');
+      await run('redis-cli -r -1 -i 0.02 INCR visits >/dev/null & WRITER=$!');
+      const from = `--from ${BACKUP_TARGET}`;
+      const removals = async () =>
+        (await run('cat nodes.log')).split('Old backup removed').length - 1;
+      await sandbox.until('cat nodes.log', /Old backup removed/);
+      for (let round = 0; round < 3 || (await removals()) < 5; round++) {
+        expect(await run(`bin/helios-cli backup verify ${from}`)).toContain('is intact');
+        await run(`bin/helios-cli restore ${from} --data-dir data/round-${round}`);
+        expect(await run(`bin/helios-cli log visits ${from}`)).toMatch(/INCR visits/i);
+      }
+
+      await run('kill $WRITER; wait $WRITER; redis-cli SET last write');
+      const visits = await run('redis-cli GET visits');
+      const list = `bin/helios-cli backup list ${from}`;
+      await sandbox.until(`bin/helios-cli log last ${from}`, /SET last write/i);
+      // Only the heading and two backups: retention has left no file of the others.
+      await sandbox.until(`${list} | wc -l`, /^3$/m);
+      expect(await run('cat nodes.log')).not.toMatch(/Backup failed|lost files|cannot be restored/);
+      await run('kill $NODE; wait $NODE; true');
+      await run(`bin/helios-cli restore ${from} --data-dir data/restored`);
+      await startNode('bin/helios-atlasd -data-dir=data/restored -listen=:6379 &');
+      expect(await run('redis-cli GET visits')).toBe(visits);
+      await run('redis-cli GET large | head -c -1 | cmp - large');
+    },
+    180_000,
+  );
 });

@@ -211,8 +211,8 @@ function deploymentDrills(): Drill[] {
     ...inArea(
       ['src/store/backup'],
       tool('object-store', 3, {
-        env: `WEED=${CACHE}/seaweedfs/bin/weed`,
-        needs: [conda('seaweedfs', 'seaweedfs', 'weed')],
+        env: `WEED=${CACHE}/seaweedfs/bin/weed MINIO=${CACHE}/minio/bin/minio`,
+        needs: [conda('seaweedfs', 'seaweedfs', 'weed'), conda('minio', 'minio-server', 'minio')],
       }),
     ),
     ...inArea(
