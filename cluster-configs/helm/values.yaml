@@ -52,7 +52,7 @@ service:
   annotations: {}
 
 backup:
-  # s3://bucket/prefix turns on scheduled backups.
+  # s3://bucket/prefix or gs://bucket/prefix turns on scheduled backups.
   to: ""
   interval: 24h
   keep: 7
@@ -60,17 +60,22 @@ backup:
   # private key outside the cluster, and a copy of it elsewhere.
   recipients: []
   region: ""
-  # The URL of an object store other than Amazon S3.
+  # For s3://: the URL of an object store other than Amazon S3.
   endpoint: ""
-  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For web identity, annotate the
-  # service account instead.
+  # metadata uses GKE's workload identity, or the EC2 node's instance profile, and needs no Secret.
+  # EKS Pod Identity and IAM roles for service accounts need only serviceAccount.
+  credentials: environment
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or for gs:// with GS_ACCESS_KEY_ID
+  # and GS_SECRET_ACCESS_KEY.
   existingSecret: ""
+  # For gs://: a Secret whose key google.json is the key file of a service account.
+  googleKeySecret: ""
 
 # Starts a new installation from a backup, with the credentials above. Existing volumes are never
 # overwritten: the first pod restores only once all other pods report that they are empty.
 # Remove these values afterwards.
 restore:
-  # s3://bucket/prefix
+  # s3://bucket/prefix or gs://bucket/prefix
   from: ""
   # A time such as "2026-01-31T12:00:00Z". The default is the latest state.
   at: ""

@@ -339,15 +339,18 @@ export class NodeLifecycle {
   async #scheduleBackups(server: RespServer, to: string): Promise<void> {
     const { config, logger, platform } = this.#options;
     // Load the backup code lazily, to save start-up time and memory.
-    const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
+    const [{ ScheduledBackups }, { openTarget }, { CREDENTIALS_VARIABLE }] = await Promise.all([
       import('../store/server/scheduled-backups.js'),
       import('../store/backup/open-target.js'),
+      import('../store/backup/location.js'),
     ]);
+    const variable = (name: string) =>
+      name === CREDENTIALS_VARIABLE ? config.backupCredentials : environment(name);
     this.#backups = new ScheduledBackups({
       server,
       entropy: platform.entropy,
       logger: logger.child('backup'),
-      openTarget: () => openTarget(to, platform.disk, environment),
+      openTarget: () => openTarget(to, platform.disk, variable),
       intervalMs: config.backupInterval,
       keep: config.backupKeep,
       recipients: config.backupRecipients,

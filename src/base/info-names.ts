@@ -58,6 +58,7 @@ export const INFO_NAMES = [
   'helios_directory_deleted',
   'backup_recipients',
   'backup_last_status',
+  'backup_last_error',
   'backup_restore_problem',
   'backup_age_seconds',
   'backup_log_age_seconds',

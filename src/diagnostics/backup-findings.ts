@@ -8,10 +8,20 @@ import { editAndDeploy, FINALIZE } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
 export function backupFindings({ members }: StoreView): Finding[] {
-  return [...members.flatMap(checkLastBackup), ...checkAge(members), ...checkRecipients(members)];
+  const scheduled = members.filter(({ info }) => info?.has('backup_last_status'));
+  const isUnprotected = scheduled.every(
+    ({ info }) =>
+      info?.get('backup_last_status') === 'err' && numberIn(info, 'backup_age_seconds') < 0,
+  );
+  return [
+    ...members.flatMap((member) => checkLastBackup(member, isUnprotected)),
+    ...checkAge(members),
+    ...checkRecipients(members),
+  ];
 }
 
-function checkLastBackup({ id: member, info }: MemberView): Finding[] {
+/** `isUnprotected`: every member fails, and none knows of a backup. */
+function checkLastBackup({ id: member, info }: MemberView, isUnprotected: boolean): Finding[] {
   if (info?.get('backup_last_status') !== 'err') return [];
   const problem = info.get('backup_restore_problem');
   if (problem) {
@@ -27,8 +37,10 @@ function checkLastBackup({ id: member, info }: MemberView): Finding[] {
     const deployedAdvice = `Run ${FINALIZE}, which rules out a rollback.`;
     return [{ level: 'problem', member, what, advice, deployedAdvice }];
   }
-  const advice = 'The node retries automatically. Its log shows the cause.';
-  return [{ level: 'warning', member, what: 'its last backup failed', advice }];
+  const cause = info.get('backup_last_error');
+  const what = cause ? `its last backup failed: ${cause}` : 'its last backup failed';
+  const advice = `The node retries automatically.${cause ? '' : ' Its log shows the cause.'}`;
+  return [{ level: isUnprotected ? 'problem' : 'warning', member, what, advice }];
 }
 
 function checkAge(members: readonly MemberView[]): Finding[] {

@@ -335,6 +335,25 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     });
   });
 
+  it('gives the node and the restore container the identity of the workload, or a Google key', () => {
+    const to = 'gs://company_backups/helios';
+    const environmentsOf = (backup: object) => {
+      const manifests = render({ backup: { to, ...backup }, restore: { from: to } });
+      const { spec } = ofKind<WorkloadSpec>(manifests, 'StatefulSet')[0]!.spec.template;
+      const pod = { kind: 'Pod', metadata: { name: 'helios-0', namespace: 'shop' }, spec };
+      const secret = secretManifest('google', { 'google.json': 'the key' });
+      const sandbox = new PodSandbox(pod, directory, () => [...manifests, secret]);
+      return [spec.initContainers![0]!, spec.containers[0]].map((it) => sandbox.processOf(it).env);
+    };
+    for (const env of environmentsOf({ credentials: 'metadata' })) {
+      expect(env.HELIOS_BACKUP_CREDENTIALS).toBe('metadata');
+    }
+    for (const env of environmentsOf({ googleKeySecret: 'google' })) {
+      expect(env.HELIOS_BACKUP_CREDENTIALS).toBeUndefined();
+      expect(read(env.GOOGLE_APPLICATION_CREDENTIALS!)).toBe('the key');
+    }
+  });
+
   it('encrypts backups, and gives the private key only to the restore container', () => {
     const manifests = render({
       backup: { to: 's3://bucket/helios', recipients: [RECIPIENT] },
@@ -443,6 +462,9 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     [{ backup: { recipients: [RECIPIENT] }, maxFeatureLevel: 7 }, 'needs feature level 8'],
     [{ podLabels: { app: 'other' } }, 'podLabels'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40'],
+    [{ backup: { to: 'abs://container/helios' } }, 'pattern'],
+    [{ restore: { from: 'abs://container/helios' } }, 'restore.from takes'],
+    [{ backup: { credentials: 'metadata', googleKeySecret: 'google' } }, 'uses no key'],
     [{ tls: { authClients: true } }, 'needs tls.existingSecret'],
     [{ config: { atlas: { raft: { peers: [] } } } }, 'raft.peers is set by the chart'],
   ])('refuses %j', (values, reason) => {

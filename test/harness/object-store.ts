@@ -1,5 +1,5 @@
 // A minimal S3 server on loopback: simple and multipart uploads, range reads and paginated lists.
-// It verifies signatures with an independent implementation.
+// It verifies signatures with an independent implementation, and can imitate Google's XML API.
 
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -32,6 +32,12 @@ export class ObjectStore {
   /** Unfinished multipart uploads, by id. */
   readonly uploads = new Map<string, Upload>();
   intercept: Interceptor = () => false;
+  /** If set, every request needs a session token or bearer token for which this returns true. */
+  acceptsToken: ((token: string) => boolean) | null = null;
+  /** Answers 404 to the deletion of a missing object. */
+  isGoogle = false;
+  /** Ignores `list-type=2`, as older versions of Ceph do. */
+  listsWithMarkers = false;
   readonly #server: Server;
 
   private constructor() {
@@ -72,12 +78,13 @@ export class ObjectStore {
     if (this.intercept(request, response, body)) return;
     const checksum = request.headers['content-md5'];
     const failure = this.failures.shift();
+    const denial = this.#authenticate(request, url);
     const refuse = (status: number, code: string): void => {
       const text = `<Error><Code>${code}</Code><Message>no</Message></Error>`;
       response.writeHead(status).end(request.method === 'HEAD' ? undefined : text);
     };
     if (failure !== undefined) refuse(...failure);
-    else if (!this.#isSigned(request, url)) refuse(403, 'SignatureDoesNotMatch');
+    else if (denial !== null) refuse(...denial);
     else if (bucket !== this.bucket) refuse(404, 'NoSuchBucket');
     // As in a bucket with Object Lock, every upload needs a checksum.
     else if (
@@ -125,7 +132,7 @@ export class ObjectStore {
       this.objects.set(name, body);
       response.end();
     } else if (method === 'DELETE') {
-      if (id === '') this.objects.delete(name);
+      if (id === '' && !this.objects.delete(name) && this.isGoogle) return false;
       this.uploads.delete(id);
       response.writeHead(204).end();
     } else {
@@ -158,8 +165,11 @@ export class ObjectStore {
       const end = name.indexOf('/', prefix.length);
       names.add(end < 0 ? name : name.slice(0, end + 1));
     }
-    const from = Number(query.get('continuation-token') ?? 0);
-    const page = [...names].sort().slice(from, from + LIST_PAGE_SIZE);
+    const sorted = [...names].sort();
+    const from = this.listsWithMarkers
+      ? sorted.filter((name) => name <= (query.get('marker') ?? '')).length
+      : Number(query.get('continuation-token') ?? 0);
+    const page = sorted.slice(from, from + LIST_PAGE_SIZE);
     const items = page.map((name) => {
       const text = name.replaceAll('&', '&amp;');
       if (name.endsWith('/')) return `<CommonPrefixes><Prefix>${text}</Prefix></CommonPrefixes>`;
@@ -167,8 +177,22 @@ export class ObjectStore {
       return `<Contents><Key>${text}</Key><Size>${bytes}</Size></Contents>`;
     });
     const next = from + LIST_PAGE_SIZE;
-    const token = next < names.size ? `<NextContinuationToken>${next}</NextContinuationToken>` : '';
+    const more = this.listsWithMarkers
+      ? `<IsTruncated>true</IsTruncated><NextMarker>${page.at(-1)}</NextMarker>`
+      : `<NextContinuationToken>${next}</NextContinuationToken>`;
+    const token = next < names.size ? more : '';
     return `<ListBucketResult>${items.join('')}${token}</ListBucketResult>`;
+  }
+
+  /** The status and error code if the request is not authorized. */
+  #authenticate(request: IncomingMessage, url: URL): readonly [number, string] | null {
+    const [, bearer] = /^Bearer (.+)/.exec(request.headers.authorization ?? '') ?? [];
+    if (bearer !== undefined) {
+      return this.acceptsToken?.(bearer) ? null : [401, 'AuthenticationRequired'];
+    }
+    if (!this.#isSigned(request, url)) return [403, 'SignatureDoesNotMatch'];
+    const token = String(request.headers['x-amz-security-token']);
+    return this.acceptsToken?.(token) === false ? [400, 'ExpiredToken'] : null;
   }
 
   /** Signature version 4 with an unsigned payload. */

@@ -132,6 +132,12 @@ lifecycle:
   {{- with .Values.backup.region }}
   - {name: AWS_REGION, value: {{ quote . }}}
   {{- end }}
+  {{- if eq (toString .Values.backup.credentials) "metadata" }}
+  - {name: HELIOS_BACKUP_CREDENTIALS, value: metadata}
+  {{- end }}
+  {{- if .Values.backup.googleKeySecret }}
+  - {name: GOOGLE_APPLICATION_CREDENTIALS, value: /etc/helios-google/google.json}
+  {{- end }}
   {{- with .Values.backup.endpoint }}
   - {name: AWS_ENDPOINT_URL_S3, value: {{ quote . }}}
   {{- end }}

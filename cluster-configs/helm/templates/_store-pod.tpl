@@ -86,6 +86,9 @@ spec:
         - {name: identity, mountPath: /etc/helios-restore, readOnly: true}
         {{- end }}
         {{- include "helios.credentialMounts" . | nindent 8 }}
+        {{- if .Values.backup.googleKeySecret }}
+        - {name: google-key, mountPath: /etc/helios-google, readOnly: true}
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
   {{- end }}
   containers:
@@ -139,6 +142,9 @@ spec:
         - {name: data, mountPath: /data}
         - {name: config, mountPath: /etc/helios-config, readOnly: true}
         {{- include "helios.credentialMounts" . | nindent 8 }}
+        {{- if .Values.backup.googleKeySecret }}
+        - {name: google-key, mountPath: /etc/helios-google, readOnly: true}
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
   volumes:
     - name: config
@@ -163,6 +169,12 @@ spec:
         defaultMode: 288 # 0440
         # Pods must still start once the Secret has been deleted.
         optional: true
+    {{- end }}
+    {{- with .Values.backup.googleKeySecret }}
+    - name: google-key
+      secret:
+        secretName: {{ quote . }}
+        defaultMode: 288 # 0440
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}

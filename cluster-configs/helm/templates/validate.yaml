@@ -15,6 +15,12 @@
 {{- if and .Values.serviceAccount.annotations (not .Values.serviceAccount.create) }}
 {{- fail "serviceAccount.annotations needs serviceAccount.create" }}
 {{- end }}
+{{- if and (eq (toString .Values.backup.credentials) "metadata") .Values.backup.googleKeySecret }}
+{{- fail "backup.credentials=metadata uses no key: remove backup.googleKeySecret" }}
+{{- end }}
+{{- if and (contains "://" .Values.restore.from) (not (regexMatch "^(s3|gs)://" .Values.restore.from)) }}
+{{- fail "restore.from takes s3://bucket/prefix or gs://bucket/prefix" }}
+{{- end }}
 {{- range .Values.backup.recipients }}
 {{- if not (regexMatch "^age1[a-z0-9]{58}$" .) }}
 {{- fail "backup.recipients takes public keys, which have 62 characters and start with age1" }}

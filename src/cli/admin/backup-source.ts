@@ -57,7 +57,6 @@ export async function withNodeBackups<T>(
   use: (place: BackupTarget) => Promise<T>,
   onUnreachable: (problem: string) => void,
 ): Promise<T> {
-  const { bucketVariables } = await import('../deploy/node-folder.js');
   const { HostBackups } = await import('../deploy/host-backups.js');
   const only = isBackupName(basename(from)) ? basename(from) : '';
   const nodes = folders.filter(({ backupTo }) => backupTo !== '');
@@ -72,13 +71,8 @@ export async function withNodeBackups<T>(
         'the nodes have different values of backup_to; pass one of them to --from',
       );
     }
-    const own = bucketVariables(bucket);
-    // Two sets of credentials must not mix.
-    const variable = (name: string) =>
-      own[name] ?? (own.AWS_ACCESS_KEY_ID ? undefined : session.variable(name));
-    return useIfFilled(
-      await openTarget(bucket.backupTo.replace(/\/*$/, `/${only}`), systemDisk, variable),
-    );
+    const { openNodeBucket } = await import('../deploy/node-bucket.js');
+    return useIfFilled(await openNodeBucket(bucket, only, session.variable));
   }
   const place = new HostBackups(from.replace(/(?<=.)\/+$/, ''));
   try {

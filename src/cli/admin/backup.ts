@@ -24,8 +24,8 @@ import { table } from './table.js';
 
 type Flags = Readonly<Record<string, unknown>>;
 
-const TARGET_HELP = 'directory, or s3://bucket/prefix';
-const SOURCE_HELP = 'directory, s3://bucket/prefix, or deployment directory';
+const TARGET_HELP = 'directory, s3://bucket/prefix or gs://bucket/prefix';
+const SOURCE_HELP = 'directory, s3:// or gs:// URL, or deployment directory';
 const FROM_FLAG: SubcommandOption = { flags: '--from <place>', help: SOURCE_HELP, isNeeded: true };
 
 export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [

@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
+import { type BucketLocation, isUrl, parseBucketUrl } from '../../store/backup/location.js';
 import { CERTIFICATE_DAYS } from '../init/certificates.js';
 import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
 import { DeploymentDirectory } from '../init/directory.js';
@@ -50,8 +51,13 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
       ...ADDITION_OPTIONS,
       {
         flags: '--backup-to <target>',
-        help: `shared directory or s3://bucket/prefix (default: ${LOCAL_BACKUPS} on each host)`,
+        help: `shared directory, s3://bucket/prefix or gs://bucket/prefix (default: ${LOCAL_BACKUPS} on each host)`,
         read: parseBackupTarget,
+      },
+      {
+        flags: '--backup-credentials <source>',
+        help: "environment: a key in etc/backup.env (default); metadata: the host's EC2 instance profile or Google service account",
+        read: parseCredentialSource,
       },
       {
         flags: '--encrypt-backups',
@@ -138,9 +144,17 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
   const { Deployment } = await loadDeployment();
   const additions = additionsOf(hosts, given);
   const backupTo = String(given.backupTo ?? LOCAL_BACKUPS);
+  const bucket = parseBucketUrl(backupTo);
+  if (bucket !== null && !/^[\w.:/-]+$/.test(backupTo)) {
+    throw new CliError('--backup-to: expected a URL with letters, digits and . _ - /');
+  }
+  const usesMetadata = given.backupCredentials === 'metadata';
+  if (usesMetadata && bucket === null) {
+    throw new CliError('--backup-credentials needs a bucket in --backup-to');
+  }
   const key = given.encryptBackups === true ? await newBackupKey() : null;
   const recipients = [key?.recipient ?? [], (given.backupRecipient ?? []) as string[]].flat();
-  Deployment.create(directory, additions, backupTo, recipients);
+  Deployment.create(directory, additions, backupTo, { recipients, usesMetadata });
   if (key !== null) directory.stage(BACKUP_KEY_FILE, key.text);
   const lines = [`Wrote ${directory.path}. Keep it safe: it holds the CA key and all passwords.`];
   const { length } = additions.storeHosts;
@@ -154,9 +168,7 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
       `Backups are encrypted. Keep a copy of ${file} elsewhere: without it, they cannot be restored.`,
     );
   }
-  if (backupTo.startsWith('s3://')) {
-    lines.push("Put the bucket's credentials in each store node's etc/backup.env.");
-  }
+  if (bucket !== null) lines.push(credentialAdvice(bucket, usesMetadata));
   return [
     ...lines,
     'Every host needs Node, and ssh access as root or with passwordless sudo. Run:',
@@ -164,6 +176,13 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
     `  export HELIOS_PROFILE=${shellWord(resolve(directory.path, PROFILE_FILE))}`,
     '  helios-cli doctor',
   ];
+}
+
+function credentialAdvice({ scheme, title }: BucketLocation, usesMetadata: boolean): string {
+  if (!usesMetadata) return "Put the bucket's credentials in each store node's etc/backup.env.";
+  return scheme === 'gs'
+    ? `Give the service account of the store hosts access to ${title}.`
+    : `Give the instance profile of the store hosts access to ${title}, and set AWS_REGION in each store node's etc/backup.env.`;
 }
 
 async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
@@ -245,10 +264,17 @@ function parseShard(text: string): number {
   throw new InvalidArgumentError('expected a number from 1 to 9999');
 }
 
+function parseCredentialSource(text: string): string {
+  if (text === 'environment' || text === 'metadata') return text;
+  throw new InvalidArgumentError('expected environment or metadata');
+}
+
 function parseBackupTarget(text: string): string {
-  if (!/^(?:\/|s3:\/\/)\w[\w./-]*$/.test(text)) {
+  // create() parses a URL, because an error here would quote the credentials in it.
+  if (isUrl(text)) return text;
+  if (!/^\/\w[\w./-]*$/.test(text)) {
     throw new InvalidArgumentError(
-      'expected an absolute path or s3://bucket/prefix, with letters, digits and . _ - /',
+      'expected an absolute path with letters, digits and . _ - /, s3://bucket/prefix or gs://bucket/prefix',
     );
   }
   if (/^\/(?:home|root|tmp|var\/tmp)(?:\/|$)/.test(text)) {

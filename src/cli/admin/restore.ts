@@ -36,7 +36,7 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
   options: [
     {
       flags: '--from <path>',
-      help: 'backup or backup location (directory, s3://bucket/prefix), deployment directory, data directory, RDB file, or redis.conf',
+      help: 'backup or backup location (directory, s3:// or gs:// URL), deployment directory, data directory, RDB file, or redis.conf',
       isNeeded: true,
     },
     IDENTITY_OPTION,

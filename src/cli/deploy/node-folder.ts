@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { reasonOf } from '../../base/errors.js';
 import { mailSettings } from '../../mail/settings/settings.js';
+import { CREDENTIALS_VARIABLE } from '../../store/backup/location.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
@@ -108,14 +109,20 @@ function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
     throw new Error('backup_to: the service cannot use home or temporary directories');
   }
   if (backupDirectory !== '') put(BACKUP_DROP_IN, backupDirectoryDropIn(backupDirectory));
-  else if (target !== '')
-    put(BACKUP_DROP_IN, `[Service]\nEnvironmentFile=-${BUCKET_ENVIRONMENT_FILE}\n`);
+  else if (target !== '') put(BACKUP_DROP_IN, bucketDropIn(settings));
   const ownUnits = Object.keys(files).filter((name) => name.startsWith(unit));
   const unitText = ownUnits.map((name) => textIn(files, name)).join('\n');
   put(startDropInOf(service), startDropIn(unitText, isStore ? settings.dataDirectories : []));
   const identity = readFileSync(join(path, 'identity'), 'utf8').trim();
   const backupTo = backupDirectory || target;
   return { ...node, isStore, service, identity, files, settings, backupTo, backupDirectory };
+}
+
+/** The backup commands of a deployment run with the unit's environment, and read no settings. */
+function bucketDropIn(settings: NodeSettings): string {
+  const usesMetadata = settings.value(atlasSettings.backupCredentials) === 'metadata';
+  const credentials = usesMetadata ? `Environment=${CREDENTIALS_VARIABLE}=metadata\n` : '';
+  return `[Service]\n${credentials}EnvironmentFile=-${BUCKET_ENVIRONMENT_FILE}\n`;
 }
 
 /** Follows links, and omits hidden files and the backup files of editors. */

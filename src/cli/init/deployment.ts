@@ -18,7 +18,7 @@ import {
 } from './inventory.js';
 import { InventoryEdits, type NewHosts } from './inventory-edits.js';
 import { configNameOf, NodeConfig } from './node-config.js';
-import { NodeFiles } from './node-files.js';
+import { type NewBackupOptions, NodeFiles } from './node-files.js';
 import { type NodeRecord, readNodeRecords, stageNodeRecords } from './node-records.js';
 import {
   adminProfile,
@@ -65,18 +65,18 @@ export class Deployment {
   private constructor(
     directory: DeploymentDirectory,
     state: State,
-    backupRecipients: readonly string[] = [],
+    backups: NewBackupOptions = { recipients: [], usesMetadata: false },
   ) {
     this.#directory = directory;
     this.#state = state;
-    this.#files = new NodeFiles(directory, state, backupRecipients);
+    this.#files = new NodeFiles(directory, state, backups);
   }
 
   static create(
     directory: DeploymentDirectory,
     additions: DeploymentAdditions,
     backupTo: string,
-    backupRecipients: readonly string[] = [],
+    backups: NewBackupOptions = { recipients: [], usesMetadata: false },
   ): void {
     if (!directory.isEmpty) {
       throw new CliError(
@@ -86,7 +86,7 @@ export class Deployment {
     const id = randomBytes(4).toString('hex');
     const passwords = newPasswords();
     const state = { id, backupTo, folders: ['admin'], passwords, nextPasswords: null };
-    const deployment = new Deployment(directory, state, backupRecipients);
+    const deployment = new Deployment(directory, state, backups);
     const ca = createCa(`helios-ca-${id}`);
     directory.stage('.gitignore', '*\n');
     directory.stage('private/ca.pem', ca.cert);

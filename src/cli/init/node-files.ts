@@ -1,13 +1,14 @@
 // Writes the folder of a new node, and the certificates of nodes and clients.
 
 import { readPackageFile } from '../../platform/process.js';
+import { parseBucketUrl } from '../../store/backup/location.js';
 import { isIssuedBy, issueCertificate } from './certificates.js';
 import type { DeploymentDirectory } from './directory.js';
 import { type InventoryNode, isStoreNode, shardsOf } from './inventory.js';
 import { configNameOf, NodeConfig } from './node-config.js';
 import {
   aclFile,
-  BUCKET_ENVIRONMENT,
+  bucketEnvironment,
   LISTS_SECRET_FILE,
   mailConfig,
   newSecret,
@@ -23,6 +24,14 @@ interface DeploymentFacts {
   readonly nextPasswords: UserPasswords | null;
 }
 
+/** Only a new deployment needs these: later nodes copy the files of an existing one. */
+export interface NewBackupOptions {
+  /** Public keys to encrypt to. */
+  readonly recipients: readonly string[];
+  /** The hosts get the bucket's credentials from their metadata service. */
+  readonly usesMetadata: boolean;
+}
+
 /** Relative to a node's folder. */
 const OWN_CERTIFICATE = /^etc\/(?:atlasd|smtp)\.(?:pem|key)$/;
 
@@ -32,28 +41,28 @@ export class NodeFiles {
   readonly #facts: DeploymentFacts;
   /** Store nodes are generated only together, for a new deployment. */
   readonly #clusterSecret = newSecret();
-  readonly #backupRecipients: readonly string[];
+  readonly #backups: NewBackupOptions;
 
-  constructor(
-    directory: DeploymentDirectory,
-    facts: DeploymentFacts,
-    backupRecipients: readonly string[],
-  ) {
+  constructor(directory: DeploymentDirectory, facts: DeploymentFacts, backups: NewBackupOptions) {
     this.#directory = directory;
     this.#facts = facts;
-    this.#backupRecipients = backupRecipients;
+    this.#backups = backups;
   }
 
   /** Writes the default files, for the first nodes of their kind. */
   generate(node: InventoryNode, all: readonly InventoryNode[]): void {
     const directory = this.#directory;
     const { backupTo, passwords, nextPasswords } = this.#facts;
+    const { recipients, usesMetadata } = this.#backups;
     const { id } = node;
     if (isStoreNode(node)) {
-      directory.stage(configNameOf(id), storeConfig(node, backupTo, this.#backupRecipients));
+      directory.stage(configNameOf(id), storeConfig(node, backupTo, recipients));
       directory.stage(`${id}/etc/cluster.secret`, this.#clusterSecret);
       directory.stage(`${id}/etc/users.acl`, aclFile(passwords));
-      if (backupTo.startsWith('s3://')) directory.stage(`${id}/etc/backup.env`, BUCKET_ENVIRONMENT);
+      const bucket = parseBucketUrl(backupTo);
+      if (bucket !== null) {
+        directory.stage(`${id}/etc/backup.env`, bucketEnvironment(bucket, usesMetadata));
+      }
     } else {
       const stores = all.filter(({ shard }) => shard === shardsOf(all)[0]);
       const url = storeUrl('smtp', (nextPasswords ?? passwords).smtp, stores);

@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { formatEndpoint } from '../../config/endpoint.js';
 import type { Peer } from '../../config/peers.js';
+import { type BucketLocation, CREDENTIALS_VARIABLE } from '../../store/backup/location.js';
 
 export interface DeployedNode {
   readonly id: string;
@@ -154,9 +155,24 @@ export function shellWord(text: string): string {
   return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-export const BUCKET_ENVIRONMENT = `# Credentials for backup_to.
-# AWS_ACCESS_KEY_ID=
+const KEY_TEMPLATES = {
+  s3: `# AWS_ACCESS_KEY_ID=
 # AWS_SECRET_ACCESS_KEY=
-# AWS_REGION=us-east-1
+`,
+  gs: `# A service account's key, which you save as etc/google.json in this node's folder:
+# GOOGLE_APPLICATION_CREDENTIALS=/etc/helios/google.json
+# Or HMAC keys:
+# GS_ACCESS_KEY_ID=
+# GS_SECRET_ACCESS_KEY=
+`,
+};
+
+const S3_ADDRESS_TEMPLATE = `# AWS_REGION=us-east-1
 # AWS_ENDPOINT_URL=https://store.example:9000
 `;
+
+/** The text of etc/backup.env. */
+export function bucketEnvironment({ scheme }: BucketLocation, usesMetadata: boolean): string {
+  const credentials = usesMetadata ? `${CREDENTIALS_VARIABLE}=metadata\n` : KEY_TEMPLATES[scheme];
+  return `# Credentials for backup_to.\n${credentials}${scheme === 's3' ? S3_ADDRESS_TEMPLATE : ''}`;
+}

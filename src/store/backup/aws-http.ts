@@ -1,4 +1,4 @@
-// HTTP helpers for S3 and STS: endpoint URLs, and reading a reply with size and time limits.
+// HTTP helpers for object stores: endpoint URLs, and reading a reply with size and time limits.
 
 import { OperationalError } from '../../base/errors.js';
 import { type HttpCall, type HttpReply, httpRequest } from '../../platform/http-client.js';
@@ -34,11 +34,22 @@ export function regionOf(env: Variables): string {
 
 /** The configured endpoint without a trailing slash; null if Amazon's own applies. */
 export function customEndpoint(env: Variables, service: 'S3' | 'STS'): string | null {
-  const variable = [`AWS_ENDPOINT_URL_${service}`, 'AWS_ENDPOINT_URL'].find((name) => env(name));
-  if (variable === undefined) return null;
-  const endpoint = env(variable)!;
+  return endpointIn(env, `AWS_ENDPOINT_URL_${service}`) ?? endpointIn(env, 'AWS_ENDPOINT_URL');
+}
+
+/** The domain of the AWS partition that has this region. */
+export function amazonDomain(region: string): string {
+  if (region.startsWith('cn-')) return 'amazonaws.com.cn';
+  return region.startsWith('eusc-') ? 'amazonaws.eu' : 'amazonaws.com';
+}
+
+/** The URL in `variable` without a trailing slash, or null. A bare host gets `defaultScheme`. */
+export function endpointIn(env: Variables, variable: string, defaultScheme = ''): string | null {
+  const text = env(variable)?.trim();
+  if (!text) return null;
+  const endpoint = text.includes('://') ? text : defaultScheme + text;
   if (!/^https?:\/\//.test(endpoint) || !URL.canParse(endpoint)) {
-    throw bucketError(`${variable}: ${endpoint} is not an http:// or https:// URL`);
+    throw bucketError(`${variable} is not an http:// or https:// URL`);
   }
   const { origin, pathname } = new URL(endpoint);
   return origin + pathname.replace(/\/+$/, '');

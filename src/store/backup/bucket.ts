@@ -1,12 +1,13 @@
-// Backups in an S3-compatible object store.
+// Backups in an object store with the S3 API, which Google Cloud Storage has too.
 
 import { createHash } from 'node:crypto';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
-import { findCredentials } from './aws-credentials.js';
 import { bucketError, type Variables } from './aws-http.js';
+import type { BucketLocation } from './location.js';
 import { DESCRIPTION, isBackupName } from './names.js';
 import { mapOverlapped, REQUESTS_MAX } from './overlap.js';
+import { accessTo } from './providers.js';
 import { RangedFile } from './ranged-file.js';
 import { S3Client } from './s3-client.js';
 import {
@@ -36,27 +37,16 @@ interface UploadPayload {
   readonly headers: { readonly 'content-md5': string };
 }
 
-/** `url`: `s3://bucket/prefix`. Rejects with E_BACKUP_PLACE if the configuration is incomplete. */
+/** Rejects with E_BACKUP_PLACE if the configuration is incomplete. */
 export async function openBucket(
-  url: string,
+  location: BucketLocation,
   disk: Disk,
   env: Variables,
   clock: Clock = systemClock,
 ): Promise<BackupTarget> {
-  const [, bucket = '', rest = ''] = /^s3:\/\/([^/?#]+)\/?(.*?)\/*$/.exec(url) ?? [];
-  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) {
-    throw bucketError(`${url} names no bucket: expected s3://bucket/prefix`);
-  }
-  const credentials = await findCredentials(env, disk, clock);
-  if (credentials === null) {
-    throw bucketError(
-      `${url} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. If neither is set, ` +
-        'AWS_WEB_IDENTITY_TOKEN_FILE or ~/.aws/credentials is used',
-    );
-  }
-  const title = url.replace(/\/+$/, '');
-  const client = new S3Client({ bucket, title, env, credentials, clock });
-  return new Bucket(title, rest === '' ? '' : `${rest}/`, client);
+  const { bucket, prefix, title } = location;
+  const access = await accessTo(location, env, disk, clock);
+  return new Bucket(title, prefix, new S3Client({ ...access, bucket, title, clock }));
 }
 
 class Bucket implements BackupTarget {
@@ -187,7 +177,7 @@ class Bucket implements BackupTarget {
     const files = new Map<string, StoredFile>();
     const folders = new Set<string>();
     const tokens = new Set<string>();
-    const query: Record<string, string> = { 'list-type': '2', prefix, delimiter: '/' };
+    let query: Record<string, string> = { 'list-type': '2', prefix, delimiter: '/' };
     for (;;) {
       const page = await this.#client.send({ method: 'GET', key: '', query }, listingPageOf);
       for (const object of page.objects) {
@@ -202,7 +192,9 @@ class Bucket implements BackupTarget {
         );
       }
       tokens.add(page.token);
-      query['continuation-token'] = page.token;
+      query = page.isMarker
+        ? { prefix, delimiter: '/', marker: page.token }
+        : { ...query, 'continuation-token': page.token };
     }
   }
 }

@@ -1,4 +1,4 @@
-// Signed requests to one S3 bucket. Network errors, transient errors of the store and malformed
+// Authorized requests to one bucket. Network errors, transient errors of the store and malformed
 // replies are retried with exponential backoff.
 
 import { AwsV4Signer } from 'aws4fetch';
@@ -7,16 +7,15 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import type { HttpReply } from '../../platform/http-client.js';
-import type { CredentialSource } from './aws-credentials.js';
-import { awsRequest, bucketError, customEndpoint, regionOf, type Variables } from './aws-http.js';
+import { awsRequest, bucketError } from './aws-http.js';
+import type { Credentials } from './credentials.js';
+import type { BucketAccess } from './providers.js';
 import { rootOf, textOf } from './xml.js';
 
-export interface S3Options {
+export interface S3Options extends BucketAccess {
   readonly bucket: string;
   /** `s3://bucket/prefix`, for messages. */
   readonly title: string;
-  readonly env: Variables;
-  readonly credentials: CredentialSource;
   readonly clock: Clock;
 }
 
@@ -43,36 +42,34 @@ const STORAGE_FULL_CODES = /^(?:QuotaExceeded|XMinioStorageFull)$/;
 
 export class S3Client {
   readonly #options: S3Options;
-  readonly #region: string;
-  readonly #bucketUrl: string;
 
   constructor(options: S3Options) {
     this.#options = options;
-    this.#region = regionOf(options.env);
-    this.#bucketUrl = bucketUrl(options.bucket, this.#region, customEndpoint(options.env, 'S3'));
   }
 
   /** `parse` must throw if a successful reply is malformed. Rejects with OperationalError. */
   async send<T>(request: S3Request, parse: (reply: HttpReply) => T): Promise<T> {
     const { clock, title, credentials } = this.#options;
-    let hasRefreshed = false;
+    let refused: Credentials | undefined;
     let backoffMs = 0;
     for (let attempt = 1; ; attempt++) {
       const isLast = attempt === ATTEMPTS_MAX;
       try {
-        const reply = await this.#sendOnce(request);
+        const current = await credentials.get(refused);
+        const reply = await this.#sendOnce(request, current);
         if (isSuccess(request, reply)) return parse(reply);
         const code = textOf(reply.body.toString(), 'Code');
-        if (!isLast && !hasRefreshed && mayBeStaleKey(reply.status, code)) {
-          await credentials.get(true);
-          hasRefreshed = true;
+        if (isAlreadyDeleted(request, reply, code))
+          return parse({ ...reply, body: Buffer.alloc(0) });
+        if (!isLast && refused === undefined && mayBeStaleKey(reply.status, code)) {
+          refused = current;
           continue;
         }
         if (isLast || !isTransient(reply.status, code)) throw this.#replyError(reply, code);
       } catch (error) {
         if (error instanceof OperationalError) throw error;
         if (isLast) {
-          const { host } = new URL(this.#bucketUrl);
+          const { host } = new URL(this.#options.bucketUrl);
           throw bucketError(
             `a request to ${host} for ${title} failed ${ATTEMPTS_MAX} times: ${reasonOf(error)}`,
           );
@@ -83,16 +80,26 @@ export class S3Client {
     }
   }
 
-  async #sendOnce(request: S3Request): Promise<HttpReply> {
+  async #sendOnce(request: S3Request, credentials: Credentials): Promise<HttpReply> {
     const { method, key, query = {}, headers = {}, body, objectBytes } = request;
     const path = key.split('/').map(encodeURIComponent).join('/');
     const words = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join('='));
+    const url = `${this.#options.bucketUrl}/${path}${words.length === 0 ? '' : `?${words.join('&')}`}`;
+    if ('bearerToken' in credentials) {
+      const authorized = { ...headers, authorization: `Bearer ${credentials.bearerToken}` };
+      return awsRequest(new URL(url), { method, headers: authorized, body }, objectBytes);
+    }
+    // The signer's error for an invalid header would quote the token.
+    if (/[^ -~]/.test(credentials.accessKeyId + credentials.sessionToken)) {
+      const { names } = this.#options.credentials;
+      throw bucketError(`${names.key} or ${names.token} has a line break or an invalid character`);
+    }
     const signed = await new AwsV4Signer({
-      ...(await this.#options.credentials.get(false)),
-      url: `${this.#bucketUrl}/${path}${words.length === 0 ? '' : `?${words.join('&')}`}`,
+      ...credentials,
+      url,
       method,
       headers,
-      region: this.#region,
+      region: this.#options.region,
       service: 's3',
     }).sign();
     return awsRequest(
@@ -115,8 +122,8 @@ export class S3Client {
     const { bucket, credentials } = this.#options;
     const xml = body.toString();
     const region = headers['x-amz-bucket-region'] ?? textOf(xml, 'Region');
-    if (status <= 400 && region !== '' && region !== this.#region) {
-      return `the bucket is in region ${region}, not ${this.#region}; set AWS_REGION=${region}`;
+    if (status <= 400 && region !== '' && region !== this.#options.region) {
+      return `the bucket is in region ${region}, not ${this.#options.region}; set AWS_REGION=${region}`;
     }
     switch (code || status) {
       case 'InvalidAccessKeyId':
@@ -125,6 +132,8 @@ export class S3Client {
       case 'ExpiredToken':
         return `${credentials.names.token} has expired`;
       case 'InvalidToken':
+      case 'AuthenticationRequired':
+      case 401:
         return `${credentials.names.token} is wrong`;
       case 'RequestTimeTooSkewed':
         return 'the clock of this machine is wrong by more than 15 minutes';
@@ -149,6 +158,16 @@ function isSuccess({ objectBytes }: S3Request, { status, body }: HttpReply): boo
   return status < 300 && (objectBytes !== undefined || rootOf(body.toString()) !== 'Error');
 }
 
+/** Google answers 404 where Amazon answers 204, such as after a lost reply. */
+function isAlreadyDeleted(
+  { method }: S3Request,
+  { status, body }: HttpReply,
+  code: string,
+): boolean {
+  const isMissing = body.length === 0 || code === 'NoSuchKey' || code === 'NoSuchUpload';
+  return method === 'DELETE' && status === 404 && isMissing;
+}
+
 function isTransient(status: number, code: string): boolean {
   return (
     TRANSIENT_CODES.test(code) ||
@@ -160,14 +179,6 @@ function isTransient(status: number, code: string): boolean {
 
 /** The reply to HEAD has no body, and so no error code. */
 function mayBeStaleKey(status: number, code: string): boolean {
+  if (status === 401) return true;
   return code === '' ? status === 400 || status === 403 : STALE_KEY_CODES.test(code);
-}
-
-/** Custom endpoints use path-style addressing. */
-function bucketUrl(bucket: string, region: string, endpoint: string | null): string {
-  if (endpoint !== null) return `${endpoint}/${bucket}`;
-  // Amazon's wildcard certificate does not cover bucket names with dots.
-  return bucket.includes('.')
-    ? `https://s3.${region}.amazonaws.com/${bucket}`
-    : `https://${bucket}.s3.${region}.amazonaws.com`;
 }

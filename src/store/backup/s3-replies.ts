@@ -12,6 +12,8 @@ export interface ListingPage {
   readonly prefixes: readonly string[];
   /** Empty on the last page. */
   readonly token: string;
+  /** True if the store has answered with version 1 of the listing, where the token is a marker. */
+  readonly isMarker: boolean;
 }
 
 export interface OpenUpload {
@@ -72,7 +74,10 @@ export function listingPageOf(reply: HttpReply): ListingPage {
   const xml = reply.body.toString();
   if (!rootOf(xml).startsWith('List')) throw notS3Error(reply);
   const truncated = textOf(xml, 'IsTruncated');
-  const token = truncated === 'false' ? '' : textOf(xml, 'NextContinuationToken');
+  const continuation = textOf(xml, 'NextContinuationToken');
+  const isMarker = truncated === 'true' && continuation === '';
+  const next = isMarker ? textOf(xml, 'NextMarker') : continuation;
+  const token = truncated === 'false' ? '' : next;
   if (truncated === 'true' && token === '') {
     throw new Error('the listing is truncated but has no continuation token');
   }
@@ -81,7 +86,7 @@ export function listingPageOf(reply: HttpReply): ListingPage {
     bytes: Number(textOf(object, 'Size')),
   }));
   const prefixes = elementsOf(xml, 'CommonPrefixes').map((common) => textOf(common, 'Prefix'));
-  return { objects, prefixes, token };
+  return { objects, prefixes, token, isMarker };
 }
 
 export function openUploadsOf(reply: HttpReply): readonly OpenUpload[] {

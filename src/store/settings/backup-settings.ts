@@ -1,15 +1,21 @@
 // Settings of helios-atlasd for backups on a schedule; part of atlas-settings.ts.
 
 import { ageRecipient } from '../../config/age-recipient.js';
-import { duration, integer, text, words } from '../../config/kinds.js';
+import { choice, duration, integer, text, words } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
 
 export const backupSettings = {
   backupTo: setting(
     'atlas.backup_to',
-    text('path', 'a directory, s3://bucket/prefix, or nothing', /^/),
+    text('path', 'a directory, s3://bucket/prefix, gs://bucket/prefix, or nothing', /^/),
     '',
-    'directory or s3://bucket/prefix for scheduled backups, which a follower writes; empty: none',
+    'directory, s3://bucket/prefix or gs://bucket/prefix for scheduled backups, which a follower writes; empty: none',
+  ),
+  backupCredentials: setting(
+    'atlas.backup_credentials',
+    choice(['environment', 'metadata']),
+    'environment',
+    "source of the bucket's credentials; metadata: the EC2 instance profile, or the service account on GKE or Compute Engine",
   ),
   backupRecipients: setting(
     'atlas.backup_recipients',

@@ -1,7 +1,14 @@
 // A restore takes the latest data that the backups have, or fails.
 
 import { randomBytes } from 'node:crypto';
-import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { systemDisk } from '../../../src/platform/disk.js';
@@ -13,6 +20,7 @@ import {
   type GrowingBackup,
   writeBackup,
 } from '../../../src/store/backup/write-backup.js';
+import { CredentialIssuer } from '../../harness/credential-issuer.js';
 import { ObjectStore } from '../../harness/object-store.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -106,3 +114,29 @@ it.skipIf(!hasPrograms('openssl'))('finds the bucket of a deployment directory',
   expect((await cli(['backup', 'check', `--to=${bucket}`], store.env)).code).toBe(0);
   expect((await restore()).out).toContain('Restored 1 keys');
 });
+
+it.skipIf(!hasPrograms('openssl'))(
+  "reads gs:// with a node's key file, never with its identity",
+  async () => {
+    const store = await ObjectStore.start();
+    const issuer = await CredentialIssuer.start(store);
+    onTestFinished(async () => void (await Promise.all([store.stop(), issuer.stop()])));
+    const bucket = 'gs://bucket/helios';
+    const init = ['init', 'a.test', `--backup-to=${bucket}`, '--backup-credentials=metadata'];
+    expect((await cli([...init, `--dir=${from}`])).out).not.toContain('credentials');
+    const file = `${from}/node-1/etc/backup.env`;
+    expect(readFileSync(file, 'utf8')).toMatch(/^HELIOS_BACKUP_CREDENTIALS=metadata$/m);
+    const lines = Object.entries(issuer.endpoints).map(([name, value]) => `${name}=${value}\n`);
+    appendFileSync(file, lines.join(''));
+    expect((await restore()).code).not.toBe(0);
+    expect(issuer.requestCount).toBe(0);
+
+    const env = {
+      ...issuer.endpoints,
+      ...issuer.configure('Google service_account', `${from}/node-1/etc`),
+    };
+    await backUpWith('a', await openTarget(bucket, systemDisk, (name) => env[name]));
+    appendFileSync(file, 'GOOGLE_APPLICATION_CREDENTIALS=/etc/helios/google.json\n');
+    expect((await restore()).out).toContain('Restored 1 keys');
+  },
+);

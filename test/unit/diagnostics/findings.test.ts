@@ -142,6 +142,10 @@ describe('findingsIn', () => {
     [{ loaded_scripts_limit_perc: 95 }, 'warning : SCRIPT LOAD has used 95% of its limit'],
     [{ backup_last_status: 'err' }, 'warning b: its last backup failed'],
     [
+      { backup_last_status: 'err', backup_last_error: 'no key', backup_age_seconds: -1 },
+      'problem b: its last backup failed: no key',
+    ],
+    [
       { backup_overdue: 1, backup_age_seconds: -1 },
       'problem : backups are scheduled, but none has succeeded',
     ],

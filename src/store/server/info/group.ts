@@ -300,6 +300,7 @@ function backupFields({ backups, clock }: Server): InfoField[] {
     ['backup_last_time', Math.floor(backups.madeAt / 1000)],
     ['backup_log_last_time', Math.floor(backups.loggedAt / 1000)],
     ['backup_last_status', backups.problem === '' && restoreProblem === '' ? 'ok' : 'err'],
+    ['backup_last_error', backups.problem.replace(/\s+/g, ' ')],
     ['backup_restore_problem', restoreProblem.replace(/\s+/g, ' ')],
     ['backup_age_seconds', ageOf(latest.made_at)],
     ['backup_log_age_seconds', ageOf(latest.logged_at)],

@@ -127,6 +127,8 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     ['a.test A.test', 'already the host of node-1'],
     ['a.test --client ../x', 'not a client name'],
     ['a.test --backup-to backups', 'absolute path'],
+    ['a.test --backup-to abs://container/helios', 'abs:// is not supported'],
+    ['a.test --backup-credentials metadata', 'needs a bucket'],
     ['a.test --backup-to /home/ann', 'cannot use home'],
     ['a.test --ssh b.test=b', 'not one of the new hosts'],
     ['a.test --ssh a.test=-oX', 'not an ssh destination'],

@@ -9,6 +9,7 @@ import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { abortStaleUploads } from '../../../../src/store/backup/abandoned.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
+import { parseBucketUrl } from '../../../../src/store/backup/location.js';
 import { type BackupTarget, readWhole, writeWhole } from '../../../../src/store/backup/target.js';
 import { ObjectStore } from '../../../harness/object-store.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
@@ -36,7 +37,7 @@ function open(variables: Readonly<Record<string, string>> = {}): Promise<BackupT
     AWS_ENDPOINT_URL: store.env.AWS_ENDPOINT_URL!,
     ...variables,
   };
-  return openBucket('s3://bucket/p', systemDisk, (name) => env[name], clock);
+  return openBucket(parseBucketUrl('s3://bucket/p')!, systemDisk, (name) => env[name], clock);
 }
 
 /** Injects `fault` into the next `times` requests whose method and URL match. */
@@ -119,6 +120,23 @@ it.each([
     response.end(`<ListBucketResult>${content}</ListBucketResult>`),
   );
   await expect(bucket.folders()).rejects.toThrow(message);
+});
+
+it('follows a listing with markers', async () => {
+  store.listsWithMarkers = true;
+  const names = [...'abcdefg'];
+  for (const name of names) store.objects.set(`p/f/${name}`, SMALL);
+  expect((await bucket.files('f')).map(({ name }) => name)).toEqual(names);
+});
+
+it('removes a backup although an object is gone, but not from a missing bucket', async () => {
+  store.isGoogle = true;
+  store.objects.set('p/f/b', SMALL);
+  const files = ['a', 'b'].map((name) => ({ name, bytes: 1 }));
+  await bucket.remove('f', files);
+  expect(store.objects.size).toBe(0);
+  store.failures.push([404, 'NoSuchBucket']);
+  await expect(bucket.remove('f', files)).rejects.toThrow('there is no bucket');
 });
 
 it('names the region of the bucket after a redirect', async () => {

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { type HttpReply, httpRequest } from '../../../../src/platform/http-client.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
+import { parseBucketUrl } from '../../../../src/store/backup/location.js';
 import { etagOf, sizeOf, uploadIdOf } from '../../../../src/store/backup/s3-replies.js';
 import { singleChunk } from '../../../../src/store/backup/target.js';
 
@@ -30,7 +31,7 @@ const listing = (contents = '') => reply(200, `<ListBucketResult>${contents}</Li
 function open(answer: HttpReply, env: Record<string, string> = KEY, url = 's3://bucket') {
   after.mockClear();
   request.mockReset().mockResolvedValue(answer);
-  return openBucket(url, disk, (name) => env[name], { ...systemClock, after });
+  return openBucket(parseBucketUrl(url)!, disk, (name) => env[name], { ...systemClock, after });
 }
 
 it.each([
@@ -38,6 +39,22 @@ it.each([
   ['s3://a.b', { AWS_DEFAULT_REGION: 'eu' }, 'https://s3.eu.amazonaws.com/a.b/'],
   ['s3://abc', { AWS_REGION: 'ap', AWS_DEFAULT_REGION: 'eu' }, 'https://abc.s3.ap.amazonaws.com/'],
   ['s3://abc', { AWS_ENDPOINT_URL_S3: 'http://s3.invalid/x/' }, 'http://s3.invalid/x/abc/'],
+  ['S3://Old_Name/', {}, 'https://s3.us-east-1.amazonaws.com/Old_Name/'],
+  ['s3://abc', { AWS_REGION: 'cn-north-1' }, 'https://abc.s3.cn-north-1.amazonaws.com.cn/'],
+  ['s3://abc', { AWS_REGION: 'eusc-de-east-1' }, 'https://abc.s3.eusc-de-east-1.amazonaws.eu/'],
+  ['s3://abc', { AWS_ENDPOINT_URL: 'https://oss.aliyuncs.com' }, 'https://abc.oss.aliyuncs.com/'],
+  ['s3://abc', { AWS_ENDPOINT_URL: 'https://cos.myqcloud.com' }, 'https://abc.cos.myqcloud.com/'],
+  [
+    's3://abc',
+    { AWS_ENDPOINT_URL: 'http://s3.invalid', AWS_S3_ADDRESSING_STYLE: 'virtual' },
+    'http://abc.s3.invalid/',
+  ],
+  ['s3://abc', { AWS_S3_ADDRESSING_STYLE: 'path' }, 'https://s3.us-east-1.amazonaws.com/abc/'],
+  [
+    'gs://a_b',
+    { GS_ACCESS_KEY_ID: 'a', GS_SECRET_ACCESS_KEY: 'b', AWS_ENDPOINT_URL: 'http://s3.invalid' },
+    'https://storage.googleapis.com/a_b/',
+  ],
 ])('%s with %o is at %s', async (url, env, address) => {
   await (await open(listing(), { ...KEY, ...env }, url)).folders();
   expect(String(request.mock.lastCall![0])).toBe(`${address}?list-type=2&prefix=&delimiter=%2F`);
@@ -57,6 +74,21 @@ it.each<[Record<string, string>, string]>([
   [{ ...ROLE, AWS_ROLE_ARN: '' }, 'needs AWS_ROLE_ARN'],
   [{ HOME: '/home', AWS_PROFILE: 'half' }, 'needs aws_access_key_id'],
   [{ ...KEY, AWS_ENDPOINT_URL: 'ftp://s3.invalid' }, 'is not an http'],
+  [
+    { AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:1' },
+    'HELIOS_BACKUP_CREDENTIALS=metadata',
+  ],
+  [{ HELIOS_BACKUP_CREDENTIALS: 'role' }, 'must be environment or metadata'],
+  [
+    {
+      HELIOS_BACKUP_CREDENTIALS: 'metadata',
+      AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:1',
+      AWS_EC2_METADATA_DISABLED: 'true',
+    },
+    'DISABLED is true',
+  ],
+  [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://agent.invalid/' }, 'must use https://'],
+  [{ ...KEY, AWS_SESSION_TOKEN: 'a\nb' }, 'AWS_SESSION_TOKEN has a line break'],
 ])('sends nothing with %o', async (env, message) => {
   await expect(open(listing(), env).then((bucket) => bucket.folders())).rejects.toThrow(message);
   expect(request).not.toHaveBeenCalled();
