@@ -30,6 +30,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'unit/mail/policy/': ['quick'],
   'unit/mail/proxy/': ['quick'],
   'unit/store/backup/s3-client.': ['standard', 'isolated'],
+  'integration/store/backup/credentials.': ['standard', 'isolated'],
   'unit/store/commands/': ['standard', 'computes'],
   'unit/store/commands/scripting/script-work.': ['ci'],
   'unit/store/keyspace/': ['standard', 'computes'],
