@@ -1,6 +1,7 @@
 // Formats the mail destinations for the terminal.
 
 import { countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { escapeControls } from '../../base/visible-text.js';
 import type {
   DestinationOverview,
   DestinationReport,
@@ -71,7 +72,7 @@ export function restrictionLines(found: readonly DestinationStatus[], now: numbe
     name,
     state + probeText(until, now),
     String(connections),
-    reason,
+    escapeControls(reason),
   ]);
   return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
 }

@@ -2,6 +2,7 @@
 
 import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
+import { escapeControls } from '../../base/visible-text.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { describeReach } from '../../mail/history/reader.js';
 import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
@@ -193,7 +194,8 @@ function entryLines(entry: MailEntry, now: number): string[] {
     `${id}  ${state}${tried}${nextAttemptText(entry, now)}`,
     `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
-  return [...lines, ...[reason, keptText(entry)].filter(Boolean).map((text) => `    ${text}`)];
+  const notes = [reason, keptText(entry)].filter(Boolean).map((text) => `    ${text}`);
+  return [...lines, ...notes].map(escapeControls);
 }
 
 function keptText({ kept }: MailEntry): string {
@@ -293,7 +295,7 @@ function detailLines(found: MailDetails, now: number): string[] {
     ...failures.map((one, at) => [at === 0 ? 'Returned' : '', `<${one.to}>: ${one.reason}`]),
     ...(found.kept === undefined ? [] : [['Kept', keptText(found)]]),
   ];
-  return table(['', ''], rows).slice(1);
+  return table(['', ''], rows).slice(1).map(escapeControls);
 }
 
 async function printRawMessage(

@@ -28,12 +28,13 @@ export function queueTests(member: () => Daemon): void {
     let node: SmtpNode;
     let sink: Sink;
     let sinkAccepts = false;
+    let refusal = '4.2.1 come back later';
     let ids: string[];
     const lines: LogLine[] = [];
 
     beforeAll(async () => {
       sink = await startSink({
-        rcpt: () => void (sinkAccepts || refuse(450, '4.2.1 come back later')),
+        rcpt: () => void (sinkAccepts || refuse(450, refusal)),
       });
       const yaml = testYaml({
         queue: '{ retry_schedule: [1h] }',
@@ -100,6 +101,23 @@ export function queueTests(member: () => Daemon): void {
         code: 1,
         error: expect.stringMatching(/x is not in the queue/),
       });
+    });
+
+    it("escapes a server's reply in a pipe too", async () => {
+      const usual = refusal;
+      refusal = '4.2.1 \u202etxet';
+      const id = queueIdOf(await sendOne(node.smtpPort, { body: BODY }));
+      await eventually(
+        'it is deferred',
+        async () => (await list('--state', 'deferred')).total === 4,
+      );
+      refusal = usual;
+      for (const words of [['queue'], ['queue', 'show', id]]) {
+        const { out } = await at(member(), ...words);
+        expect(out).toContain('4.2.1 \\u202etxet');
+        expect(out).not.toContain('\u202e');
+      }
+      expect((await at(member(), 'queue', 'delete', id)).code).toBe(0);
     });
 
     it('escapes untrusted text on a terminal, and writes it unchanged to a pipe', async () => {
