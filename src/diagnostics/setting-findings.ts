@@ -2,31 +2,52 @@
 // reload. mail/settings/common-settings.ts lists those settings.
 
 import type { ClusterNode } from '../client/coordination/view.js';
+import { SUBMISSION_SETTINGS } from '../mail/settings/common-settings.js';
 import { editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
-/** Versions may have different defaults and digests, so each is compared only with itself. */
-export function differingSettingFindings(nodes: readonly ClusterNode[]): Finding[] {
-  const delivering = nodes.filter(
-    ({ state, facts }) => state === 'active' && facts.delivers === true && facts.settings,
-  );
-  return groupsOf(delivering, ({ facts }) => facts.version).flatMap(findingsAmong);
+interface SettingDifference {
+  readonly name: string;
+  readonly sides: string;
 }
 
-/** Settings that split the nodes in the same way share a finding. */
+/** Versions may have different defaults and digests, so each is compared only with itself. */
+export function differingSettingFindings(nodes: readonly ClusterNode[]): Finding[] {
+  const active = nodes.filter(({ state, facts }) => state === 'active' && facts.settings);
+  return groupsOf(active, ({ facts }) => facts.version).flatMap(findingsAmong);
+}
+
 function findingsAmong(nodes: readonly ClusterNode[]): Finding[] {
+  const inDelivery = differencesAmong(nodes.filter(({ facts }) => facts.delivers === true));
+  // Settings cannot tell an inbound gateway from a node that lacks its keys, but its traffic can.
+  const submitting = nodes.filter(({ facts }) => facts.has_submissions === true);
+  const inSubmission = differencesAmong(submitting).filter(
+    ({ name }) =>
+      SUBMISSION_SETTINGS.includes(name) && !inDelivery.some((one) => one.name === name),
+  );
+  return [
+    ...findingsOf(inDelivery, 'Any node may deliver any message.'),
+    ...findingsOf(inSubmission, 'The node that accepts a message signs and checks it.'),
+  ];
+}
+
+function differencesAmong(nodes: readonly ClusterNode[]): SettingDifference[] {
   const names = [...new Set(nodes.flatMap((node) => Object.keys(digestsOf(node))))].sort();
-  const differences = names.flatMap((name) => {
+  return names.flatMap((name) => {
     const groups = groupsOf(nodes, (node) => digestsOf(node)[name]);
     const sides = groups.map((group) => `(${group.map(({ id }) => id).join(', ')})`);
     return groups.length > 1 ? { name, sides: sides.join(' against ') } : [];
   });
+}
+
+/** Settings that split the nodes in the same way share a finding. */
+function findingsOf(differences: readonly SettingDifference[], why: string): Finding[] {
   return groupsOf(differences, ({ sides }) => sides).map((alike) => ({
     level: 'warning',
     member: '',
     what: `SMTP nodes differ in ${alike.map(({ name }) => name).join(', ')}: ${alike[0]!.sides}`,
     advice:
-      'Any node may deliver any message. Give all nodes the same values, then send SIGHUP. ' +
+      `${why} Give all nodes the same values, then send SIGHUP. ` +
       "helios-smtp -check-config prints a file's settings.",
     deployedAdvice: editAndDeploy("put the same values in each node's etc/smtp.yaml"),
   }));

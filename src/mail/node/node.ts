@@ -303,6 +303,7 @@ export class SmtpNode {
           accepted: this.service.reception.accepted,
           deliveries: this.#maintenance.deliveries,
           delivers: this.#config.concurrency > 0,
+          has_submissions: this.service.reception.hasSubmissions,
           settings: this.#settingDigests,
           ...this.service.deliveryFacts,
           holds_refused: this.#config.holdsRefused,

@@ -269,6 +269,7 @@ export class InboundSession implements TransactionOwner {
     assert(!(isDropped && isHeld), 'a discarded message is not in quarantine');
     metrics.accepted.inc();
     this.#reception.accepted += 1;
+    if (facts.isOwn) this.#reception.hasSubmissions = true;
     capacity.noteAccepted(facts.sizeBytes);
     if (this.#listing !== null) this.#listing.state.accepted += 1;
     if (isDropped) {

@@ -50,4 +50,6 @@ export interface ReceptionState {
   readonly draining: boolean;
   /** Messages accepted since start-up. */
   accepted: number;
+  /** True once a login or a client in smtp.mynetworks has submitted a message. */
+  hasSubmissions: boolean;
 }

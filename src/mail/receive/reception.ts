@@ -9,6 +9,7 @@ export class Reception implements ReceptionState {
   #options: ReceptionOptions;
   hasCustomServer = false;
   accepted = 0;
+  hasSubmissions = false;
   draining = false;
 
   constructor(options: ReceptionOptions) {

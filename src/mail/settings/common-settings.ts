@@ -35,6 +35,18 @@ const COMMON_SETTINGS = [
   'webhookSenders',
 ] as const;
 
+/** The YAML paths of those that act when a node accepts outgoing mail. */
+export const SUBMISSION_SETTINGS: readonly string[] = (
+  [
+    'dkimKeys',
+    'suppressionsEnabled',
+    'historyEnabled',
+    'queueMaxBytes',
+    'limits',
+    'ratePrefix',
+  ] as const
+).map((name) => mailSettings[name].path);
+
 /** The parts of a route that belong to one node. */
 const LOCAL_FIELDS = ['sourceAddresses', 'helo'];
 const DIGEST_LENGTH = 6;

@@ -818,8 +818,8 @@ const SETTING_FAULTS: readonly MailMutant[] = [
   {
     name: 'accepting-node-must-have-the-routes',
     file: 'diagnostics/setting-findings.ts',
-    from: ' && facts.delivers === true',
-    to: '',
+    from: 'facts.delivers === true',
+    to: 'facts',
     scenario: 'missed reload',
   },
 ];

@@ -94,6 +94,15 @@ async function missedReload(world: MailWorld): Promise<void> {
     'warning: SMTP nodes differ in next_hop.port: (mx1) against (mx2)',
   ]);
   assert.deepEqual(await reload(2, { nextHopPort: 26 }), []);
+  // A node that only accepts mail is compared once it has taken outgoing mail.
+  assert.deepEqual(await reload(3, { queueMaxBytes: 123_456_789 }), []);
+  for (const node of [1, 3]) world.submit({ node });
+  await world.advance('4s');
+  assert.deepEqual(await world.doctor(), [
+    'warning: SMTP nodes differ in queue.max_size: (mx1) against (mx3)',
+  ]);
+  const { queueMaxBytes } = world.node(1).files.config;
+  assert.deepEqual(await reload(3, { queueMaxBytes }), []);
 }
 
 export const OPERATOR_SCENARIOS: readonly Scenario[] = [

@@ -64,3 +64,14 @@ it('ignores nodes that do not deliver, and those of other versions', () => {
   ];
   expect(findingsFor(nodeWith('a', ''), ...others)).toEqual([]);
 });
+
+it('compares the signed domains of the nodes that have taken outgoing mail', () => {
+  const yaml = '{ dkim: { keys: ["a.test:one:/a.pem"] }, next_hop: { host: a.test } }';
+  const signing = nodeWith('a', yaml, { has_submissions: true });
+  const finding = 'SMTP nodes differ in dkim.keys: (a) against (b)';
+  const acceptOnly = { delivers: false, has_submissions: true };
+  expect(findingsFor(signing, nodeWith('b', '', acceptOnly))).toEqual([finding]);
+  expect(findingsFor(signing, nodeWith('gateway', '', { delivers: false }))).toEqual([]);
+  const delivering = nodeWith('b', 'next_hop: { host: a.test }', { has_submissions: true });
+  expect(findingsFor(signing, delivering)).toEqual([finding]);
+});
