@@ -5,7 +5,13 @@ import { QUOTED_REPLY } from '../base/advice-commands.js';
 import { formatDuration, pluralize } from '../base/quantities.js';
 import { escapeControls } from '../base/visible-text.js';
 import type { JobStore } from '../client/jobs/store.js';
-import { type MessageTally, readBacklog, readFailureRun } from '../mail/queue/backlog.js';
+import {
+  type MessageTally,
+  readBacklog,
+  readFailureRun,
+  readRejecting,
+} from '../mail/queue/backlog.js';
+import { REJECTED_MESSAGES } from '../mail/queue/refusal-runs.js';
 import { OUTAGE_MESSAGES } from '../mail/queue/stalled-mail.js';
 import type { Finding } from './findings.js';
 
@@ -17,24 +23,45 @@ const STALLED_ADVICE =
 const FAILED_ADVICE =
   'helios-cli queue --state failed shows the replies. This finding ends within a minute of the ' +
   'next delivery.';
+const REJECTING_ADVICE =
+  'helios-cli queue destinations shows the replies. This finding ends when the destination ' +
+  'accepts a message, or after a day.';
 
 export async function backlogFindings(store: JobStore, namespace: string): Promise<Finding[]> {
-  const [{ old, stalled, stalledDestinations }, failed] = await Promise.all([
+  const [{ old, stalled, stalledDestinations }, failed, rejecting] = await Promise.all([
     readBacklog(store, namespace),
     readFailureRun(store, namespace),
+    rejectionFindings(store, namespace),
   ]);
   const waiting =
     stalled.count >= OUTAGE_MESSAGES
       ? warnOf(stalled, stalledText(stalledDestinations), STALLED_ADVICE)
       : warnOf(old, 'waiting for over an hour', OLD_ADVICE);
-  if (failed.count < OUTAGE_MESSAGES) return waiting;
-  return [...waiting, ...warnOf(failed, 'failed since mail was last delivered', FAILED_ADVICE)];
+  const failing =
+    failed.count >= OUTAGE_MESSAGES
+      ? warnOf(failed, 'failed since mail was last delivered', FAILED_ADVICE)
+      : [];
+  return [...rejecting, ...waiting, ...failing];
+}
+
+async function rejectionFindings(store: JobStore, namespace: string): Promise<Finding[]> {
+  const [worst, ...others] = await readRejecting(store, namespace);
+  if (worst === undefined) return [];
+  const [name, { refusal }] = worst;
+  const what =
+    `${subjectOf(name, others.length)} rejected at least ${REJECTED_MESSAGES} messages in a row; ` +
+    `${QUOTED_REPLY}${refusal?.reply ?? ''}`;
+  return [{ level: 'warning', member: '', what, advice: REJECTING_ADVICE }];
 }
 
 function stalledText([worst = '', ...others]: readonly string[]): string {
-  const more =
-    others.length === 0 ? 'has' : `and ${pluralize(others.length, 'other destination')} have`;
-  return `stalled: ${worst} ${more} accepted no mail for over an hour`;
+  return `stalled: ${subjectOf(worst, others.length)} accepted no mail for over an hour`;
+}
+
+function subjectOf(worst: string, others: number): string {
+  return others === 0
+    ? `${worst} has`
+    : `${worst} and ${pluralize(others, 'other destination')} have`;
 }
 
 function warnOf(

@@ -55,7 +55,7 @@ function stateCell({ state, until, stalled }: DestinationReport) {
   return (
     <>
       {stalled > 0 && <Badge tone="bad">{count(stalled)} stalled</Badge>}
-      {state !== 'open' && <Badge tone="odd">{state}</Badge>}
+      {state !== 'open' && <Badge tone={state === 'rejecting' ? 'bad' : 'odd'}>{state}</Badge>}
       {state === 'open' && stalled === 0 && <Badge>open</Badge>}
       {until !== null && until > Date.now() && <p class="quiet">probe {relativeTime(until)}</p>}
     </>

@@ -8,6 +8,7 @@ import type { DeliveryTarget, NodeHealth } from './handover/node-health.js';
 import type { PeerHandover } from './handover/peer-handover.js';
 import type { TrackRecord } from './handover/track-record.js';
 import { hasVerdict, isRejected } from './replies/refusal.js';
+import { rejectionOf } from './replies/rejections.js';
 import { isBlockedSession } from './replies/reply-causes.js';
 import { LookupError, SendError } from './replies/send-error.js';
 import { sanitizeName } from './routing/destination-limits.js';
@@ -58,7 +59,7 @@ export class Dispatcher {
       this.#targetOf(request.to, content),
     );
     if (handover !== null) return handover;
-    const sent = await this.#sendWithFallback(request, content);
+    const sent = await this.#sendWithFallback(job, request, content);
     if (sent.is === 'wait') return sent;
     const result = await this.#parts.handover.after({
       job,
@@ -75,15 +76,16 @@ export class Dispatcher {
   }
 
   async #sendWithFallback(
+    job: Job,
     request: DeliveryRequest,
     content: MessageContent,
   ): Promise<RouteResult | Deferral> {
-    const first = await this.#sendWithPermit(request, content);
+    const first = await this.#sendWithPermit(job, request, content);
     const { fallback } = request.to;
     if (fallback === undefined) return first;
     if (first.is === 'wait') {
       if (first.pauseMs === 0 || (await this.#parts.nextHops.demandsTls(request.to))) return first;
-      const second = await this.#sendWithPermit({ ...request, to: fallback }, content);
+      const second = await this.#sendWithPermit(job, { ...request, to: fallback }, content);
       return second.is === 'wait' && second.pauseMs > first.pauseMs ? first : second;
     }
     const { refused } = first.result;
@@ -92,7 +94,7 @@ export class Dispatcher {
     if (await this.#parts.nextHops.demandsTls(request.to)) return first;
     // The first result has to be recorded even if the store is unavailable for a second permit.
     const next = { ...request, to: fallback, recipients, job: null };
-    const second = await this.#sendWithPermit(next, content).catch(() => null);
+    const second = await this.#sendWithPermit(job, next, content).catch(() => null);
     if (second?.is !== 'tried') return first;
     const settled = { ...first.result, refused: refused.filter(isRejected) };
     if (settled.accepted.length + settled.refused.length === 0) return second;
@@ -100,6 +102,7 @@ export class Dispatcher {
   }
 
   async #sendWithPermit(
+    job: Job,
     request: DeliveryRequest,
     content: MessageContent,
   ): Promise<RouteResult | Deferral> {
@@ -138,6 +141,7 @@ export class Dispatcher {
       !isInDoubt && result.accepted.length === 0 && !result.refused.some(hasVerdict);
     if (wait !== null && isUntouched) return wait;
     const destination = permit?.limits.name ?? sanitizeName(to.name);
+    const deferred = result.refused.filter((one) => !isRejected(one));
     this.#parts.figures.noteReplies(
       {
         destination,
@@ -145,7 +149,10 @@ export class Dispatcher {
         isBounce: content.from === '',
         accepted: result.accepted,
         refused: result.refused,
-        deferred: result.refused.filter((one) => !isRejected(one)).length,
+        deferred: deferred.length,
+        newlyDeferred: job.tries === 0 ? deferred.map((one) => one.to) : [],
+        // Anyone can forge a sender, so the fate of a bounce proves nothing.
+        rejection: content.from === '' ? null : rejectionOf(job.id, result.refused),
       },
       details.endedAt,
     );

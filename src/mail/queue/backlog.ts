@@ -4,7 +4,13 @@
 import { JobQueue } from '../../client/jobs/queue.js';
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
-import { readFigures } from './destination-figures.js';
+import {
+  countsIn,
+  type DestinationFigures,
+  isRejecting,
+  readAllFigures,
+  readFigures,
+} from './destination-figures.js';
 import { LastDeliveries } from './last-deliveries.js';
 import { estimateOf, oldestOf, QueueSample, type SampledMessage } from './queue-sample.js';
 import { byDestination, OLD_MS, stalledCount, stalledMail } from './stalled-mail.js';
@@ -78,6 +84,17 @@ export async function readFailureRun(store: Commands, namespace: string): Promis
   const failed = await sample.failedSince(now - idleMs, SAMPLE_SIZE);
   const run = failed.filter(({ ageMs }) => ageMs < idleMs);
   return tallyOf(run.some(({ ageMs }) => ageMs >= OLD_MS) ? run : []);
+}
+
+/** The destinations that reject all mail. The one with most failures comes first. */
+export async function readRejecting(
+  store: Commands,
+  namespace: string,
+): Promise<[name: string, figures: DestinationFigures][]> {
+  const [now, figures] = await Promise.all([storeTime(store), readAllFigures(store, namespace)]);
+  return [...figures]
+    .filter(([, one]) => isRejecting(one, now))
+    .sort(([, a], [, b]) => countsIn(b, 'day', now).failed - countsIn(a, 'day', now).failed);
 }
 
 function tallyOf(messages: readonly SampledMessage[]): MessageTally {

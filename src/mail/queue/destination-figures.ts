@@ -7,6 +7,13 @@
 import type { JobStore } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import type { OutcomeCounts } from './mail-entry.js';
+import {
+  DEFERRED_MAILBOXES,
+  mergeRuns,
+  REJECTED_MESSAGES,
+  type RefusalRun,
+  refusedSince,
+} from './refusal-runs.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -23,6 +30,10 @@ export interface DestinationFigures {
   /** The recipient domains of the latest deliveries. */
   readonly domains: readonly string[];
   readonly refusal?: { readonly at: number; readonly domain: string; readonly reply: string };
+  /** The last mailboxes that were deferred at a first attempt. Retries say nothing new. */
+  readonly deferrals: RefusalRun;
+  /** The last messages since `ordinaryAt` that were rejected, and not because of a recipient. */
+  readonly rejections: RefusalRun;
   /** The configured hosts that share a rule of next_hop.limits, since one of them can fail alone. */
   readonly hosts: Readonly<Record<string, HostTimes>>;
   readonly hour: readonly CountBucket[];
@@ -43,6 +54,8 @@ export interface FigureChange {
   ordinaryAt: number;
   readonly domains: Set<string>;
   refusal?: NonNullable<DestinationFigures['refusal']>;
+  deferrals: RefusalRun;
+  rejections: RefusalRun;
   readonly hosts: Map<string, HostTimes>;
 }
 
@@ -51,6 +64,8 @@ export const NO_FIGURES: DestinationFigures = {
   deliveredAt: 0,
   ordinaryAt: 0,
   domains: [],
+  deferrals: [],
+  rejections: [],
   hosts: {},
   hour: [],
   day: [],
@@ -99,12 +114,17 @@ export function withChange(
   const usedHosts = [...hosts].filter(
     ([, { deliveredAt, refusedAt }]) => Math.max(deliveredAt, refusedAt) > now - DAY_MS,
   );
+  const ordinaryAt = latest(old.ordinaryAt, change.ordinaryAt);
+  const merged = (name: 'deferrals' | 'rejections', max: number): RefusalRun =>
+    mergeRuns(old[name], change[name], max).map(([digest, at]) => [digest, latest(at)]);
   return {
     deliveries: old.deliveries + change.counts.delivered,
     deliveredAt: latest(old.deliveredAt, change.deliveredAt),
-    ordinaryAt: latest(old.ordinaryAt, change.ordinaryAt),
+    ordinaryAt,
     domains: [...new Set([...change.domains, ...old.domains])].slice(0, DOMAINS_MAX),
     ...(refusal && { refusal: { ...refusal, at: latest(refusal.at) } }),
+    deferrals: merged('deferrals', DEFERRED_MAILBOXES),
+    rejections: refusedSince(merged('rejections', REJECTED_MESSAGES), ordinaryAt),
     hosts: Object.fromEntries(usedHosts.slice(0, HOSTS_MAX)),
     hour: bucketsWith(old, 'hour', change, now),
     day: bucketsWith(old, 'day', change, now),
@@ -154,6 +174,11 @@ export function countsIn(
     counts.complaints += complaints;
   }
   return counts;
+}
+
+/** True if the destination has rejected ten messages within a day, and accepted none since. */
+export function isRejecting({ rejections }: DestinationFigures, now: number): boolean {
+  return refusedSince(rejections, now - DAY_MS).length >= REJECTED_MESSAGES;
 }
 
 export function versionOf(record: string | null): string {

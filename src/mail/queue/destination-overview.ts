@@ -6,6 +6,7 @@ import { safeText } from '../history/events.js';
 import {
   countsIn,
   type DestinationFigures,
+  isRejecting,
   NO_FIGURES,
   readAllFigures,
 } from './destination-figures.js';
@@ -84,8 +85,10 @@ function rankOf({ figures, waiting, stalled, restrictions }: DestinationFacts, n
   const lost = ({ failed, complaints }: OutcomeCounts): number => failed + complaints;
   const refused = estimateOf(waiting.filter(({ reason }) => reason !== ''));
   const day = countsIn(figures, 'day', now);
+  const stalledByOutage = stalled.length < OUTAGE_MESSAGES ? 0 : stalledCount(stalled);
+  const rejectedByOutage = isRejecting(figures, now) ? Math.max(OUTAGE_MESSAGES, day.failed) : 0;
   return [
-    stalled.length < OUTAGE_MESSAGES ? 0 : stalledCount(stalled),
+    stalledByOutage + rejectedByOutage,
     refused + lost(countsIn(figures, 'hour', now)),
     Number(restrictions.length > 0),
     day.deferred + lost(day),
@@ -106,7 +109,7 @@ function reportOf(facts: DestinationFacts, now: number): DestinationReport {
   const [widest] = restrictions;
   return {
     name,
-    state: stateOf(widest),
+    state: stateOf(widest, isRejecting(figures, now)),
     until: widest?.until ?? null,
     waiting: estimateOf(waiting),
     stalled: stalledCount(stalled),
@@ -126,9 +129,14 @@ function breadthOf(status: DestinationStatus): number {
   return status.nodes !== undefined || status.name.startsWith('mailbox ') ? 0 : 2;
 }
 
-function stateOf(widest: DestinationStatus | undefined): DestinationReport['state'] {
+function stateOf(
+  widest: DestinationStatus | undefined,
+  rejects: boolean,
+): DestinationReport['state'] {
+  if (widest !== undefined && pausesAllMail(widest)) return 'paused';
+  if (rejects) return 'rejecting';
   if (widest === undefined) return 'open';
-  return widest.state === 'paused' && !pausesAllMail(widest) ? 'partly paused' : widest.state;
+  return widest.state === 'paused' ? 'partly paused' : widest.state;
 }
 
 /** For a destination whose figures are not saved yet, or have been displaced. */

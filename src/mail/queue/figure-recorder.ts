@@ -19,6 +19,7 @@ import {
   withChange,
 } from './destination-figures.js';
 import * as lua from './lua/texts.js';
+import { DEFERRED_MAILBOXES, mergeRuns, REJECTED_MESSAGES, runOf } from './refusal-runs.js';
 
 const saveFigures = script('figures_save', lua.saveFigures);
 
@@ -37,6 +38,10 @@ export interface DestinationReplies {
   readonly refused: readonly { readonly to: string; readonly reason: string }[];
   /** How many of the refusals are temporary. */
   readonly deferred: number;
+  /** The recipients that were deferred at the message's first attempt. */
+  readonly newlyDeferred: readonly string[];
+  /** Identifies a rejection that does not blame the recipient. Equal ones count once. */
+  readonly rejection: string | null;
 }
 
 export class FigureRecorder {
@@ -56,7 +61,7 @@ export class FigureRecorder {
   }
 
   noteReplies(replies: DestinationReplies, now: number): void {
-    const { destination, host, accepted, refused } = replies;
+    const { destination, host, accepted, refused, newlyDeferred, rejection } = replies;
     const change = this.#changeOf(destination, now);
     const refusal = refused.at(-1);
     change.counts.delivered += accepted.length;
@@ -69,6 +74,14 @@ export class FigureRecorder {
     if (refusal !== undefined) {
       const reply = safeText(refusal.reason.slice(0, REPLY_LENGTH_MAX));
       change.refusal = { at: change.at, domain: shortDomainOf(refusal.to), reply };
+    }
+    if (newlyDeferred.length > 0) {
+      const run = runOf(newlyDeferred.slice(0, DEFERRED_MAILBOXES), change.at);
+      change.deferrals = mergeRuns(change.deferrals, run, DEFERRED_MAILBOXES);
+    }
+    if (rejection !== null) {
+      const run = runOf([rejection], change.at);
+      change.rejections = mergeRuns(change.rejections, run, REJECTED_MESSAGES);
     }
     if (host === null || host === destination) return;
     const { deliveredAt = 0, refusedAt = 0 } = change.hosts.get(host) ?? {};
@@ -102,6 +115,8 @@ export class FigureRecorder {
         deliveredAt: 0,
         ordinaryAt: 0,
         domains: new Set(),
+        deferrals: [],
+        rejections: [],
         hosts: new Map(),
       };
       if (this.#current.size < DESTINATIONS_MAX) this.#current.set(destination, change);

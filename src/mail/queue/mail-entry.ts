@@ -83,8 +83,11 @@ export interface OutcomeCounts {
 /** How mail stands with one destination. Times are Unix ms. */
 export interface DestinationReport {
   readonly name: string;
-  /** `partly paused`: only for some senders, recipients or nodes. */
-  readonly state: 'open' | 'throttled' | 'partly paused' | 'paused';
+  /**
+   * `partly paused`: only for some senders, recipients or nodes. `rejecting`: ten messages in a row
+   * were rejected, and not because of their recipients.
+   */
+  readonly state: 'open' | 'throttled' | 'partly paused' | 'paused' | 'rejecting';
   /** When the pause allows the next probe. Throttling has no set end. */
   readonly until: number | null;
   /** Messages in the queue, except those on hold. */

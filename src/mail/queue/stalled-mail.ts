@@ -6,6 +6,7 @@ import { type DestinationFigures, NO_FIGURES } from './destination-figures.js';
 import { destinationOfGroup, isConfigured } from './destination-names.js';
 import { lastDeliveryTo, lastDirectDelivery } from './last-deliveries.js';
 import { estimateOf, type SampledMessage } from './queue-sample.js';
+import { DEFERRED_MAILBOXES, refusedSince } from './refusal-runs.js';
 
 /** Greylisting and passing faults are over by then. */
 export const OLD_MS = 3_600_000;
@@ -19,10 +20,11 @@ const REPLY = /(?:^|: )([45]\d\d(?:[ -].*)?)$/;
 const QUOTED_ADDRESS = /(?:^| )[^ @]*@\S*/g;
 /** An unknown or mistyped mailbox or domain (RFC 3463). 4.1.7 and 4.1.8 concern the sender. */
 const BAD_ADDRESS = /^\d+[ -]4\.1\.(?:[1236]|10)\b/;
+/** "Quota", "account" and "user" may also refer to the sender, so they do not suffice. */
 const MAILBOX_PROBLEM =
-  /^\d+[ -]4\.2\.(?:2\b|.*\b(?:mailbox|inbox|user)\b)|\b(?:mailbox|inbox) (?:is )?full|\bover ?quota/i;
-/** Servers use these codes for one mailbox, and also for throttling and for their own faults. */
-const VAGUE_REPLY = /^\d+[ -]4\.(?:1\.[04]|2\.)|^450(?![ -]4\.)/;
+  /^\d+[ -]4\.2\..*\b(?:mailbox|inbox)\b|\b(?:mailbox|inbox) (?:is )?(?:full|size|over ?quota)/i;
+/** Servers use these replies for one mailbox, and also for throttling and for their own faults. */
+const VAGUE_REPLY = /^\d+[ -]4\.(?:[03]\.0|1\.[04]|2\.)|^45[0-2](?![ -]4\.)|\bover ?quota/i;
 const GREYLISTING = /gr[ae]y.?list/i;
 /** From an MX host, this means that it does not serve the domain. */
 const RELAY_DENIED = /\brelay(?:ing)? (?:access )?(?:denied|not)/i;
@@ -90,8 +92,10 @@ function isStuck(
   if (attempts < 2 && GREYLISTING.test(reply)) return false;
   if (MAILBOX_PROBLEM.test(reply.replace(QUOTED_ADDRESS, ''))) return false;
   if (BAD_ADDRESS.test(reply) && !deniesWorkingDomain(reply, figures)) return false;
-  // If later mail has passed this message, a vague reply was about its recipient.
-  return !VAGUE_REPLY.test(reply) || now - ageMs > deliveredAt;
+  if (!VAGUE_REPLY.test(reply)) return true;
+  const mailboxes = refusedSince(figures.deferrals, deliveredAt).length;
+  // Without figures, as from an older node, a message counts unless later mail has passed it.
+  return mailboxes === 0 ? now - ageMs > deliveredAt : mailboxes >= DEFERRED_MAILBOXES;
 }
 
 function replyIn(reason: string): string {

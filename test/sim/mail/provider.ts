@@ -31,6 +31,8 @@ export interface MailHost {
 
 export class Behaviour {
   wording: Wording = 'postfix';
+  /** Replaces the wording of every refusal. */
+  reply: string | null = null;
   offersPipelining = true;
   /** How long a new triple of client, sender and recipient is deferred. */
   greylistMs = 0;
@@ -131,7 +133,7 @@ export class Provider extends Behaviour {
 
   /** Records a refusal, and returns its reply. */
   refuse(cause: RefusalCause, caller: Caller, host: MailHost, to = ''): string {
-    const reply = replyFor(this.wording, cause, to, caller.address);
+    const reply = this.reply ?? replyFor(this.wording, cause, to, caller.address);
     this.ledger.refusals.push({
       cause,
       to,

@@ -76,6 +76,7 @@ let queueCount = 0;
 it.each([
   ['stalled', SMARTHOST, '450 Not now', SMARTHOST, 6],
   ['stalled', SMARTHOST, DENIED, SMARTHOST, 4],
+  ['stalled', SMARTHOST, '452 4.2.2 Account over quota', SMARTHOST, 6],
   ['stalled', SMARTHOST, DENIED, '>10.0.0.5:25', 0],
   ['stalled', SMARTHOST, DENIED, FIRST_START, 4],
   ['stalled', SMARTHOST, '450 4.1.8 <a@b.test>: Sender address rejected', SMARTHOST, 4],
@@ -87,7 +88,7 @@ it.each([
   ['stalled', '>mx.a.test', 'connect ETIMEDOUT', '>lmtp:unix:/run/lmtp', 0],
   ['waiting', SMARTHOST, '450 Not now', SMARTHOST, 4],
   ['waiting', SMARTHOST, TYPO, SMARTHOST, 6],
-  ['waiting', SMARTHOST, 'delivery paused: 452 4.2.2 Out of storage space', SMARTHOST, 6],
+  ['waiting', SMARTHOST, 'delivery paused: 452 4.2.2 The inbox is out of space', SMARTHOST, 6],
   ['waiting', SMARTHOST, '451 4.7.1 Greylisted', SMARTHOST, 6],
   ['waiting', `@source@${SMARTHOST}`, DENIED, SMARTHOST, 0],
   ['waiting', '>mx.a.test', 'connect ETIMEDOUT', FIRST_START, 4],

@@ -12,11 +12,13 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
+const NO_RUNS = { newlyDeferred: [], rejection: null };
+
 function deliver(recorder: FigureRecorder, destination: string, count: number, refusal = ''): void {
   const accepted = Array.from({ length: count }, (_, at) => `user${at}@${destination}`);
   const refused = refusal === '' ? [] : [{ to: `ann@${destination}`, reason: refusal }];
   const replies = { destination, host: null, isBounce: false, accepted, refused };
-  recorder.noteReplies({ ...replies, deferred: refused.length }, Date.now());
+  recorder.noteReplies({ ...replies, ...NO_RUNS, deferred: refused.length }, Date.now());
 }
 
 it('a flood of small destinations stays within the limit, and displaces no provider', async () => {
@@ -55,7 +57,10 @@ it('failures rank above volume, and a reply is short plain text', async () => {
 it('a node whose clock is ahead records no delivery in the future', async () => {
   const recorder = new FigureRecorder(server.store, 'clock:');
   const replies = { destination: 'a.test', host: null, isBounce: false, refused: [], deferred: 0 };
-  recorder.noteReplies({ ...replies, accepted: ['ann@a.test'] }, Date.now() + 86_400_000);
+  recorder.noteReplies(
+    { ...replies, ...NO_RUNS, accepted: ['ann@a.test'] },
+    Date.now() + 86_400_000,
+  );
   await recorder.save();
   const [report] = (await readOverview(server.store, 'clock:', 10)).overview;
   expect(report!.deliveredAt).toBeLessThan(Date.now() + 60_000);

@@ -133,6 +133,24 @@ const ALERTS: readonly Situation[] = [
     waiting: 12,
     stalled: /relay\.test|^domain:b\.test$/,
   })),
+  ...[
+    '451 4.7.1 Sender IP 192.0.2.1 is over quota',
+    '452 4.2.2 Account over quota: daily sending quota exceeded',
+  ].map((reply) => ({
+    name: `a smarthost answers "${reply}" in the middle of a mailing`,
+    options: smarthostWith({}),
+    begin: (world: MailWorld) =>
+      refuseAll(world, SMARTHOST, { quota: 3, quotaMs: Infinity, reply }, 18),
+    waiting: 15,
+    stalled: /relay\.test/,
+  })),
+  {
+    name: 'a provider throttles all mail with a bare 450',
+    begin: (world) => refuseAll(world, 'b.test', { wording: 'meaningless', throttle: 0 }, 30),
+    hasOtherMail: true,
+    waiting: 30,
+    stalled: /^mx1\.b\.test$/,
+  },
   {
     name: 'a routed host is down, and shares its rule with one that works',
     options: { settings: { next_hop: { routes: ROUTES, limits: [{ mx: '.test', rate: 600 }] } } },
@@ -212,6 +230,31 @@ const FALSE_ALARMS: readonly Situation[] = [
       send(world, 12, (number) => `busy${number}@b.test`);
     },
     waiting: 24,
+  },
+  ...['452 Mailbox size limit exceeded', '450 4.2.0 Postfach voll', '451 4.3.0 Plein'].map(
+    (reply) => ({
+      name: `twelve messages for one mailbox get "${reply}"`,
+      async begin(world: MailWorld) {
+        await deliverTo(world, 'b.test');
+        await world.skip('2m');
+        world.provider('b.test').reply = reply;
+        send(world, 12, () => 'busy@b.test');
+      },
+      hasOtherMail: true,
+      waiting: 12,
+    }),
+  ),
+  {
+    name: 'a mailing has left twelve full mailboxes behind, in unknown words',
+    async begin(world) {
+      world.provider('b.test').reply = '450 4.2.0 Postfach voll';
+      for (let number = 1; number <= 12; number += 1) {
+        await deliverTo(world, 'b.test');
+        world.submit({ to: [`busy${number}@b.test`] });
+        await world.advance('1s');
+      }
+    },
+    waiting: 12,
   },
   {
     name: 'the only mail of a night is for domains that the smarthost cannot find',
@@ -309,12 +352,55 @@ async function throttlingProvider(world: MailWorld): Promise<void> {
   world.heal();
 }
 
+async function rejectingProvider(world: MailWorld): Promise<void> {
+  const findings = async (): Promise<string[]> => {
+    await world.advance(SAVED);
+    return (await world.doctor()).filter((finding) => finding.includes(' in a row'));
+  };
+  const reject = (name: string, reply: string): void => {
+    Object.assign(world.provider(name), { refusesAll: 'account', reply });
+  };
+  await deliverTo(world, 'other.test');
+  // None of these blocks our mail.
+  send(world, 12, (number) => `dead${number}@old-list.test`);
+  world.provider('old-list.test');
+  reject('one-mailbox.test', '550 Unbekannt');
+  send(world, 12, () => 'user@one-mailbox.test');
+  reject('parked.test', '554 5.7.1 Relay access denied');
+  send(world, 12, (number) => `user${number}@parked.test`);
+  world.provider('strict.test');
+  world.submit({
+    to: Array.from({ length: 12 }, (_, at) => `user${at}@strict.test`),
+    isSpam: true,
+  });
+  sendTypos(world, 3, 1);
+  reject('b.test', '550 5.7.1 Part of your network is on our block list');
+  send(world, 9, (number) => `user${number}@b.test`);
+  assert.deepEqual(await findings(), []);
+  world.submit({ to: ['user10@b.test'] });
+  await world.advance(SAVED);
+  await world.skip('2h');
+  assert.match((await findings()).join(), /^warning: mx1\.b\.test has rejected .* block list$/);
+  const [worst] = await overviewOf(world);
+  assert.deepEqual([worst!.name, worst!.state], ['mx1.b.test', 'rejecting']);
+  assert.equal(await stalledMetric(world), 0);
+  world.heal();
+  await deliverTo(world, 'b.test');
+  assert.deepEqual(await findings(), []);
+  await drain(world);
+}
+
 export const STALLED_MAIL_SCENARIOS: readonly Scenario[] = [
   ...[...ALERTS, ...FALSE_ALARMS].map(scenarioOf),
   {
     name: 'destinations: the outcomes of all nodes count once, and expire',
     options: { settings: { queue: QUEUE } },
     story: countsOfAllNodes,
+  },
+  {
+    name: 'destinations: a provider that rejects all mail comes first, and doctor names it',
+    options: { nodes: 1, settings: { queue: QUEUE } },
+    story: rejectingProvider,
   },
   {
     name: 'destinations: a dead port is only paused, and its mail is tried when the pause ends',
