@@ -103,13 +103,16 @@ export class Application {
   lost = 0;
   repeated = 0;
   lastError = '';
+  /** The counter's key, and its last acknowledged value. */
+  readonly key: string;
+  count = 0;
   readonly #child: ChildProcess;
-  #count = 0;
 
   constructor(example: Example, { host, directory, addresses }: ApplicationOptions) {
     const { name, language, code } = example;
     this.example = example;
     const own = `counter${++started}`;
+    this.key = name === 'BullMQ' ? `shop:${own}:id` : `shop:${own}`;
     const lines = code
       .replace(/10\.0\.0\.(\d)/g, (_, number: string) => addresses[Number(number) - 1]!)
       .replace("'mail'", `'${own}'`)
@@ -139,8 +142,8 @@ export class Application {
       this.lastError = line;
       return;
     }
-    const step = Number(line) - this.#count;
-    this.#count = Number(line);
+    const step = Number(line) - this.count;
+    this.count = Number(line);
     if (step > 1) this.repeated += step - 1;
     else this.lost += 1 - step;
     this.times.push(performance.now());

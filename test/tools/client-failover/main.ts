@@ -12,6 +12,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { Application, type Example, examples, obstacleTo } from './applications.js';
 import {
+  ask,
   findLeader,
   issueCertificates,
   type Machine,
@@ -87,12 +88,15 @@ async function measure(fault: string, site: Site, chosen: readonly Example[]): P
     assert.equal(await findLeader(site.machines), leader, 'the leader changed before the fault');
     const start = performance.now();
     await Promise.all([FAULTS[fault]!(site, leader, others), sleep(WATCH_MS)]);
-    const results = applications.map((application) => {
-      const { example, lost, repeated, lastError } = application;
-      const gapMs = application.longestGapSince(start);
-      return { example, fault, gapMs, lost, repeated, lastError };
-    });
-    assert.ok(await findLeader(others), `${fault}: no other member has taken over`);
+    const gaps = applications.map((application) => application.longestGapSince(start));
+    const successor = await findLeader(others);
+    assert.ok(successor, `${fault}: no other member has taken over`);
+    const results: Result[] = [];
+    for (const [i, { example, key, count, lost, repeated, lastError }] of applications.entries()) {
+      // A client may still be writing to a primary whose data will be discarded.
+      const missing = Math.max(0, count - Number(await ask(successor, `GET ${key}`)));
+      results.push({ example, fault, gapMs: gaps[i]!, lost: lost + missing, repeated, lastError });
+    }
     return results;
   } finally {
     for (const application of applications) application.stop();

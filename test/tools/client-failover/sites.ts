@@ -46,7 +46,7 @@ export function issueCertificates(directory: string): void {
   cpSync(client, join(directory, 'client-shop'), { recursive: true });
 }
 
-async function ask({ host }: Machine, line: string, port = CONTROL_PORT): Promise<string> {
+export async function ask({ host }: Machine, line: string, port = CONTROL_PORT): Promise<string> {
   const [program, ...args] = host.enter;
   const cli = `timeout 15 redis-cli -p ${port} ${line}`;
   return (await run(program!, [...args, 'sh', '-c', cli])).output.trim();
