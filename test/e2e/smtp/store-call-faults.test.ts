@@ -16,8 +16,12 @@ import { removeStore, startSingleStore, storeClient } from './store.js';
 
 const RECIPIENT = 'ann@example.net';
 const CONCURRENT_RUNS = 4;
-/** Keys whose presence depends on timing. Affinity is a hint, which a fault may lose. */
-const BOOKKEEPING = /^affinity|\{cluster\}|:(?:step|wake|workers|wanted|lanes)$/;
+/**
+ * Keys whose presence depends on timing. Affinity is a hint, which a fault may lose. So are the
+ * destinations' latest figures, which a stopping node tries to save only once.
+ */
+const BOOKKEEPING =
+  /^affinity|\{cluster\}|:(?:step|wake|workers|wanted|lanes|figures|figure-expiry)$/;
 /** These calls get every fault. The simulator covers the others, so each gets one fault here. */
 const PROXY_CALLS = /session|affinity|proxy/;
 

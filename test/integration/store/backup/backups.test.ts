@@ -328,7 +328,12 @@ describe('an object store', () => {
     ['another bucket', 's3://other/a', {}, /there is no bucket other$/],
     ['no key', 's3://bucket', { AWS_ACCESS_KEY_ID: '' }, /needs AWS_ACCESS_KEY_ID and/],
     ['no bucket', 's3:///a', {}, /names no bucket: expected s3:\/\/bucket\/prefix$/],
-    ['a wrong address', 's3://bucket', { AWS_ENDPOINT_URL: 'store' }, /store is not an http/],
+    [
+      'a wrong address',
+      's3://bucket',
+      { AWS_ENDPOINT_URL: 'store' },
+      /AWS_ENDPOINT_URL is not an http/,
+    ],
   ])('with %s is refused', async (_, title, variables, message) => {
     const env: Variables = (name) => ({ ...store.env, ...variables })[name];
     const asked = openTarget(title, disk, env).then((target) => target.folders());
