@@ -1,6 +1,7 @@
 // Start-up of helios-atlasd: loads the settings, handles --help, --version and --check-config, and
 // reports all configuration errors together.
 
+import { locationProblem } from '../base/backup-location.js';
 import { ConfigError } from '../config/problem.js';
 import { infoText } from '../config/show.js';
 import type { Invocation } from '../config/sources.js';
@@ -45,5 +46,10 @@ export function configure(
 }
 
 function warningsOf(config: Config): string[] {
-  return [...config.notes, ...certificateProblems(storeCertificates(config), systemClock.now())];
+  const problem = locationProblem(config.backupTo);
+  return [
+    ...config.notes,
+    ...(problem === '' ? [] : [`${config.origins.backupTo.label}: backups will fail: ${problem}`]),
+    ...certificateProblems(storeCertificates(config), systemClock.now()),
+  ];
 }

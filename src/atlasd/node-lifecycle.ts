@@ -3,6 +3,7 @@
 // clients and closes the files. A final snapshot, which leaves a plain Redis directory, can be slow
 // and is taken only on request. node.ts handles restarts.
 
+import { CREDENTIALS_VARIABLE } from '../base/backup-location.js';
 import { CONDITION } from '../base/conditions.js';
 import type { ConfigStatus } from '../base/config-status.js';
 import { Rng } from '../base/rng.js';
@@ -339,10 +340,9 @@ export class NodeLifecycle {
   async #scheduleBackups(server: RespServer, to: string): Promise<void> {
     const { config, logger, platform } = this.#options;
     // Load the backup code lazily, to save start-up time and memory.
-    const [{ ScheduledBackups }, { openTarget }, { CREDENTIALS_VARIABLE }] = await Promise.all([
+    const [{ ScheduledBackups }, { openTarget }] = await Promise.all([
       import('../store/server/scheduled-backups.js'),
       import('../store/backup/open-target.js'),
-      import('../store/backup/location.js'),
     ]);
     const variable = (name: string) =>
       name === CREDENTIALS_VARIABLE ? config.backupCredentials : environment(name);

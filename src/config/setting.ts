@@ -45,6 +45,8 @@ export interface Setting<T = unknown> {
   readonly cap?: { readonly accepted: Kind<number>; readonly max: string };
   /** Redacts the value, and adds a `-NAME-file` option that reads it from a file. */
   readonly secret?: boolean;
+  /** For a setting that is not a secret: true if this value may contain one, and is redacted. */
+  readonly mayHoldSecret?: (text: string) => boolean;
   /** Allows binary content in the secret's file. Only members compare such secrets. */
   readonly hasAnyBytes?: boolean;
   /** The size limit of the secret's file, if 64 KB is too small. */

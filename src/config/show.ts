@@ -64,7 +64,8 @@ function effectiveConfig<R extends Rows>(rows: R, origins: Loaded<R>['origins'])
     open = sections;
     const { source, label, text: given } = origins[key]!;
     const isDefault = source === 'default';
-    const value = row.secret === true && given !== row.fallback ? REDACTED : given;
+    const isSecret = row.secret === true || row.mayHoldSecret?.(given) === true;
+    const value = isSecret && given !== row.fallback ? REDACTED : given;
     const from = isDefault ? source : label;
     text += `${'  '.repeat(sections.length)}${name}: ${JSON.stringify(value)} # ${from}\n`;
   }

@@ -275,7 +275,8 @@ export class Sources<R extends Rows> {
 export function secretArguments<R extends Rows>(rows: R, origins: Loaded<R>['origins']): string[] {
   const given = Object.entries<Setting>(rows).flatMap(([key, row]) => {
     const { source, file, text } = origins[key]!;
-    const isWord = row.secret === true && source === 'flag' && file === undefined;
+    const isSecret = row.secret === true || row.mayHoldSecret?.(text) === true;
+    const isWord = isSecret && source === 'flag' && file === undefined;
     return isWord ? [text, ...text.split(' ')] : [];
   });
   return given.filter((word) => word !== '');

@@ -39,7 +39,9 @@ function checkLastBackup({ id: member, info }: MemberView, isUnprotected: boolea
   }
   const cause = info.get('backup_last_error');
   const what = cause ? `its last backup failed: ${cause}` : 'its last backup failed';
-  const advice = `The node retries automatically.${cause ? '' : ' Its log shows the cause.'}`;
+  const advice = cause
+    ? 'Fix the cause. If that changes backup_to or an environment variable, restart the node.'
+    : "The node's log shows the cause.";
   return [{ level: isUnprotected ? 'problem' : 'warning', member, what, advice }];
 }
 

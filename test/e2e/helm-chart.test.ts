@@ -463,6 +463,8 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     [{ podLabels: { app: 'other' } }, 'podLabels'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40'],
     [{ backup: { to: 'abs://container/helios' } }, 'pattern'],
+    [{ backup: { to: 's3:/bucket/helios' } }, 'pattern'],
+    [{ restore: { from: 's3:/bucket/helios' } }, 'restore.from takes'],
     [{ restore: { from: 'abs://container/helios' } }, 'restore.from takes'],
     [{ backup: { credentials: 'metadata', googleKeySecret: 'google' } }, 'uses no key'],
     [{ tls: { authClients: true } }, 'needs tls.existingSecret'],

@@ -34,6 +34,8 @@ export class CredentialIssuer {
   /** A refusal echoes the secrets of the request. */
   mode: 'issue' | 'refuse' | 'hang' = 'issue';
   requestCount = 0;
+  /** Paths that are answered with this status and no body. */
+  readonly statuses = new Map<string, number>();
   /** The expiry of each token that the store accepts. */
   readonly tokens = new Map<string, number>();
   #issued = 0;
@@ -118,6 +120,8 @@ export class CredentialIssuer {
     const body = await text(request);
     this.requestCount++;
     if (this.mode === 'hang') return;
+    const status = this.statuses.get(request.url ?? '');
+    if (status !== undefined) return void response.writeHead(status).end();
     const reply = this.mode === 'issue' && this.#answer(request, new URLSearchParams(body));
     if (reply) response.end(typeof reply === 'string' ? reply : JSON.stringify(reply));
     else {

@@ -18,7 +18,7 @@
 {{- if and (eq (toString .Values.backup.credentials) "metadata") .Values.backup.googleKeySecret }}
 {{- fail "backup.credentials=metadata uses no key: remove backup.googleKeySecret" }}
 {{- end }}
-{{- if and (contains "://" .Values.restore.from) (not (regexMatch "^(s3|gs)://" .Values.restore.from)) }}
+{{- if and (regexMatch "(?i)://|^ *(s3|gs)(:|;?//)" .Values.restore.from) (not (regexMatch "^(s3|gs)://" .Values.restore.from)) }}
 {{- fail "restore.from takes s3://bucket/prefix or gs://bucket/prefix" }}
 {{- end }}
 {{- range .Values.backup.recipients }}

@@ -2,11 +2,12 @@
 // backups of its cluster, wherever they are.
 
 import { basename, dirname } from 'node:path';
+import { isMeantAsUrl } from '../../base/backup-location.js';
 import { systemDisk } from '../../platform/disk.js';
 import { hasBackups, noBackupsError } from '../../store/backup/catalogue.js';
 import { withKeys } from '../../store/backup/encryption.js';
 import { isBackupName } from '../../store/backup/names.js';
-import { isBucket, openTarget } from '../../store/backup/open-target.js';
+import { openSource } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { NodeFolder } from '../deploy/node-folder.js';
 import { DeploymentDirectory, STATE_FILE } from '../init/directory.js';
@@ -44,7 +45,7 @@ export async function withBackupSource<T>(
   onUnreachable = (problem: string): void => session.terminal.error(`Warning: ${problem}`),
 ): Promise<T> {
   const directory = directoryOf(from);
-  if (!directory.has(STATE_FILE)) return use(await openTarget(from, systemDisk, session.variable));
+  if (!directory.has(STATE_FILE)) return use(await openSource(from, systemDisk, session.variable));
   const { readNodeFolders } = await import('../deploy/node-folder.js');
   return withNodeBackups(session, from, readNodeFolders(directory), use, onUnreachable);
 }
@@ -60,7 +61,7 @@ export async function withNodeBackups<T>(
   const { HostBackups } = await import('../deploy/host-backups.js');
   const only = isBackupName(basename(from)) ? basename(from) : '';
   const nodes = folders.filter(({ backupTo }) => backupTo !== '');
-  const bucket = nodes.find(({ backupTo }) => isBucket(backupTo));
+  const bucket = nodes.find(({ backupTo }) => isMeantAsUrl(backupTo));
   const useIfFilled = async (place: BackupTarget): Promise<T> => {
     if (!(await hasBackups(place))) throw await noBackupsError(place);
     return use(place);

@@ -83,17 +83,24 @@ export const LOG_SUBCOMMAND: Subcommand = {
     IDENTITY_OPTION,
   ],
   async run(session, [key = ''], given) {
-    const { explainEmptyLog, keyLog } = await import('../restore/key-log.js');
-    const events = await withReadableBackups(session, given, async (place) => {
-      const found = await keyLog(place, key, session.variable);
-      if (found.length === 0 && !session.isJson) {
+    const { explainEmptyLog, findLogDamage, keyLog } = await import('../restore/key-log.js');
+    return withReadableBackups(session, given, async (place) => {
+      const events = await keyLog(place, key, session.variable);
+      const { problems, hasGap } = await findLogDamage(place);
+      const isDamaged = problems.length > 0;
+      for (const problem of problems) session.terminal.error(problem);
+      if (isDamaged)
+        session.terminal.error(`The log has a gap, so writes to ${key} may be missing.`);
+      else if (events.length === 0 && !session.isJson) {
         session.terminal.error(await explainEmptyLog(place, key));
       }
-      return found;
+      const none = isDamaged ? [] : [`${given.from} contains no writes to ${key}`];
+      return {
+        lines: events.length === 0 ? none : events.map(({ line }) => line),
+        data: events.map(({ line: _, ...event }) => event),
+        status: hasGap ? STATUS.failed : STATUS.done,
+      };
     });
-    const data = events.map(({ line: _, ...event }) => event);
-    const none = [`${given.from} contains no writes to ${key}`];
-    return { lines: events.length === 0 ? none : events.map(({ line }) => line), data };
   },
 };
 

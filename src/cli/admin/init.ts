@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
-import { type BucketLocation, isUrl, parseBucketUrl } from '../../store/backup/location.js';
+import { type BucketLocation, isMeantAsUrl, parseBucketUrl } from '../../base/backup-location.js';
 import { CERTIFICATE_DAYS } from '../init/certificates.js';
 import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
 import { DeploymentDirectory } from '../init/directory.js';
@@ -271,7 +271,7 @@ function parseCredentialSource(text: string): string {
 
 function parseBackupTarget(text: string): string {
   // create() parses a URL, because an error here would quote the credentials in it.
-  if (isUrl(text)) return text;
+  if (isMeantAsUrl(text)) return text;
   if (!/^\/\w[\w./-]*$/.test(text)) {
     throw new InvalidArgumentError(
       'expected an absolute path with letters, digits and . _ - /, s3://bucket/prefix or gs://bucket/prefix',

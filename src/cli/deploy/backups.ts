@@ -81,7 +81,7 @@ export class DeployBackups {
       );
       const advice =
         directory === ''
-          ? `Check the credentials in ${id}/etc/backup.env`
+          ? `Check backup_to, and the credentials in ${id}/etc/backup.env`
           : `The user ${SERVICE_USER} must own the backups, and needs the same ID on all hosts that share them`;
       if (status !== 0)
         throw new CliError(`backup_to is unusable: ${error}\n${advice}. ${SKIP_ADVICE}`);

@@ -2,10 +2,9 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { CREDENTIALS_VARIABLE, isMeantAsUrl } from '../../base/backup-location.js';
 import { reasonOf } from '../../base/errors.js';
 import { mailSettings } from '../../mail/settings/settings.js';
-import { CREDENTIALS_VARIABLE } from '../../store/backup/location.js';
-import { isBucket } from '../../store/backup/open-target.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import { Deployment, type NodeLogin } from '../init/deployment.js';
@@ -77,7 +76,7 @@ function readWithId(directory: DeploymentDirectory, node: NodeLogin): NodeFolder
   }
 }
 
-export function bucketVariables({ files }: NodeFolder): Record<string, string> {
+export function bucketVariables({ files }: Pick<NodeFolder, 'files'>): Record<string, string> {
   return parseEnvironment(textIn(files, BUCKET_ENVIRONMENT_FILE));
 }
 
@@ -104,7 +103,8 @@ function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
   }
   const settings = new NodeSettings(service, files);
   const target = isStore ? settings.value(atlasSettings.backupTo) : '';
-  const backupDirectory = target === '' || isBucket(target) ? '' : resolve(SERVICE_HOME, target);
+  const backupDirectory =
+    target === '' || isMeantAsUrl(target) ? '' : resolve(SERVICE_HOME, target);
   if (/^\/(?:home|root|tmp|var\/tmp)(?:\/|$)/.test(backupDirectory)) {
     throw new Error('backup_to: the service cannot use home or temporary directories');
   }

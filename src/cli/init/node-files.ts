@@ -1,7 +1,7 @@
 // Writes the folder of a new node, and the certificates of nodes and clients.
 
+import { parseBucketUrl } from '../../base/backup-location.js';
 import { readPackageFile } from '../../platform/process.js';
-import { parseBucketUrl } from '../../store/backup/location.js';
 import { isIssuedBy, issueCertificate } from './certificates.js';
 import type { DeploymentDirectory } from './directory.js';
 import { type InventoryNode, isStoreNode, shardsOf } from './inventory.js';

@@ -1,9 +1,9 @@
 // The configuration files that `init` generates.
 
 import { createHash, randomBytes } from 'node:crypto';
+import { type BucketLocation, CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import type { Peer } from '../../config/peers.js';
-import { type BucketLocation, CREDENTIALS_VARIABLE } from '../../store/backup/location.js';
 
 export interface DeployedNode {
   readonly id: string;

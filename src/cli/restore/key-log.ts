@@ -3,7 +3,8 @@
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
-import { hasBackups, listBackups } from '../../store/backup/catalogue.js';
+import { hasBackups, listBackups, type StoredBackup } from '../../store/backup/catalogue.js';
+import { problemOfBackup } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import type { KeyEvent } from '../../store/replica/boot/key-expiry.js';
 import { keyHistory } from '../../store/replica/boot/key-history.js';
@@ -29,6 +30,33 @@ export async function keyLog(
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
   }
+}
+
+export interface LogDamage {
+  readonly problems: readonly string[];
+  /** False if only the end of a log or a whole backup is lost, and the rest reads in order. */
+  readonly hasGap: boolean;
+}
+
+/** The damage that may hide writes from keyLog(). */
+export async function findLogDamage(place: BackupTarget): Promise<LogDamage> {
+  if (!(await hasBackups(place))) return { problems: [], hasGap: false };
+  const { backups, broken } = await listBackups(place);
+  const needed = backups.filter(
+    (backup, at) => !backups.slice(at + 1).some((newer) => continuesLog(newer, backup)),
+  );
+  const problems = [
+    ...(await Promise.all(needed.map(problemOfBackup))).filter(Boolean),
+    ...broken.filter(({ isComplete }) => isComplete).map(({ problem }) => problem),
+  ];
+  return { problems, hasGap: needed.some(({ hasGap }) => hasGap) };
+}
+
+/** True if `newer` has the entries that follow the readable log of `older`. */
+function continuesLog(newer: StoredBackup, { about, last }: StoredBackup): boolean {
+  const isSameHistory =
+    newer.about.cluster === about.cluster && newer.about.timeline === about.timeline;
+  return isSameHistory && newer.about.index <= last.index && newer.last.index > last.index;
 }
 
 /** Says why the log may lack a write that the user expects. */

@@ -1,6 +1,7 @@
 // Credentials for s3://, from the first source that is configured. A source that fails is never
 // replaced by the next, and the instance profile is used only if a setting asks for it.
 
+import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
 import { linesOf } from '../../base/text-encoding.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
@@ -12,7 +13,6 @@ import {
   keyPairSource,
   readCredentialFile,
 } from './credentials.js';
-import { CREDENTIALS_VARIABLE } from './location.js';
 
 /** Rejects with E_BACKUP_PLACE if no source is configured. */
 export async function findAwsCredentials(

@@ -110,7 +110,11 @@ export function instanceSource(env: Variables, clock: Clock): CredentialSource {
   const timeoutMs = METADATA_TIMEOUT_MS;
   return renewingSource('the instance profile', clock, async () => {
     const token = await askIssuer(new URL(`${endpoint}/latest/api/token`), {
-      failure: 'cannot use the EC2 metadata service (a container needs a hop limit of 2)',
+      failure: 'cannot use the EC2 metadata service',
+      advice: {
+        noReply: 'A container needs a hop limit of 2',
+        403: "Enable the metadata service in the instance's options",
+      },
       method: 'PUT',
       headers: { 'x-aws-ec2-metadata-token-ttl-seconds': '60' },
       timeoutMs,
@@ -119,6 +123,7 @@ export function instanceSource(env: Variables, clock: Clock): CredentialSource {
     const role = await askIssuer(new URL(roles), {
       ...call,
       failure: 'cannot find an instance profile',
+      advice: { 404: 'Attach an IAM role to the instance' },
     });
     const failure = "cannot get the instance profile's credentials";
     const json = await askIssuer(new URL(roles + role.trim()), { ...call, failure });

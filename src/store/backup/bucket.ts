@@ -1,10 +1,10 @@
 // Backups in an object store with the S3 API, which Google Cloud Storage has too.
 
 import { createHash } from 'node:crypto';
+import type { BucketLocation } from '../../base/backup-location.js';
 import { type Clock, systemClock } from '../../platform/clock.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
 import { bucketError, type Variables } from './aws-http.js';
-import type { BucketLocation } from './location.js';
 import { DESCRIPTION, isBackupName } from './names.js';
 import { mapOverlapped, REQUESTS_MAX } from './overlap.js';
 import { accessTo } from './providers.js';

@@ -1,13 +1,13 @@
 // What all sources of bucket credentials share: their types, the cache that renews temporary
 // credentials, and requests to the services that issue them.
 
+import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
 import { reasonOf } from '../../base/errors.js';
 import { asciiText } from '../../base/text-encoding.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
 import { type HttpCall, httpRequest } from '../../platform/http-client.js';
 import { bucketError, type Variables } from './aws-http.js';
-import { CREDENTIALS_VARIABLE } from './location.js';
 import { textOf } from './xml.js';
 
 export interface SigningKey {
@@ -40,6 +40,8 @@ export interface IssuerCall extends Pick<HttpCall, 'method' | 'headers' | 'body'
   readonly failure: string;
   /** Secrets in the request, which an error reply might echo. */
   readonly secrets?: readonly string[];
+  /** Ends the error message, by the status of the reply. */
+  readonly advice?: Readonly<Partial<Record<number | 'noReply', string>>>;
 }
 
 export const METADATA_TIMEOUT_MS = 5_000;
@@ -113,11 +115,13 @@ export function keyPairSource(
 
 /** Returns the body of a successful reply. Only a failure that is permanent is OperationalError. */
 export async function askIssuer(url: URL, call: IssuerCall): Promise<string> {
-  const { failure, secrets = [], ...request } = call;
+  const { failure, secrets = [], advice = {}, ...request } = call;
+  const adviceFor = (outcome: number | 'noReply'): string =>
+    outcome in advice ? `. ${advice[outcome]}` : '';
   const where = `${failure} at ${url.origin}`;
   const headers = { 'user-agent': 'helios', ...request.headers };
   const { status, body } = await httpRequest(url, { ...request, headers }).catch((error) =>
-    Promise.reject(new Error(`${where}: ${reasonOf(error)}`)),
+    Promise.reject(new Error(`${where}: ${reasonOf(error)}${adviceFor('noReply')}`)),
   );
   const text = body.toString();
   if (status === 200) return text;
@@ -126,7 +130,7 @@ export async function askIssuer(url: URL, call: IssuerCall): Promise<string> {
     .reduce((rest, secret) => rest.replaceAll(secret, '(redacted)'), reasonIn(text))
     .replace(/\p{Cc}+/gu, ' ')
     .slice(0, REASON_LENGTH_MAX);
-  const message = `${where}: ${reason || `status ${status} without credentials`}`;
+  const message = `${where}: ${reason || `status ${status} without credentials`}${adviceFor(status)}`;
   const isTransient =
     status >= 500 || status === 429 || /^(?:Throttling|IDPCommunicationError)/.test(reason);
   throw isTransient ? new Error(message) : bucketError(message);

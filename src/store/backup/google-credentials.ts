@@ -2,6 +2,7 @@
 // keys or a credentials file.
 
 import { sign } from 'node:crypto';
+import { CREDENTIALS_VARIABLE } from '../../base/backup-location.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
 import { parseIsoTime } from '../../platform/iso-time.js';
@@ -18,7 +19,6 @@ import {
   type TemporaryCredentials,
   TOKEN_SERVICE_TIMEOUT_MS,
 } from './credentials.js';
-import { CREDENTIALS_VARIABLE } from './location.js';
 
 const STORAGE_SCOPE = 'https://www.googleapis.com/auth/devstorage.read_write';
 const PLATFORM_SCOPE = 'https://www.googleapis.com/auth/cloud-platform';

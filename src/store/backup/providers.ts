@@ -1,5 +1,6 @@
 // What differs between s3:// and gs://: the address of a bucket, its region and its credentials.
 
+import type { BucketLocation } from '../../base/backup-location.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Disk } from '../../platform/disk.js';
 import { findAwsCredentials } from './aws-credentials.js';
@@ -13,7 +14,6 @@ import {
 } from './aws-http.js';
 import type { CredentialSource } from './credentials.js';
 import { findGoogleCredentials } from './google-credentials.js';
-import type { BucketLocation } from './location.js';
 
 export interface BucketAccess {
   /** Without a trailing slash. */

@@ -1,5 +1,6 @@
 // Settings of helios-atlasd for backups on a schedule; part of atlas-settings.ts.
 
+import { locationProblem } from '../../base/backup-location.js';
 import { ageRecipient } from '../../config/age-recipient.js';
 import { choice, duration, integer, text, words } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
@@ -10,6 +11,7 @@ export const backupSettings = {
     text('path', 'a directory, s3://bucket/prefix, gs://bucket/prefix, or nothing', /^/),
     '',
     'directory, s3://bucket/prefix or gs://bucket/prefix for scheduled backups, which a follower writes; empty: none',
+    { mayHoldSecret: (location) => locationProblem(location) !== '' },
   ),
   backupCredentials: setting(
     'atlas.backup_credentials',

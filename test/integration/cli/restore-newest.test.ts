@@ -14,6 +14,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
 import { openTarget } from '../../../src/store/backup/open-target.js';
+import { findBackupCovering } from '../../../src/store/backup/restorable.js';
 import type { BackupTarget } from '../../../src/store/backup/target.js';
 import {
   archiveLog,
@@ -84,6 +85,42 @@ it('fails on a gap in the archived log, unless the restore point is before it', 
   expect((await restore(`--at=${last.index}`)).code).toBe(0);
 });
 
+it('log reports a gap, unless a newer backup has the missing entries', async () => {
+  const log = (key: string) => cli(['log', key, `--from=${from}`]);
+  const older = await backUpWith('a');
+  const withB = await extendWith('b', older);
+  const copy = await group.nodes[0]!.parts.copies.begin();
+  const place = new Directory(systemDisk, from);
+  const newer = await writeBackup(place, copy, { now: Date.now, random: randomBytes });
+  copy.close();
+  await extendWith('d', await extendWith('c', withB));
+  expect(await log('c')).toMatchObject({ code: 0, error: '' });
+
+  const { title, last } = withB;
+  rmSync(
+    join(title, readdirSync(title).find((name) => name.startsWith(`log-${last.index + 1}-`))!),
+  );
+  const gap = expect.stringContaining(`the log after entry ${last.index} is missing`);
+  expect(await log('c')).toEqual({ code: 1, out: '', error: gap });
+  expect(await log('b')).toEqual({ code: 1, out: expect.stringMatching(/set b/i), error: gap });
+
+  await extendWith('e', newer);
+  expect(await log('c')).toEqual({ code: 0, out: expect.stringMatching(/set c/i), error: '' });
+});
+
+it('names the local directory of an earlier version if gs:// has no backups', async () => {
+  const store = await ObjectStore.start();
+  onTestFinished(() => store.stop());
+  const env: Record<string, string> = {
+    STORAGE_EMULATOR_HOST: store.env.AWS_ENDPOINT_URL!,
+    GS_ACCESS_KEY_ID: store.key.id,
+    GS_SECRET_ACCESS_KEY: store.key.secret,
+  };
+  const disk = { ...systemDisk, exists: async (path: string) => path === './gs:' };
+  const place = await openTarget('gs://bucket/helios', disk, (name) => env[name]);
+  await expect(findBackupCovering(place, null)).rejects.toThrow(/no backups.* \.\/gs:\//);
+});
+
 it('names an unfinished backup only if it has later entries', async () => {
   const older = await backUpWith('a');
   await backUpWith('b');
@@ -131,12 +168,14 @@ it.skipIf(!hasPrograms('openssl'))(
     expect((await restore()).code).not.toBe(0);
     expect(issuer.requestCount).toBe(0);
 
+    appendFileSync(file, 'GOOGLE_APPLICATION_CREDENTIALS=/etc/helios/google.json\n');
+    expect((await restore()).error).toContain('backup.env names /etc/helios/google.json');
+
     const env = {
       ...issuer.endpoints,
       ...issuer.configure('Google service_account', `${from}/node-1/etc`),
     };
     await backUpWith('a', await openTarget(bucket, systemDisk, (name) => env[name]));
-    appendFileSync(file, 'GOOGLE_APPLICATION_CREDENTIALS=/etc/helios/google.json\n');
     expect((await restore()).out).toContain('Restored 1 keys');
   },
 );

@@ -1,6 +1,7 @@
 // The programs that the agent runs on a model host. Each returns its output, or throws it.
 
 import { basename, dirname, resolve } from 'node:path';
+import { locationProblem } from '../../../src/base/backup-location.js';
 import type { ProgramResult, ServiceName } from '../../../src/cli/deploy/protocol.js';
 import { DESCRIPTION, isBackupName } from '../../../src/store/backup/names.js';
 import { ModelFiles } from './file-system.js';
@@ -113,6 +114,7 @@ function checkConfig({ files, warnings }: Invocation, version: string, args: str
 /** A bucket is a shared directory that needs credentials. */
 function backUp({ host, files: own, env, warnings }: Invocation, args: string[]): string {
   const given = flagIn(args, '--to') || flagIn(args, '--from');
+  check(locationProblem(given) === '', locationProblem(given));
   const path = given.replace('s3://', '/srv/');
   const files = path === given ? own : host.files;
   check(path === given || env.AWS_ACCESS_KEY_ID, 'no credentials');

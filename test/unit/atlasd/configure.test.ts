@@ -26,3 +26,20 @@ it('prints help, version and the effective settings, and exits 0', () => {
 it('does not exit when the configuration is valid', () => {
   expect(runConfigure(['-listen=:1']).code).toBeNull();
 });
+
+it.each([
+  ['s3://admin:hush@bucket/a', 'must not contain credentials'],
+  ['s3:/admin:hush@bucket/a', 'mistyped'],
+  ['gcs://bucket/a?key=hush', 'gcs:// is not supported'],
+])('-check-config redacts -backup-to=%s, and warns', (to, cause) => {
+  const { code, out, err } = runConfigure(['-check-config', `-backup-to=${to}`]);
+  expect(code).toBe(0);
+  expect(err).toMatch(new RegExp(`-backup-to: backups will fail: .*${cause}`));
+  expect(out + err).not.toContain('hush');
+});
+
+it.each(['s3://bucket/ann@host', 'backups:2027'])('-check-config shows -backup-to=%s', (to) => {
+  const { out, err } = runConfigure(['-check-config', `-backup-to=${to}`]);
+  expect(out).toContain(`backup_to: "${to}"`);
+  expect(err).toBe('');
+});

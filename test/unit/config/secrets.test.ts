@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ConfigError } from '../../../src/config/problem.js';
 import { infoText } from '../../../src/config/show.js';
+import { secretArguments } from '../../../src/config/sources.js';
 import { ATLASD } from '../../../src/store/settings/atlas-settings.js';
 import { type Config, loadConfig } from '../../../src/store/settings/load.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -156,4 +157,11 @@ it('does not print stray arguments that may be part of a password', () => {
     expect(config).toBeNull();
     expect(output).toMatch(/^-requirepass: is followed by a word that is not an option; /);
   }
+});
+
+it('hides a backup URL with credentials from the process list', () => {
+  const hidden = (to: string) =>
+    secretArguments(ATLASD.rows, load([`-backup-to=${to}`]).config!.origins);
+  expect(hidden(`s3://admin:${SECRET_FRAGMENT}@bucket`).join()).toContain(SECRET_FRAGMENT);
+  expect(hidden('s3://bucket')).toEqual([]);
 });

@@ -62,6 +62,13 @@ describe('advice', () => {
     expect(adviceFor(1, second)).not.toMatch(/(?<!upgrade with )helios-cli deploy(?! --)/);
   });
 
+  it('promises no retry for a backup_to that cannot work', () => {
+    const info = { backup_last_status: 'err', backup_last_error: 'gcs:// is not supported' };
+    const advice = adviceFor(0, member('b', info));
+    expect(advice).toMatch(/backup_to.* restart/);
+    expect(advice).not.toContain('retries');
+  });
+
   it('is given once for a client that is connected to all members', () => {
     const info = { tls_client_certificate0: expiring };
     expect(adviceFor(0, member('b', info), info).split('\n')).toHaveLength(1);

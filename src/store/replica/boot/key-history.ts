@@ -11,11 +11,12 @@ import {
   backupsByCluster,
   hasBackups,
   listBackups,
+  noBackupsError,
   type StoredBackup,
 } from '../../backup/catalogue.js';
 import { openSnapshot } from '../../backup/encryption.js';
 import { SNAPSHOT } from '../../backup/names.js';
-import { isBucket, openTarget } from '../../backup/open-target.js';
+import { isBucket, openSource } from '../../backup/open-target.js';
 import { readSegments } from '../../backup/read-log.js';
 import { explainReadError, retryIfReplaced } from '../../backup/removal.js';
 import type { BackupTarget } from '../../backup/target.js';
@@ -62,7 +63,7 @@ export async function keyHistory(
   key: string,
 ): Promise<readonly KeyEvent[]> {
   const { disk } = options.platform;
-  const place = options.place ?? (await openTarget(from, disk, options.env));
+  const place = options.place ?? (await openSource(from, disk, options.env));
   const isStored = isBucket(from) || (await hasBackups(place));
   if (!isStored) return historyIn(await dataDirLog(disk, from), options, key);
   return retryIfReplaced(() => historyInBackups(place, options, key));
@@ -73,7 +74,8 @@ async function historyInBackups(
   options: KeyHistoryOptions,
   key: string,
 ): Promise<readonly KeyEvent[]> {
-  const { backups } = await listBackups(place);
+  const { backups, broken } = await listBackups(place);
+  if (backups.length + broken.length === 0) throw await noBackupsError(place);
   if (backups.length === 0) {
     throw new OperationalError('E_BACKUP', `${place.title} has no complete backup`);
   }

@@ -10,7 +10,7 @@ import type { Variables } from '../../backup/bucket.js';
 import { hasBackups, olderBackupError, type StoredBackup } from '../../backup/catalogue.js';
 import { restoredClusterId } from '../../backup/lineage.js';
 import type { RestorePoint } from '../../backup/moment.js';
-import { isBucket, openTarget } from '../../backup/open-target.js';
+import { isBucket, openSource } from '../../backup/open-target.js';
 import { retryIfReplaced } from '../../backup/removal.js';
 import { findBackupCovering } from '../../backup/restorable.js';
 import type { BackupTarget } from '../../backup/target.js';
@@ -155,7 +155,7 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
   const { from, env, moment, platform } = options;
   const { disk, clock } = platform;
   const own = { libraries: [], users: [], plain: null, from };
-  const place = options.place ?? (await openTarget(from, disk, env));
+  const place = options.place ?? (await openSource(from, disk, env));
   if (isBucket(from) || (await hasBackups(place))) {
     const onSkipped = (problem: string): void => {
       if (options.acceptOlder !== true) throw olderBackupError(problem);

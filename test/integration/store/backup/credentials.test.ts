@@ -3,11 +3,11 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { parseBucketUrl } from '../../../../src/base/backup-location.js';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import type { HttpCall } from '../../../../src/platform/http-client.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
-import { parseBucketUrl } from '../../../../src/store/backup/location.js';
 import { type BackupTarget, readWhole, writeWhole } from '../../../../src/store/backup/target.js';
 import {
   CredentialIssuer,
@@ -177,4 +177,17 @@ it.each([
     expect.stringContaining('must name a file'),
   ]);
   expect(failures.join()).not.toContain(SECRET_MARK);
+});
+
+it.each([
+  ['/latest/api/token', 403, 'Enable the metadata service'],
+  ['/latest/meta-data/iam/security-credentials/', 404, 'Attach an IAM role'],
+])('explains why EC2 answers %s with %i', async (path, status, advice) => {
+  const bucket = await open('s3', issuer.configure('instance profile', directory));
+  issuer.statuses.set(path, status);
+  const failure = await failureOf(bucket.folders());
+  expect(failure).toContain(advice);
+  expect(failure).not.toContain('hop limit');
+  issuer.mode = 'hang';
+  expect(await failureOf(bucket.folders())).toContain('hop limit');
 });

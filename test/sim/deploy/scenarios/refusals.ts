@@ -60,6 +60,7 @@ const MISTAKES: Mistake[] = [
   ['/etc/helios/atlasd.yaml is invalid', (op) => op.editForRestart('is invalid')],
   ['tcp_keepalive: unknown key', (op) => op.set('tcp_keepalive', '5')],
   ['ProtectHome in the unit hides /home/data', (op) => op.set('data_dir', '/home/data')],
+  ['the URL is mistyped', (op) => op.set('backup_to', 's3:/bucket')],
   ['credentials in node-1/etc/backup.env', (op) => op.set('backup_to', 's3://bucket')],
   [
     'a private key of the backups',

@@ -2,11 +2,11 @@
 // request is sent. test/integration/store/backup/bucket.test.ts has real connections.
 
 import { expect, it, vi } from 'vitest';
+import { parseBucketUrl } from '../../../../src/base/backup-location.js';
 import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { type HttpReply, httpRequest } from '../../../../src/platform/http-client.js';
 import { openBucket } from '../../../../src/store/backup/bucket.js';
-import { parseBucketUrl } from '../../../../src/store/backup/location.js';
 import { etagOf, sizeOf, uploadIdOf } from '../../../../src/store/backup/s3-replies.js';
 import { singleChunk } from '../../../../src/store/backup/target.js';
 

@@ -1,6 +1,6 @@
 // Parses where backups go: a directory, or the URL of a bucket. No other URL is a directory.
 
-import { OperationalError } from '../../base/errors.js';
+import { OperationalError, reasonOf } from './errors.js';
 
 export interface BucketLocation {
   readonly scheme: 's3' | 'gs';
@@ -15,9 +15,30 @@ export interface BucketLocation {
 export const CREDENTIALS_VARIABLE = 'HELIOS_BACKUP_CREDENTIALS';
 
 const URL_PATTERN = /^\s*([a-z][a-z\d+.-]*):\/\/(.*)$/is;
+/** A known scheme with the wrong punctuation, such as s3:/bucket, s3:bucket or s3//bucket. */
+const MISTYPED_PATTERN = /^\s*(s3|gs)(?::(?!\/\/)|;?\/\/)/i;
 
 export function isUrl(text: string): boolean {
   return URL_PATTERN.test(text);
+}
+
+export function isMistypedUrl(text: string): boolean {
+  return MISTYPED_PATTERN.test(text);
+}
+
+/** False if backups that are written to `text` go to a directory. */
+export function isMeantAsUrl(text: string): boolean {
+  return isUrl(text) || isMistypedUrl(text);
+}
+
+/** Why parseBucketUrl() refuses `text`; empty if it does not. */
+export function locationProblem(text: string): string {
+  try {
+    parseBucketUrl(text);
+    return '';
+  } catch (error) {
+    return reasonOf(error);
+  }
 }
 
 /**
@@ -25,6 +46,12 @@ export function isUrl(text: string): boolean {
  * never quotes such a URL, which may contain a password or a signature.
  */
 export function parseBucketUrl(text: string): BucketLocation | null {
+  const intended = MISTYPED_PATTERN.exec(text)?.[1]?.toLowerCase();
+  if (intended !== undefined) {
+    throw locationError(
+      `the URL is mistyped: expected ${intended}://bucket/prefix, or ./ before a directory of that name`,
+    );
+  }
   const [, typed, rest = ''] = URL_PATTERN.exec(text) ?? [];
   if (typed === undefined) return null;
   const scheme = typed.toLowerCase();
