@@ -30,6 +30,7 @@ async function lastAttemptWith(readError: Error) {
     },
     fail: () => Promise.reject(new Error('the message has failed permanently')),
     retry: vi.fn(async () => true),
+    figures: { note: vi.fn() },
     leases: { confirm: async () => {} },
     jobs: { release: vi.fn(), wakeWorker: vi.fn() },
   };
@@ -46,7 +47,7 @@ async function lastAttemptWith(readError: Error) {
   } as unknown as DeliveryOptions;
   const scheduler = { transactionSize: async () => 50 } as unknown as Scheduler;
   const delivery = new Delivery(options, scheduler, { send } as unknown as Dispatcher);
-  expect(await delivery.run({ id: '1' } as Job)).toBe('retried');
+  expect(await delivery.run({ id: '1', group: 'mx' } as Job)).toBe('retried');
   return queue;
 }
 
