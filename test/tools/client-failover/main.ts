@@ -107,7 +107,7 @@ async function measure(fault: string, site: Site, chosen: readonly Example[]): P
 function cellOf(results: readonly Result[]): string {
   const gapMs = Math.max(...results.map((result) => result.gapMs));
   const time = Number.isFinite(gapMs) ? (gapMs / 1000).toFixed(1) : 'never';
-  return results.some(({ lost }) => lost > 0) ? `${time}, loses writes` : time;
+  return results.some(({ lost }) => lost > 0) ? 'loses writes' : time;
 }
 
 function problemOf({ fault, gapMs, lost, repeated, lastError }: Result): string | null {

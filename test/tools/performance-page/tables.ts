@@ -1,5 +1,6 @@
 // The tables of the performance page: what each one measures, and which figures it keeps.
 
+import { BINARY } from '../../harness/redis-server.js';
 import { bullmq } from '../bench/bullmq.js';
 import { httpJobs } from '../bench/http-jobs.js';
 import { relay } from '../bench/relay.js';
@@ -73,6 +74,19 @@ async function failover(measure: Measurements): Promise<Table> {
     row("the leader's machine is lost, busy cores", 'cut off, busy'),
     row('the leader shuts down', 'SIGTERM'),
   ];
+}
+
+async function clientFailover(
+  measure: Measurements,
+  title: string,
+  ...args: string[]
+): Promise<Table> {
+  const output = await measure.program('client-failover/main', ...args);
+  const [head, ...rows] = (output.match(/^\| .* \|$/gm) ?? []).map((line) =>
+    line.slice(2, -2).split(' | '),
+  );
+  if (head === undefined) throw new Error('the drill did not report a table');
+  return [[title, ...head.slice(1)], ...rows];
 }
 
 async function memory(measure: Measurements): Promise<Table> {
@@ -177,6 +191,8 @@ export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<
   scripts,
   latency,
   failover,
+  clients: (measure) => clientFailover(measure, 'Helios'),
+  'clients-of-valkey': (measure) => clientFailover(measure, 'Valkey', `--valkey=${BINARY}`),
   memory,
   sharding,
   rebalancing,
