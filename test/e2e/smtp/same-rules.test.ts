@@ -36,12 +36,12 @@ function times<T>(count: number, work: () => Promise<T>): Promise<T[]> {
 const RULES: Record<string, Rule> = {
   'only a user may relay': {
     async run(path) {
-      const stranger = await path.connect();
+      const anonymous = await path.connect();
       const ann = await path.connectAsAnn();
-      const wrong = await path.logIn(stranger, 'wrong');
+      const wrong = await path.logIn(anonymous, 'wrong');
       await path.failOver();
-      const local = await send(stranger, { to: ['bob@ours.test'] });
-      return [wrong, await send(stranger), local, await send(ann)];
+      const local = await send(anonymous, { to: ['bob@ours.test'] });
+      return [wrong, await send(anonymous), local, await send(ann)];
     },
     results: ['535 5.7.8', '554 5.7.1 Relay access denied', QUEUED, QUEUED],
   },
