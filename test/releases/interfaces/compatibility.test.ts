@@ -57,9 +57,10 @@ it('exceptions.txt gives only accepted kinds of reason', () => {
   }
 });
 
-it('the upgrade page tells users about each changed behavior in exceptions.txt', () => {
-  const page = readPage('docs/operate/upgrade.md').replace(/\s+/g, ' ');
+it('the upgrade pages tell users about each changed behavior in exceptions.txt', () => {
+  const pages = ['docs/operate/upgrade.md', 'docs/reference/older-releases.md'];
+  const text = pages.map(readPage).join(' ').replace(/\s+/g, ' ');
   const behaviors = readExceptions('behavior').map(({ subject }) => subject);
   expect(behaviors).not.toEqual([]);
-  expect(behaviors.filter((words) => !page.includes(words))).toEqual([]);
+  expect(behaviors.filter((words) => !text.includes(words))).toEqual([]);
 });

@@ -29,7 +29,7 @@ const STRUCTURAL_EDITS: readonly Edit[] = [
 
 /**
  * Where 0.2.0 and 0.3.0 conflict, 0.3.0 takes precedence. These edits apply exactly those changes
- * to the declarations of 0.2.0. docs/operate/upgrade-older.md lists each of them.
+ * to the declarations of 0.2.0. docs/reference/older-releases.md lists each of them.
  */
 const CHANGED_IN_0_3_0: readonly Edit[] = [
   [/(type Handler = .*=>) Promise<unknown>/, '$1 unknown'],
