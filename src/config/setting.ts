@@ -16,6 +16,8 @@ export interface Setting<T = unknown> {
   readonly flag?: string;
   /** For a list of words: a repeated flag adds to the list, instead of replacing it. */
   readonly isRepeatable?: boolean;
+  /** For the mail programs: a reload keeps the old value, and logs that it needs a restart. */
+  readonly needsRestart?: boolean;
   /**
    * Makes the setting a parameter of CONFIG, and says what CONFIG SET does: `live` changes it,
    * `start` and `protected` refuse as Redis does (immutable, protected).

@@ -89,8 +89,9 @@ export function settingsTable<R extends Rows>(program: Program<R>): string {
   );
 }
 
-function meaningOf({ help, scope, formerPath }: Setting): string {
-  const meaning = scope === undefined ? help : `${help} (${scope})`;
+function meaningOf({ help, scope, needsRestart, formerPath }: Setting): string {
+  const note = needsRestart === true ? 'restart' : scope;
+  const meaning = note === undefined ? help : `${help} (${note})`;
   return formerPath === undefined ? meaning : `${meaning} (alias: ${inlineCode(formerPath)})`;
 }
 

@@ -13,19 +13,20 @@ export interface ReloadPlan<R extends Rows> {
   readonly kept: readonly string[];
 }
 
-/** `atStart`: the settings that need a restart. */
+/** Keeps the settings whose row has `needsRestart`, and those in `alsoKept`. */
 export function planReload<R extends Rows>(
   rows: R,
-  atStart: ReadonlySet<keyof R>,
   before: Values<R>,
   next: Values<R>,
+  alsoKept: readonly (keyof R)[] = [],
 ): ReloadPlan<R> {
   const keys = Object.keys(rows) as (keyof R)[];
   const different = keys.filter((key) => !isDeepStrictEqual(before[key], next[key]));
   const namesOf = (some: readonly (keyof R)[]): string[] => some.map((key) => rows[key]!.path);
-  const kept = different.filter((key) => atStart.has(key));
+  const isKept = (key: keyof R) => rows[key]!.needsRestart === true || alsoKept.includes(key);
+  const kept = different.filter(isKept);
   const old = Object.fromEntries(kept.map((key) => [key, before[key]]));
-  const changed = different.filter((key) => !atStart.has(key));
+  const changed = different.filter((key) => !isKept(key));
   return { config: { ...next, ...old }, changed: namesOf(changed), kept: namesOf(kept) };
 }
 

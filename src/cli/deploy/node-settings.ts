@@ -7,7 +7,6 @@ import { decodeText } from '../../base/text-encoding.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { Program, Rows, Setting } from '../../config/setting.js';
 import { type SettingSource, Sources } from '../../config/sources.js';
-import { NEEDS_RESTART } from '../../mail/settings/reload.js';
 import { MAIL, mailSettings } from '../../mail/settings/settings.js';
 import { ATLASD, atlasSettings } from '../../store/settings/atlas-settings.js';
 import { configFileOf, type FileSet, SERVICE_HOME, type ServiceName, textIn } from './protocol.js';
@@ -16,7 +15,7 @@ const RESTART_SETTINGS: Readonly<Record<ServiceName, readonly Setting[]>> = {
   'helios-atlasd': Object.values<Setting>(atlasSettings).filter(
     ({ set, secret, scope }) => set !== 'live' && secret !== true && scope !== 'cluster',
   ),
-  'helios-smtp': [...NEEDS_RESTART].map((key) => mailSettings[key]),
+  'helios-smtp': Object.values<Setting>(mailSettings).filter(({ needsRestart }) => needsRestart),
 };
 
 /** Takes secret files from the node's folder instead of this machine. */

@@ -40,7 +40,7 @@ import { PolicyMetrics } from './metrics.js';
 import type { PolicyRequest } from './protocol.js';
 import { rateLimitReply } from './replies.js';
 import { Reservations } from './reservations.js';
-import { type PolicyConfig, type PolicySettings, policySettings } from './settings.js';
+import { type PolicyConfig, policySettings } from './settings.js';
 
 export interface PolicyParts {
   readonly config: PolicyConfig;
@@ -49,13 +49,6 @@ export interface PolicyParts {
   readonly log: Logger;
 }
 
-const NEEDS_RESTART: ReadonlySet<keyof PolicySettings> = new Set([
-  ...(['nodeId', 'storeCluster', 'storeDns', 'commandTimeoutMs'] as const),
-  'storeZone',
-  'storeLearnsMembers',
-  ...(['ratePrefix', 'namespace'] as const),
-  ...(['listen', 'metricsHost', 'metricsPort', 'logFormat'] as const),
-]);
 const HEARTBEAT_MS = 2_000;
 const HEARTBEAT_TIMEOUT_MS = 8_000;
 
@@ -147,7 +140,7 @@ export class PolicyServer {
   /** Returns the changes that need a restart. Throws ConfigError before changing anything. */
   reload(next: PolicyConfig): readonly string[] {
     const { log } = this.#deps;
-    const reload = planStoreReload(policySettings, NEEDS_RESTART, this.#deps.config, next);
+    const reload = planStoreReload(policySettings, this.#deps.config, next);
     const { config } = reload;
     const exemptions = readExemptions(config, log);
     reload.updateCredentials(this.#calls.store, readStoreFiles(config));

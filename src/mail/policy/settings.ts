@@ -51,6 +51,7 @@ export const policySettings = {
     listenAddressKind,
     '127.0.0.1:10031',
     'address to listen on: host:port, or the path of a Unix socket',
+    { needsRestart: true },
   ),
   trusted: setting(
     'policy.trusted',
@@ -81,6 +82,7 @@ export const policySettings = {
     metricsPort.kind,
     '8100',
     'HTTP: /metrics /healthz /livez /readyz; 0: any free port',
+    { needsRestart: true },
   ),
   logLevel,
   logFormat,

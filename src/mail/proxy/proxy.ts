@@ -22,7 +22,7 @@ import { mailKeys } from '../keys.js';
 import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { openStore } from '../settings/open-store.js';
 import type { MailPort } from '../settings/ports.js';
-import { CREDENTIAL_SETTINGS, planStoreReload } from '../settings/store-reload.js';
+import { planStoreReload } from '../settings/store-reload.js';
 import { startProxyReports } from '../status/proxy-reports.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import { Affinity } from './affinity.js';
@@ -32,7 +32,7 @@ import { ProxyListener } from './listener.js';
 import { ProxyMetrics } from './metrics.js';
 import { NodePool, type ProxyNode } from './node-pool.js';
 import { NodeWatch } from './node-watch.js';
-import { type ProxyConfig, type ProxySettings, proxySettings } from './settings.js';
+import { type ProxyConfig, proxySettings } from './settings.js';
 
 export interface ProxyParts {
   readonly config: ProxyConfig;
@@ -44,11 +44,6 @@ export interface ProxyParts {
   readonly clock: Clock;
   readonly log: Logger;
 }
-
-const RELOADABLE: readonly string[] = [...CREDENTIAL_SETTINGS, 'tlsCert', 'tlsKey', 'logLevel'];
-const NEEDS_RESTART = new Set(
-  Object.keys(proxySettings).filter((key) => !RELOADABLE.includes(key)) as (keyof ProxySettings)[],
-);
 
 export class SmtpProxy {
   #config: ProxyConfig;
@@ -159,7 +154,7 @@ export class SmtpProxy {
     tls,
     storeTls,
   }: Pick<ProxyParts, 'config' | 'tls' | 'storeTls'>): readonly string[] {
-    const reload = planStoreReload(proxySettings, NEEDS_RESTART, this.#config, config);
+    const reload = planStoreReload(proxySettings, this.#config, config);
     this.#config = reload.config;
     // A port with implicit TLS stays open until a restart, and needs a certificate.
     if (tls !== null) this.#listener.tls = tls;

@@ -1,15 +1,27 @@
 // The settings of helios-proxy. Settings in common with mail nodes reuse their definitions.
 
 import { choice, duration, integer, optional, text } from '../../config/kinds.js';
-import { defineProgram, setting, type Values } from '../../config/setting.js';
+import { defineProgram, type Rows, setting, type Values } from '../../config/setting.js';
 import { mailSettings } from '../settings/settings.js';
+import { CREDENTIAL_SETTINGS } from '../settings/store-reload.js';
 
 const { storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
 const { storeCa, storeCert, storeKey, storeVerify } = mailSettings;
 const { smtpHost, maxMessageBytes, idleTimeoutMs, tlsCert, tlsKey } = mailSettings;
 const { proxyFrom, metricsHost, logLevel, logFormat } = mailSettings;
 
-export const proxySettings = {
+const RELOADABLE: readonly string[] = [...CREDENTIAL_SETTINGS, 'tlsCert', 'tlsKey', 'logLevel'];
+
+/** The proxy reloads only `RELOADABLE`, even where a mail node reloads the same setting. */
+function withRestarts<R extends Rows>(rows: R): R {
+  const marked = Object.entries(rows).map(([key, row]) => [
+    key,
+    { ...row, needsRestart: !RELOADABLE.includes(key) },
+  ]);
+  return Object.fromEntries(marked);
+}
+
+export const proxySettings = withRestarts({
   storeUrl,
   storePassword: mailSettings.storePassword,
   storeDns,
@@ -124,7 +136,7 @@ export const proxySettings = {
   ),
   logLevel,
   logFormat,
-};
+});
 
 export type ProxySettings = typeof proxySettings;
 export type ProxyConfig = Values<ProxySettings>;

@@ -106,7 +106,7 @@ const dkimKey: Kind<DkimKeyFile> = kind(
 );
 
 export const mailSettings = {
-  nodeId: setting('node_id', nodeId(), '<host name>', 'name of this node'),
+  nodeId: setting('node_id', nodeId(), '<host name>', 'name of this node', { needsRestart: true }),
   storeUrl: setting(
     'store.url',
     storeUrl,
@@ -126,12 +126,14 @@ export const mailSettings = {
     boolean(),
     'false',
     'connect to store.url as a Redis Cluster; also detected automatically',
+    { needsRestart: true },
   ),
   storeDns: setting(
     'store.dns',
     list(dnsServer),
     '',
     'DNS servers for valkey+srv://, as address or address:port; empty: the system resolvers',
+    { needsRestart: true },
   ),
   storeDiscoverySecret: setting(
     'store.discovery_secret',
@@ -145,27 +147,32 @@ export const mailSettings = {
     text('name', 'the name of a zone, or nothing', /^/),
     '',
     'prefer store nodes with this availability_zone; empty: no preference',
+    { needsRestart: true },
   ),
   storeLearnsMembers: setting(
     'store.learn_members',
     boolean(),
     'true',
     'also fail over to Helios members that store.url does not list',
+    { needsRestart: true },
   ),
   commandTimeoutMs: setting(
     'store.command_timeout',
     duration('10ms', '1m'),
     '1s',
     'calls move on from a store node that is silent for this long; rises while the store is slow',
+    { needsRestart: true },
   ),
   ratePrefix: setting(
     'store.rate_limit_prefix',
     prefix,
     'elemta:ratelimit:',
     'prefix of rate limit keys',
-    { flag: 'valkey-key-prefix', alias: 'key-prefix' },
+    { flag: 'valkey-key-prefix', alias: 'key-prefix', needsRestart: true },
   ),
-  namespace: setting('store.namespace', prefix, 'helios:mail:', 'prefix of all other keys'),
+  namespace: setting('store.namespace', prefix, 'helios:mail:', 'prefix of all other keys', {
+    needsRestart: true,
+  }),
   storeCa: setting('store.tls.ca', file, '', 'CA of the store'),
   storeCert: setting('store.tls.cert', file, '', 'client certificate for the store'),
   storeKey: setting('store.tls.key', file, '', 'key of store.tls.cert'),
@@ -175,15 +182,19 @@ export const mailSettings = {
     host(),
     '127.0.0.1',
     'address to listen on; 0.0.0.0: all of IPv4; :: all of IPv4 and IPv6',
+    { needsRestart: true },
   ),
-  smtpPort: setting('smtp.port', port, '2525', 'SMTP port'),
+  smtpPort: setting('smtp.port', port, '2525', 'SMTP port', { needsRestart: true }),
   smtpPorts: setting(
     'smtp.ports',
     list(portKind),
     '',
     'replaces smtp.port: 25 for relay; 587 and 465 for authenticated submission; others as submission:2587',
+    { needsRestart: true },
   ),
-  hostname: setting('smtp.hostname', host(), '<host name>', 'host name announced in SMTP'),
+  hostname: setting('smtp.hostname', host(), '<host name>', 'host name announced in SMTP', {
+    needsRestart: true,
+  }),
   banner: setting(
     'smtp.banner',
     text('text', 'one line', /^/),
@@ -219,6 +230,7 @@ export const mailSettings = {
     duration('100ms', '10m', 'at once'),
     '20s',
     'how long shutdown waits for running transactions and deliveries',
+    { needsRestart: true },
   ),
   mynetworks: setting(
     'smtp.mynetworks',
@@ -309,24 +321,29 @@ export const mailSettings = {
     'false',
     'allow AUTH on unencrypted connections',
   ),
-  proxyPort: setting('proxy.port', port, '0', 'port for helios-proxy; 0: any free port'),
+  proxyPort: setting('proxy.port', port, '0', 'port for helios-proxy; 0: any free port', {
+    needsRestart: true,
+  }),
   proxyAddress: setting(
     'proxy.address',
     host(),
     '<smtp.host, or the first address of this machine>',
     'where helios-proxy reaches this node',
+    { needsRestart: true },
   ),
   proxyWeight: setting(
     'proxy.weight',
     integer(1, 100),
     '1',
     'share of the clients that helios-proxy gives to this node, relative to the other nodes',
+    { needsRestart: true },
   ),
   region: setting(
     'proxy.region',
     text('name', 'a name', /^[\w.-]*$/),
     '',
     'region of this node; helios-proxy prefers nodes of its own region',
+    { needsRestart: true },
   ),
   limits: setting(
     'limits',
@@ -339,6 +356,7 @@ export const mailSettings = {
     duration('500ms', '24h'),
     '1m',
     "how long a dead node's sessions stay listed",
+    { needsRestart: true },
   ),
   retryScheduleMs: setting(
     'queue.retry_schedule',
@@ -405,18 +423,21 @@ export const mailSettings = {
     duration('100ms', '5m'),
     '5s',
     'how long clients wait for the store before it counts as down and mail gets 451',
+    { needsRestart: true },
   ),
   orphanTtlMs: setting(
     'queue.orphan_ttl',
     duration('1s', '24h'),
     '30m',
     'how long the parts of an incomplete message are kept',
+    { needsRestart: true },
   ),
   failedRetentionMs: setting(
     'queue.failed_retention',
     duration('1s', '8760h'),
     '168h',
     'how long failed messages are listed, and kept for a resend',
+    { needsRestart: true },
   ),
   dkimKeys: setting(
     'dkim.keys',
@@ -569,19 +590,22 @@ export const mailSettings = {
   ...listSettings,
   ...historySettings,
   ...bounceSettings,
-  metricsHost: setting('metrics.host', host(), '127.0.0.1', 'address of the HTTP listener'),
+  metricsHost: setting('metrics.host', host(), '127.0.0.1', 'address of the HTTP listener', {
+    needsRestart: true,
+  }),
   metricsPort: setting(
     'metrics.port',
     port,
     '8080',
     'HTTP: /metrics /healthz /livez /readyz /sessions /queue /nodes',
+    { needsRestart: true },
   ),
   metricsToken: setting(
     'metrics.token',
     optional(password()),
     '',
     'password for /sessions /queue /nodes; without it nobody can read or change queued mail',
-    { secret: true },
+    { secret: true, needsRestart: true },
   ),
   logLevel: setting(
     'log.level',
@@ -589,7 +613,9 @@ export const mailSettings = {
     'info',
     'minimum log level',
   ),
-  logFormat: setting('log.format', choice(['text', 'json']), 'text', 'log format'),
+  logFormat: setting('log.format', choice(['text', 'json']), 'text', 'log format', {
+    needsRestart: true,
+  }),
 };
 
 export type MailSettings = typeof mailSettings;

@@ -27,17 +27,15 @@ export interface StoreReloadPlan<R extends Rows> extends ReloadPlan<R> {
 /** Like planReload(). Credentials that are meant for another store wait for the restart too. */
 export function planStoreReload<R extends Rows>(
   rows: R,
-  needsRestart: ReadonlySet<keyof R>,
   before: Values<R> & CredentialConfig,
   next: Values<R> & CredentialConfig,
 ): StoreReloadPlan<R> {
   if (!isSameStore(before.storeUrl, next.storeUrl)) {
-    const fixed = new Set<keyof R>([...needsRestart, ...CREDENTIAL_SETTINGS]);
-    return { ...planReload(rows, fixed, before, next), updateCredentials() {} };
+    return { ...planReload<R>(rows, before, next, CREDENTIAL_SETTINGS), updateCredentials() {} };
   }
   const { username, password } = next.storeUrl;
   const storeUrl = { ...before.storeUrl, username, password };
-  const plan = planReload(rows, needsRestart, before, { ...next, storeUrl });
+  const plan = planReload<R>(rows, before, { ...next, storeUrl });
   const isComplete = isDeepStrictEqual(storeUrl, next.storeUrl);
   const login = { username, password: storeAddressOf(next).password };
   const discoverySecrets = next.storeDiscoverySecret;
