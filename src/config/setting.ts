@@ -102,6 +102,8 @@ interface ProgramSpec<R extends Rows> {
   readonly name: string;
   readonly summary: string;
   readonly rows: R;
+  /** The keys of the rows that --help lists, by default all. --help-all also lists the others. */
+  readonly common?: readonly string[];
   /** Redis parameters that have no YAML key or environment variable. */
   readonly redisRows: readonly Setting[];
   /** Settings accepted only in the YAML file. */
@@ -120,7 +122,9 @@ export interface Program<R extends Rows> extends ProgramSpec<R> {
   readonly byOption: ReadonlyMap<string, Setting>;
 }
 
-export function defineProgram<R extends Rows>(facts: ProgramSpec<R>): Program<R> {
+export function defineProgram<R extends Rows>(
+  facts: ProgramSpec<R> & { readonly common?: readonly NoInfer<keyof R & string>[] },
+): Program<R> {
   const rows = Object.values<Setting>(facts.rows);
   const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileSettingFor)];
   const known = [...own, ...(facts.legacy ?? [])];

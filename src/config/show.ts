@@ -1,8 +1,9 @@
-// Renders settings for --help, --check-config and the reference manual.
+// Renders settings for --check-config and the reference manual.
 
-import { packageVersion } from '../platform/process.js';
+import { outputColumns, packageVersion } from '../platform/process.js';
+import { helpText } from './help.js';
 import { REDACTED } from './kinds.js';
-import { envNameOf, flagOf, namesOf, type Program, type Rows, type Setting } from './setting.js';
+import { flagOf, namesOf, type Program, type Rows, type Setting } from './setting.js';
 import type { Loaded, ParsedInvocation } from './sources.js';
 
 /** The output of --help, --version or --check-config. */
@@ -10,41 +11,10 @@ export function infoText<R extends Rows>(
   program: Program<R>,
   command: ParsedInvocation<Pick<Loaded<R>, 'origins'>>,
 ): string {
-  if (command.do === 'help') return helpText(program);
+  if (command.do === 'help') return helpText(program, command.showsAll === true, outputColumns());
   if (command.do === 'version') return `${program.name} ${packageVersion()}\n`;
   return effectiveConfig(program.rows, command.config.origins);
 }
-
-function helpText<R extends Rows>({ name, summary, rows, ...program }: Program<R>): string {
-  const settings = Object.values<Setting>(rows).map((row) => {
-    const defaultNote = row.fallback === '' ? '' : ` (default ${row.fallback})`;
-    const variable = envNameOf(program.prefix, row);
-    const inFile = row.secret === true ? ` [${variable}_FILE: read from a file]` : '';
-    return `  -${flagOf(row)} <${row.kind.name}>\n      ${row.help}${defaultNote} [${variable}]${inFile}`;
-  });
-  return `Usage: ${name} [-name=value | --name value]...
-
-${summary}
-
-Options:
-  -config <file>
-      YAML file with settings [${program.fileVariable}]
-  -check-config
-      print the settings in effect and where each came from, and exit
-  -help
-      print this and exit
-  -version
-      print the version and exit
-${settings.join('\n')}
-
-Precedence: flags, then environment variables, then the file, then defaults.
-${program.redisRows.length === 0 ? '' : REDIS_HELP}`;
-}
-
-const REDIS_HELP = `Options of redis-server, such as --port and --appendfsync, are accepted too.
-So is a redis.conf or valkey.conf as the first argument.
-Ignored options are reported.
-`;
 
 /**
  * Prints the effective settings as YAML, with secrets redacted and each value's source in a

@@ -53,7 +53,7 @@ export type DerivedDefaults<R extends Rows> = {
 
 /** What a command line asks a program to do. */
 export type ParsedInvocation<T> =
-  | { readonly do: 'help' }
+  | { readonly do: 'help'; readonly showsAll?: boolean }
   | { readonly do: 'version' }
   | { readonly do: 'check' | 'run'; readonly config: T };
 
@@ -65,6 +65,7 @@ export function readCommand<R extends Rows, T>(
 ): ParsedInvocation<T> {
   const sources = new Sources(program);
   const options = sources.readOptions(argv);
+  if (options.get('help-all') === 'true') return { do: 'help', showsAll: true };
   if (options.get('help') === 'true') return { do: 'help' };
   if (options.get('version') === 'true') return { do: 'version' };
   const file = sources.readFileAndVariables(options, env);
@@ -74,7 +75,7 @@ export function readCommand<R extends Rows, T>(
 
 const COMMON_OPTIONS: ReadonlyMap<string, FlagArgument> = new Map([
   ['config', 'value'],
-  ...['check-config', 'help', 'version'].map((name) => [name, 'boolean'] as const),
+  ...['check-config', 'help', 'help-all', 'version'].map((name) => [name, 'boolean'] as const),
 ]);
 
 export class Sources<R extends Rows> {

@@ -165,6 +165,11 @@ export function environment(name: string): string | undefined {
   return process.env[name];
 }
 
+/** The width of the terminal, or 80 if standard output is not a terminal. */
+export function outputColumns(): number {
+  return process.stdout.columns || 80;
+}
+
 /** The arguments after the script name. */
 export function commandLine(): readonly string[] {
   return process.argv.slice(2);

@@ -119,7 +119,8 @@ const GLOBAL_OPTIONS: readonly (readonly [flags: string, help: string])[] = [
 ];
 
 const HELP_FOOTER = `
-Without --host, --port or --url, helios-cli connects to the profile's URL, VALKEY_URL or 127.0.0.1.
+Without --host, --port or --url, helios-cli connects to the profile's URL,
+VALKEY_URL or 127.0.0.1.
 With --host or --port, the profile still supplies the login and TLS.
 One node is enough: the other nodes are discovered automatically.
 
@@ -140,6 +141,7 @@ export async function runCli(args: readonly string[], terminal: Terminal): Promi
     .version(`helios-cli ${packageVersion()}`, '-v, --version', 'print the version')
     .exitOverride()
     .showSuggestionAfterError()
+    .configureHelp({ minWidthToWrap: 20 })
     .addHelpText('after', HELP_FOOTER)
     .configureOutput({
       writeOut: (text) => text.trimEnd().split('\n').forEach(terminal.out),
