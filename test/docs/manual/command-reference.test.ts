@@ -143,6 +143,8 @@ ${newer.join('\n')}
 - \`BYPOLYGON\` in \`GEOSEARCH\` and \`GEOSEARCHSTORE\`
 - \`DIFF\`, \`DIFF1\`, \`ANDOR\` and \`ONE\` in \`BITOP\`
 - \`IDMP\` and \`IDMPAUTO\` in \`XADD\`
+- \`CLAIM\` in \`XREADGROUP\`
+- \`SAFE\` and \`FAILOVER\` in \`SHUTDOWN\`
 - \`AGGREGATE COUNT\` in sorted-set unions and intersections
 
 ## Internal commands

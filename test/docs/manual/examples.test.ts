@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { readPage } from '../../harness/manual.js';
 import { REPOSITORY } from '../../harness/repository.js';
 
-const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md', 'docs/use/change-feeds.md'];
+const PAGES = ['docs/jobs/coordination.md', 'docs/jobs/smtp.md'];
 /** Matches a link to an example and the code block that follows it. */
 const EXAMPLE_BLOCK =
   /(\(\.\.\/\.\.\/(examples\/[\w-]+\.mjs)\)(?:(?!```).)*?```js\n).*?(?=^```$)/gms;

@@ -113,7 +113,7 @@ export const scriptCommands: readonly Command[] = [
     docs: ['7.0.0', COMPLEXITY, 'Runs a cached Lua script that does not write, on this node only.'],
   }),
   row('script|load', 3, ['noscript', 'stale'], scriptLoad, {
-    differs: 'It is refused above [a limit](../use/compatibility.md#script-cache).',
+    differs: 'It is refused above [a limit](scripts.md#script-cache).',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     logged: true,
     docs: ['2.6.0', 'O(N) for N bytes', 'Adds a Lua script to the cache and returns its SHA1.'],
