@@ -2,6 +2,8 @@
 // diagnostics and the leader's decisions all follow from this table. A healthy member has none.
 // Members exchange conditions by name, so a released name must not change.
 
+import { REPLY_PHRASES } from './error-replies.js';
+
 export interface ConditionEffects {
   /** For the manual and the dashboard. */
   readonly meaning: string;
@@ -42,7 +44,7 @@ const OUT_OF_SERVICE = {
 
 const NOT_EXECUTED = 'the command was not executed';
 const GO_ELSEWHERE = `${NOT_EXECUTED}. Connect to another node`;
-const REMOVED_REPLY = `CLUSTERDOWN This node was removed from the cluster; ${GO_ELSEWHERE}`;
+const REMOVED_REPLY = `CLUSTERDOWN ${REPLY_PHRASES.removedNode}; ${GO_ELSEWHERE}`;
 
 /** If several conditions refuse a command, the first one supplies the reply. */
 const TABLE = {

@@ -46,13 +46,14 @@ export type ErrorCode =
   | 'WRONGTYPE';
 
 /**
- * Phrases that identify an `ERR` reply of Helios. The node builds the reply from the phrase.
+ * Phrases that identify an error reply of Helios. The node builds the reply from the phrase.
  * Released versions send and expect these words, so they cannot change.
  */
 export const REPLY_PHRASES = {
   featureLevel: 'needs feature level',
   forceOverrides: 'add FORCE',
   removedMember: 'was removed from this cluster',
+  removedNode: 'This node was removed from the cluster',
   discoverySecret: 'discovery secret',
 } as const;
 
@@ -142,6 +143,11 @@ export function isOutOfConnections(error: unknown): boolean {
 /** The option FORCE overrides this refusal. */
 export function needsForce(error: unknown): boolean {
   return reasonOf(error).includes(REPLY_PHRASES.forceOverrides);
+}
+
+/** The node that replied was removed from its cluster. It closes the connection next. */
+export function isFromRemovedNode(error: unknown): boolean {
+  return reasonOf(error).includes(REPLY_PHRASES.removedNode);
 }
 
 /** RAFT.ADDPEER has refused a node that still has the data of a removed member. */

@@ -32,6 +32,13 @@ export type CommandWords = readonly (string | number | Buffer)[];
 const REPLY_TIMEOUT_MS = 40_000;
 /** Texts of OpenSSL and Node. */
 const NO_TLS_HANDSHAKE = /wrong version number|packet length too long|before secure TLS|ETIMEDOUT/;
+/** How other servers begin. A RESP reply never starts with a digit, a letter or a zero byte. */
+const FOREIGN_PROTOCOLS: readonly (readonly [name: string, start: RegExp])[] = [
+  ['SMTP', /^[245]\d\d[ -]/],
+  ['HTTP', /^HTTP\//],
+  // The SETTINGS frame of HTTP/2.
+  ['gRPC', /^\0\0.\cD/s],
+];
 
 export class NodeClient {
   readonly at: NodeAddress;
@@ -40,6 +47,8 @@ export class NodeClient {
   readonly #connectTimeoutMs: number;
   readonly #tls: ConnectionOptions | null;
   #lastError: Error | null = null;
+  /** Set if the server's first bytes belong to another protocol, such as `SMTP`. */
+  #foreignProtocol: string | undefined;
 
   /** `connectMs` also limits how long the node may take to accept the login. */
   constructor(at: NodeAddress, access: NodeCredentials, connectMs: number) {
@@ -71,6 +80,7 @@ export class NodeClient {
     this.#redis.on('connect', () => {
       this.#redis.stream.once('data', (chunk: Buffer) => {
         const reply = chunk.toString('latin1');
+        this.#foreignProtocol = FOREIGN_PROTOCOLS.find(([, start]) => start.test(reply))?.[0];
         if (isOutOfConnections(reply)) this.#lastError = new Error(reply.slice(1).trim());
       });
     });
@@ -120,6 +130,13 @@ export class NodeClient {
   }
 
   #connectionError(cause: Error): UnreachableError {
+    if (this.#foreignProtocol !== undefined) {
+      const advice = 'use the Redis client port of a store node (6379 by default)';
+      return new UnreachableError(
+        `${this.address} speaks ${this.#foreignProtocol}: ${advice}`,
+        false,
+      );
+    }
     const reason = cause.message;
     if (isLoginRejected(reason)) return new LoginRejectedError(this.address);
     if (this.#tls !== null && NO_TLS_HANDSHAKE.test(reason)) {
@@ -137,9 +154,12 @@ export class NodeClient {
 
 /** Explains a failure that TLS settings can cause. Returns null for any other failure. */
 function tlsDiagnosis(reason: string, tls: ConnectionOptions | null): string | null {
-  const isClosed = /closed|EPIPE|ECONNRESET|Protocol error|SSL alert number/.test(reason);
+  const isClosed = /closed|EPIPE|ECONNRESET|Protocol error|Unknown RESP type|SSL alert number/.test(
+    reason,
+  );
   if (tls === null) {
-    const advice = 'check that this is the Redis client port, and whether it needs --tls';
+    const advice =
+      'check that this is the Redis client port, not the Raft port, and whether it needs --tls';
     return isClosed ? `closed the connection: ${advice}` : null;
   }
   if (/self.signed|unable to (?:verify|get local issuer)/.test(reason)) {

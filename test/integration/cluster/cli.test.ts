@@ -1,8 +1,12 @@
 // helios-cli against real daemons: its output and exit status when the command succeeds, and when
 // the id, the address, the node or the leader does not exist.
 
+import { once } from 'node:events';
+import { createServer as createHttpServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FAULT_DAEMON } from '../../harness/faults.js';
@@ -115,6 +119,20 @@ describe('a command that succeeds', () => {
     expect(removed).toMatchObject({ code: 0, out: 'OK' });
     await waitForVoters(daemons[0]!, 3);
   });
+
+  it('status and doctor at a removed node say so after its restart', async () => {
+    const four = daemons[3]!;
+    const isRemoved = async () => (await ask(four.port, 'INFO raft')).includes('removed');
+    await eventually('node-4 knows of its removal', isRemoved);
+    await four.end('SIGTERM');
+    await four.start();
+    await eventually('node-4 remembers its removal', isRemoved);
+    for (const word of ['status', 'doctor']) {
+      const { code, error } = await at(four, word);
+      expect(code).toBe(1);
+      expect(error).toContain(`:${four.port} was removed from the cluster: connect to a member`);
+    }
+  });
 });
 
 describe('a command that is refused', () => {
@@ -170,6 +188,30 @@ describe('a command that is refused', () => {
     const elsewhere = await cli(['--host', 'no.such.host.invalid', 'status']);
     expect(elsewhere.code).toBe(1);
     expect(elsewhere.error).toMatch(/no\.such\.host\.invalid:6379 cannot be reached/);
+  });
+});
+
+describe('a command at the wrong port', () => {
+  it.each([
+    ['SMTP', () => createServer((socket) => socket.resume().end('220 mx.example.org ESMTP\r\n'))],
+    ['SMTP', () => createServer((socket) => socket.resume().end('421 You talk too soon\r\n'))],
+    ['HTTP', () => createHttpServer()],
+    ['gRPC', () => createHttp2Server()],
+  ])('says that the port speaks %s', async (protocol, create) => {
+    const server = create().listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    for (const words of [['status'], ['get', 'a'], ['queue']]) {
+      const { code, error } = await cli(['--port', String(port), ...words]);
+      expect(code).toBe(1);
+      expect(error).toContain(`127.0.0.1:${port} speaks ${protocol}: use the Redis client port`);
+    }
+  });
+
+  it('suspects the Raft port if the node closes the connection', async () => {
+    const { error } = await cli(['--port', String(daemons[0]!.raftPort), 'status']);
+    expect(error).toContain('not the Raft port');
   });
 });
 

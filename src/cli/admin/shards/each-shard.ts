@@ -1,6 +1,8 @@
 // Runs a subcommand on every shard, starting with the shard of the connected node.
 
+import { isFromRemovedNode } from '../../../base/error-replies.js';
 import { pluralize } from '../../../base/quantities.js';
+import { CliError } from '../errors.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS } from '../subcommand.js';
 import { addressOf, askAboutShards, isUnsharded } from './shard-view.js';
@@ -18,6 +20,10 @@ export async function atEachShard(
   { needsAll = false } = {},
 ): Promise<Answer> {
   const shards = await askAboutShards(session, 'LIST').catch(async (error: unknown) => {
+    if (isFromRemovedNode(error)) {
+      const { address } = await session.connected();
+      throw new CliError(`${address} was removed from the cluster: connect to a member`);
+    }
     if (needsAll && !(await isUnsharded(session))) throw error;
     return [];
   });
