@@ -129,6 +129,31 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
     await page.getByRole('cell', { name: 'checkout' }).waitFor();
   });
 
+  it("hides Helios's own keys and slow commands until the user asks for them", async () => {
+    const mailNode = await RespClient.connect('127.0.0.1', daemon.port, 30_000);
+    onTestFinished(() => mailNode.close());
+    for (const line of ['AUTH pw', 'CLIENT SETNAME helios-smtp-1', 'SADD helios:mail:own a'])
+      await mailNode.call(line.split(' '));
+    await run('SADD my-helios:set a');
+    const page = await logIn('default');
+    const entry = (text: string): Locator => page.locator('tbody').getByText(text);
+    const showsOnRequest = async (users: string, own: string): Promise<void> => {
+      await entry(users).waitFor();
+      expect(await entry(own).count()).toBe(0);
+      await page.getByRole('link', { name: "Show Helios's own" }).click();
+      await entry(own).waitFor();
+      await page.getByRole('link', { name: "Hide Helios's own" }).click();
+      await entry(own).waitFor({ state: 'detached' });
+    };
+    await page.getByLabel('Type', { exact: true }).selectOption('set');
+    await showsOnRequest('my-helios:set', 'helios:mail:own');
+    await page.getByLabel('Pattern').fill('helios:mail:*');
+    await page.getByLabel('Pattern').press('Enter');
+    await entry('helios:mail:own').waitFor();
+    await navigate(page, 'Activity');
+    await showsOnRequest('SADD my-helios:set', 'SADD helios:mail:own');
+  });
+
   it('denies the slow log to a user without SLOWLOG', async () => {
     const page = await logIn('reader');
     await navigate(page, 'Activity');

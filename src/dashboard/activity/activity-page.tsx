@@ -8,12 +8,14 @@ import type {
 } from '../../base/inspection.js';
 import { Card, Empty } from '../components/card.js';
 import { Sections, type ViewSection } from '../components/controls.js';
+import { InternalSwitch, useInternal } from '../components/internal-switch.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { Badge, Time } from '../components/values.js';
 import { bytes, count, duration, latency, pluralize } from '../format.js';
 import { KeyDrawer } from '../keys/key-drawer.js';
 import { useApi } from '../shell/polling.js';
+import { withQuery } from '../shell/url.js';
 import { CpuSample } from './cpu-usage.js';
 
 const POLLING = { everyMs: 5000, timeoutMs: REPORT_TIMEOUT_MS };
@@ -65,7 +67,8 @@ export function ActivityPage() {
 }
 
 function Slowlog() {
-  const slowlog = useApi<SlowlogReport>('v1/activity/slowlog', POLLING);
+  const path = withQuery('v1/activity/slowlog', { internal: useInternal() });
+  const slowlog = useApi<SlowlogReport>(path, POLLING);
   const empty = (
     <Empty icon="activity" title="No slow commands">
       Commands that exceed <code>slowlog-log-slower-than</code> (10 ms by default) on any node
@@ -73,7 +76,7 @@ function Slowlog() {
     </Empty>
   );
   return (
-    <Card title="Slow log">
+    <Card title="Slow log" tools={<InternalSwitch what="commands" />}>
       <LoadedReport from={slowlog}>
         {({ entries }) => (
           <Table

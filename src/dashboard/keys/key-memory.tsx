@@ -23,7 +23,7 @@ export function KeyMemory() {
   const pattern = `${prefix?.replace(/[*?[]/g, '\\$&')}*`;
   const tools = (
     <>
-      {prefix && <a href={linkTo('keys', { pattern, db })}>Browse these keys</a>}
+      {prefix && <a href={linkTo('keys', { pattern, db, internal: 'show' })}>Browse these keys</a>}
       <Button onClick={memory.reload}>Refresh</Button>
     </>
   );

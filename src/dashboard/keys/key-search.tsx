@@ -1,6 +1,7 @@
 // Searches keys by pattern, type and database.
 
 import type { KeySearchPage } from '../../base/inspection.js';
+import { isInternalKey } from '../../base/internal-names.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty } from '../components/card.js';
 import {
@@ -10,6 +11,7 @@ import {
   SearchInput,
   SearchSelect,
 } from '../components/controls.js';
+import { InternalSwitch, useInternal } from '../components/internal-switch.js';
 import { Pager, usePages } from '../components/pager.js';
 import { LoadedReport, REPORT_TIMEOUT_MS } from '../components/report.js';
 import { api } from '../connection.js';
@@ -39,14 +41,22 @@ async function loadPage(query: UrlParams, start: string | undefined): Promise<Ke
 
 export function KeySearch() {
   const { pattern, type, db } = useUrl().params;
-  const query = { pattern, type, db };
+  const internal = useInternal();
+  const asksForInternal = isInternalKey(pattern ?? '');
+  const query = { pattern, type, db, internal: asksForInternal ? 'show' : internal };
   const scope = JSON.stringify(query);
   const pages = usePages(scope);
   const start = pages.cursors.at(-1);
   const found = usePoll(`${scope} ${start}`, () => loadPage(query, start), { everyMs: 0, scope });
   const isFiltered = Boolean(pattern || type || start);
+  const tools = (
+    <>
+      {!asksForInternal && <InternalSwitch what="keys" />}
+      <Button onClick={found.reload}>Refresh</Button>
+    </>
+  );
   return (
-    <Card title="Keys" tools={<Button onClick={found.reload}>Refresh</Button>}>
+    <Card title="Keys" tools={tools}>
       <SearchForm>
         <SearchInput name="pattern" label="Pattern, such as user:*" />
         <SearchSelect name="type" label="Type" choices={TYPES} />

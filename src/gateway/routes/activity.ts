@@ -18,9 +18,14 @@ export const activityRoutes: readonly Route[] = [
       path: '/v1/activity/slowlog',
       permission: REPORT_PERMISSIONS.slowlog,
       summary: 'The latest slow commands of all nodes',
-      input: z.object({}),
+      input: z.object({
+        internal: z
+          .enum(['show', 'hide'])
+          .default('show')
+          .describe('The commands of the mail programs'),
+      }),
     },
-    ({ server, caller }) => clusterSlowlog(new Viewer(server, caller!.user)),
+    ({ server, caller, input }) => clusterSlowlog(new Viewer(server, caller!.user), input.internal),
   ),
   route(
     {

@@ -62,6 +62,7 @@ export const keyRoutes: readonly Route[] = [
         db: database.default(0),
         pattern: z.string().max(256).default('*'),
         type: z.enum(KEY_TYPES).optional(),
+        internal: z.enum(['show', 'hide']).default('show').describe("Helios's own keys"),
         limit: z.coerce.number().int().min(1).max(200).default(50),
         cursor: z
           .string()

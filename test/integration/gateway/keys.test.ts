@@ -272,6 +272,30 @@ describe('memory by prefix', () => {
   });
 });
 
+describe("Helios's own entries", () => {
+  it('stay in a key search, unless the caller hides them', async () => {
+    fill(120, (at) => `${at % 2 ? 'helios:mail' : 'elemta:ratelimit'}:${at}`);
+    await run('SET helios-fan v');
+    expect(await search()).toHaveLength(121);
+    const page = await get<KeySearchPage>('/v1/keys', { internal: 'hide' });
+    expect(page.keys).toMatchObject([{ key: 'helios-fan' }]);
+  });
+
+  it.each([
+    ['helios-smtp-mx1', true],
+    ['helios-policy-mx1', true],
+    ['helios-proxy', true],
+    ['helios-cli', false],
+    ['helios-library', false],
+  ])('include the slow commands of %s: %s', async (name, isHidden) => {
+    await run('CONFIG SET slowlog-log-slower-than 0', `CLIENT SETNAME ${name}`, 'SET marked v');
+    const isListed = async (query: Query): Promise<boolean> =>
+      JSON.stringify(await get('/v1/activity/slowlog', query)).includes('marked');
+    expect(await isListed({})).toBe(true);
+    expect(await isListed({ internal: 'hide' })).toBe(!isHidden);
+  });
+});
+
 describe('activity', () => {
   it('hides slow log arguments that may name an unreadable key', async () => {
     await run('CONFIG SET slowlog-log-slower-than 0', 'SET app:1 visible', 'SET x:proxy-key token');

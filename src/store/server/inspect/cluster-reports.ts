@@ -10,6 +10,7 @@ import type {
   KeySummary,
   SlowlogReport,
 } from '../../../base/inspection.js';
+import { isInternalClient } from '../../../base/internal-names.js';
 import { RefusedError } from '../sharding/link.js';
 import { topBy } from './heavy-hitters.js';
 import { LARGEST_KEYS_MAX, type MemoryQuery, type SearchQuery } from './key-scan.js';
@@ -122,9 +123,14 @@ function busiest<T extends CommandLoad & { readonly db?: number }>(
   return topBy(merged, ROWS_MAX, (row) => row[order]);
 }
 
-export async function clusterSlowlog(viewer: Viewer): Promise<SlowlogReport> {
+export async function clusterSlowlog(
+  viewer: Viewer,
+  internal: 'show' | 'hide' = 'show',
+): Promise<SlowlogReport> {
   const { answers, missing } = await askAllShards(viewer, 'slowlog', null);
-  const entries = answers.flatMap((shard) => shard.answers.flat());
+  const entries = answers
+    .flatMap((shard) => shard.answers.flat())
+    .filter(({ client_name }) => internal === 'show' || !isInternalClient(client_name));
   return { entries: topBy(entries, ACTIVITY_ROWS_MAX, ({ time }) => time), missing };
 }
 

@@ -3,6 +3,7 @@
 
 import { globMatches } from '../../../base/glob.js';
 import type { KeyMemoryReport, KeySummary, KeyType } from '../../../base/inspection.js';
+import { isInternalKey } from '../../../base/internal-names.js';
 import { Rng } from '../../../base/rng.js';
 import { Pacer } from '../../../platform/pacer.js';
 import type { Database } from '../../keyspace/database.js';
@@ -18,6 +19,8 @@ export interface SearchQuery {
   readonly db: number;
   readonly pattern: string;
   readonly type?: KeyType | undefined;
+  /** Shards before 0.11.0 ignore this, and show Helios's own keys. */
+  readonly internal?: 'show' | 'hide';
   readonly limit: number;
 }
 
@@ -61,6 +64,7 @@ export function searchShard(
   const pattern = parsePattern(query.pattern);
   const now = group.now();
   const matches = (key: string, slot: number): boolean =>
+    !(query.internal === 'hide' && isInternalKey(key)) &&
     (pattern === '*' || globMatches(pattern, key.slice(0, NAME_BYTES_MAX))) &&
     (query.type === undefined || typeName(db.table.valueAt(slot)!) === query.type) &&
     viewer.mayRead(db.index, key);
