@@ -49,7 +49,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
     mail/address/suppression-entry service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: `base/advice-commands
+  dashboard: `base/advice-commands base/internal-names
     base/inspection base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
   cli: `store/backup store/settings diagnostics mail ${MAIL}`,
