@@ -50,6 +50,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/cli/restore-keys.': ['ci'],
   'integration/client/': ['standard', 'in-process'],
   'integration/client/jobs/guest.': ['standard'],
+  'integration/client/program-exit.': ['ci'],
   'integration/cluster/degraded-members.': ['long'],
   'integration/cluster/formation.': ['ci', 'first'],
   'integration/cluster/quorum.': ['standard'],

@@ -32,7 +32,7 @@ export interface Clock {
 }
 
 /** Node's maximum timer delay. A longer delay overflows and fires after 1 ms. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 const RESOLVED = Promise.resolve();
 
 function suspendedMs(): number {

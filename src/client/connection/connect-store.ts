@@ -39,6 +39,7 @@ export interface StoreConnection extends JobStore {
   readonly up: boolean;
   /** Sets the credentials for later reconnections. `onWarning` reports if they do not work. */
   useCredentials(credentials: StoreCredentials): void;
+  /** Closes all connections, and stops the queues, schedules and watches that use this store. */
   close(): void;
 }
 

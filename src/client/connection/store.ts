@@ -11,6 +11,7 @@ import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { isTemporary } from '../calls/repeat.js';
+import { StoreLifecycle } from '../calls/store-lifecycle.js';
 import { repeatFor } from '../calls/time-limit.js';
 import type { Script } from '../jobs/lua.js';
 import {
@@ -20,6 +21,7 @@ import {
   type RedisClient,
   type StoreValue,
   type Waiter,
+  waiterWhileOpen,
 } from '../jobs/store.js';
 import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
@@ -75,6 +77,7 @@ interface BlockingConnection {
 export class Store implements JobStore {
   readonly clock: Clock;
   readonly entropy: Entropy;
+  readonly lifecycle = new StoreLifecycle();
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
   #zonePreference: ZonePreference | null;
@@ -98,7 +101,7 @@ export class Store implements JobStore {
 
   constructor(options: StoreOptions) {
     this.#options = options;
-    this.clock = options.clock;
+    this.clock = this.lifecycle.libraryClock(options.clock);
     this.entropy = options.entropy ?? systemEntropy;
     this.#clients = new StoreClients(options);
     this.#reads = new ReadConnections(options.clock);
@@ -320,6 +323,11 @@ export class Store implements JobStore {
   }
 
   openWaiter(): Waiter {
+    return waiterWhileOpen(this.lifecycle, () => this.#openFailoverWaiter());
+  }
+
+  /** A waiter that follows the main client to another node, and into cluster mode. */
+  #openFailoverWaiter(): Waiter {
     let open: BlockingConnection | null = null;
     let isClosed = false;
     let onLost: (() => void) | undefined;
@@ -372,7 +380,7 @@ export class Store implements JobStore {
     try {
       return await send();
     } catch (error) {
-      if (cluster || !hasErrorCode(error, ...SHARDED_CODES)) throw error;
+      if (cluster || this.#isClosed || !hasErrorCode(error, ...SHARDED_CODES)) throw error;
       this.#clusterSwitch ??= this.#switchToClusterMode();
       if (await settledWithin(this.clock, this.#clusterSwitch, commandTimeoutMs)) return send();
       throw new StoreUnavailableError('E_STORE_DOWN', `the store replied ${reasonOf(error)}`);
@@ -395,17 +403,31 @@ export class Store implements JobStore {
     });
   }
 
-  /** Undoes close(), and connects in the background. */
+  /** Undoes suspend(), and connects in the background. */
   reopen(): void {
     if (!this.#isClosed) return;
     this.#isClosed = false;
+    this.lifecycle.open();
     this.#isUp = false;
     this.#client = this.#openClient(this.isCluster);
     this.#memberFailover = this.#createMemberFailover();
     this.#zonePreference = this.#createZonePreference();
   }
 
+  /** Disconnects, and lets the process exit. The store's libraries continue after reopen(). */
+  suspend(): void {
+    this.#disconnect();
+    this.lifecycle.suspend();
+  }
+
+  /** Disconnects, and stops the store's libraries permanently. */
   close(): void {
+    this.#disconnect();
+    this.lifecycle.close();
+  }
+
+  #disconnect(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#loginCheck?.cancel();
     this.#zonePreference?.close();

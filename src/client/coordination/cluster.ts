@@ -21,7 +21,7 @@ import {
 } from '../../base/options.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { withStoreTimeout } from '../calls/time-limit.js';
-import { clockOf, entropyOf, type JobStore, storeTime } from '../jobs/store.js';
+import { clockOf, entropyOf, type JobStore, lifecycleOf, storeTime } from '../jobs/store.js';
 import { LeaderTasks, type LeaderWork } from './leader-tasks.js';
 import { Locks } from './locks.js';
 import { beat, configure, forget, keyOf, leave, want } from './scripts.js';
@@ -271,6 +271,10 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     this.#state = state;
     this.#heartbeatTimer?.cancel();
     this.#heartbeatTimer = clock.every(heartbeatMs, () => void this.#heartbeat().catch(onError));
+    lifecycleOf(this.#store).onClose(this, () => {
+      this.#stopHeartbeats();
+      this.#viewExpiresAt = Number.NEGATIVE_INFINITY;
+    });
     await this.#heartbeat();
   }
 
@@ -288,10 +292,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
    * store is unreachable; the lease then expires after `failureMs`.
    */
   async leave(): Promise<void> {
-    this.#heartbeatTimer?.cancel();
-    this.#heartbeatTimer = null;
-    this.#viewExpiryTimer?.cancel();
-    this.#leaderTasks.follow(null);
+    this.#stopHeartbeats();
     await this.#pendingHeartbeat;
     this.#viewExpiresAt = Number.NEGATIVE_INFINITY;
     this.#resign();
@@ -313,6 +314,13 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     }
     await this.#store.script(configure, this.#keysFor('config'), [text], this.#options.failureMs);
     await this.announce(this.#state);
+  }
+
+  #stopHeartbeats(): void {
+    this.#heartbeatTimer?.cancel();
+    this.#heartbeatTimer = null;
+    this.#viewExpiryTimer?.cancel();
+    this.#leaderTasks.follow(null);
   }
 
   #keysFor(...names: readonly Parameters<typeof keyOf>[1][]): string[] {

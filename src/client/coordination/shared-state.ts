@@ -17,7 +17,7 @@ import {
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { withStoreTimeout } from '../calls/time-limit.js';
-import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
+import { clockOf, entropyOf, type JobStore, lifecycleOf } from '../jobs/store.js';
 import { BackgroundWrites } from './background-writes.js';
 import { change, keyOf } from './scripts.js';
 
@@ -170,6 +170,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
       timer.cancel();
     };
     signal?.addEventListener('abort', end);
+    lifecycleOf(this.#store).onClose(poll, end);
     if (signal?.aborted) end();
     else void poll();
     return end;

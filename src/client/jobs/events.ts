@@ -11,7 +11,7 @@ import { EventFeed, type StoredEvent } from './event-feed.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
 import { decodeResult } from './results.js';
-import type { JobStore } from './store.js';
+import { type JobStore, lifecycleOf } from './store.js';
 import { SUBSCRIPTION_TTL_MS, subscribers } from './subscribers.js';
 
 const EVENT_NAMES = [
@@ -73,6 +73,8 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     this.#store = store;
     this.#keys = keys;
     this.#clock = clock;
+    // A listener does not keep its queue from being garbage collected.
+    lifecycleOf(store).onClose(this, () => this.close());
     this.#trackListeners();
   }
 
@@ -120,9 +122,14 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
     stop: AbortSignal,
     renew: () => void,
   ): AsyncGenerator<JobEvent<Result>, void, void> {
-    const close = (): void => feed.close();
-    stop.addEventListener('abort', close);
     const timer = this.#clock.every(RENEW_INTERVAL_MS, renew);
+    // The caller may never ask for the next event, and then `finally` does not run.
+    const close = (): void => {
+      subscribers.delete(stop);
+      timer.cancel();
+      feed.close();
+    };
+    stop.addEventListener('abort', close);
     subscribers.add(stop);
     try {
       await started;
@@ -133,10 +140,8 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
         }
       }
     } finally {
-      subscribers.delete(stop);
-      timer.cancel();
       stop.removeEventListener('abort', close);
-      feed.close();
+      close();
     }
   }
 

@@ -56,7 +56,7 @@ import { drop, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
 import { Batch, DEFAULT_TIMEOUT_MS, QueueSteps, type StepOptions } from './steps.js';
-import { clockOf, entropyOf, type JobStore, withTimeLimit } from './store.js';
+import { clockOf, entropyOf, type JobStore, lifecycleOf, withTimeLimit } from './store.js';
 import { WakeUps } from './wake-ups.js';
 
 export { EnqueueLimitedError } from './producer.js';
@@ -300,6 +300,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.slots = new JobSlots(this.#store, this.#steps, this.#keys, list, enlist);
     this.parts = new JobParts(this.#store, this.#keys);
     this.admin = new QueueAdmin(this.#store, this.#keys, this.#steps);
+    lifecycleOf(store).onClose(this, () => this.close());
   }
 
   /**

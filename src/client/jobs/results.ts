@@ -9,7 +9,7 @@ import type { EventFeed, StoredEvent } from './event-feed.js';
 import { checkIdentifier, DATA_BYTES_MAX, integer } from './job.js';
 import type { QueueKeys } from './keys.js';
 import { readState } from './records.js';
-import { type JobStore, pollIntervalMs } from './store.js';
+import { type JobStore, lifecycleOf, pollIntervalMs } from './store.js';
 
 export interface ResultOptions {
   /** How long to wait; 30 s by default. The first read may always take up to 250 ms. */
@@ -100,6 +100,8 @@ export class JobResults {
     this.#keys = keys;
     this.#clock = clock;
     this.#feed = feed;
+    // A pending wait does not keep its queue from being garbage collected.
+    lifecycleOf(store).onClose(this, () => this.close());
   }
 
   wait(id: string, options: ResultOptions): Promise<unknown> {
@@ -109,6 +111,7 @@ export class JobResults {
     integer('waitMs', waitMs, 0, WAIT_MS_MAX);
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason);
+      if (lifecycleOf(this.#store).isClosed) return reject(this.#closedError());
       const stop = (): void => end(() => reject(signal?.reason));
       const late = (): void => {
         const text = `job ${id} did not finish within ${waitMs} ms; it was not cancelled`;
@@ -145,11 +148,14 @@ export class JobResults {
 
   close(): void {
     for (const id of this.#waitersByJob.keys()) {
-      this.#eachWaiter(id, (wait) =>
-        wait.reject(new NoResultError('E_JOB_LATE', 'the queue was closed')),
-      );
+      this.#eachWaiter(id, (wait) => wait.reject(this.#closedError()));
     }
     this.#feed.close();
+  }
+
+  #closedError(): NoResultError {
+    const what = lifecycleOf(this.#store).isClosed ? 'store' : 'queue';
+    return new NoResultError('E_JOB_LATE', `the ${what} was closed`);
   }
 
   async #subscribeAndPoll(id: string): Promise<void> {

@@ -1,11 +1,14 @@
 // The store interface that queues use, and its implementation for ioredis.
 
 import { hasErrorCode } from '../../base/error-replies.js';
+import { OperationalError } from '../../base/errors.js';
 import { parseInfo } from '../../base/info-reply.js';
-import type { Clock } from '../../platform/clock.js';
+import type { Clock, Timer } from '../../platform/clock.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { libraryClock } from '../../platform/library-clock.js';
+import { type CloseNotifier, NEVER_CLOSED, type StoreLifecycle } from '../calls/store-lifecycle.js';
 import { repeatFor, withStoreTimeout } from '../calls/time-limit.js';
+import { lifecycleOfClient } from './client-lifecycle.js';
 import { LOOK_MS, type Script } from './lua.js';
 
 export type StoreValue = string | Buffer | number;
@@ -31,6 +34,8 @@ export interface JobStore {
   readonly entropy?: Entropy;
   /** True if the store decides how long each call takes. It then needs no `withinMs`. */
   readonly hasOwnDeadlines?: boolean;
+  /** Tells the libraries to stop when the store is closed. */
+  readonly lifecycle?: CloseNotifier;
 }
 
 type StoreTraits = Required<Omit<JobStore, 'script' | 'command' | 'bytes' | 'openWaiter'>>;
@@ -43,6 +48,10 @@ export function entropyOf(store: Pick<JobStore, 'entropy'>): Entropy {
   return store.entropy ?? systemEntropy;
 }
 
+export function lifecycleOf(store: Pick<JobStore, 'lifecycle'>): CloseNotifier {
+  return store.lifecycle ?? NEVER_CLOSED;
+}
+
 /** What a wrapper of a store has to pass on. */
 export function traitsOf(store: JobStore): StoreTraits {
   return {
@@ -50,6 +59,7 @@ export function traitsOf(store: JobStore): StoreTraits {
     entropy: entropyOf(store),
     isAlone: store.isAlone ?? false,
     hasOwnDeadlines: store.hasOwnDeadlines ?? false,
+    lifecycle: lifecycleOf(store),
   };
 }
 
@@ -130,7 +140,8 @@ export async function evaluate(
 }
 
 /**
- * Adapts an ioredis `Redis` or `Cluster` client. The caller is responsible for closing the client.
+ * Adapts an ioredis `Redis` or `Cluster` client. The caller is responsible for closing the client,
+ * which also closes the store's blocking connections.
  *
  * @example
  * const store = new RedisJobStore(new Redis('redis://127.0.0.1:6379'));
@@ -138,11 +149,16 @@ export async function evaluate(
 export class RedisJobStore implements JobStore {
   readonly clock: Clock;
   readonly entropy: Entropy;
+  readonly lifecycle: CloseNotifier;
   readonly #client: RedisClient;
+  readonly #clientLifecycle: StoreLifecycle | null;
+  readonly #mayRepeat = async (): Promise<boolean> => !this.lifecycle.isClosed;
 
   constructor(client: RedisClient, clock = libraryClock, entropy = systemEntropy) {
     this.#client = client;
-    this.clock = clock;
+    this.#clientLifecycle = lifecycleOfClient(client);
+    this.lifecycle = this.#clientLifecycle ?? NEVER_CLOSED;
+    this.clock = this.#clientLifecycle?.libraryClock(clock) ?? clock;
     this.entropy = entropy;
   }
 
@@ -152,22 +168,70 @@ export class RedisJobStore implements JobStore {
     args: readonly StoreValue[],
     withinMs: number,
   ): Promise<unknown> {
+    if (this.lifecycle.isClosed) return Promise.reject(storeClosedError());
     const run = (): Promise<unknown> => evaluate(this.#client, script, keys, args);
     if (withinMs === 0) return run();
-    return withStoreTimeout(this.clock, withinMs, repeatFor(this.clock, withinMs, run));
+    const asked = repeatFor(this.clock, withinMs, run, this.#mayRepeat);
+    return withStoreTimeout(this.clock, withinMs, asked);
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
+    if (this.lifecycle.isClosed) return Promise.reject(storeClosedError());
     return this.#client.call(name, ...args);
   }
 
   bytes(key: string): Promise<Buffer | null> {
+    if (this.lifecycle.isClosed) return Promise.reject(storeClosedError());
     return this.#client.getBuffer(key);
   }
 
   openWaiter(): Waiter {
-    return createWaiter(duplicateForWaiting(this.#client), this.clock);
+    const open = (): Waiter => createWaiter(duplicateForWaiting(this.#client), this.clock);
+    return this.#clientLifecycle === null ? open() : waiterWhileOpen(this.#clientLifecycle, open);
   }
+}
+
+function storeClosedError(): OperationalError {
+  return new OperationalError('E_STORE_DOWN', 'the store is closed');
+}
+
+/** A waiter that disconnects with its store, and connects again once the store is open. */
+export function waiterWhileOpen(lifecycle: StoreLifecycle, open: () => Waiter): Waiter {
+  let waiter: Waiter | null = null;
+  let isClosed = false;
+  let onLost: (() => void) | undefined;
+  /** A client that is closed during an outage never settles its queued commands. */
+  const pending = new Set<(error: Error) => void>();
+  const disconnect = (): void => {
+    lifecycle.connections.delete(disconnect);
+    waiter?.close();
+    waiter = null;
+    if (!lifecycle.isOpen) for (const reject of pending) reject(storeClosedError());
+  };
+  const send = <T>(call: (connected: Waiter) => Promise<T>): Promise<T> =>
+    new Promise((resolve, reject) => {
+      if (isClosed || !lifecycle.isOpen) throw storeClosedError();
+      if (waiter === null) {
+        waiter = open();
+        if (onLost !== undefined) waiter.onLost?.(onLost);
+        lifecycle.connections.add(disconnect);
+      }
+      pending.add(reject);
+      void call(waiter)
+        .then(resolve, reject)
+        .then(() => pending.delete(reject));
+    });
+  return {
+    ask: (...words) => send((connected) => connected.ask!(...words)),
+    pop: (...words) => send((connected) => connected.pop(...words)),
+    onLost: (listener) => {
+      onLost = listener;
+    },
+    close: () => {
+      isClosed = true;
+      disconnect();
+    },
+  };
 }
 
 interface IoredisClient {
@@ -186,12 +250,15 @@ function duplicateForWaiting(client: RedisClient): RedisClient {
 export function createWaiter(client: RedisClient, clock: Clock): Waiter {
   // Connection errors also surface as rejected commands.
   client.on('error', () => {});
+  const timers = new Set<Timer>();
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {
     // Reconnect if no reply arrives, because the connection may have died silently.
     const timer = clock.after(ms + BLOCKING_GRACE_MS, () => client.disconnect(true));
+    timers.add(timer);
     try {
       return await client.call(name, ...args);
     } finally {
+      timers.delete(timer);
       timer.cancel();
     }
   };
@@ -200,6 +267,9 @@ export function createWaiter(client: RedisClient, clock: Clock): Waiter {
     pop: async (key, ms) => (await ask(ms, 'bzpopmin', key, ms / 1_000)) !== null,
     // RedisClient does not demand this event, so other clients may never emit it.
     onLost: (listener) => void client.on('close' as 'error', listener),
-    close: () => client.disconnect(),
+    close: () => {
+      for (const timer of timers) timer.cancel();
+      client.disconnect();
+    },
   };
 }

@@ -192,7 +192,7 @@ export class SmtpNode {
       await this.#http?.close();
       this.#http = null;
       this.service.limits.stop();
-      this.service.store.close();
+      this.service.store.suspend();
       throw error;
     }
     this.service.start();
@@ -207,7 +207,7 @@ export class SmtpNode {
     });
   }
 
-  /** A failed start has closed the store connection, so that the process can exit. */
+  /** A failed start has suspended the store connection, so that the process can exit. */
   #resume(): void {
     if (this.#shutdown !== null) return;
     this.service.store.reopen();
