@@ -5,7 +5,7 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { certificate } from '../../harness/certificates.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { authUser } from '../../harness/smtp-user.js';
@@ -127,6 +127,7 @@ it('reloading an invalid configuration file changes nothing, and logs the reason
   expect(await reload('reload failed')).toMatch(/next_hop\.tls: .*perhaps/);
   writeConfig('relay_domains: [third.test]');
   writeFileSync(cert!, 'no certificate');
+  onTestFinished(() => useCertificate('second.test'));
   expect(await reload('reload failed')).toContain(`${cert} contains no certificate`);
   expect(await sendOne(port, { to: ['bob@new.test'] })).toMatch(/^250 /);
   expect(await sendOne(port, { to: ['bob@third.test'] })).toMatch(/^554 /);
