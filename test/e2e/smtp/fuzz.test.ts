@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sleep } from '../../harness/waiting.js';
 import { RandomSource, repeatUntilDeadline } from '../../integration/fuzz/fuzzing.js';
 import { residentBytes } from '../../integration/fuzz/harm.js';
-import { sendOne } from './client.js';
+import { SmtpClient, sendOne } from './client.js';
 import { type Sink, startSink } from './next-hop.js';
 import { endProcess, registeredPorts, spawnNode, testYaml } from './node.js';
 import { removeStore, startStore, urlOf } from './store.js';
@@ -49,6 +49,24 @@ const ARGUMENTS = [
   '127.0.0.1',
   '=',
   ' ',
+];
+const ENVELOPE = ['EHLO client.test', 'MAIL FROM:<a@example.org>', 'RCPT TO:<b@example.net>'];
+const MESSAGE_LINES = [
+  'From: a@example.org',
+  'Subject: =?utf-8?B?=?=',
+  'Message-ID: <',
+  'Received: by mx.test',
+  'Content-Type: multipart/mixed; boundary=b',
+  'Content-Transfer-Encoding: base64',
+  '--b',
+  ' folded',
+  ':',
+  '..',
+  '\n.\n',
+  '\r.\r',
+  '\xff\xfe',
+  '',
+  ...ARGUMENTS,
 ];
 
 describe('the ports of a mail node', () => {
@@ -105,7 +123,20 @@ describe('the ports of a mail node', () => {
   };
   const randomCommand = (): string => {
     const words = Array.from({ length: random.below(4) }, () => random.pick(ARGUMENTS));
-    return `${random.pick([...VERBS, ...VERBS, ...MORE_VERBS])}${words.join(' ')}\r\n`;
+    const verb = random.pick([...VERBS, ...VERBS, ...MORE_VERBS]);
+    return `${verb}${random.pick(['', ' ', ' '])}${words.join(' ')}\r\n`;
+  };
+  const randomMessageLine = (): string => `${random.pick(MESSAGE_LINES)}\r\n`;
+  const damagedLines = (lineOf: () => string): Buffer => {
+    const lines = Array.from({ length: 1 + random.below(30) }, lineOf);
+    return random.damage(Buffer.from(lines.join(''), 'latin1')).bytes;
+  };
+  /** Opens a session in which the node has accepted these commands. */
+  const sessionAfter = async (commands: readonly string[]): Promise<SmtpClient> => {
+    const client = SmtpClient.open(ports.smtp_port);
+    expect(await client.reply()).toMatch(/^220 /);
+    for (const command of commands) expect(await client.say(command)).toMatch(/^250/);
+    return client;
   };
 
   it.each(['smtp_port', 'http_port'] as const)('survive random bytes at %s', async (port) => {
@@ -119,13 +150,38 @@ describe('the ports of a mail node', () => {
     await repeatUntilDeadline(async () => {
       const sockets = await Promise.all(Array.from({ length: 20 }, () => dial(ports.smtp_port)));
       await sleep(random.below(2) * 150);
-      for (const socket of sockets) {
-        const lines = Array.from({ length: 1 + random.below(30) }, randomCommand);
-        socket.write(random.damage(Buffer.from(lines.join(''), 'latin1')).bytes);
-      }
+      for (const socket of sockets) socket.write(damagedLines(randomCommand));
       await sleep(20);
       for (const socket of sockets) socket.destroy();
     });
+  });
+
+  it('survive random commands at each step of a transaction', async () => {
+    await repeatUntilDeadline(async () => {
+      const clients = await Promise.all(
+        Array.from({ length: 21 }, (_, at) =>
+          sessionAfter(ENVELOPE.slice(0, 1 + (at % ENVELOPE.length))),
+        ),
+      );
+      for (const client of clients) client.write(damagedLines(randomCommand).toString('latin1'));
+      await sleep(20);
+      for (const client of clients) client.end();
+    });
+  });
+
+  it('answer random messages after DATA, and survive those that break off', async () => {
+    const replies: string[] = [];
+    await repeatUntilDeadline(async () => {
+      const clients = await Promise.all(Array.from({ length: 30 }, () => sessionAfter(ENVELOPE)));
+      for (const [at, client] of clients.entries()) {
+        expect(await client.say('DATA')).toMatch(/^354 /);
+        client.write(damagedLines(randomMessageLine).toString('latin1'));
+        if (at % 5 !== 0) replies.push(await client.say('\r\n.'));
+        client.end();
+      }
+    });
+    expect(replies.filter((reply) => !/^[25]\d\d /.test(reply))).toEqual([]);
+    expect(replies).toContainEqual(expect.stringMatching(/^250 .*queued/));
   });
 
   it('buffer little data for clients that never finish a line', async () => {

@@ -16,6 +16,8 @@ import { removeStore, startSingleStore, storeClient } from './store.js';
 
 const RECIPIENT = 'ann@example.net';
 const CONCURRENT_RUNS = 4;
+/** Timing decides on a few calls, such as whether an ack and a lease share one. */
+const ATTEMPTS_MAX = 10;
 /**
  * Keys whose presence depends on timing. Affinity is a hint, which a fault may lose. So are the
  * destinations' latest figures, which a stopping node tries to save only once.
@@ -119,6 +121,16 @@ async function run(call = '', fault: CallFault = 'lost request') {
   return { calls: link.calls, wasHit: link.hit !== null, keys };
 }
 
+/** Repeats the run until the fault has fired. Every run must leave `cleanKeys`. */
+async function inject(call: string, fault: CallFault, cleanKeys: readonly string[]): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const { wasHit, keys } = await run(call, fault);
+    expect(keys.join(' ')).toBe(cleanKeys.join(' '));
+    if (wasHit) return;
+  }
+  throw new Error(`the fault did not fire in ${ATTEMPTS_MAX} runs`);
+}
+
 it('a session through the proxy survives a fault at each store call', {
   timeout: 300_000,
 }, async () => {
@@ -126,21 +138,22 @@ it('a session through the proxy survives a fault at each store call', {
   await run();
   const clean = await run();
   expect(clean.keys.filter((key) => /session|slots|tokens$|leased/.test(key))).toEqual([]);
-  const cases = clean.calls.flatMap((call, at) =>
+  // A call that only an unusual timing causes cannot be hit on purpose.
+  const others = [await run(), await run()];
+  const calls = clean.calls.filter((call) => others.some((other) => other.calls.includes(call)));
+  expect(calls).toEqual(expect.arrayContaining(['del session #1', 'set affinity:127.0.0.1 #1']));
+  const cases = calls.flatMap((call, at) =>
     CALL_FAULTS.filter((_, turn) => PROXY_CALLS.test(call) || turn === at % CALL_FAULTS.length).map(
       (fault) => ({ call, fault }),
     ),
   );
   const pending = [...cases];
   const failures: string[] = [];
-  const missed: string[] = [];
   const runPending = async (): Promise<void> => {
     for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
       const { call, fault } = next;
       try {
-        const { wasHit, keys } = await run(call, fault);
-        expect(keys.join(' ')).toBe(clean.keys.join(' '));
-        if (!wasHit) missed.push(call);
+        await inject(call, fault, clean.keys);
       } catch (error) {
         const { actual, expected } = error as Record<string, unknown>;
         failures.push(`${fault} at ${call}: ${error} ${JSON.stringify({ actual, expected })}`);
@@ -149,6 +162,4 @@ it('a session through the proxy survives a fault at each store call', {
   };
   await Promise.all(Array.from({ length: CONCURRENT_RUNS }, runPending));
   expect(failures).toEqual([]);
-  // Timing decides on a few calls, such as whether an ack and a lease share one.
-  expect(missed.length, missed.join('\n')).toBeLessThan(cases.length / 3);
 });
