@@ -29,6 +29,8 @@ const STORIES: Readonly<Record<string, readonly string[]>> = {
   later: ['accepted', 'deferred', 'delivered'],
   dead: ['accepted', 'bounced'],
 };
+/** Timing decides on a few calls, such as whether an ack and a lease share one. */
+const ATTEMPTS_MAX = 10;
 /** A late write can recreate these, but then they must expire. */
 const KEYS_OF_A_MESSAGE = /session:|\{bodies\}:job|slots|tokens$|leased/;
 
@@ -97,11 +99,14 @@ async function sweep(world: MailWorld, task: Task): Promise<void> {
     for (const fault of CALL_FAULTS) {
       // A read that arrives late has no effect.
       if (fault === 'late request' && world.store.isRead(call.split(' ')[0]!)) continue;
-      if (!(await runTask(world, task, call, fault)).includes(call)) missed.push(call);
+      let wasHit = false;
+      for (let attempt = 0; attempt < ATTEMPTS_MAX && !wasHit; attempt += 1) {
+        wasHit = (await runTask(world, task, call, fault)).includes(call);
+      }
+      if (!wasHit) missed.push(call);
     }
   }
-  // Timing decides on a few calls, such as whether an ack and a lease share one.
-  assert(missed.length < (calls.length * CALL_FAULTS.length) / 5, `not hit: ${missed.join(', ')}`);
+  assert(missed.length === 0, `not hit: ${missed.join(', ')}`);
   await world.finish(world.node(1).stop());
   const left = world.view
     .keys()
@@ -117,7 +122,13 @@ async function sweep(world: MailWorld, task: Task): Promise<void> {
 }
 
 function optionsOf({ hasFilter }: Task): WorldOptions {
-  const queue = { concurrency: 2, lease: '1h', retry_schedule: '200ms,...' };
+  const queue = {
+    concurrency: 2,
+    // A node reports its successes only until the destination's window has grown to this limit.
+    destination_concurrency: 10_000,
+    lease: '1h',
+    retry_schedule: '200ms,...',
+  };
   const filter = hasFilter && { filter: { url: 'http://rspamd.test/' } };
   return { nodes: 1, settings: { queue, ...filter } };
 }
