@@ -1,10 +1,13 @@
 // `npm run build`: turns src/ into dist/. With step names as arguments, it runs only those steps.
+// With --if-stale, it keeps a build that is current.
 
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
 // This writes to src/, so it must precede the time stamp below.
 import './embed-lua.mjs';
 import { writeNotices } from './notices.mjs';
+import { isBuildStale } from './stale-build.mjs';
 
 function run(program, ...args) {
   const { status, error } = spawnSync(program, args, { stdio: 'inherit' });
@@ -37,10 +40,15 @@ function dashboard() {
 }
 
 const STEPS = { compile, bundle, libraries, dashboard, notices: writeNotices };
-const selected = process.argv.slice(2);
+const { values, positionals: selected } = parseArgs({
+  options: { 'if-stale': { type: 'boolean' } },
+  allowPositionals: true,
+});
 
 if (selected.length > 0) {
   for (const name of selected) STEPS[name]();
+} else if (values['if-stale'] && !isBuildStale()) {
+  run(process.execPath, 'scripts/write-commit.mjs');
 } else {
   // Tests compare the source with the time at which the last successful build began.
   mkdirSync('dist', { recursive: true });

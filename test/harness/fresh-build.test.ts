@@ -3,7 +3,8 @@
 import { mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { isStale, usesBuild } from './fresh-build.js';
+import { isStale } from '../../scripts/stale-build.mjs';
+import { usesBuild } from './fresh-build.js';
 import { REPOSITORY } from './repository.js';
 import { temporaryDirectory } from './temporary-directory.js';
 

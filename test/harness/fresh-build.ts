@@ -2,30 +2,16 @@
 // files uses it. It runs before any worker starts, so no test sees a half-written build.
 
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { TestProject } from 'vitest/node';
+import { isBuildStale, isStale } from '../../scripts/stale-build.mjs';
 import { REPOSITORY } from './repository.js';
 
-/** A successful `npm run build` leaves this file, with the time at which the build began. */
-const BUILD_STAMP = 'dist/.built';
+// Vitest's configuration imports this here, where releases/released-tests replaces it.
+export { isBuildStale };
+
 const PROGRAMS_STAMP = 'dist/programs/.built';
-const BUILD_INPUTS = [
-  'src',
-  'bin',
-  'package.json',
-  'package-lock.json',
-  'tsconfig.json',
-  'tsconfig.build.json',
-  'scripts',
-];
 
 /** The ways in which a test reaches dist/. */
 const USES_BUILD =
@@ -33,23 +19,6 @@ const USES_BUILD =
 const USES_PROGRAMS = /\brunCompiled\(/;
 /** These files define the names above. Tests also import them to run other programs. */
 const DEFINITIONS = /\/harness\/(?:daemon|programs|fresh-build)\.ts$/;
-
-/** Whether a file was changed, added or removed below one of `inputs` since `stamp` was written. */
-export function isStale(root: string, stamp: string, inputs: readonly string[]): boolean {
-  const built = statSync(join(root, stamp), { throwIfNoEntry: false });
-  if (built === undefined) return true;
-  const isNewer = (path: string): boolean => {
-    const stats = statSync(path, { throwIfNoEntry: false });
-    if (stats === undefined || path.endsWith('/node_modules')) return false;
-    if (stats.mtimeMs > built.mtimeMs) return true;
-    return stats.isDirectory() && readdirSync(path).some((name) => isNewer(join(path, name)));
-  };
-  return inputs.some((input) => isNewer(join(root, input)));
-}
-
-export function isBuildStale(): boolean {
-  return isStale(REPOSITORY, BUILD_STAMP, BUILD_INPUTS);
-}
 
 /** Whether one of the test files, or test code that they import, matches `use`. */
 export function usesBuild(files: readonly string[], use = USES_BUILD): boolean {
