@@ -6,11 +6,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import './scripts/embed-lua.mjs';
 import { COMPILED_MODULES, compiledSource } from './test/harness/compiled-source.js';
 import { isBuildStale } from './test/harness/fresh-build.js';
+import { JIT_FLAGS } from './test/harness/jit-flags.js';
 import { createRunDirectory } from './test/harness/run-directory.mjs';
 import { hasTrait, isSelected } from './test/tiers.js';
 
 /** Files that start processes follow the longest ones. The many short ones fill the end. */
-const WITH_PROCESSES = /\/test\/(?:docs|e2e|integration|releases|sim|tools)\//;
+const WITH_PROCESSES = /\/test\/(?:compat|docs|e2e|integration|releases|sim|tools)\//;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -41,6 +42,9 @@ const files = readdirSync('test', { recursive: true, encoding: 'utf8' }).filter(
   (file) =>
     file.endsWith('.test.ts') && !file.startsWith('tools/clients/') && isSelected(file, tier),
 );
+const sharing = files.filter(
+  (file) => !hasTrait(file, 'own-process') && !hasTrait(file, 'isolated'),
+);
 // Coverage and watch mode need Vitest's own loader.
 const usesCompiled =
   tier !== undefined &&
@@ -51,10 +55,10 @@ const usesCompiled =
 function project(
   name: string,
   selected: readonly string[],
-  { retry = 0, isolate = false } = {},
+  { retry = 0, isolate = false, needsLoader = false } = {},
 ): TestProjectConfiguration {
   return {
-    plugins: usesCompiled && !isolate ? [compiledSource] : [],
+    plugins: usesCompiled && !needsLoader ? [compiledSource] : [],
     test: {
       name,
       include: selected.map((file) => `test/${file}`),
@@ -63,6 +67,7 @@ function project(
       isolate,
       server: { deps: { external: [COMPILED_MODULES] } },
       pool: 'forks',
+      execArgv: [...JIT_FLAGS],
       env: { TMPDIR: runDirectory, ...certificates },
       // Tests take long on a busy machine.
       testTimeout: 120_000,
@@ -77,17 +82,22 @@ export default defineConfig({
       // On a busy CI machine a real process may miss a timeout. The summary names each retry.
       project(
         'processes',
-        files.filter((file) => !hasTrait(file, 'in-process') && !hasTrait(file, 'isolated')),
+        sharing.filter((file) => !hasTrait(file, 'in-process')),
         { retry: retries },
       ),
       project(
         'in-process',
-        files.filter((file) => hasTrait(file, 'in-process') && !hasTrait(file, 'isolated')),
+        sharing.filter((file) => hasTrait(file, 'in-process')),
+      ),
+      project(
+        'own-process',
+        files.filter((file) => hasTrait(file, 'own-process')),
+        { isolate: true },
       ),
       project(
         'isolated',
         files.filter((file) => hasTrait(file, 'isolated')),
-        { isolate: true },
+        { isolate: true, needsLoader: true },
       ),
     ],
     // Tests with processes spend some of their time waiting, so two cores have work for three.

@@ -10,11 +10,12 @@ export type Tier = (typeof TIERS)[number];
 /**
  * - `in-process`: depends on the timing of no other process, so it is never retried.
  * - `computes`: never waits for a timer or a server, so CI runs it in the idle time of the others.
- * - `isolated`: traps the real clock, or replaces or reloads a module's exports. It gets a new
- *   process, and Vitest's loader even where the others use harness/compiled-source.ts.
+ * - `own-process`: traps the real clock, so it gets a new process.
+ * - `isolated`: replaces or reloads a module's exports. It gets a new process, and Vitest's loader
+ *   even where the others use harness/compiled-source.ts.
  * - `first`: takes long, so it starts early and no core is idle while the other finishes it.
  */
-export type Trait = 'in-process' | 'computes' | 'isolated' | 'first';
+export type Trait = 'in-process' | 'computes' | 'own-process' | 'isolated' | 'first';
 
 /**
  * By the start of the path below test/. A file gets the tier of its longest matching row, and the
@@ -89,15 +90,15 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'compat/redis-directory.': ['ci'],
 
   'sim/': ['ci', 'in-process', 'computes'],
-  'sim/client/': ['standard', 'isolated'],
+  'sim/client/': ['standard', 'own-process'],
   'sim/cluster.': ['standard', 'first'],
   'sim/deploy/': ['standard', 'isolated'],
   'sim/disk.': ['standard'],
   'sim/hunt.': ['standard'],
-  'sim/mail/': ['standard', 'isolated'],
+  'sim/mail/': ['standard', 'first'],
   'sim/mutant-sample.': ['long'],
   'sim/raft/': ['standard'],
-  'sim/runtime/': ['standard', 'isolated'],
+  'sim/runtime/': ['standard', 'own-process'],
   'sim/scenarios/': ['quick'],
 
   'e2e/dashboard.': ['long', 'first'],

@@ -91,7 +91,9 @@ function count(text, name, least = 1) {
 function runJob(directory, job, onSeed) {
   const script = join(directory, 'test/sim/cluster/run.js');
   const args = ['--enable-source-maps', '--stack-size=2000', script, JSON.stringify(job)];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...process.execArgv, ...args], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   createInterface({ input: child.stdout }).on('line', (line) => onSeed(JSON.parse(line)));
   return new Promise((resolve) => child.on('close', (code) => resolve(code ?? 1)));
 }

@@ -2,10 +2,11 @@
 // functions (cluster/guard.ts).
 
 import { spawn } from 'node:child_process';
+import { JIT_FLAGS } from '../harness/jit-flags.js';
 
 export function sim(...args: string[]): Promise<{ code: number | null; output: string }> {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, ['test/sim/main.mjs', ...args], {
+    const child = spawn(process.execPath, [...JIT_FLAGS, 'test/sim/main.mjs', ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     let output = '';

@@ -573,18 +573,21 @@ const REPORT_FAULTS: readonly MailMutant[] = [
     file: 'mail/reports/returned-mail.ts',
     from: 'return passes;',
     to: 'return 0;',
+    scenario: 'passes the smarthost once',
   },
   {
     name: 'relayed-bounce-releases-the-copy',
     file: 'mail/reports/return-addresses.ts',
     from: "isKnown ? 'may come back'",
     to: "isKnown ? 'read'",
+    scenario: 'copy of a relayed bounce',
   },
   {
     name: 'doctor-ignores-old-mail',
     file: 'diagnostics/diagnose.ts',
     from: '...(await backlogFindings(store, namespace)),',
     to: '',
+    scenario: 'nothing leaves a new installation',
   },
   {
     name: 'typos-look-like-an-outage',

@@ -1,5 +1,6 @@
 // Runs seeds, scenarios and the hunt for a mutant in this process. main.mjs bundles and starts it.
 
+import { IS_SAMPLING } from '../../harness/scale.js';
 import type { MailMutant } from './mutants.js';
 import { dayScenario } from './ordinary/day-run.js';
 import { randomDay } from './ordinary/random-day.js';
@@ -21,6 +22,7 @@ import { SLOW_LINK_SCENARIOS } from './scenarios/slow-link.js';
 import { STALLED_MAIL_SCENARIOS } from './scenarios/stalled-mail.js';
 import { STORE_CALL_SCENARIOS } from './scenarios/store-calls.js';
 import { SUPPRESSION_SCENARIOS } from './scenarios/suppression.js';
+import { VARIANTS } from './scenarios/variants.js';
 import { failureOf, MailWorld } from './world.js';
 
 export interface SeedsJob {
@@ -106,9 +108,17 @@ async function runScenario({ options, story }: Scenario, seed = 1): Promise<RunR
   return { world, failure: await failureOf(run) };
 }
 
+function scenariosWith(text: string): Scenario[] {
+  const unknown = VARIANTS.filter((variant) => !SCENARIOS.some(({ name }) => name === variant));
+  if (unknown.length > 0)
+    throw new Error(`variants.ts has unknown scenarios: ${unknown.join('; ')}`);
+  const skipped = IS_SAMPLING ? VARIANTS : [];
+  return SCENARIOS.filter(({ name }) => name.includes(text) && !skipped.includes(name));
+}
+
 /** Resolves with the number of failures. A scenario that is alone in matching prints its trace. */
 export async function runScenarios(text: string): Promise<number> {
-  const chosen = SCENARIOS.filter(({ name }) => name.includes(text));
+  const chosen = scenariosWith(text);
   const probes = new ProbeCounter();
   let failures = 0;
   for (const scenario of chosen) {
@@ -130,7 +140,7 @@ export async function runScenarios(text: string): Promise<number> {
 /** The mutant is in this bundle. Describes the first run that fails; null if none does. */
 export async function hunt({ scenario: text }: MailMutant, job: SeedsJob): Promise<string | null> {
   const firstLine = (failure: string): string => failure.split('\n')[0]!.slice(0, 90);
-  for (const scenario of SCENARIOS.filter(({ name }) => text && name.includes(text))) {
+  for (const scenario of text === undefined ? [] : scenariosWith(text)) {
     const { failure } = await runScenario(scenario);
     if (failure !== '') return `scenario "${text}": ${firstLine(failure)}`;
   }

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { IS_SAMPLING, sampled } from '../../harness/scale.js';
 import { MUTANTS } from './mutants.js';
 import { PROBE_PATCHES } from './probes.js';
+import { VARIANTS } from './scenarios/variants.js';
 import { simulate, UNHURRIED } from './simulate.js';
 
 describe('the mail simulator', UNHURRIED, () => {
@@ -35,6 +36,13 @@ describe('the mail simulator', UNHURRIED, () => {
     const { code, output } = await simulate('--mutants', '--mutant', names, '--seeds', '3');
     expect(output).toContain('2 mutants, alive: none');
     expect(code).toBe(0);
+  });
+
+  it('runs the scenario of each mutant in npm test', () => {
+    const skipped = MUTANTS.filter(
+      ({ scenario }) => scenario !== undefined && VARIANTS.some((name) => name.includes(scenario)),
+    );
+    expect(skipped.map(({ name }) => name)).toEqual([]);
   });
 
   it('has mutants and probes that each patch exactly one place', () => {

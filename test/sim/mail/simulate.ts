@@ -2,14 +2,17 @@
 // global functions (../runtime/isolation.ts).
 
 import { execFile } from 'node:child_process';
+import { JIT_FLAGS } from '../../harness/jit-flags.js';
 
 /** CI gives these tests only the CPU time that other tests leave. */
 export const UNHURRIED = { timeout: 3_600_000 };
 
 export function simulate(...args: string[]): Promise<{ code: unknown; output: string }> {
   return new Promise((resolve) => {
-    execFile(process.execPath, ['test/sim/mail/main.mjs', ...args], (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, output: stdout + stderr }),
+    execFile(
+      process.execPath,
+      [...JIT_FLAGS, 'test/sim/mail/main.mjs', ...args],
+      (error, stdout, stderr) => resolve({ code: error?.code ?? 0, output: stdout + stderr }),
     );
   });
 }

@@ -13,8 +13,11 @@ export interface CommandTable {
 const CONSTANT = /^(?:export )?const [\w$]+(?:: (?:[^=]|=>)*)? = /gm;
 const OWN_KEYS = /(?:Record|Map|Set)<(?!string\b)/;
 
-export function commandTablesOf(source: string, commands: ReadonlySet<string>): CommandTable[] {
-  const code = codeOnly(source);
+export function commandTablesOf(
+  source: string,
+  commands: ReadonlySet<string>,
+  code = codeOnly(source),
+): CommandTable[] {
   const found: CommandTable[] = [];
   for (const match of code.matchAll(CONSTANT)) {
     if (OWN_KEYS.test(match[0])) continue;

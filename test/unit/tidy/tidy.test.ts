@@ -281,8 +281,8 @@ describe('command properties', () => {
     // Redis names most keyspace events after commands. That table says nothing about commands.
     const events = 'src/store/keyspace/events.ts';
     const others = src.filter(({ code, path }) => !/\browsOf\(/.test(code) && path !== events);
-    const tables = others.flatMap(({ path, text }) =>
-      commandTablesOf(text, names).map(
+    const tables = others.flatMap(({ path, text, code }) =>
+      commandTablesOf(text, names, code).map(
         (table) => `${path}:${table.line}: ${table.names.join(' ')}`,
       ),
     );

@@ -30,6 +30,7 @@ import { legacyDirectory } from '../../../../../src/store/storage/legacy-data.js
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 import { REPOSITORY } from '../../../../harness/repository.js';
 import { memberConfig } from '../../../../harness/settings.js';
+import { until } from '../../../../harness/waiting.js';
 import { NodeGroup } from '../in-process-nodes.js';
 
 const root = mkdtempSync(join(tmpdir(), 'helios-format-'));
@@ -43,7 +44,9 @@ beforeAll(async () => {
     const { client, parts, dataDir } = group.nodes[0]!;
     await client.set('a', '1');
     await client.bgsave();
-    while (parts.store.snapshot === null) await client.set('tick', `${Math.random()}`);
+    // Each record of the image is damaged in a copy of its own, so there must be only a few.
+    for (const value of ['1', '2', '3']) await client.set('tick', value);
+    await until(() => parts.store.snapshot !== null);
     await client.set('b', '2');
     cpSync(dataDir, image, { recursive: true });
   } finally {
