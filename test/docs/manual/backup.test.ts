@@ -9,12 +9,17 @@ import { installPackage } from '../../harness/package.js';
 import { hasPrograms } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { REAL_OBJECT_STORES, STORE_VARIABLES, startObjectStore } from './real-object-stores.js';
+import {
+  REAL_OBJECT_STORES,
+  type RealObjectStore,
+  STORE_VARIABLES,
+  startObjectStore,
+} from './real-object-stores.js';
 import { ERROR_REPLY, Sandbox, sandboxUnavailableReason } from './sandbox.js';
 
 const USES_BUCKET = REAL_OBJECT_STORES.length > 0;
 const BACKUP_TARGET = USES_BUCKET ? 's3://bucket/some/backups' : 'backups';
-const LOCATIONS = USES_BUCKET
+const LOCATIONS: (readonly [string, RealObjectStore | null])[] = USES_BUCKET
   ? REAL_OBJECT_STORES.map((store) => [store.name, store] as const)
   : [['a directory', null] as const];
 const skipReason = hasPrograms('redis-cli') ? sandboxUnavailableReason() : 'redis-cli is missing';

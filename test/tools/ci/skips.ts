@@ -10,6 +10,10 @@ const ALLOWED: readonly (readonly [test: RegExp, reason: string])[] = [
     /^docs\/manual\/production(?:-shards\.|-systemd\.|-upgrade\.|\..* runbook: )/,
     'a long run: npm run tool -- deploy',
   ],
+  [
+    /^docs\/manual\/backup\..* while retention removes backups$/,
+    'needs a real object store: npm run tool -- object-store',
+  ],
   [/^e2e\/smtp\/proxy-kill\./, 'a long run: npm run tool -- long'],
   [
     /^docs\/manual\/installation\./,
