@@ -93,7 +93,8 @@ export async function restoreData(request: RestoreRequest, warn: Warn): Promise<
       lines.push('WARNING: the log ends there, before --at. Any writes in between are missing.');
       if (await hasBackups(request.place)) lines.push(NEWER_LOG_ADVICE);
     }
-    if (expired > 0) lines.push(`Skipped ${expired} keys that have expired since.`);
+    const subject = expired === 1 ? 'key that has' : 'keys that have';
+    if (expired > 0) lines.push(`Skipped ${expired} ${subject} expired since.`);
     if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);
     for (const library of libraries) lines.push(`Skipped the function library ${library}`);
     return {
