@@ -85,6 +85,11 @@ const SECTIONS = {
       "times the manual's client examples through seven faults",
       `npm ci --prefix ${CLIENTS} && ${program('tools/client-failover/main')}`,
     ],
+    [
+      'limiter-failover',
+      'counts what rate limiters allow while the leader fails',
+      `npm ci --prefix ${CLIENTS} && ${program('tools/limiter-failover/main')}`,
+    ],
     ['one-address', 'runs mail applications behind HAProxy', program('tools/one-address/main')],
     [
       'job-backlog',

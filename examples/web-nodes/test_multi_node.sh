@@ -19,8 +19,7 @@ check "the store answers" ready "$(get health/ready | values status)"
 # The test needs 80 of the 100 requests that a client has in a minute.
 limit=$(curl -s -o /dev/null -D - "$api/report" | tr -d '\r')
 left=$(awk -F': ' '$1 == "x-ratelimit-remaining" {print $2}' <<<"$limit")
-reset=$(awk -F': ' '$1 == "x-ratelimit-reset" {print $2}' <<<"$limit")
-if [ "$left" -lt 80 ]; then echo "waiting $reset s for the rate limit"; sleep "$((reset + 1))"; fi
+if [ "$left" -lt 80 ]; then echo "waiting a minute for the rate limit"; sleep 61; fi
 
 nodes=$(for _ in {1..30}; do get health | values node; done | sort -u | wc -l)
 check "30 requests reach all nodes" 3 "$nodes"

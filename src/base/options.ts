@@ -178,6 +178,7 @@ export function warnOnce(text: string): void {
 }
 
 function formatValue(value: unknown): string {
+  if (Array.isArray(value) && value.length === 0) return 'an empty array';
   const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
   return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 }

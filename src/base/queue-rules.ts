@@ -31,11 +31,11 @@ export function isQueueScriptKey(key: string): boolean {
   return QUEUE_SCRIPT_KEY.test(key);
 }
 
-/** The first key of the mail rate limit scripts (mail/limits/limit-steps.ts). */
+/** The first key of the rate limit scripts (client/limits/limit-steps.ts). */
 const LIMIT_STEP_KEY = /(?:\{l\}:|:_)step:/;
 
 /**
- * Like `isQueueScriptKey`, with mail rate limits, and without locks such as `{order}:lock`, on
+ * Like `isQueueScriptKey`, with rate limits, and without locks such as `{order}:lock`, on
  * which users' scripts spin.
  */
 export function isNeverSuspended(firstKey: string): boolean {

@@ -10,7 +10,7 @@
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>{l}:step:<caller>  string, the last rate limit step of a caller and its reply; under the
-//                          counters' prefix if the ACL or the slot requires (limits/limit-steps.ts)
+//                          counters' prefix if the ACL or the slot requires (limits/limit-calls.ts)
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
 //   <ns>{q}:history...     the mail history (history/streams.ts)

@@ -2,7 +2,7 @@
 // Helios nodes. These are the acceptance scenarios of such an application.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createHmac } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -78,7 +78,9 @@ describe.skipIf(!hasPrograms('nginx', 'redis-cli', 'curl'))('three web nodes', (
   /** Retries until the request succeeds, because freshly started nodes may reject it. */
   const resetRateLimit = (): Promise<unknown> =>
     eventually('the limit is reset', async () => {
-      const deletions = clients.map((client) => client.del('web:limit:127.0.0.1'));
+      const deletions = clients.map((client) =>
+        client.del(`web:limits:{api}:60000:${hash('sha256', '127.0.0.1').slice(0, 32)}`),
+      );
       return (await Promise.allSettled(deletions)).some(({ status }) => status === 'fulfilled');
     });
   /** Logs the test user in and returns the access token. */

@@ -3,9 +3,9 @@
 import { once } from 'node:events';
 import { connect, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { canonicalIp } from '../../base/ip-address.js';
 import type { Endpoint } from '../../config/endpoint.js';
 import { Balancers } from '../../mail/address/balancers.js';
-import { canonicalIp } from '../../mail/address/ip-address.js';
 
 export interface SmtpTestTarget extends Endpoint {
   readonly hasImplicitTls: boolean;

@@ -37,7 +37,7 @@ export function isTemporary(error: unknown): boolean {
 
 /** The call must be safe to run twice, unless `rule` allows no repeat. */
 export async function repeatCall<T>(
-  clock: Clock,
+  clock: Pick<Clock, 'monotonic' | 'after'>,
   rule: CallRule,
   send: () => Promise<T>,
 ): Promise<T> {

@@ -1,7 +1,16 @@
-// The export `helios-atlas/cluster`: membership, leader election, locks and shared state on Helios,
-// Valkey or Redis.
+// The export `helios-atlas/cluster`: membership, leader election, locks, shared state and rate
+// limits on Helios, Valkey or Redis.
 
 export { type JobStore, RedisJobStore } from '../jobs/store.js';
+export {
+  clientAddress,
+  type RateLimitMiddleware,
+  type RateLimitMiddlewareOptions,
+  rateLimit,
+} from '../limits/middleware.js';
+export type { RateLimit, RateLimiterOptions } from '../limits/options.js';
+export { type CostOptions, RateLimiter, type RateLimitKey } from '../limits/rate-limiter.js';
+export type { RateLimitResult } from '../limits/result.js';
 export {
   Cluster,
   type ClusterEvents,

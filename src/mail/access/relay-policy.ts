@@ -1,9 +1,9 @@
 // Decides who may send mail to where. Everybody may send to the relay domains and to the postmaster
 // of this node. Only clients in mynetworks and users who have logged in may send to other domains.
 
+import { canonicalIp } from '../../base/ip-address.js';
 import { Balancers } from '../address/balancers.js';
 import { domainOf } from '../address/domains.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { isInNetworks, type Network } from '../address/networks.js';
 import { SmtpReply } from '../smtp-reply.js';
 

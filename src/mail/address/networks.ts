@@ -2,8 +2,8 @@
 // [2001:db8::]/32. An address without a prefix length matches only itself.
 
 import { isIP } from 'node:net';
+import { canonicalIp, ipToBigInt } from '../../base/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
-import { canonicalIp } from './ip-address.js';
 
 export interface Network {
   readonly text: string;
@@ -52,45 +52,8 @@ export function isInNetworks(networks: readonly Network[], ip: string): boolean 
   return networks.some((one) => one.family === family && number >> one.hostBits === one.prefix);
 }
 
-/** `ip` is canonical, so an IPv6 address has groups of hexadecimal digits only. */
-function ipToBigInt(ip: string): bigint {
-  if (!ip.includes(':'))
-    return BigInt(ip.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0));
-  const [left = [], right = []] = ip.split('::').map((half) => half.split(':').filter(Boolean));
-  const zeros = Array<string>(8 - left.length - right.length).fill('0');
-  return [...left, ...zeros, ...right].reduce(
-    (sum, group) => (sum << 16n) | BigInt(`0x${group}`),
-    0n,
-  );
-}
-
 /** The octets (IPv4) or nibbles (IPv6) in reverse order, as in reverse DNS names. */
 export function reversedName(ip: string): string {
   if (!ip.includes(':')) return ip.split('.').reverse().join('.');
   return [...ipToBigInt(ip).toString(16).padStart(32, '0')].reverse().join('.');
-}
-
-/** Global unicast IPv6. A subscriber owns a whole prefix, so the prefix counts as one client. */
-const GLOBAL_IPV6 = parseNetwork('2000::/3') as Network;
-
-/**
- * The address, or the network of the first `ipv6Prefix` bits of a global IPv6 address, such as
- * `2001:db8:1:2::/64`.
- */
-export function clientNetwork(ip: string, ipv6Prefix: number): string {
-  const address = canonicalIp(ip);
-  if (ipv6Prefix === 128 || !isInNetworks([GLOBAL_IPV6], address)) return address;
-  return networkName(address, ipv6Prefix);
-}
-
-/** The canonical CIDR notation of the network with this prefix length that contains `ip`. */
-export function networkName(ip: string, length: number): string {
-  const address = canonicalIp(ip);
-  const bits = address.includes(':') ? 128 : 32;
-  const hostBits = BigInt(Math.max(0, bits - length));
-  const digits = ((ipToBigInt(address) >> hostBits) << hostBits)
-    .toString(16)
-    .padStart(bits / 4, '0');
-  if (bits === 32) return `${Buffer.from(digits, 'hex').join('.')}/${length}`;
-  return `${canonicalIp((digits.match(/.{4}/g) ?? []).join(':'))}/${length}`;
 }

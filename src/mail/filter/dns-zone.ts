@@ -1,10 +1,10 @@
 // A DNSBL in the syntax of Postfix's postscreen_dnsbl_sites: `zone`, `zone*weight`, or
 // `zone=127.0.0.[2..11;20]*weight` to match only certain return codes.
 
+import { canonicalIp } from '../../base/ip-address.js';
 import { type Kind, kind } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { parseDomainEntry } from '../address/domains.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { reversedName } from '../address/networks.js';
 
 export interface DnsZone {

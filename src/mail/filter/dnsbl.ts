@@ -3,12 +3,12 @@
 // neither in replies nor in the log.
 
 import { reasonOf } from '../../base/errors.js';
+import { canonicalIp } from '../../base/ip-address.js';
+import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
 import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import { type DnsResolver, systemDns } from '../../platform/dns.js';
-import { canonicalIp } from '../address/ip-address.js';
-import { LocalLimiter } from '../limits/local-limiter.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { counts, type DnsZone, dnsblQueryName, isErrorAnswer, withoutKey } from './dns-zone.js';
 

@@ -6,10 +6,9 @@
 //   <ns>grey:{domain}:<hash>:passed   the pool has retried; only this sender and recipient pass
 
 import { createHash } from 'node:crypto';
+import { canonicalIp, clientNetwork } from '../../base/ip-address.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { script } from '../../client/jobs/lua.js';
-import { canonicalIp } from '../address/ip-address.js';
-import { clientNetwork } from '../address/networks.js';
 import { registeredDomain } from '../address/registered-domain.js';
 import { stableSender } from '../address/tags.js';
 import * as lua from '../lua/texts.js';

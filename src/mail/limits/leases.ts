@@ -2,16 +2,12 @@
 // node's entries expire. A renewal also restores entries that expired during a store outage.
 
 import { reasonOf } from '../../base/errors.js';
+import type { LimitSteps } from '../../client/limits/limit-steps.js';
+import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { LEASE_MS } from './limit.js';
-import type { LimitSteps } from './limit-steps.js';
 import { renewUnits } from './scripts.js';
-
-export interface LimitUnit {
-  readonly key: string;
-  readonly member: string;
-}
 
 const BATCH_SIZE = 500;
 

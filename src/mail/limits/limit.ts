@@ -2,6 +2,7 @@
 // `key=value key=value`, or a map in YAML.
 
 import { didYouMean } from '../../base/suggest.js';
+import { ALGORITHMS, type Algorithm, type LimitRule } from '../../client/limits/rule.js';
 import {
   choice,
   duration,
@@ -22,32 +23,17 @@ const VALID_SUBJECTS = {
   bytes: ['client', 'user', 'sender-domain', 'cluster'],
 } as const;
 
-const ALGORITHMS = ['sliding-window', 'fixed-window', 'token-bucket', 'leaky-bucket'] as const;
-
 /** The kinds of events that a limit can count. */
 export type Counted = keyof typeof VALID_SUBJECTS;
 export type Subject = (typeof VALID_SUBJECTS)[Counted][number];
-export type Algorithm = (typeof ALGORITHMS)[number];
 
-export interface Limit {
+export interface Limit extends LimitRule {
   /** Unique. It becomes part of the counter keys. */
   readonly name: string;
   readonly of: Counted;
   readonly by: Subject;
-  readonly max: number;
-  readonly perMs: number;
-  readonly algorithm: Algorithm;
-  /** The largest amount allowed at once: `max`, or a token bucket's capacity. */
-  readonly burst: number;
-  /** How long all requests are rejected once the limit is exceeded; 0: no lockout. */
-  readonly lockoutMs: number;
   /** IPv6 addresses that share a prefix of this length count as one client. */
   readonly ipv6Prefix: number;
-  /**
-   * `on_store_error`. With `share`, this node applies the limit divided by the number of nodes.
-   * The field keeps its released name, because heartbeats of all versions are compared.
-   */
-  readonly whenStoreIsAway: 'share' | 'open' | 'closed';
 }
 
 /**

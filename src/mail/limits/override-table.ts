@@ -2,9 +2,10 @@
 // override wins. Each client, user or domain still has its own counter.
 
 import { isIP } from 'node:net';
+import { networkName } from '../../base/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
-import { networkName, parseNetwork } from '../address/networks.js';
+import { parseNetwork } from '../address/networks.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
 
 /** Values are strings in the syntax of the `limits` setting. */

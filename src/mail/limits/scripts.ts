@@ -1,14 +1,8 @@
-// The rate limit scripts; ../lua/ documents their KEYS and ARGV. They use the store's clock, and
-// all keys of a call are in one hash slot.
+// The scripts that the rate limits of a mail program run.
 
 import { script } from '../../client/jobs/lua.js';
 import * as lua from '../lua/texts.js';
 
-/** The maximum time by which a leaky bucket delays a reply. */
-export const PAUSE_MAX_MS = 10_000;
-/** Longer than a client takes from its first recipient to the end of its data. */
-const MARKER_TTL_MS = 1_800_000;
+export { refundUnits, takeUnits } from '../../client/limits/scripts.js';
 
-export const takeUnits = script('limits_take', lua.takeUnits, { PAUSE_MAX_MS, MARKER_TTL_MS });
 export const renewUnits = script('limits_renew', lua.renewUnits);
-export const refundUnits = script('limits_refund', lua.refundUnits);

@@ -1,9 +1,10 @@
 // Finds the limits that apply to an event, and their counter keys: `<prefix><name>:<subject>`, such
 // as `elemta:ratelimit:ip:192.0.2.1`.
 
-import { clientNetwork } from '../address/networks.js';
+import { clientNetwork } from '../../base/ip-address.js';
+import { COUNTER_SUFFIXES } from '../../client/limits/rule.js';
 import { limitForClient } from './default-limit.js';
-import type { Algorithm, Counted, Limit } from './limit.js';
+import type { Counted, Limit } from './limit.js';
 import type { OverrideCache } from './override-cache.js';
 
 /**
@@ -24,14 +25,6 @@ export interface ApplicableLimit {
   readonly key: string;
 }
 
-/** Each algorithm has its own key, so a change of algorithm never reads incompatible state. */
-const SUFFIXES: Readonly<Record<Algorithm, string>> = {
-  'sliding-window': '',
-  'fixed-window': ':count',
-  'token-bucket': ':tokens',
-  'leaky-bucket': ':queue',
-};
-
 export function applicableLimits(
   limits: readonly Limit[],
   prefix: string,
@@ -46,7 +39,8 @@ export function applicableLimits(
     const who = row.by === 'client' ? caller.client : subject;
     const limit = overrides === undefined ? row : overrides.limitFor(row, who);
     if (limit === null) return [];
-    const key = `${prefix}${row.name}:${subject}${SUFFIXES[row.algorithm]}${variantOf(row, limit)}`;
+    const suffix = COUNTER_SUFFIXES[row.algorithm] + variantOf(row, limit);
+    const key = `${prefix}${row.name}:${subject}${suffix}`;
     return [{ limit: limitForClient(limit, caller.client), subject, key }];
   });
 }

@@ -1,8 +1,8 @@
 // Checks SPF and reverse DNS for an address from which a node delivers directly.
 
 import { isIPv6 } from 'node:net';
+import { canonicalIp } from '../../base/ip-address.js';
 import type { DnsResolver } from '../../platform/dns.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { isNoRecord, orNoRecords, type RecordVerdict, txtLine, txtRecords } from './dns-records.js';
 import type { SendingAddress } from './sending-profile.js';
 

@@ -4,9 +4,9 @@
 
 import { createHash } from 'node:crypto';
 import { BlockList, isIP } from 'node:net';
+import { canonicalIp } from '../../base/ip-address.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { type Destination, Routing, type RoutingSettings } from '../deliver/routing/routing.js';
 import { listKeys } from '../list-keys.js';
 import type { PublicDkimKey } from '../list-types.js';

@@ -1,6 +1,6 @@
 --- Keeps units from expiring. Each key after the step key is a sliding window, and one unit per
 --- window follows `windowMs`.
---- include limit-step
+--- include ../../client/limits/lua/limit-step
 --- role: adds
 local windowMs = ARGV[2]
 for i = 2, #KEYS do

@@ -3,6 +3,7 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
+import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -11,7 +12,6 @@ import { listenOrExplain } from '../../platform/listen.js';
 import { listenOnPath } from '../../platform/local-socket.js';
 import { listenOn } from '../../platform/net.js';
 import { isInNetworks, type Network } from '../address/networks.js';
-import { LocalLimiter } from '../limits/local-limiter.js';
 import {
   formatAnswer,
   PolicyProtocolError,

@@ -2,8 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
+import { canonicalIp } from '../../base/ip-address.js';
 import { domainOf } from '../address/domains.js';
-import { canonicalIp } from '../address/ip-address.js';
 import type { Counted } from '../limits/limit.js';
 import type { Caller } from '../limits/uses.js';
 import type { PolicyRequest } from './protocol.js';

@@ -2,6 +2,7 @@
 // rate limits. Each check returns a rejection or null, after any delay that a leaky bucket imposes.
 
 import { reasonOf } from '../../base/errors.js';
+import { canonicalIp } from '../../base/ip-address.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -9,7 +10,6 @@ import type { RelayPolicy } from '../access/relay-policy.js';
 import { AccessList, type AccessListEntry } from '../address/access-list.js';
 import { Balancers } from '../address/balancers.js';
 import { domainOf } from '../address/domains.js';
-import { canonicalIp } from '../address/ip-address.js';
 import type { Dnsbls } from '../filter/dnsbl.js';
 import type { Greylist } from '../limits/greylist.js';
 import type { Counted } from '../limits/limit.js';

@@ -2,10 +2,10 @@
 // the client's address.
 
 import { isLoopback } from '../../base/host-port.js';
+import { canonicalIp } from '../../base/ip-address.js';
 import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Dns, DnsResolver } from '../../platform/dns.js';
-import { canonicalIp } from '../address/ip-address.js';
 
 /** smtp-server waits only 1.5 s, but a later answer is cached for the next connection. */
 const TIMEOUT_MS = 3_000;

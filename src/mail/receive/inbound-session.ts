@@ -5,7 +5,7 @@
 import type { SMTPServerAddress } from 'smtp-server';
 import { AssertionError, assert } from '../../base/assert.js';
 import { reasonOf } from '../../base/errors.js';
-import { canonicalIp } from '../address/ip-address.js';
+import { canonicalIp } from '../../base/ip-address.js';
 import { passwordDigest } from '../lists/login-record.js';
 import type { LoginProof } from '../lists/merged-logins.js';
 import { acceptedEvents, filterEvents } from '../queue/entry-events.js';

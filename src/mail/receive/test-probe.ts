@@ -2,8 +2,8 @@
 // queue, and sends the token in MAIL FROM. A node that finds the key writes its report there. The
 // command is always refused, so no message can follow.
 
+import { canonicalIp } from '../../base/ip-address.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { mailKeys } from '../keys.js';
 import type { RateLimits } from '../limits/limits.js';
 import type { MailQueue, QueueDepth } from '../queue/queue.js';

@@ -3,8 +3,8 @@
 
 import type { SMTPServerAddress, SMTPServerEnvelope } from 'smtp-server';
 import { assert } from '../../base/assert.js';
+import { canonicalIp } from '../../base/ip-address.js';
 import { InvalidValue } from '../../config/problem.js';
-import { canonicalIp } from '../address/ip-address.js';
 import { localDomainsOf, qualified } from '../address/table-lookup.js';
 import { dsnRequestOf } from '../message/dsn.js';
 import type { MailConfig } from '../settings/settings.js';

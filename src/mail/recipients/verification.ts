@@ -5,13 +5,13 @@
 import { reasonOf } from '../../base/errors.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
+import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { SendError } from '../deliver/replies/send-error.js';
 import type { Destination } from '../deliver/routing/routing.js';
 import { mailKeys } from '../keys.js';
-import { LocalLimiter } from '../limits/local-limiter.js';
 import { type Existence, existenceOf } from './probe-reply.js';
 
 /** `unsure` means that the next hop gave no conclusive answer. */

@@ -17,6 +17,8 @@ import { fieldsOf, type MethodSignature, signaturesOf, type TypedName } from './
 const LIBRARIES = { ...jobs, ...coordination, ...connection, ...testing };
 /** Exports that take no options: errors, constants, and stores, which only the libraries call. */
 const WITHOUT_OPTIONS = /Error$|^(?:NoResult|EnqueueLimited|TooFewCopies|LEFT|JsonText)$|JobStore$/;
+/** These throw instead of warning; unit/client/limits has their mistakes. */
+const RATE_LIMITS = ['RateLimiter', 'rateLimit', 'clientAddress'];
 /** Members and parameters that are typed for the libraries' own use, or that Node.js implements. */
 const INTERNAL_METHODS =
   /^(?:presence|scan|areAwaited|outlines|beginnings|removeAllListeners|script|command|bytes|after|every|endOfTurn|soon)$/;
@@ -206,7 +208,7 @@ afterAll(() => {
 
 it('every export is covered', () => {
   const names = Object.keys(LIBRARIES).filter((name) => !WITHOUT_OPTIONS.test(name));
-  expect(Object.keys(SUBJECTS)).toEqual(expect.arrayContaining(names));
+  expect([...Object.keys(SUBJECTS), ...RATE_LIMITS]).toEqual(expect.arrayContaining(names));
 });
 
 describe.each(Object.entries(SUBJECTS))('%s', (subject, [path]) => {

@@ -96,6 +96,14 @@ const USES: Readonly<Record<string, string>> = {
     await new Promise((resolve) => cluster.shared.watch('key', resolve));
     await stopping();
     await closed();`,
+  'a rate limiter with a call, a refund and a reset under way': `
+    const limiter = new RateLimiter(store, name, { max: 5, perMs: HOUR_MS, onWarning() {} });
+    const first = await limiter.take('ann');
+    await stopping();
+    const calls = Promise.all([limiter.take('ann'), first.refund(), limiter.reset('bob')]);
+    await closed();
+    assert.equal((await calls)[0].allowed, true);
+    assert.equal((await limiter.take('ann')).decidedBy, 'node');`,
   'a lock, and callers that wait for it': `
     const { locks } = new Cluster(store, 'one', { prefix: name });
     assert.ok(await locks.acquire('key', HOUR_MS));
@@ -167,7 +175,7 @@ const PRELUDE = `
   import { once } from 'node:events';
   import { createServer } from 'node:net';
   import { setTimeout as sleep } from 'node:timers/promises';
-  import { Cluster } from 'helios-atlas/cluster';
+  import { Cluster, RateLimiter } from 'helios-atlas/cluster';
   import { JobQueue, JobSchedule, JobWorker, RedisJobStore } from 'helios-atlas/jobs';
   import { connectStore } from 'helios-atlas/store';
   import Redis from 'ioredis';

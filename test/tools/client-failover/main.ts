@@ -11,11 +11,11 @@ import { parseArgs } from 'node:util';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { Application, type Example, examples, obstacleTo } from './applications.js';
+import { FAULTS } from './faults.js';
 import {
   ask,
   findLeader,
   issueCertificates,
-  type Machine,
   type Site,
   startHelios,
   startValkey,
@@ -24,30 +24,6 @@ import {
 
 const RECOVERY_MS_MAX = 5000;
 const WATCH_MS = 12_000;
-
-type Fault = (site: Site, leader: Machine, others: readonly Machine[]) => unknown;
-
-/** Frames for `to` go to a hardware address that nobody has, so they vanish without an error. */
-function dropPackets(from: Machine, to: Machine): void {
-  from.host.ip(`neighbour replace ${to.address} lladdr 02:00:00:00:00:99 dev eth0`);
-}
-
-const FAULTS: Readonly<Record<string, Fault>> = {
-  stop: (_, leader) => Promise.all(leader.daemons.map((daemon) => daemon.end('SIGTERM'))),
-  transfer: (site, leader) => site.transfer(leader),
-  removal: (site, leader, [other]) => site.remove!(leader, other!),
-  crash: (_, leader) => Promise.all(leader.daemons.map((daemon) => daemon.kill())),
-  'hung disk': (site, leader) => site.hangDisk(leader),
-  partition: (_, leader, others) => {
-    for (const other of others) {
-      dropPackets(leader, other);
-      dropPackets(other, leader);
-    }
-  },
-  freeze: (_, leader) => {
-    for (const daemon of leader.daemons) daemon.pause();
-  },
-};
 const PLANNED = ['stop', 'transfer', 'removal'];
 
 interface Result {

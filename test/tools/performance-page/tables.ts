@@ -76,12 +76,14 @@ async function failover(measure: Measurements): Promise<Table> {
   ];
 }
 
-async function clientFailover(
+/** The table that a drill prints. */
+async function drill(
   measure: Measurements,
+  name: string,
   title: string,
   ...args: string[]
 ): Promise<Table> {
-  const output = await measure.program('client-failover/main', ...args);
+  const output = await measure.program(`${name}/main`, ...args);
   const [head, ...rows] = (output.match(/^\| .* \|$/gm) ?? []).map((line) =>
     line.slice(2, -2).split(' | '),
   );
@@ -191,8 +193,12 @@ export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<
   scripts,
   latency,
   failover,
-  clients: (measure) => clientFailover(measure, 'Helios'),
-  'clients-of-valkey': (measure) => clientFailover(measure, 'Valkey', `--valkey=${BINARY}`),
+  clients: (measure) => drill(measure, 'client-failover', 'Helios'),
+  'clients-of-valkey': (measure) =>
+    drill(measure, 'client-failover', 'Valkey', `--valkey=${BINARY}`),
+  limiter: (measure) => drill(measure, 'limiter-failover', 'on Helios'),
+  'limiter-on-valkey': (measure) =>
+    drill(measure, 'limiter-failover', 'on Valkey', `--valkey=${BINARY}`),
   memory,
   sharding,
   rebalancing,

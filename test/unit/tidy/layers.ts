@@ -3,7 +3,7 @@
 const SHARED = 'base platform observe config';
 const BELOW_REPLICA = `store/resp store/raft store/keyspace store/lua store/commands store/storage
   store/machine store/backup store/peer store/settings ${SHARED}`;
-const MAIL = `client/coordination client/jobs client/connection service ${SHARED}`;
+const MAIL = `client/coordination client/jobs client/connection client/limits service ${SHARED}`;
 
 /** By layer: the other layers, or single files of them, that it may import. */
 export const MAY_IMPORT: Readonly<Record<string, string>> = {
@@ -35,7 +35,9 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   atlasd: `store/ gateway client/ service ${SHARED}`,
   'client/calls': 'base platform',
   'client/jobs': 'base platform client/calls',
-  'client/coordination': 'base platform client/calls client/jobs/store client/jobs/lua',
+  'client/limits': 'base platform client/calls client/jobs/store client/jobs/lua',
+  'client/coordination': `base platform client/calls client/jobs/store client/jobs/lua
+    client/limits`,
   'client/connection': 'base platform observe client/calls client/jobs/store client/jobs/lua',
   mail: MAIL,
   'mail/node': `mail ${MAIL}`,

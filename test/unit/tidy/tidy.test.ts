@@ -166,6 +166,8 @@ describe('imports', () => {
 
 /** Paths that may use files, sockets, timers and the clock directly. */
 const MAY_USE_SYSTEM = [
+  // Only for the types of an application's requests.
+  /^src\/client\/limits\/middleware\.ts$/,
   /^src\/platform\//,
   // Separate programs that talk to Helios like any client.
   /^src\/client\/connection\//,

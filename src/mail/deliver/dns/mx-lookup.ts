@@ -6,9 +6,9 @@
 
 import { isIP } from 'node:net';
 import { reasonOf } from '../../../base/errors.js';
+import { canonicalIp } from '../../../base/ip-address.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { DnsResolver } from '../../../platform/dns.js';
-import { canonicalIp } from '../../address/ip-address.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
 import { kindOfReply, UNANSWERED } from '../replies/refusal.js';
 import { LookupError, SendError } from '../replies/send-error.js';

@@ -2,9 +2,9 @@
 
 import type { Socket } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
+import { canonicalIp } from '../../../base/ip-address.js';
 import { systemEntropy } from '../../../platform/entropy.js';
 import { Balancers, UNKNOWN_CLIENT } from '../../address/balancers.js';
-import { canonicalIp } from '../../address/ip-address.js';
 import { isBalancersOwn, type ProxyHeader, readProxyHeader } from './proxy-header.js';
 
 /** The session id is the only mark that smtp-server passes from a socket to its session. */

@@ -1,8 +1,8 @@
 // The rows of the setting `limits`, their keys, and the limits of a single node.
 
 import { describe, expect, it } from 'vitest';
+import { LocalLimiter } from '../../../../src/client/limits/local-limiter.js';
 import { ConfigError } from '../../../../src/config/problem.js';
-import { LocalLimiter } from '../../../../src/mail/limits/local-limiter.js';
 import { applicableLimits } from '../../../../src/mail/limits/uses.js';
 import { blockWith } from '../../../harness/manual.js';
 import { mailConfigOf } from '../../../harness/settings.js';

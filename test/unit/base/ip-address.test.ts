@@ -1,7 +1,7 @@
 // Canonical client addresses.
 
 import { describe, expect, it } from 'vitest';
-import { canonicalIp } from '../../../../src/mail/address/ip-address.js';
+import { canonicalIp } from '../../../src/base/ip-address.js';
 
 describe('canonicalIp', () => {
   it.each([

@@ -1,4 +1,4 @@
---- Makes a script idempotent, as client/jobs/lua/step.lua does for queues. A repeated step returns
+--- Makes a script idempotent, as ../../jobs/lua/step.lua does for queues. A repeated step returns
 --- its recorded reply, and a step that arrives after its successor does nothing.
 local stepKey, stepNumber = KEYS[1], ARGV[1]
 local lastNumber, lastReply = (redis.call('GET', stepKey) or ''):match('^(%d+) (.*)$')

@@ -1,8 +1,8 @@
---- Settles a message once: the first call records its outcome and refunds the units, and later
---- calls change nothing. Returns the recorded outcome. Lockouts are never touched.
+--- Settles a refund or a message once: the first call records its outcome and refunds the units,
+--- and later calls change nothing. Returns the recorded outcome. Lockouts are never touched.
 ---
 --- KEYS the outcome, then the counter of each unit. ARGV the outcome, its ms to live, then for each
---- unit its name, algorithm, max, ms, the time at which it was taken, and its amount. Older units
+--- unit its name, algorithm, max, ms, its time (Charge.refundableAt), and its amount. Older units
 --- come first.
 --- role: adds
 local outcomeKey, outcome, outcomeTtlMs = KEYS[1], ARGV[1], ARGV[2]
@@ -28,20 +28,20 @@ local buckets, refillMs = {}, {}
 local at = FIRST_UNIT
 for i = 2, #KEYS do
   local key = KEYS[i]
-  local unit, algorithm, max, per, takenAt, amount = unpack(ARGV, at, at + UNIT_FIELDS - 1)
+  local unit, algorithm, max, per, refundableAt, amount = unpack(ARGV, at, at + UNIT_FIELDS - 1)
   at = at + UNIT_FIELDS
   if algorithm == 'sliding-window' then
     redis.call('ZREM', key, unit)
     for n = 2, tonumber(amount) do redis.call('ZREM', key, unit .. '#' .. n) end
   elseif algorithm == 'fixed-window' then
-    local isSameWindow = math.floor(takenAt / per) == math.floor(now / per)
+    local isSameWindow = math.floor(refundableAt / per) == math.floor(now / per)
     local used = isSameWindow and tonumber(redis.call('GET', key)) or 0
     if used > 0 then redis.call('DECRBY', key, math.min(used, tonumber(amount))) end
   else
     if not refillMs[key] then
       buckets[#buckets + 1] = key
       -- What the bucket has regained since is not refunded a second time.
-      refillMs[key] = math.min(takenAt - now, 0)
+      refillMs[key] = math.min(refundableAt - now, 0)
     end
     refillMs[key] = refillMs[key] + amount * per / max
   end

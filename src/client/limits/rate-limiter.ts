@@ -1,0 +1,215 @@
+// The RateLimiter library: rate limits for any application, on the limiter of the mail programs.
+//
+// All keys of a limiter begin with `<prefix>limits:{<name>}:`, so one script can check them all:
+//
+//   <limit>:<digest>[:lockout]   a counter and its lockout, for the digest of a caller's key
+//   _step:<caller>               the last call of a process, and its reply (limit-steps.ts)
+//   _settled:<id>                marks a refund
+//   _nodes                       the processes that use the limiter (node-count.ts)
+
+import { hash } from 'node:crypto';
+import { reasonOf } from '../../base/errors.js';
+import { kindOf, type OptionKinds, wholeFrom } from '../../base/options.js';
+import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
+import { LibraryCalls } from './library-calls.js';
+import { Limiter } from './limiter.js';
+import { NodeCount } from './node-count.js';
+import {
+  type CheckedLimit,
+  type CheckedLimiterOptions,
+  checkLimiterOptions,
+  checkStrictly,
+  limiterError,
+  NAME_EXPECTED,
+  NAME_PATTERN,
+  type RateLimiterOptions,
+} from './options.js';
+import { type KeyedCharge, type RateLimitResult, refusalOfCost, resultOf } from './result.js';
+
+/** Any text. If the limits have `by`, an object with a key for each limit that is to apply. */
+export type RateLimitKey = string | number | Readonly<Record<string, string | number>>;
+
+export interface CostOptions {
+  /** How much of each limit the call uses. Default: 1 */
+  readonly cost: number;
+}
+
+/** What the limiters of one name share in a process, which may create one for each request. */
+interface SharedLimiter {
+  readonly limiter: Limiter<KeyedCharge>;
+  readonly calls: LibraryCalls;
+  /** When the next warning may be emitted, in monotonic ms. */
+  warnsAt: number;
+}
+
+const COST_KINDS: OptionKinds<CostOptions> = { cost: wholeFrom(0) };
+/** A sliding window stores each unit of a cost. */
+const WINDOW_COST_MAX = 1_000;
+const WARNING_INTERVAL_MS = 60_000;
+const DIGEST_LENGTH = 32;
+
+const limitersByStore = new WeakMap<JobStore, Map<string, SharedLimiter>>();
+
+export class RateLimiter {
+  readonly name: string;
+  readonly #store: JobStore;
+  readonly #options: CheckedLimiterOptions;
+  readonly #prefix: string;
+  readonly #shared: SharedLimiter;
+
+  /**
+   * All processes that use the same `name` share its counters. A limiter needs no closing.
+   *
+   * @throws `E_CONFIG` if an argument is invalid.
+   * @example
+   * const limiter = new RateLimiter(store, 'api', { max: 100, perMs: 60_000 });
+   * const { allowed, retryAfterMs } = await limiter.take(apiKey);
+   */
+  constructor(store: JobStore, name: string, options: RateLimiterOptions) {
+    if (typeof store?.openWaiter !== 'function') {
+      throw limiterError('expected a store from connectStore(url) or new RedisJobStore(client)');
+    }
+    if (typeof name !== 'string' || !NAME_PATTERN.test(name)) {
+      throw limiterError(
+        `expected new RateLimiter(store, name, options), with a name of ${NAME_EXPECTED}`,
+      );
+    }
+    this.name = name;
+    this.#store = store;
+    this.#options = checkLimiterOptions(options);
+    this.#prefix = `${this.#options.prefix}limits:{${name}}:`;
+    const limiters = limitersByStore.get(store) ?? new Map<string, SharedLimiter>();
+    this.#shared = limiters.get(this.#prefix) ?? this.#createShared();
+    limitersByStore.set(store, limiters.set(this.#prefix, this.#shared));
+  }
+
+  /**
+   * Charges the call to all limits, or to none if one refuses it. A refusal and an unavailable
+   * store are results, not errors.
+   *
+   * @throws `E_CONFIG` if the key or the cost is invalid.
+   */
+  take(key: RateLimitKey, options?: Partial<CostOptions>): Promise<RateLimitResult> {
+    return this.#check('charge', key, options);
+  }
+
+  /** Whether take() would be allowed now, and what remains. Charges nothing, and locks nobody out. */
+  peek(key: RateLimitKey, options?: Partial<CostOptions>): Promise<RateLimitResult> {
+    return this.#check('read', key, options);
+  }
+
+  /**
+   * Clears the key's counters and lockouts. Resolves with false if the store has not confirmed that
+   * in time. During an outage, the reset is completed in the background.
+   */
+  async reset(key: RateLimitKey): Promise<boolean> {
+    const { limiter } = this.#shared;
+    const reset = limiter.reset(this.#unitsOf(key));
+    const answer = await limiter.waitFor(reset, this.#options.timeoutMs);
+    if (typeof answer === 'string') this.#warn(`could not reset a key: ${answer}`);
+    return answer !== null && typeof answer !== 'string';
+  }
+
+  async #check(
+    wanted: 'charge' | 'read',
+    key: RateLimitKey,
+    options: Partial<CostOptions> | undefined,
+  ): Promise<RateLimitResult> {
+    const { cost = 1 } = options === undefined ? {} : checkStrictly(options, COST_KINDS);
+    const units = this.#unitsOf(key);
+    const tooSmall = units.find(({ limit }) => !this.#canFit(limit, cost));
+    if (tooSmall !== undefined) return refusalOfCost(await this.#ask('read', [tooSmall], 0));
+    return this.#ask(cost === 0 ? 'read' : wanted, units, cost);
+  }
+
+  #canFit({ algorithm, burst }: CheckedLimit, cost: number): boolean {
+    if (cost > burst) return false;
+    if (algorithm !== 'sliding-window' || cost <= WINDOW_COST_MAX) return true;
+    this.#warn(`refuses costs over ${WINDOW_COST_MAX}, because it has a sliding window`);
+    return false;
+  }
+
+  async #ask(
+    action: 'charge' | 'read',
+    units: readonly KeyedCharge[],
+    amount: number,
+  ): Promise<RateLimitResult> {
+    const { limiter, calls } = this.#shared;
+    const { timeoutMs } = this.#options;
+    const check = await limiter.ask({ action, units, amount }, timeoutMs);
+    const verdict = limiter.decide(check);
+    if (typeof verdict.decision === 'string') {
+      const policy = units[0]!.limit.whenStoreIsAway;
+      const cause = check.answer ?? calls.lastError ?? `no answer within ${timeoutMs} ms`;
+      this.#warn(`decides without the store (onStoreError: ${policy}): ${reasonOf(cause)}`);
+    }
+    return resultOf(verdict, units, action === 'charge' ? amount : 0, timeoutMs);
+  }
+
+  #unitsOf(key: RateLimitKey): KeyedCharge[] {
+    const { limits } = this.#options;
+    const member = this.#shared.limiter.nextMember();
+    const unitOf = (limit: CheckedLimit, digest: string): KeyedCharge => ({
+      limit,
+      key: `${this.#prefix}${limit.id}:${digest}`,
+      member,
+    });
+    if (limits[0]!.by === undefined) {
+      const digest = digestOf('the key', key);
+      return limits.map((limit) => unitOf(limit, digest));
+    }
+    const given = kindOf(key) === 'an object' ? Object.entries(key) : [];
+    const units = given.map(([by, text]) =>
+      limits
+        .filter((limit) => limit.by === by)
+        .map((limit) => unitOf(limit, digestOf(`the key ${by}`, text))),
+    );
+    if (units.length === 0 || units.some(({ length }) => length === 0)) {
+      const names = [...new Set(limits.map(({ by }) => by))].join(', ');
+      const found = given.length === 0 ? kindOf(key) : `{ ${Object.keys(key).join(', ')} }`;
+      throw limiterError(`the key is ${found}; expected one or more of { ${names} }`);
+    }
+    return units.flat();
+  }
+
+  #createShared(): SharedLimiter {
+    const store = this.#store;
+    const prefix = this.#prefix;
+    const owner = entropyOf(store).bytes(9).toString('base64url');
+    const calls = new LibraryCalls(store, prefix);
+    const nodes = new NodeCount(prefix, owner, clockOf(store));
+    const limiter = new Limiter<KeyedCharge>({
+      calls,
+      clock: clockOf(store),
+      owner,
+      prefix: () => prefix,
+      nodeCount: () => nodes.count,
+      nodes,
+      hasExactTimes: true,
+      onRefundFailed: (reason) => this.#warn(`could not refund a call: ${reason}`),
+    });
+    return { limiter, calls, warnsAt: Number.NEGATIVE_INFINITY };
+  }
+
+  #warn(text: string): void {
+    const now = clockOf(this.#store).monotonic();
+    if (now < this.#shared.warnsAt) return;
+    this.#shared.warnsAt = now + WARNING_INTERVAL_MS;
+    try {
+      this.#options.onWarning(`the rate limiter ${this.name} ${text}`);
+    } catch (error) {
+      process.emitWarning(`onWarning has thrown: ${reasonOf(error)}`, 'HeliosWarning');
+    }
+  }
+}
+
+/**
+ * A key is other people's text: it may be huge or secret, or resemble a key that the store treats
+ * specially (base/queue-rules.ts). Only its digest is stored.
+ */
+function digestOf(what: string, key: unknown): string {
+  if (typeof key !== 'string' && !Number.isFinite(key)) {
+    throw limiterError(`${what} is ${Number.isNaN(key) ? 'NaN' : kindOf(key)}; expected a string`);
+  }
+  return hash('sha256', String(key)).slice(0, DIGEST_LENGTH);
+}

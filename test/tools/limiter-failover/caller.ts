@@ -1,0 +1,65 @@
+// One application process of the drill: `caller CONNECTION_MODULE quota|rest|speed`. It prints a line
+// when it begins, and then its figure for each limiter as JSON.
+
+import { once } from 'node:events';
+import type { Redis } from 'ioredis';
+import { sleep } from '../../harness/waiting.js';
+import { type Check, LIMITERS } from './limiters.js';
+import { CALL_INTERVAL_MS, CALLS_PER_PROCESS, QUOTA } from './load.js';
+
+const CONCURRENT_CALLERS = 50;
+const ROUNDS = 9;
+const ROUND_MS = 500;
+
+const [module, task] = process.argv.slice(2);
+const { redis } = (await import(module!)) as { redis: Redis };
+redis.removeAllListeners('error').on('error', () => {});
+if (redis.status !== 'ready') await once(redis, 'ready');
+
+/** How many calls were allowed. They are sent on schedule, whether or not earlier ones have ended. */
+async function countAllowed(check: Check): Promise<number> {
+  const start = performance.now();
+  const calls: Promise<boolean>[] = [];
+  while (calls.length < CALLS_PER_PROCESS) {
+    await sleep(Math.max(0, start + calls.length * CALL_INTERVAL_MS - performance.now()));
+    calls.push(check('customer'));
+  }
+  return (await Promise.all(calls)).filter(Boolean).length;
+}
+
+/** How many more calls are allowed. */
+async function countRest(check: Check): Promise<number> {
+  let count = 0;
+  while (await check('customer')) count += 1;
+  return count;
+}
+
+async function checksPerSecond(check: Check): Promise<number> {
+  const start = performance.now();
+  let count = 0;
+  const caller = async (): Promise<void> => {
+    while (performance.now() < start + ROUND_MS) {
+      if (!(await check(`user${count++ % 10_000}`))) throw new Error('a check was refused');
+    }
+  };
+  await Promise.all(Array.from({ length: CONCURRENT_CALLERS }, caller));
+  return (1000 * count) / (performance.now() - start);
+}
+
+/** The limiters take turns, and the first two rounds are a warm-up. */
+async function medianSpeeds(checks: readonly Check[]): Promise<number[]> {
+  const speeds = checks.map((): number[] => []);
+  for (let round = -2; round < ROUNDS; round += 1) {
+    for (const [at, check] of checks.entries())
+      speeds[at]![Math.max(0, round)] = await checksPerSecond(check);
+  }
+  return speeds.map((all) => all.sort((a, b) => a - b)[Math.floor(ROUNDS / 2)]!);
+}
+
+const checks = Object.values(LIMITERS).map((open) => open(redis, QUOTA));
+await Promise.all(checks.map((check) => check('warm-up')));
+console.log('begun');
+const count = task === 'quota' ? countAllowed : countRest;
+const figures = await (task === 'speed' ? medianSpeeds(checks) : Promise.all(checks.map(count)));
+console.log(JSON.stringify(figures));
+process.exit(0);
