@@ -152,7 +152,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'less than 1 ms for a rate limit check',
-    notMet: 'the median is 5.4 ms with three store nodes, and 3.3 ms with one',
+    notMet: 'the median is 1.6 ms with three store nodes, and 0.9 ms with one',
   },
   {
     fact: 'three mail nodes have three times the throughput of one',

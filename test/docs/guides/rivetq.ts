@@ -203,18 +203,18 @@ export const RIVETQ_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'linear scaling up to 5 nodes',
-    notMet: 'by the CPU time of the busiest node, two shards scale 1.5 times and four 2.3 times',
+    notMet: 'by the CPU time of the busiest node, two shards scale 1.6 times and four 2.6 times',
   },
   {
     fact: '2,000 enqueues, 5,000 leases and 8,000 acknowledgements per second',
-    notMet: 'with one job per request, only enqueues reach it; batches exceed all three figures',
+    measured: '7,800, 7,200 and 8,700 with one job per request',
   },
   {
     fact: 'a latency of 2 to 10 ms in a local cluster',
-    measured: 'a mean of 5 to 6 ms on three nodes',
+    measured: 'a mean under 2 ms on three nodes',
   },
-  { fact: 'a latency of 1 to 5 ms on one node', measured: 'a mean of 2 to 3 ms' },
-  { fact: 'about 20% overhead while rebalancing', notMet: '24% fewer jobs per second' },
+  { fact: 'a latency of 1 to 5 ms on one node', measured: 'a mean under 1 ms' },
+  { fact: 'about 20% overhead while rebalancing', measured: '20% fewer jobs per second' },
   { fact: 'clusters of 7 nodes', notChecked: 'only in the drill chaos-7-nodes' },
   { command: './rivetqd --log-level=debug -check-config', prints: /log_level: "debug"/ },
 ];

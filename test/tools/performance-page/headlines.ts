@@ -12,52 +12,46 @@ const BLOCK = /(?<=^<!-- headline figures -->\n).*?(?=^<!-- end -->$)/ms;
 /** The cells of a zone table's mean that hold a ratio. */
 const AGAINST_ALWAYS = 2;
 const AGAINST_EVERYSEC = 4;
-const WITH_INTERVAL = 6;
+
+/** The cell of a crash in the client tables. Valkey's has no column for a removal. */
+const CRASH = { clients: 3, 'clients-of-valkey': 2 };
 
 /** Splits a cell such as `22,000 (18,000)`. */
 function pairOf(cell: string): string[] {
   return cell.replace(')', '').split(' (');
 }
 
-function zoneRows(page: string): Table {
-  const throughput = (cell: number): string[] => {
-    const ratios = ['other-zone', 'same-zone'].map((table) => rowOf(page, table, MEAN)[cell]);
-    return [ratios.map((ratio) => `${formatNumber(100 * Number(ratio))}%`).join('; '), '100%'];
-  };
-  const [small, large] = ['10 KB', '1 MB'].map((size) =>
-    pairOf(rowOf(page, 'zone-mail', size)[0]!),
-  );
+function throughputRows(page: string): Table {
+  const row = (table: string, where: string, cell: number, valkey: string): string[] => [
+    `application throughput ${where} the primary's zone, with Valkey syncing ${valkey}`,
+    `${formatNumber(100 * Number(rowOf(page, table, MEAN)[cell]))}%`,
+    '100%',
+  ];
   return [
-    ["application throughput outside; inside the primary's zone", ...throughput(AGAINST_ALWAYS)],
-    ['the same, if Valkey syncs only once per second', ...throughput(AGAINST_EVERYSEC)],
-    ['the same, if both sync only once per second', ...throughput(WITH_INTERVAL)],
-    [
-      'time to accept a message of 10 KB; 1 MB',
-      `${small![0]}; ${large![0]}`,
-      `Postfix: ${small![1]}; ${large![1]}`,
-    ],
+    row('other-zone', 'outside', AGAINST_ALWAYS, 'every write'),
+    row('same-zone', 'inside', AGAINST_ALWAYS, 'every write'),
+    row('other-zone', 'outside', AGAINST_EVERYSEC, 'once per second'),
+    row('same-zone', 'inside', AGAINST_EVERYSEC, 'once per second'),
   ];
 }
 
-function loopbackRows({ figures }: ChartData, page: string): Table {
+function costRows({ figures }: ChartData, page: string): Table {
   const cost = geometricMean(applicationCosts(figures.apps!));
-  const checks = ['Helios, three nodes', 'Valkey with two replicas'].map((store) => {
-    const [median, , cpuTime] = rowOf(page, 'limits', store);
-    return `${median}; ${cpuTime}`;
-  });
-  const failovers = ['process is killed', 'machine is lost, idle cores'].map(
-    (event) => rowOf(page, 'failover', `the leader's ${event}`)[1],
-  );
-  const sets = pairOf(rowOf(page, 'throughput', 'durable SET, three nodes')[1]!);
+  const [helios, postfix] = pairOf(rowOf(page, 'zone-mail', '1 MB')[0]!);
   return [
-    ['pipelined, replicated SETs per second', ...sets],
     ['CPU time per application operation', quantity(cost.ours, 'us'), quantity(cost.base, 'us')],
-    ['rate limit check: median latency; CPU time', ...checks],
-    [
-      'median failover after a crash; after the loss of a machine',
-      failovers.join('; '),
-      'not measured',
-    ],
+    ['time to accept an email of 1 MB', helios!, `Postfix: ${postfix}`],
+  ];
+}
+
+function failoverRows(page: string): Table {
+  const clients = Object.entries(CRASH).map(([table, crash]) => {
+    const cells = rowOf(page, table, 'ioredis');
+    return { crash: `${cells[crash]} s`, freeze: `${cells.at(-1)} s` };
+  });
+  return [
+    ['time until ioredis writes again after the primary crashes', ...clients.map((c) => c.crash)],
+    ['time until ioredis writes again after the primary freezes', ...clients.map((c) => c.freeze)],
   ];
 }
 
@@ -65,17 +59,18 @@ export function withHeadlines(readme: string, chart: ChartData, page: string): s
   if (!BLOCK.test(readme)) throw new Error('the README has no markers for its headline figures');
   const table = [
     ['measure', 'Helios', chart.reference],
-    ...zoneRows(page),
-    ...loopbackRows(chart, page),
+    ...throughputRows(page),
+    ...costRows(chart, page),
+    ...failoverRows(page),
   ];
   const text = `\
 ${linesOf(table).join('\n')}
 
-Each store has three servers on one machine with two cores, and syncs every write unless the row \
-says otherwise. Valkey
-waits for a replica only in the row of SETs, and Postfix has none. The first four rows emulate \
-three zones, where a
-round trip and a disk write each take ${ZONE_LATENCY_MS} ms.
+Each store has three servers on one machine with two cores. Helios syncs every write on a quorum. \
+Valkey waits for no
+replica and fails over with Sentinel, and Postfix has no replica. The throughput and email rows \
+emulate three zones,
+where a round trip and a disk write each take ${ZONE_LATENCY_MS} ms.
 `;
   return readme.replace(BLOCK, () => text);
 }
