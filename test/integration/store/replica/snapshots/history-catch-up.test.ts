@@ -151,8 +151,11 @@ describe('a member that is behind', () => {
     heal();
     await eventually('a stream has begun', () => held.length > 0);
     const leader = others.find(({ parts }) => parts.core.role === 'leader')!;
-    leader.parts.served.sendForRebuild(lagging.id, 0);
-    await eventually('the first one ends', () => countLogLines(leader, 'Snapshot not sent') > 0);
+    await eventually('the first one ends', () => {
+      // No stream starts while the leader is replacing its snapshot, so the request is repeated.
+      leader.parts.served.sendForRebuild(lagging.id, 0);
+      return countLogLines(leader, 'Snapshot not sent') > 0;
+    });
     expect(countLogLines(leader, 'the snapshot is no longer needed')).toBeGreaterThan(0);
     store.createSnapshot = create;
     for (const go of held) go();
