@@ -1,5 +1,5 @@
 // How the RateLimiter library reaches a store of any kind. Calls are repeated in the background,
-// without keeping the process alive. Once a caller has waited in vain, the store counts as down,
+// without keeping the process alive. Once a caller has timed out, the store counts as down,
 // and later callers do not wait until it answers again.
 
 import type { Clock, Timer } from '../../platform/clock.js';

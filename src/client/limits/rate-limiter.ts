@@ -93,7 +93,7 @@ export class RateLimiter {
     return this.#check('charge', key, options);
   }
 
-  /** Whether take() would be allowed now, and what remains. Charges nothing, and locks nobody out. */
+  /** Returns what take() would allow now, without charging or starting a lockout. */
   peek(key: RateLimitKey, options?: Partial<CostOptions>): Promise<RateLimitResult> {
     return this.#check('read', key, options);
   }

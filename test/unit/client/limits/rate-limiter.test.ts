@@ -166,7 +166,7 @@ it('a leaky bucket gives each call its turn, up to ten seconds ahead', async () 
   expect(results[3]).toMatchObject({ allowed: false, retryAfterMs: 2_000 });
 });
 
-it('a cost above the whole limit is refused for good, and locks nobody out', async () => {
+it('a cost above the capacity is refused permanently, and starts no lockout', async () => {
   const limiter = open({ max: 10, perMs: MINUTE, lockoutMs: MINUTE });
   const result = await limiter.take('ann', { cost: 11 });
   expect(result).toMatchObject({
