@@ -77,6 +77,8 @@ async function runCase(abuse: Abuse): Promise<boolean> {
   let seen: Observation[] = [];
   const failures: string[] = [];
   try {
+    // A member that is paused while it starts would later hold commands, as starting nodes do.
+    await cluster.ready();
     for (const fill of abuse.data?.(scaled) ?? []) await fill(leader.port);
     const term = await termOf(leader.port);
     await abuse.before?.(context);
