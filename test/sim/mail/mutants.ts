@@ -386,7 +386,7 @@ const OTHER_FAULTS: readonly MailMutant[] = [
     file: 'mail/deliver/smtp/next-hop.ts',
     from: 'if (isReused && !sending.dataStarted && !this.#closed) return false;',
     to: '',
-    scenario: 'a healthy world',
+    scenario: 'session limit bounces nothing',
   },
   {
     name: 'no-reset-between-transactions',

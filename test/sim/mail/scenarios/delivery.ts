@@ -21,6 +21,19 @@ async function healthyWorld(world: MailWorld): Promise<void> {
   assert.deepEqual(await world.doctor(), []);
 }
 
+/** Without a peer that could try again, only a new connection saves the message. */
+async function sessionLimit(world: MailWorld): Promise<void> {
+  world.provider('b.test').messagesPerConnection = 1;
+  const recipients = [ANN, 'bob@b.test', 'eve@b.test'];
+  for (const to of recipients) {
+    world.submit({ to: [to] });
+    await world.advance(200);
+  }
+  await world.settle('1m');
+  assert(world.ledger.counts.has('session limit'));
+  assert.deepEqual(mailboxesOf(world).toSorted(), recipients);
+}
+
 async function frozenBeforeTheDot(world: MailWorld): Promise<void> {
   world.provider('b.test');
   world.submit({ to: [ANN] });
@@ -115,6 +128,7 @@ export const DELIVERY_SCENARIOS: readonly Scenario[] = [
     options: { settings: { ...LISTS, ...WEBHOOK } },
     story: healthyWorld,
   },
+  { name: "a server's session limit bounces nothing", options: { nodes: 1 }, story: sessionLimit },
   {
     name: 'a node that was frozen beyond its lease does not send the final dot',
     options: { nodes: 2, settings: { next_hop: { timeout: '5m' } } },

@@ -101,19 +101,20 @@ async function deniedAfterThrottling(world: MailWorld): Promise<void> {
 async function deniedBesidePausedPeer(world: MailWorld): Promise<void> {
   const provider = Object.assign(world.provider('b.test'), { throttle: 0 });
   const recipients = addresses(12, 'user');
-  world.node(2).breakDns('empty');
+  const denying = world.machines.slice(1);
+  for (const node of denying) node.breakDns('empty');
   await world.advance('3s');
-  world.node(2).freeze();
+  for (const node of denying) node.freeze();
   for (const to of recipients) {
     world.submit({ to: [to], node: 1 });
     await world.advance(100);
   }
-  await world.until('mx1 leaves mail to mx2', () => handoverRules(world).includes('paused'));
+  await world.until('mx1 leaves mail to its peers', () => handoverRules(world).includes('paused'));
   provider.throttle = Infinity;
   await world.advance(100);
   // A busy node takes as long to return to its paused mail.
   world.node(1).freeze();
-  world.node(2).thaw();
+  for (const node of denying) node.thaw();
   await world.advance('4s');
   world.node(1).thaw();
   assert(world.ledger.counts.has('DNS failure'));
@@ -379,11 +380,11 @@ export const REFUSAL_SCENARIOS: readonly Scenario[] = [
     options: { nodes: 1 },
     story: deniedAfterThrottling,
   },
-  {
-    name: 'a denial does not bounce mail that a paused peer has left',
-    options: { nodes: 2, settings: { queue: { retry_schedule: '30s,...' } } },
+  ...[2, 3].map((nodes) => ({
+    name: `a denial does not bounce mail that a paused peer has left (${nodes} nodes)`,
+    options: { nodes, settings: { queue: { retry_schedule: '30s,...' } } },
     story: deniedBesidePausedPeer,
-  },
+  })),
   { name: 'another node retries if the greylisted one has crashed', story: ownerIsGone },
   {
     name: 'a lone message leaves a sick node after 15 minutes',
