@@ -252,18 +252,13 @@ export class PeerCheck {
   #isFellowMember(member: AuthenticatedPeer, row: RosterMember | null, committed: Roster): boolean {
     const { clusterId, standing, trusted } = member;
     if (clusterId === '' || standing !== 'admitted') return false;
-    if (this.clusterId === '') {
-      // A joining node that has seen no commit yet knows keys only from the start of its log.
-      const { roster } = this.#parts.membership();
-      const hasCredentials = trusted || !this.#parts.requiresCredentials();
-      return hasCredentials && clusterId === roster.clusterId && isVouchedFor(member, roster);
-    }
-    if (clusterId !== this.clusterId) return false;
-    return (
-      trusted ||
-      (row !== null && this.#holdsMemberKey(member, row)) ||
-      isVouchedFor(member, committed)
-    );
+    // A joining node that has seen no commit yet knows its cluster only from the start of its log.
+    const isJoining = this.clusterId === '';
+    const roster = isJoining ? this.#parts.membership().roster : committed;
+    if (clusterId !== (isJoining ? roster.clusterId : this.clusterId)) return false;
+    if (trusted) return true;
+    if (isJoining && this.#parts.requiresCredentials()) return false;
+    return (row !== null && this.#holdsMemberKey(member, row)) || isVouchedFor(member, roster);
   }
 
   /**

@@ -212,6 +212,30 @@ it('does not suggest addpeer to an unknown node that lacks the cluster secret', 
   expect(reasonOf(false, false)).toContain('helios-cli addpeer y');
 });
 
+describe('a joining node that has only the start of the log', () => {
+  const joining = (requiresCredentials: boolean) =>
+    peerCheckFor(MEMBERS, '', membershipOf(['a', 'b', 'c'], []), requiresCredentials);
+
+  it.each([
+    ['its key', false, hello('b', 'b-2')],
+    ['its key and the secret', true, hello('b', 'b-2', { trusted: true })],
+    ['a new key and the secret', true, hello('b', 'b-2', { key: 'z', trusted: true })],
+  ])('accepts a leader that has since rejoined with %s', (_, requiresCredentials, greeting) => {
+    const check = joining(requiresCredentials);
+    expect(check.checkHello(greeting)).toBeNull();
+    expect(check.isKnown(greeting)).toBe(false);
+  });
+
+  it.each([
+    ['lacks the secret', true, hello('b', 'b-2')],
+    ['has an unknown key', false, hello('b', 'b-2', { key: 'z' })],
+    ['is not admitted', true, hello('b', 'b-2', { trusted: true, standing: 'new' })],
+    ['belongs to another cluster', true, hello('b', 'b-2', { trusted: true, clusterId: 'D' })],
+  ])('refuses a new directory that %s', (_, requiresCredentials, greeting) => {
+    expect(joining(requiresCredentials).checkHello(greeting)).not.toBeNull();
+  });
+});
+
 describe('a node without a cluster', () => {
   it('accepts only nodes that the operator trusts, if it has a secret', () => {
     const bare = membershipOf(['a', 'b'], []);
