@@ -87,6 +87,10 @@ async function startProxyOf(version: Version): Promise<{ smtpPort: number; httpP
   const env = { ...process.env, NODE_OPTIONS: END_WITH_PARENT };
   const child = spawn(join(OLD, 'bin/helios-proxy'), flags, { env });
   onTestFinished(() => endProcess(child, 'SIGKILL'));
+  // The proxy lists its nodes before it opens the SMTP port.
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
+  await eventually('the proxy is ready', async () => /\bReady\b/.test(output));
   return { smtpPort, httpPort };
 }
 
