@@ -63,6 +63,7 @@ export class PolicyServer {
   readonly #listener: PolicyListener;
   readonly #cluster: Cluster;
   #http: HttpListener | null = null;
+  #isListening = false;
   #isStopping = false;
 
   /** Throws ConfigError. */
@@ -124,6 +125,7 @@ export class PolicyServer {
       await this.#calls.isAvailable(config.commandTimeoutMs);
       await this.#limits.loadOverrides();
       await this.#listener.listen();
+      this.#isListening = true;
     } catch (error) {
       await this.#close();
       throw error;
@@ -246,6 +248,7 @@ export class PolicyServer {
 
   #notReadyReasons(): string[] {
     if (this.#isStopping) return ['the policy server is stopping'];
+    if (!this.#isListening) return ['the policy server is starting'];
     return this.#calls.isReady ? [] : ['the store is not connected'];
   }
 }

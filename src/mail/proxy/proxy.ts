@@ -57,6 +57,7 @@ export class SmtpProxy {
   readonly #clock: Clock;
   readonly #configStatus: () => ConfigStatus;
   #reports: Timer | null = null;
+  #isListening = false;
   #isStopping = false;
 
   constructor(parts: ProxyParts, configStatus = (): ConfigStatus => CONFIG_IN_EFFECT) {
@@ -130,6 +131,7 @@ export class SmtpProxy {
       await this.#calls.isAvailable(this.#config.commandTimeoutMs);
       await this.#nodeWatch.start();
       await this.#listener.listen();
+      this.#isListening = true;
     } catch (error) {
       await this.#close();
       throw error;
@@ -191,6 +193,7 @@ export class SmtpProxy {
 
   #notReadyReasons(): string[] {
     if (this.#isStopping) return ['the proxy is stopping'];
+    if (!this.#isListening) return ['the proxy is starting'];
     const hasNode = this.#pool.nodes.some(({ isUp, facts }) => isUp && !facts.isLeaving);
     return hasNode ? [] : ['no SMTP node is available'];
   }
