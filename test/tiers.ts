@@ -10,7 +10,8 @@ export type Tier = (typeof TIERS)[number];
 /**
  * - `in-process`: depends on the timing of no other process, so it is never retried.
  * - `computes`: never waits for a timer or a server, so CI runs it in the idle time of the others.
- * - `own-process`: traps the real clock, so it gets a new process.
+ * - `own-process`: gets a new process, because it traps the real clock, or counts descriptors that
+ *   its children could inherit from earlier files.
  * - `isolated`: replaces or reloads a module's exports. It gets a new process, and Vitest's loader
  *   even where the others use harness/compiled-source.ts.
  * - `first`: takes long, so it starts early and no core is idle while the other finishes it.
@@ -64,6 +65,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/mail/history/history.': ['ci'],
   'integration/mail/history/webhook-pacing.': ['ci'],
   'integration/platform/': ['standard', 'in-process'],
+  'integration/resources/descriptors.': ['ci', 'own-process'],
   'integration/resources/memory-detection.': ['ci', 'isolated'],
   'integration/resources/memory-sweep.': ['long'],
   'integration/resources/small-memory.': ['long'],
