@@ -10,7 +10,7 @@ import { pause } from '../../platform/deadline.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
 import { SilenceLimit } from './silence-limit.js';
-import { resolveSrvHosts, StoreHosts } from './store-hosts.js';
+import { createSrvLookup, StoreHosts } from './store-hosts.js';
 import type { StoreAddress, StoreHost } from './store-url.js';
 
 export type StoreClient = Redis | Cluster;
@@ -142,9 +142,9 @@ export class StoreClients {
   }
 
   #createHostLookup(): (() => Promise<StoreHost[]>) | null {
-    const { address, dns = [] } = this.#options;
+    const { address, clock, dns = [] } = this.#options;
     const { service, discoveryNames: names } = address;
-    if (service !== undefined) return () => resolveSrvHosts(service, dns);
+    if (service !== undefined) return createSrvLookup(service, dns, clock);
     if (names === undefined) return null;
     return async () => {
       const { discoverySecrets: secrets = [] } = this.#options;

@@ -4,9 +4,37 @@
 import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
 import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
 
 const RESOLVER_OPTIONS = { timeout: 1_000, tries: 2 };
+const RESOLVER_LIFETIME_MS = 60_000;
+
+function createResolver(dns: readonly string[]): Resolver {
+  const resolver = new Resolver(RESOLVER_OPTIONS);
+  if (dns.length > 0) resolver.setServers([...dns]);
+  return resolver;
+}
+
+/**
+ * A lookup to repeat after each failure. Its calls share a resolver, because in some builds of Node
+ * each resolver holds a file descriptor until a full garbage collection. It replaces the resolver
+ * after a while, because only a new one reads a changed resolv.conf.
+ */
+export function createSrvLookup(
+  service: string,
+  dns: readonly string[],
+  clock: Clock,
+): () => Promise<StoreHost[]> {
+  let current: { resolver: Resolver; expiresAt: number } | null = null;
+  return async () => {
+    const now = clock.monotonic();
+    if (current === null || now >= current.expiresAt) {
+      current = { resolver: createResolver(dns), expiresAt: now + RESOLVER_LIFETIME_MS };
+    }
+    return resolveSrvHosts(service, dns, current.resolver);
+  };
+}
 
 /**
  * Resolves SRV records through the `dns` servers, or the system resolvers if `dns` is empty. Custom
@@ -15,9 +43,8 @@ const RESOLVER_OPTIONS = { timeout: 1_000, tries: 2 };
 export async function resolveSrvHosts(
   service: string,
   dns: readonly string[],
+  resolver = createResolver(dns),
 ): Promise<StoreHost[]> {
-  const resolver = new Resolver(RESOLVER_OPTIONS);
-  if (dns.length > 0) resolver.setServers([...dns]);
   const found = await resolver.resolveSrv(service);
   found.sort((a, b) => a.priority - b.priority || b.weight - a.weight);
   const hosts = found.map(({ name, port }) => ({ host: name, port }));

@@ -1,7 +1,9 @@
 // Discovery of store hosts through a local DNS server.
 
-import { afterEach, expect, it } from 'vitest';
-import { resolveSrvHosts } from '../../../src/client/connection/store-hosts.js';
+import { createHook } from 'node:async_hooks';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { createSrvLookup, resolveSrvHosts } from '../../../src/client/connection/store-hosts.js';
+import { TestClock } from '../../../src/testing/test-clock.js';
 import { DnsServer } from '../../harness/dns-server.js';
 
 let dns: DnsServer | null = null;
@@ -28,4 +30,26 @@ it('resolves host addresses with the DNS server that listed the hosts', async ()
     { host: 'fd00::2', port: 6380, name: 'two.node.consul' },
     { host: 'known-to-the-system', port: 6381 },
   ]);
+});
+
+it('creates one resolver a minute, however often the lookup fails', async () => {
+  dns = await DnsServer.start({});
+  let resolvers = 0;
+  const hook = createHook({
+    init(_id, type) {
+      if (type === 'DNSCHANNEL') resolvers++;
+    },
+  }).enable();
+  onTestFinished(() => void hook.disable());
+  const clock = new TestClock();
+  const lookup = createSrvLookup('valkey.service.consul', [dns.address], clock);
+
+  for (let i = 0; i < 20; i++) await expect(lookup()).rejects.toThrow('ENOTFOUND');
+  dns.zones['valkey.service.consul'] = { srv: [[6379, 'one']] };
+  expect(await lookup()).toEqual([{ host: 'one', port: 6379 }]);
+  expect(resolvers).toBe(1);
+
+  await clock.advance(60_000);
+  await lookup();
+  expect(resolvers).toBe(2);
 });
