@@ -136,7 +136,10 @@ describe('three members', () => {
     expect(await client.set('more', '3')).toBe('OK');
     await injectFault(leader, 'flow');
     expect(new Set(await cluster.digests()).size).toBe(1);
-    expect(await connect(leader).info('persistence')).toMatch(/helios_disk_stalled:0\r\n/);
+    const oldLeaderClient = connect(leader);
+    await eventually('the old leader no longer reports the stall', async () => {
+      return (await oldLeaderClient.info('persistence')).includes('helios_disk_stalled:0\r\n');
+    });
   });
 
   it('keep their leader while the disk of a follower is stalled', async () => {
