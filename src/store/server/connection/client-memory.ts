@@ -13,6 +13,8 @@ const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
 const UNAUTHENTICATED_BYTES_MAX = 1024 * 1024;
 /** Queued input leaves this share of maxmemory-clients free, for replies and garbage. */
 const RESERVED_SHARE = 1 / 4;
+/** Above this share of maxmemory-clients, connections queue fewer replies (output.ts). */
+const SCARCE_SHARE = 1 / 2;
 
 export class ClientMemory {
   readonly #server: SessionServer;
@@ -55,15 +57,25 @@ export class ClientMemory {
     return bytesIn + bytesOut;
   }
 
+  /** True if all buffers together use more than SCARCE_SHARE of the limit. */
+  get isScarce(): boolean {
+    return !this.#isUsageBelow(SCARCE_SHARE * this.#limitBytes, this.#limitBytes / 32);
+  }
+
   /** True if the connection may buffer more input. */
   hasRoomFor({ authenticated, inputBytes }: Session): boolean {
     if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return false;
     const limit = Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
     const usedMax = Math.min(limit - inputBytes, (1 - RESERVED_SHARE) * this.#limitBytes);
+    return this.#isUsageBelow(usedMax, limit / 32);
+  }
+
+  /** Sums the buffers again only after more than `toleranceBytes` of traffic. */
+  #isUsageBelow(usedMax: number, toleranceBytes: number): boolean {
     // At worst, all traffic since the last count is still buffered.
     const since = Math.abs(this.#trafficBytes - this.#trafficAtSum);
     if (this.#usedBytes + since < usedMax) return true;
-    if (since > limit / 32) this.#sumBuffers();
+    if (since > toleranceBytes) this.#sumBuffers();
     return this.#usedBytes < usedMax;
   }
 

@@ -1,6 +1,6 @@
 // Buffers a connection's replies and writes them once per turn. Commands pause while more than
-// OUTPUT_HIGH bytes are unsent. The connection is closed above client-output-buffer-limit, or above
-// OUTPUT_LIMIT if that is unlimited.
+// OUTPUT_HIGH bytes are unsent, or earlier if client memory is scarce. The connection is closed
+// above client-output-buffer-limit, or above OUTPUT_LIMIT if that is unlimited.
 
 import { putLatin1 } from '../../../base/latin1.js';
 import type { Connection } from '../../../platform/net.js';
@@ -26,12 +26,14 @@ const FLUSH_THRESHOLD_CHARS = 64 * 1024;
 const LARGE_WRITE_BYTES = 64 * 1024;
 /** High-water mark: commands pause above this many unsent bytes. */
 const OUTPUT_HIGH = 1024 * 1024;
+/** The mark while client memory is scarce. It exceeds a socket's own, so a drain event follows. */
+const SCARCE_OUTPUT_HIGH = 128 * 1024;
 /** Fallback limit in bytes, where Redis has none by default. */
 const OUTPUT_LIMIT = 256 * 1024 * 1024;
 
 /** What Output needs from its connection. */
 export interface OutputOwner {
-  readonly server: Server;
+  readonly server: Server & { readonly isClientMemoryScarce: boolean };
   readonly protocol: 2 | 3;
   readonly closed: boolean;
   readonly subscribed: boolean;
@@ -276,7 +278,8 @@ export class Output {
   #applyBackpressure(size: number): void {
     if (size >= LARGE_WRITE_BYTES) this.#owner.chargeOutput(size);
     const pending = this.#connection.pendingBytes;
-    if (pending <= OUTPUT_HIGH) return;
+    if (pending <= SCARCE_OUTPUT_HIGH) return;
+    if (pending <= OUTPUT_HIGH && !this.#owner.server.isClientMemoryScarce) return;
     this.#owner.holdOutput();
     // Without a configured limit, one reply may have any size, but a backlog of several may not.
     if (pending > OUTPUT_LIMIT && pending > size) this.#owner.disconnect(LIMIT_REASON);

@@ -261,6 +261,10 @@ export class RespServer implements SessionServer {
     return this.#clientMemory.hasRoomFor(session);
   }
 
+  get isClientMemoryScarce(): boolean {
+    return this.#clientMemory.isScarce;
+  }
+
   /** Cached until the settings change. */
   get requestLimits(): RequestLimits {
     const bulkMax = Math.min(this.settings.values.protoMaxBulkLen, LONGEST_BULK);

@@ -60,6 +60,7 @@ export interface SessionServer extends Server {
   readonly requestLimits: RequestLimits;
   /** True if this session may buffer more input. */
   hasRoomFor(session: Session): boolean;
+  readonly isClientMemoryScarce: boolean;
   /** For the operator's log. */
   readonly warn: (message: string) => void;
   /** Executes, queues or postpones the command that the session's decoder has found. */

@@ -1,6 +1,7 @@
 // Clients that send everything before they read anything, over real sockets.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { HOLD } from '../../../../../src/store/server/connection/hold.js';
 import type { Session } from '../../../../../src/store/server/connection/session.js';
 import { clientLine } from '../../../../../src/store/server/info/client-line.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
@@ -96,6 +97,31 @@ describe('a client that sends its whole pipeline before reading', () => {
     const replies = bulk(MIB).repeat(20);
     expect((await client.closed()) === `${replies}+OK\r\n${replies}`).toBe(true);
   });
+});
+
+test('many slow readers fit into the client memory limit, and get every reply', async () => {
+  setConfig(node.settings, ['maxmemory-clients', '40mb']);
+  const size = 50_000;
+  const count = 200;
+  await connect()
+    .send(resp('SET', 'k', 'v'.repeat(size)))
+    .expect('+OK\r\n');
+  // With 1 MB of unread replies each, they would need 50 MB.
+  const clients = Array.from({ length: 50 }, connect);
+  for (const client of clients) {
+    await client.send('PING\r\n').expect('+PONG\r\n');
+    const session = sessionOf(client);
+    await sendAll(client, resp('GET', 'k').repeat(count));
+    await until(() => session.backpressure.isHeld(HOLD.OUTPUT));
+  }
+  expect(node.server.stats.clientsEvicted).toBe(0);
+  expect(sessionOf(clients[0]!).outputBytes).toBeGreaterThan(MIB);
+
+  const replies = bulk(size).repeat(count);
+  for (const client of clients.reverse()) {
+    client.socket.resume();
+    await client.expect(replies);
+  }
 });
 
 describe('buffered input is bounded', () => {
