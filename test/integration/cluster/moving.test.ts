@@ -168,6 +168,8 @@ describe.skipIf(!HAS_REDIS)('moving from Redis to Helios', () => {
   it('keeps backup scripts working: BGSAVE writes an RDB file that Redis loads', async () => {
     const { port } = cluster.daemons.find(({ running }) => running)!;
     const before = await ask(port, 'LASTSAVE');
+    // LASTSAVE counts whole seconds, as in Redis, and the node may have started in this one.
+    await eventually('the next second', () => Date.now() >= 1000 * (Number(before) + 1));
     expect(await ask(port, 'BGSAVE')).toBe('Background saving started');
     await eventually('a new file', async () => (await ask(port, 'LASTSAVE')) !== before);
     const [directory, name] = await Promise.all(
