@@ -11,6 +11,8 @@ import { replyOrError, strictClient } from './load.js';
 
 const BIG = 'x'.repeat(1_000_000);
 const KEYS = 20;
+/** A member doubts its lag only after two seconds. After a shorter pause it forwards writes. */
+const PAUSE_MS_MIN = 2500;
 /** Members compact their logs constantly, and retain no entries for offline members. */
 const COMPACTION_FLAGS = [
   '-snapshot-interval-cmds=20',
@@ -52,6 +54,7 @@ it('a member that was stopped refuses its clients until it has caught up, with o
   await eventually('it serves', async () => (await ask(lagging.port, 'SET n 0')) === 'OK');
 
   lagging.pause();
+  await sleep(PAUSE_MS_MIN);
   const from = Number((await raftInfo(leader.port)).raft_commit_index);
   const load = writeTo(leader);
   await eventually('the others have dropped entries that it needs', async () => {
