@@ -34,7 +34,7 @@ const RELEASE = RELEASES.at(-1)!;
 
 /** Two clusters have different clocks and seeds. The state machines cover these commands. */
 const CLOCK_OR_SEED =
-  /^(?:h?p?ttl|h?p?expiretime|time|spop|.?rand(?:member|field|omkey)|xinfo|xpending|cl\.throttle|\*)$/i;
+  /^(?:h?p?ttl|h?p?expiretime|time|spop|.?rand(?:member|field|omkey)|idletime|xinfo|xpending|cl\.throttle|\*)$/i;
 
 function releasedLevel(): number {
   return releasedModule(RELEASE, 'commands/spec.js').FEATURE_LEVEL;
@@ -177,7 +177,8 @@ describe.skipIf(!hasRelease(RELEASE))(`a follower, beside a follower of ${RELEAS
     const rng = new Rng(11);
     for (let round = 0; round < tries(4); round++) {
       for (const { fixture, call } of everyCommand(rng)) {
-        if (CLOCK_OR_SEED.test(call[0]!) || call.includes('*')) continue;
+        const name = call[0] === 'object' ? call[1]! : call[0]!;
+        if (CLOCK_OR_SEED.test(name) || call.includes('*')) continue;
         // A feed outlives FLUSHALL, and the IDs of its events come from the clock.
         if (call[0] === 'feed' && call[1] === 'create') continue;
         const reset = [['FLUSHALL'], ...fixture];
