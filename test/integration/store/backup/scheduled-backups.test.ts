@@ -99,9 +99,11 @@ it('members without backup_to do not keep the others from taking backups', async
 });
 
 it('another member takes over while one cannot reach the backup target', async () => {
-  const [{ client }] = group.nodes as [TestNode];
+  const [{ client, parts }] = group.nodes as [TestNode];
   await client.set('a', '0');
-  const { node } = (await waitForBackup(() => true)).about;
+  // The newest backup may still be one that another member made while the cluster formed.
+  const node = group.nodes.find(({ id }) => id !== parts.core.leader)!.id;
+  await waitForBackup((id) => id === node);
   failingMembers.add(node);
   await client.set('a', '1');
   const other = (await waitForBackup((id) => id !== node)).about.node;
