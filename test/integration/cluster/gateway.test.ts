@@ -82,10 +82,14 @@ it("each node's overview includes the status of every member", async () => {
   const leader = await cluster.leader();
   await http(leader, 'PUT', '/api/v1/kv/overview', { value: 'x' });
   for (const daemon of cluster.daemons) {
-    const { cluster: group, members } = await eventually('all members answer', async () => {
+    const { cluster: group, members } = await eventually('all members are healthy', async () => {
       const { body } = await http(daemon, 'GET', '/v1/overview');
       const overview = body as Overview;
-      return overview.members.every(({ report }) => report !== null) && overview;
+      // The member that the previous test restarted may still be loading or measuring its lag.
+      const isSettled = overview.members.every(({ lag, report }) => {
+        return lag !== null && report?.problem === '';
+      });
+      return isSettled && overview.cluster.health === 'healthy' && overview;
     });
     expect(group).toMatchObject({ health: 'healthy', leader: leader.id, voters: 3, quorum: 2 });
     expect(members.map(({ id }) => id).sort()).toEqual(cluster.daemons.map(({ id }) => id).sort());
