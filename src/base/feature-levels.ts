@@ -21,6 +21,7 @@ const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.9', 9],
   ['0.10', 9],
   ['0.11', 10],
+  ['0.12', 11],
 ]);
 
 /** The highest level that a version such as `0.6.0` supports. Null for an unknown or later one. */
@@ -260,3 +261,5 @@ export const WAITED_KEYS_LEVEL = 9;
 
 /** `apply` checks the destination that SORT and COPY really use if they repeat STORE or DB. */
 export const EXACT_DESTINATIONS_LEVEL = 10;
+
+// Level 11: version 0.12.0.

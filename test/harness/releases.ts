@@ -21,6 +21,7 @@ const COMMITS = {
   '0.8.0': '19818e9',
   '0.9.0': '41228ea',
   '0.10.0': 'e27b131',
+  '0.11.0': '661a600',
 } as const;
 
 export type Release = keyof typeof COMMITS;
