@@ -9,6 +9,12 @@
 /** The level of the first release, and of everything without a gate. */
 export const BASE_LEVEL = 1;
 
+/**
+ * The level of the previous release. Every running member offers at least this level, and no client
+ * is served below it. Lower levels occur only in stored data, which is raised when it is opened.
+ */
+export const FLOOR_LEVEL = 10;
+
 /** By major and minor version. 0.2.0 supports level 2, but reports itself as 0.1.0. */
 const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.1', BASE_LEVEL],
