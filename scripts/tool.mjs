@@ -145,12 +145,6 @@ const SECTIONS = {
     ['release-check', 'runs the checks that a release needs', program('tools/release-check/main')],
     ['releases', 'builds the released versions', program('releases/upgrade/build-releases')],
     ['upgrade', 'upgrades a cluster of each release', program('releases/upgrade/main')],
-    [
-      'released-tests',
-      "runs a release's tests against this build",
-      program('releases/released-tests/main'),
-    ],
-    ['interfaces', 'lists the public interfaces of a build', program('releases/interfaces/main')],
     ['guides', "checks the claims of other systems' guides", program('docs/guides/main')],
     [
       'package',

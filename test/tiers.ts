@@ -127,11 +127,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'docs/manual/transactional.': ['long'],
   'docs/manual/upgrade.': ['long'],
 
-  'releases/interfaces/': ['standard'],
-  'releases/interfaces/programs.': ['ci'],
-  'releases/interfaces/types.': ['ci'],
   'releases/notices.': ['standard'],
-  'releases/released-tests/': ['standard', 'in-process'],
   'releases/upgrade/collections.': ['ci', 'computes'],
   'releases/upgrade/counted-work.': ['ci', 'computes'],
   'releases/upgrade/data.': ['standard'],

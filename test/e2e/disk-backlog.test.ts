@@ -2,8 +2,6 @@
 // disk-backlog`, and the upgrade of a full queue.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { hasRelease, releaseDirectory, versionOptions } from '../harness/releases.js';
-import { ask } from '../harness/resp-client.js';
 import { Deployment, infoOf } from '../tools/disk-backlog/deployment.js';
 import { MESSAGE_BYTES } from '../tools/disk-backlog/mail.js';
 
@@ -31,27 +29,3 @@ it('a backlog larger than memory survives crashes, a restore and a slot migratio
   expect(Number(info.external_bytes)).toBeGreaterThan(MESSAGES * MESSAGE_BYTES);
   await deployment.drain();
 }, 300_000);
-
-it.skipIf(!hasRelease('0.4.0'))(
-  'a full queue of 0.4.0 survives a rolling upgrade, and then takes more mail',
-  async () => {
-    const options = versionOptions('0.4.0');
-    const deployment = await Deployment.start({ flags: [MEMORY], options, stepTimeoutMs });
-    onTestFinished(() => deployment.stop());
-    const { cluster } = deployment;
-    await deployment.startMailNode(releaseDirectory('0.4.0'));
-    expect(await deployment.fill(MESSAGES)).toMatch(/^452 /);
-    await ask(cluster.ports[0]!, 'SAVE');
-
-    const current = versionOptions('current');
-    for (const member of cluster.daemons) {
-      await member.restartAs({ ...current, command: [...current.command!, DISK] });
-      await cluster.ready();
-    }
-    await diskIsInUse(deployment);
-    await deployment.startMailNode();
-    expect(await deployment.fill(MESSAGES / 2)).toBe('');
-    await deployment.drain();
-  },
-  300_000,
-);

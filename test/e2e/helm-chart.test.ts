@@ -15,7 +15,7 @@ import { FEATURE_LEVEL } from '../../src/store/commands/spec.js';
 import { loadConfig } from '../../src/store/settings/load.js';
 import { certificate } from '../harness/certificates.js';
 import { hasPrograms, run } from '../harness/programs.js';
-import { hasRelease, releaseDirectory } from '../harness/releases.js';
+import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../harness/releases.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import {
   type Manifest,
@@ -518,19 +518,22 @@ describe('examples/kubernetes', () => {
     });
   });
 
-  it.skipIf(!hasRelease('0.5.0'))('keeps the objects and immutable fields of 0.5.0', () => {
-    const immutableFields = ({ kind, metadata, spec }: Manifest) => {
-      const names = [
-        'selector',
-        'serviceName',
-        'podManagementPolicy',
-        'volumeClaimTemplates',
-        'clusterIP',
-      ];
-      const fields = Object.entries(spec ?? {}).filter(([name]) => names.includes(name));
-      return { kind, name: metadata.name, ...Object.fromEntries(fields) };
-    };
-    const released = examplesOf(releaseDirectory('0.5.0')).map(immutableFields);
-    expect(examplesOf('.').map(immutableFields)).toEqual(expect.arrayContaining(released));
-  });
+  it.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+    'keeps the objects and immutable fields of the previous release',
+    () => {
+      const immutableFields = ({ kind, metadata, spec }: Manifest) => {
+        const names = [
+          'selector',
+          'serviceName',
+          'podManagementPolicy',
+          'volumeClaimTemplates',
+          'clusterIP',
+        ];
+        const fields = Object.entries(spec ?? {}).filter(([name]) => names.includes(name));
+        return { kind, name: metadata.name, ...Object.fromEntries(fields) };
+      };
+      const released = examplesOf(releaseDirectory(PREVIOUS_RELEASE)).map(immutableFields);
+      expect(examplesOf('.').map(immutableFields)).toEqual(expect.arrayContaining(released));
+    },
+  );
 });

@@ -28,7 +28,7 @@ it.each([
   ['integration/cluster/quorum', true],
   ['compat/mixture', true],
   ['docs/manual/upgrade', true],
-  ['releases/interfaces/types', true],
+  ['releases/notices', true],
   ['compat/lists', false],
   ['unit/store/storage/record', false],
 ])('%s needs a build: %s', (name, expected) => {

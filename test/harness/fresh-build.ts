@@ -8,9 +8,6 @@ import type { TestProject } from 'vitest/node';
 import { isBuildStale, isStale } from '../../scripts/stale-build.mjs';
 import { REPOSITORY } from './repository.js';
 
-// Vitest's configuration imports this here, where releases/released-tests replaces it.
-export { isBuildStale };
-
 const PROGRAMS_STAMP = 'dist/programs/.built';
 
 /** The ways in which a test reaches dist/. */

@@ -27,6 +27,8 @@ const COMMITS = {
 export type Release = keyof typeof COMMITS;
 /** Oldest first. */
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
+/** The only release that may run beside this version, in a rolling upgrade or its rollback. */
+export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'helios-releases');
 /** Written last, so that an interrupted build is repeated. */

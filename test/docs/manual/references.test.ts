@@ -9,12 +9,12 @@ import { runCli, terminalOn } from '../../../src/cli/admin/program.js';
 import { PolicyMetrics } from '../../../src/mail/policy/metrics.js';
 import { addConfigMetrics } from '../../../src/mail/telemetry/config-metrics.js';
 import { startAlone } from '../../harness/daemon.js';
+import { startMail } from '../../harness/mail-program.js';
 import { readPage } from '../../harness/manual.js';
 import { freePort } from '../../harness/ports.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { startMail } from '../../releases/interfaces/mail-program.js';
 
 interface CommandHelp {
   readonly path: readonly string[];

@@ -20,7 +20,6 @@ import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { QueueControl } from '../../../src/mail/queue/queue-control.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, queueIdOf, sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
@@ -152,20 +151,6 @@ test.skipIf(IS_CLUSTER).each([
   expect(sink.received[0]!.text).toBe(deferredTexts[0]);
   await waitForBodyDeletion();
 });
-
-test.skipIf(!hasRelease('0.4.0'))(
-  'a 0.4.0 node delivers a message deferred by the current version unchanged',
-  async () => {
-    await submit('bob@example.net', 'eve@other.test');
-    const originals = await deferAll();
-    expect(await bodyParts()).toHaveLength(2);
-    deferralsLeft = 1;
-    spawnWorker(urlOf(store), '{ retry_schedule: "1ms,..." }', releaseDirectory('0.4.0'));
-    await sink.until(() => sink.received.length === 2);
-    expect(sink.received.map(({ text }) => text)).toEqual(originals);
-    await waitForBodyDeletion();
-  },
-);
 
 test('deferring a message a second time does not write its body to the store again', async () => {
   await submit('bob@example.net');

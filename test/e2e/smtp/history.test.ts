@@ -1,7 +1,7 @@
 // The mail history from SMTP to helios-cli and the HTTP APIs.
 
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,6 @@ import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { certificate } from '../../harness/certificates.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { serveSmtp } from '../../harness/smtp-server.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -20,15 +19,7 @@ import { eventually } from '../../harness/waiting.js';
 import { WebhookReceiver } from '../../harness/webhook-receiver.js';
 import { at } from '../../integration/cli/run-cli.js';
 import { queueIdOf, sendOne } from './client.js';
-import {
-  endProcess,
-  type LogLine,
-  perClientLimit,
-  recordingLogger,
-  spawnNode,
-  startNode,
-  testYaml,
-} from './node.js';
+import { type LogLine, perClientLimit, recordingLogger, startNode, testYaml } from './node.js';
 import { HANG_UP, Provider } from './provider.js';
 import { emptyStore, removeStore, urlOf } from './store.js';
 
@@ -246,20 +237,4 @@ it('records the TLS version of a delivery, and logs both handshakes', async () =
     { client: '127.0.0.1', protocol: 'TLSv1.3' },
     { verified: false, protocol: 'TLSv1.3' },
   ]);
-});
-
-it.skipIf(!hasRelease('0.4.0'))('shows a delivery by a 0.4.0 node as unrecorded', async () => {
-  const node = await start({ queue: '{ concurrency: 0 }' });
-  const id = queueIdOf(await sendOne(node.smtpPort));
-  expect(await found('--outcome', 'pending')).toMatchObject({ id });
-  const file = join(dirname(store.dataDir), 'old.yaml');
-  writeFileSync(file, testYaml({}));
-  const old = spawnNode(
-    { id: 'old', storeUrl: urlOf(store), nextHopPort: hop.port },
-    file,
-    releaseDirectory('0.4.0'),
-  );
-  onTestFinished(() => endProcess(old, 'SIGKILL'));
-  expect(await found('--outcome', 'unrecorded')).toMatchObject({ id });
-  expect(hop.received.at(-1)!.text).toContain(id);
 });

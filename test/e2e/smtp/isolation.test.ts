@@ -1,20 +1,15 @@
 // One bad node, sender or destination must not hold up other mail.
 
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { pauseFindings } from '../../../src/diagnostics/mail-findings.js';
 import { Routing } from '../../../src/mail/deliver/routing/routing.js';
 import { PauseScopes } from '../../../src/mail/deliver/scheduling/scopes.js';
 import { SlotStore } from '../../../src/mail/deliver/scheduling/slot-store.js';
 import { systemClock } from '../../../src/platform/clock.js';
-import type { Daemon } from '../../harness/daemon.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { mailConfigOf } from '../../harness/settings.js';
-import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, SmtpClient, sendOne } from './client.js';
-import { endProcess, httpJson, registeredPorts, spawnNode, startNode, testYaml } from './node.js';
+import { httpJson, startNode, testYaml } from './node.js';
 import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import { HANG_UP, type Provider, type Script } from './provider.js';
 
@@ -22,12 +17,10 @@ const SERIAL = 'destination_concurrency: 1';
 const NEWS = { from: 'list@news.test' };
 const RESET = { from: 'reset@app.test' };
 
-let store: Daemon;
 let rig: OutboundRig;
 
-useOutboundRig((opened, shared) => {
+useOutboundRig((opened) => {
   rig = opened;
-  store = shared;
 });
 
 const via = (hop: Provider): string => `host: "${hop.address}"`;
@@ -304,54 +297,3 @@ it.each([
   );
   expect(replies.filter(({ is }) => is === 'granted')).toHaveLength(granted);
 });
-
-for (const version of ['0.4.0', '0.5.0', '0.6.0'] as const) {
-  describe.skipIf(!hasRelease(version))(`a ${version} node`, () => {
-    async function startReleased(hop: Provider, queue: string): Promise<number> {
-      const directory = temporaryDirectory();
-      const file = join(directory, 'node.yaml');
-      writeFileSync(file, testYaml({ queue: `{ ${queue} }` }));
-      const plan = { id: 'old', storeUrl: rig.storeUrl, nextHopPort: hop.port };
-      const child = spawnNode(plan, file, releaseDirectory(version));
-      onTestFinished(async () => {
-        await endProcess(child, 'SIGKILL');
-        rmSync(directory, { recursive: true });
-      });
-      return (await registeredPorts('old', store)).smtp_port;
-    }
-
-    it('shares the queue and the connection limit with a current node through a smarthost outage', async () => {
-      const hop = await rig.provider(() => '421 4.3.2 down');
-      const queue = 'destination_concurrency: 2, retry_schedule: [300ms, ...]';
-      await rig.start(via(hop), queue);
-      await rig.send(10, NEWS);
-      await rig.logged('Delivery paused');
-      const port = await startReleased(hop, queue);
-      await Promise.all([rig.send(10, RESET), ...Array.from({ length: 10 }, () => sendOne(port))]);
-      hop.script = () => undefined;
-      await eventually('the queue is empty', async () => (await rig.queue.list({}, 1)).total === 0);
-      expect(hop.received).toHaveLength(30);
-      expect(hop.peak).toBeLessThanOrEqual(2);
-    });
-
-    it('takes over from a faulty node', async () => {
-      const hop = await rig.provider(checksPassword);
-      await startReleased(hop, '');
-      await rig.start(`${via(hop)}, user: u, password: old`);
-      await rig.send(10);
-      await eventually('all mail arrives', () => hop.received.length === 10);
-      expect(rig.events('deferred')).toEqual([]);
-    });
-
-    it('does not make mail queued by a current node wait behind its backlog', async () => {
-      const hop = await rig.provider();
-      const port = await startReleased(hop, 'concurrency: 0');
-      await Promise.all(Array.from({ length: 10 }, () => sendOne(port, NEWS)));
-      await rig.start(via(hop), 'concurrency: 0');
-      await rig.send(1, RESET);
-      await rig.start(via(hop), SERIAL);
-      await rig.logged('sent', 11);
-      expect(sendersAt(hop).indexOf(RESET.from)).toBeLessThan(2);
-    });
-  });
-}

@@ -7,7 +7,6 @@ import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
@@ -205,26 +204,6 @@ it('drops the oldest copies for new mail, and reports that', async () => {
   await untilUnreported(1);
   expect(await service().queue.kept.status()).toMatchObject({ dropped: 2 });
 });
-
-it.skipIf(!hasRelease('0.6.0'))(
-  'reports a bounce that fails on a 0.6.0 node, which delivers the resend',
-  async () => {
-    const hop = await start(answering({ '<>': '450 wait', RCPT: '550 no' }));
-    const id = await submit({ body: largeMessage(100_000) });
-    await rig.logged('deferred');
-    await rig.nodes[0]!.want('maintenance');
-    hop.script = refusesAll;
-    rig.spawn('old', hop.port, '', releaseDirectory('0.6.0'));
-    await rig.queue.changeAll('retry', {});
-    await untilDrained();
-    await service().queue.purge();
-    await untilUnreported(1);
-    hop.script = acceptsAll;
-    await rig.queue.change('resend', [id]);
-    await untilDrained();
-    expect(hop.received.map(({ text }) => text.length > 100_000)).toEqual([true]);
-  },
-);
 
 const REPLIES = [
   '550 5.1.1 User unknown',

@@ -1,14 +1,9 @@
 // Reports and replaced bounces over real sockets, with helios-cli and with released nodes.
 
-import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
-import { complaintText } from '../../harness/feedback-report.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { mailConfigOf } from '../../harness/settings.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -16,7 +11,6 @@ import { WEBHOOK_KEY, WebhookReceiver } from '../../harness/webhook-receiver.js'
 import { SmtpClient, sendOne } from './client.js';
 import { ListsRig } from './lists-rig.js';
 import { refuse } from './next-hop.js';
-import { endProcess, spawnNode, testYaml } from './node.js';
 import { emptyStore, removeStore, urlOf } from './store.js';
 
 const SENDER = 'shop@bounces.example.org';
@@ -168,52 +162,3 @@ it('refuses settings that could not work', () => {
     mailConfigOf('bounces: { return_domains: [a.test] }\nhistory: { enabled: false }'),
   ).toThrow('history.enabled: true');
 });
-
-for (const release of ['0.6.0', '0.7.0'] as const) {
-  it.skipIf(!hasRelease(release))(`shares its events and bounces with ${release}`, async () => {
-    const rig = await ListsRig.open(urlOf(store), REFUSES_DEAD);
-    const webhook = await startWebhook();
-    webhook.statusOf = () => 503;
-    const bounces = { ...RETURNS.bounces, webhook_senders: ['bounces.example.org'] };
-    const node = await rig.node({ bounces, history: parse(webhook.yaml) });
-    await sendOne(node.smtpPort, { from: SENDER, to: ['gone@b.test', 'dead@b.test'] });
-    const body = reportOn((await arrival(rig, 'gone@b.test')).text, 'gone@b.test');
-    expect(await sendOne(node.smtpPort, { from: '', to: [SENDER], body })).toMatch(/^250/);
-    await node.stop();
-
-    const yaml = join(temporaryDirectory(), 'old.yaml');
-    writeFileSync(yaml, testYaml({ history: webhook.yaml }));
-    webhook.statusOf = () => 200;
-    const plan = { id: 'old', storeUrl: urlOf(store), nextHopPort: rig.sink.port };
-    const old = spawnNode(plan, yaml, releaseDirectory(release));
-    onTestFinished(() => endProcess(old, 'SIGKILL'));
-    expect(await failureOf(webhook, 'gone@b.test')).toMatchObject({ late: true });
-    // A released node cancels no bounce, and delivers it once it is due.
-    const { bounceId } = await failureOf(webhook, 'dead@b.test');
-    expect(rig.sink.received).toHaveLength(1);
-    expect((await rig.cli(`queue retry ${bounceId}`)).code).toBe(0);
-    expect((await arrival(rig, SENDER)).text).toContain('dead@b.test');
-  });
-}
-
-it.skipIf(!hasRelease('0.10.0'))(
-  'shares a complaint with 0.10.0, and shows it as text',
-  async () => {
-    const rig = await ListsRig.open(urlOf(store));
-    const node = await rig.node(RETURNS);
-    await sendOne(node.smtpPort, { from: SENDER, to: ['ann@b.test'] });
-    const { text, queueId } = await arrival(rig, 'ann@b.test');
-    const body = complaintText(text, ['Feedback-Type: abuse', 'User-Agent: \x1b[2JLoop']);
-    expect(await sendOne(node.smtpPort, { from: '', to: [SENDER], body })).toMatch(/^250/);
-    const shown = 'complained: abuse report from \\x1b[2JLoop';
-    expect((await rig.cli('queue history --outcome complained')).out).toContain(shown);
-    const listed = (await rig.cli('smtp suppressions --source complaint')).out;
-    expect(listed).toMatch(/ann@b\.test.*abuse report from +\[2JLoop/);
-
-    const program = join(releaseDirectory('0.10.0'), 'bin/helios-cli');
-    const released = async (...words: string[]): Promise<string> =>
-      (await promisify(execFile)(program, ['--url', urlOf(store), ...words])).stdout;
-    expect(await released('queue', 'show', queueId)).toMatch(/^<ann@b\.test> delivered$/m);
-    expect(await released('smtp', 'suppressions')).toMatch(/ann@b\.test.*manual/);
-  },
-);

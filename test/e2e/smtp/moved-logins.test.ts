@@ -10,7 +10,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vit
 import { type CustomServerOptions, SharedMail, SmtpReply } from '../../../src/mail/exports.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { endProcess, httpJson } from './node.js';
@@ -22,7 +22,7 @@ import { clusterFlags, emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } 
 type Version = 'old' | 'new';
 type Logins = 'built-in' | 'onAuth' | 'XOAUTH2' | 'an object';
 
-const OLD = releaseDirectory('0.10.0');
+const OLD = releaseDirectory(PREVIOUS_RELEASE);
 const COMMANDS: Record<Logins, string> = {
   'built-in': loginCommand('ANN', 'secret'),
   onAuth: loginCommand('bob', 'key-of-ann'),
@@ -104,7 +104,7 @@ async function waitForNode(httpPort: number, id: string): Promise<void> {
 const ANN = '450 4.0.0 "ann"';
 const ENDED = '421 4.7.0 The server of this session has stopped; log in again';
 
-it.skipIf(!hasRelease('0.10.0')).each<[Logins, Version, Version, Version, string]>([
+it.skipIf(!hasRelease(PREVIOUS_RELEASE)).each<[Logins, Version, Version, Version, string]>([
   ['XOAUTH2', 'new', 'new', 'new', ANN],
   ['an object', 'new', 'new', 'new', '450 4.0.0 {"id":"ann"}'],
   ['built-in', 'new', 'old', 'new', ANN],
@@ -113,7 +113,7 @@ it.skipIf(!hasRelease('0.10.0')).each<[Logins, Version, Version, Version, string
   ['onAuth', 'new', 'old', 'old', ANN],
   ['onAuth', 'new', 'old', 'new', ANN],
   ['onAuth', 'new', 'new', 'old', ANN],
-  ['onAuth', 'old', 'new', 'new', ENDED],
+  ['onAuth', 'old', 'new', 'new', ANN],
 ])('%s: the %s proxy moves a login from the %s to the %s node', async (...row) => {
   const [logins, proxyVersion, from, to, expected] = row;
   const first = await startMailNode('first', from, logins);
@@ -128,13 +128,16 @@ it.skipIf(!hasRelease('0.10.0')).each<[Logins, Version, Version, Version, string
   expect((await client.say('RCPT TO:<a@example.net>')).trim()).toBe(expected);
 });
 
-it.skipIf(!hasRelease('0.10.0'))('ends a session whose login the next node refuses', async () => {
-  const first = await startMailNode('first', 'old', 'onAuth');
-  const { smtpPort, httpPort } = await startProxyOf('new');
-  await waitForNode(httpPort, 'first');
-  const [client] = await connectSecurely(smtpPort);
-  expect(await client.say(COMMANDS.onAuth)).toMatch(/^235 /);
-  await startMailNode('second', 'new', 'built-in');
-  await first.stop();
-  expect((await client.say('MAIL FROM:<bob@example.org>')).trim()).toBe(ENDED);
-});
+it.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+  'ends a session whose login the next node refuses',
+  async () => {
+    const first = await startMailNode('first', 'old', 'onAuth');
+    const { smtpPort, httpPort } = await startProxyOf('new');
+    await waitForNode(httpPort, 'first');
+    const [client] = await connectSecurely(smtpPort);
+    expect(await client.say(COMMANDS.onAuth)).toMatch(/^235 /);
+    await startMailNode('second', 'new', 'built-in');
+    await first.stop();
+    expect((await client.say('MAIL FROM:<bob@example.org>')).trim()).toBe(ENDED);
+  },
+);

@@ -9,12 +9,10 @@ import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { type Attributes, PolicyClient } from '../../harness/policy-client.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { policyConfigOf } from '../../harness/settings.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
-import { startPolicy } from '../../tools/postfix/policy-process.js';
 import { type LogLine, recordingLogger } from './node.js';
 import { emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
 
@@ -100,25 +98,6 @@ describe.skipIf(IS_CLUSTER)('with a restricted store user', () => {
     return `-valkey-url=${urlOf(store).replace('//', '//policy:pw@')}`;
   }
 
-  const ACLS = [
-    ['0.6.0', ['elemta:ratelimit:*']],
-    ['0.6.0', OWN_KEYS],
-    ['0.7.0', [...OWN_KEYS, 'helios:mail:{l}:*']],
-  ] as const;
-
-  for (const [release, keys] of ACLS) {
-    it.skipIf(!hasRelease(release))(`shares a quota with ${release} on ${keys}`, async () => {
-      const flags = [await allow(keys), QUOTA];
-      const old = await startPolicy([...flags, '-node-id=old'], releaseDirectory(release));
-      onTestFinished(() => old.end());
-      const clients = [await start(...flags), new PolicyClient(old.port), await start(...flags)];
-      for (const client of clients)
-        expect(await sendRecipients(client, newMessage({ policy_context: '' }), 1)).toBe(1);
-      expect([await drainQuota(), await drainQuota({}, old.port)]).toEqual([0, 0]);
-      expect(JSON.stringify(log)).not.toMatch(/NOPERM|unavailable/);
-    });
-  }
-
   it('shares a quota although the ACL denies the markers', async () => {
     const user = await allow(OWN_KEYS.filter((key) => !key.includes('_counted')));
     await sendRecipients(await start(user, QUOTA), newMessage(), 1);
@@ -160,16 +139,6 @@ describe('a recipient limit', () => {
       if (stage === 'RCPT') await sendRecipients(client, mail, 2);
       else expect(await atStage(client, mail, stage, 2)).toBe('DUNNO');
     }
-    expect(await drainQuota()).toBe(1);
-  });
-
-  it.skipIf(!hasRelease('0.9.0'))('tells a released instance what it has counted', async () => {
-    const flags = [...storeFlags(), `${QUOTA} algorithm=fixed-window`, '-node-id=old'];
-    const old = await startPolicy(flags, releaseDirectory('0.9.0'));
-    onTestFinished(() => old.end());
-    const mail = newMessage();
-    await sendRecipients(await start(flags.at(-2)!), mail, 2);
-    expect(await atStage(new PolicyClient(old.port), mail, 'DATA', 2)).toBe('DUNNO');
     expect(await drainQuota()).toBe(1);
   });
 
@@ -375,32 +344,4 @@ describe('the greylist', () => {
     await untilDelayIsOver(client);
     expect(await attempt(1)).toEqual([true, false, false, false]);
   });
-
-  it.skipIf(!hasRelease('0.3.0'))(
-    'honors greylist entries and counters written by 0.3.0',
-    async () => {
-      const rows = ['user', 'client', 'sender-domain'].map(
-        (by, n) => `name=${by} of=recipients by=${by} max=8 per=720h algorithm=${ALGORITHMS[n]}`,
-      );
-      const flags = ['-smtp-greylist=1s', `-limits=${rows.join()}`];
-      const released = await startPolicy([...storeFlags(), ...flags], releaseDirectory('0.3.0'));
-      onTestFinished(() => released.end());
-      const before = new PolicyClient(released.port);
-      const used = { sasl_username: 'Ann', client_address: '2001:db8::1', sender: 'a@used.test' };
-      expect(await sendRecipients(before, newMessage(used), 6)).toBe(6);
-      const tagged = { sender: 'List+17@far.test' };
-      expect(await passes(before, '10.0.1.1')).toBe(false);
-      expect(await passes(before, '10.0.2.1', tagged)).toBe(false);
-      await untilDelayIsOver(before);
-
-      const after = await start(...flags);
-      expect(await passes(after, '10.0.1.1')).toBe(true);
-      expect(await passes(after, '10.0.2.1', tagged)).toBe(true);
-      expect(await passes(after, '10.99.0.2', { sender: 'new@far.test' })).toBe(true);
-      const fresh = { sasl_username: 'bob', client_address: '192.0.2.9', sender: 'a@fresh.test' };
-      for (const [name, value] of Object.entries(used)) {
-        expect(await drainQuota({ ...fresh, [name]: value })).toBe(2);
-      }
-    },
-  );
 });

@@ -1,8 +1,8 @@
-// A mail node of 0.8.0 and a current one share a queue, and hand mail over in both directions.
+// Mail nodes of the previous release and of this version share a queue, and hand mail over.
 
 import { expect, it } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
+import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
 import { registeredPorts } from './node.js';
@@ -20,7 +20,7 @@ const ADDRESSES = { released: '127.0.0.1', 'node-0': '127.0.0.2' };
 /** Mail that is deferred on the schedule would never arrive. */
 const NO_RETRY = 'retry_schedule: [1h]';
 
-it.skipIf(!hasRelease('0.8.0')).each(['released', 'node-0'] as const)(
+it.skipIf(!hasRelease(PREVIOUS_RELEASE)).each(['released', 'node-0'] as const)(
   'second tries and trials cross versions, and find the sick node %s',
   { timeout: 120_000 },
   async (sick) => {
@@ -30,7 +30,7 @@ it.skipIf(!hasRelease('0.8.0')).each(['released', 'node-0'] as const)(
       if (line.includes('<nobody@')) return '550 No';
       return isSick && client === ADDRESSES[sick] ? '450 Not now' : undefined;
     });
-    rig.spawn('released', hop.port, NO_RETRY, releaseDirectory('0.8.0'));
+    rig.spawn('released', hop.port, NO_RETRY, releaseDirectory(PREVIOUS_RELEASE));
     const released = (await registeredPorts('released', store)).smtp_port;
     await rig.start(
       `host: 127.0.0.1, port: ${hop.port}, tls: none, source_address: ${ADDRESSES['node-0']}`,

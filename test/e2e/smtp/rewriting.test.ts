@@ -1,17 +1,12 @@
 // Who gets submitted mail and its bounces, and with which header.
 
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { mailFindings } from '../../../src/diagnostics/mail-findings.js';
 import { postfixLines } from '../../../src/mail/telemetry/mail-log-lines.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
-import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { largeMessage, type MessageOptions, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { ListsRig } from './lists-rig.js';
-import { endProcess, registeredPorts, spawnNode, testYaml } from './node.js';
 import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import type { Provider, Script } from './provider.js';
 import { urlOf } from './store.js';
@@ -293,32 +288,6 @@ describe('queue.hold_refused', () => {
     expect(await relay({ to: ['ann@corp.test'] }, OUTSIDER)).toMatchObject([
       { text: expect.not.stringContaining('Order 4711') },
     ]);
-  });
-
-  it.skipIf(!hasRelease('0.5.0'))('holds mail in a form that a 0.5.0 node delivers', async () => {
-    await start({
-      queue: 'hold_refused: true',
-      rewrite: `${CATCH_ALL}, aliases: ["root a@far.test"]`,
-      script: refusing('MAIL', QUOTA),
-    });
-    expect(await relay({ to: ['root'], body })).toEqual([]);
-    await rig.nodes[0]!.want('maintenance');
-    const directory = temporaryDirectory();
-    const file = join(directory, 'node.yaml');
-    writeFileSync(file, testYaml({}));
-    const plan = { id: 'old', storeUrl: rig.storeUrl, nextHopPort: hop.port };
-    const child = spawnNode(plan, file, releaseDirectory('0.5.0'));
-    onTestFinished(async () => {
-      await endProcess(child, 'SIGKILL');
-      rmSync(directory, { recursive: true });
-    });
-    await registeredPorts('old', store);
-    hop.script = usual;
-    await rig.queue.changeAll('release', {});
-    expect(await arrivals()).toMatchObject([
-      { to: ['a@far.test'], text: expect.stringContaining(body.slice(16)) },
-    ]);
-    expect(hop.commands('MAIL').at(-1)).toBe('MAIL FROM:<relay@public.test>');
   });
 });
 

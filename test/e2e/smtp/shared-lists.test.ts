@@ -26,7 +26,6 @@ import {
 } from '../../harness/browser.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
@@ -34,7 +33,7 @@ import { cli } from '../../integration/cli/run-cli.js';
 import { sendOne } from './client.js';
 import { ListsRig, SEALED_KEY, SECRET } from './lists-rig.js';
 import { refuse } from './next-hop.js';
-import { endProcess, registeredPorts, spawnNode } from './node.js';
+import { endProcess, spawnNode } from './node.js';
 import { removeStore, urlOf } from './store.js';
 
 const OTHER_SECRET = SECRET.replace('first', 'other');
@@ -803,21 +802,6 @@ describe('the suppression list', () => {
     expect(await add('b', later)).toMatchObject({ added: 1, isFull: false });
     expect(await add('c', null)).toMatchObject({ added: 0, isFull: true });
   });
-});
-
-it.skipIf(!hasRelease('0.5.0'))('doctor names the nodes that ignore the lists', async () => {
-  const rig = await ListsRig.open(urlOf(store));
-  await rig.node();
-  await rig.node({ lists: {} });
-  const options = { id: 'old', storeUrl: urlOf(store), nextHopPort: rig.sink.port };
-  const old = spawnNode(options, writeFile('old.yaml', '{}'), releaseDirectory('0.5.0'));
-  onTestFinished(() => endProcess(old, 'SIGKILL'));
-  await registeredPorts('old', store);
-  expect((await rig.cli('smtp logins add shop')).error).toMatch(/no effect .*: n2, old$/);
-  const report = await rig.doctor();
-  expect(report).toMatch(/n2 ignores the shared logins and domains\W+Set lists.secret/);
-  expect(report).toMatch(/old ignores the shared logins and domains\W+Upgrade/);
-  expect(report).not.toContain('n1 ignores');
 });
 
 it.skipIf(!HAS_BROWSER)('the dashboard shows the lists, and removes a suppression', async () => {

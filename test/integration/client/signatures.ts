@@ -1,6 +1,6 @@
 // Reads the libraries' methods, parameters and options from their built type declarations.
 
-import { findDeclaration, splitDeclaration } from '../../releases/interfaces/exports.js';
+import { findDeclaration, splitDeclaration } from './declarations.js';
 
 export interface TypedName {
   readonly name: string;

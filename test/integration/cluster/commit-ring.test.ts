@@ -14,7 +14,6 @@ import { type RingContents, scanRing } from '../../../src/store/storage/ring/sca
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { shell } from '../../harness/programs.js';
 import { HAS_REDIS, RedisServer } from '../../harness/redis-server.js';
-import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -92,15 +91,6 @@ it('restore does not miss the ring after a clean shutdown', async () => {
   await node.end('SIGTERM');
   const output = expect.not.stringContaining(DETACHED_RING_WARNING);
   expect(await restore(node.dataDir)).toEqual({ output, count });
-});
-
-it.skipIf(!hasRelease('0.8.0'))('0.8.0 refuses to start, and changes no log file', async () => {
-  await cutPower();
-  const before = await shell(`cksum ${log}/*`);
-  await expect(node.restartAs(versionOptions('0.8.0'))).rejects.toThrow(/format version 5/);
-  expect(await shell(`cksum ${log}/*`)).toBe(before);
-  await node.restartAs(versionOptions('current'));
-  expect(await ask(node.port, 'GET n')).toBe(String(count));
 });
 
 it('a damaged frame is reported, and the advice lets the node start', async () => {

@@ -6,9 +6,8 @@ import { peerFields } from '../../../src/diagnostics/cluster-view.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http, httpPort } from '../../harness/http-api.js';
-import { addPeer, raft } from '../../harness/membership.js';
+import { raft } from '../../harness/membership.js';
 import { run } from '../../harness/programs.js';
-import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask, raftInfo } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
@@ -121,59 +120,5 @@ describe('a cluster in three zones with a replication factor of 3', { timeout: 1
     expect(await ask(node(2).port, 'CONFIG SET availability-zone a raft-priority 9')).toBe('OK');
     await waitForLeader(node(2));
     expect(await cli(node(2).port, 'doctor')).toContain('losing zone a would cost the quorum');
-  });
-});
-
-describe.skipIf(!hasRelease('0.3.0'))('a cluster with a 0.3.0 member', { timeout: 120_000 }, () => {
-  const REFUSAL = 'needs version 0.4.0 or later on all members';
-  const ADDED_SETTINGS = [
-    [],
-    ['-availability-zone=b', '-raft-priority=5', '-raft-replication=1'],
-    ['-raft-role=replica', '-raft-bootstrap-grace=1h'],
-  ];
-  let cluster: Cluster;
-  let old: Daemon;
-  let upgraded: Daemon;
-  let replica: Daemon;
-
-  beforeAll(async () => {
-    cluster = await Cluster.prepare([[1, 2], [1, 2], []], (at) => ADDED_SETTINGS[at]!);
-    [old, upgraded, replica] = cluster.daemons as [Daemon, Daemon, Daemon];
-    replica.launch();
-    await Promise.all([
-      old.restartAs(versionOptions('0.3.0')),
-      upgraded.start(),
-      replica.prints(WAITING),
-    ]);
-    for (const member of [old, upgraded]) await member.prints('Ready to accept connections');
-  }, WAIT_MS);
-  afterAll(() => cluster.stop());
-
-  it('keeps working and refuses the new roles, whichever version leads', async () => {
-    const address = `127.0.0.1:${replica.raftPort}`;
-    for (const leader of [upgraded, old]) {
-      await eventually('a transfer', async () =>
-        /already$/.test(await raft(leader, `TRANSFER ${leader.id}`)),
-      );
-      for (const { port } of [old, upgraded]) expect(await ask(port, 'SET kept 1')).toBe('OK');
-      expect(await addPeer(old, replica)).toContain(REFUSAL);
-      expect(await raft(upgraded, `ADDPEER node-3 ${address} REPLICA`)).toContain(REFUSAL);
-      expect(await raft(upgraded, 'DEMOTE node-1 SPARE')).toContain(REFUSAL);
-      expect(await raft(upgraded, 'REPLICATION 3')).toContain('feature level');
-      await waitForRoles(upgraded, 'voter voter');
-    }
-    expect(await cli(old.port, 'addpeer', '--replica', 'node-3', address)).toContain(REFUSAL);
-    await upgraded.prints('raft.priority and raft.replication need version 0.4.0');
-  });
-
-  it('applies zones, priorities and roles after the upgrade, but not raft.replication', async () => {
-    await old.restartAs(versionOptions('current'));
-    await eventually('the priority', async () => (await peers(old))[1]?.priority === '5', WAIT_MS);
-    await waitForLeader(upgraded);
-    await eventually('a join', async () => /is a read replica/.test(await addPeer(old, replica)));
-    await waitForRoles(old, 'voter voter replica');
-    expect((await peers(old))[1]?.zone).toBe('b');
-    await upgraded.prints('Ignoring raft.replication');
-    expect((await raftInfo(old.port)).raft_replication_factor).toBe('0');
   });
 });

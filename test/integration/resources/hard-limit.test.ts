@@ -4,7 +4,6 @@ import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { addPeer, raft, waitForVoters } from '../../harness/membership.js';
-import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask, infoAt, RespClient } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 
@@ -116,32 +115,3 @@ test('a replica that the data outgrows stops following and is not promoted', asy
   await cluster.startAll();
   await expectEqualDigests();
 });
-
-test.skipIf(!hasRelease('0.3.0'))(
-  '0.3.0 members and an upgraded member keep equal data at the memory limit',
-  async () => {
-    cluster = await Cluster.start(3, ['-maxmemory=6mb'], versionOptions('0.3.0'));
-    const [old, , last] = cluster.daemons as [Daemon, Daemon, Daemon];
-    await waitForVoters(old, 3);
-    await last.kill();
-    const upgraded = last.with('-memory-capacity=4mb');
-    cluster.daemons[2] = upgraded;
-    await upgraded.restartAs(versionOptions('current'));
-    for (const leader of [old, upgraded]) {
-      await makeLeader(leader);
-      await cluster.ready();
-      await allocate(leader, 10);
-      expect(await allocate(leader, 1)).toBe(1);
-      await expectEqualDigests();
-      await ask(leader.port, 'FLUSHALL');
-      // 0.3.0 has no reserve, so no member may stop this script.
-      expect(await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '42'])).toEqual(['1']);
-      await expectEqualDigests();
-      await ask(leader.port, 'FLUSHALL');
-    }
-    // The hard limit of the new leader also holds for the clients of an old member.
-    expect(await allocate(upgraded, 4)).toBe(0);
-    expect(await allocate(old, 1)).toBe(1);
-    await expectEqualDigests();
-  },
-);

@@ -1,11 +1,9 @@
 // A job queue shares its store with a cache. Eviction takes the cache and leaves the queue alone.
 
-import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import * as jobs from '../../../src/client/jobs/jobs.js';
 import { Cluster } from '../../harness/cluster.js';
-import { hasRelease, releaseDirectory } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../cli/run-cli.js';
@@ -74,14 +72,6 @@ test.each(['allkeys-lru', 'allkeys-random', 'volatile-ttl'])(
     expect(await eventually('there is room', () => queue.enqueue(first))).toBe(id);
   },
 );
-
-test.skipIf(!hasRelease('0.3.0'))('the jobs of a 0.3.0 client are not evicted', async () => {
-  const released = await import(join(releaseDirectory('0.3.0'), 'dist/jobs/jobs.js'));
-  const redis = await emptyStoreWith('allkeys-random');
-  await queueOn(redis, released).enqueue({ payload: PAYLOAD });
-  await fillCache(redis);
-  expect(await drain(queueOn(redis))).toBe(1);
-});
 
 test('a queue is not evicted after its slot has migrated', async () => {
   const redis = await emptyStoreWith('allkeys-random');

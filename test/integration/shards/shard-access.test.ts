@@ -8,13 +8,11 @@ import { tcp } from '../../../src/platform/net.js';
 import { proofOf, ShardLink } from '../../../src/store/server/sharding/link.js';
 import { Cluster } from '../../harness/cluster.js';
 import type { Daemon } from '../../harness/daemon.js';
-import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
 import { at, cli, jsonAt } from '../cli/run-cli.js';
 
-const RELEASE = '0.3.0';
 const SMALL_REQUESTS = {
   env: { HELIOS_PROTO_MAX_BULK_LEN: '1mb', HELIOS_CLIENT_QUERY_BUFFER_LIMIT: '2mb' },
 };
@@ -260,36 +258,3 @@ it('a user who cannot change users cannot obtain or set a shard secret', async (
     await expect(client.ask('GROUPS', ...command.split(' ')), command).rejects.toThrow(/^NOPERM/);
   }
 });
-
-it.skipIf(!hasRelease(RELEASE))(
-  'an upgrade from 0.3.0 invalidates the shard secret in older backups',
-  async () => {
-    const [first, second] = await twoShards(versionOptions(RELEASE), versionOptions(RELEASE));
-    await at(first, 'groups', 'move', '100-199', addressOf(second));
-    const [, backup] = await backUp(first);
-    expect(await usableSecrets(backup!, first)).toHaveLength(1);
-
-    await second.restartAs(versionOptions('current'));
-    await waitForReply(second, 'GROUPS STATUS', /^secret=plain/);
-    expect(await ask(second.port, 'GROUPS ROTATESECRET')).toContain('upgrade all members');
-    expect(await ask(second.port, 'GROUPS REBALANCE START')).toContain('runs an older version');
-    expect((await at(first, 'shards', 'auto', 'on')).error).toContain('needs version 0.4.0');
-    await expectPropagation(first, second, 'ann');
-    await at(first, 'groups', 'move', '0', addressOf(second));
-    await expectPropagation(second, first, 'bob');
-
-    await first.restartAs(versionOptions('current'));
-    for (const node of [first, second]) {
-      await waitForReply(node, 'GROUPS STATUS', /^secret=sealed/);
-      expect(await usableSecrets(backup!, node)).toEqual([]);
-    }
-    await second.kill();
-    const restored = await restore(backup!);
-    await waitForReply(restored, 'GROUPS STATUS', /^secret=/);
-    expect(await ask(restored.port, 'GROUPS CLAIM')).toBe('100-199');
-    // Slot 0 arrived after the backup.
-    expect(await ask(restored.port, 'GROUPS CLAIM 0 FORCE')).toBe('0');
-    expect(await usableSecrets(backup!, restored)).toEqual([]);
-    await expectPropagation(restored, first, 'cyd');
-  },
-);

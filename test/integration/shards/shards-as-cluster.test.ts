@@ -5,7 +5,6 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseInfo } from '../../../src/base/info-reply.js';
 import { Daemon } from '../../harness/daemon.js';
 import { freePort } from '../../harness/ports.js';
-import { hasRelease, versionOptions } from '../../harness/releases.js';
 import { ask, RespClient } from '../../harness/resp-client.js';
 import { addressOf, call, keyIn, ShardNodes } from '../../harness/shards.js';
 import { eventually } from '../../harness/waiting.js';
@@ -156,23 +155,3 @@ it('after all shards change address, CLUSTER INFO reports a failure until they a
   for (const node of [a, b, c]) await waitForReply(node, 'CLUSTER INFO', /slots_ok:16384/);
   await eventually('one topology', async () => new Set(await askAll('CLUSTER SLOTS')).size === 1);
 });
-
-it.skipIf(!hasRelease('0.3.0'))(
-  'FUNCTION FLUSH is redirected to the owner of slot 0 until the last 0.3.0 shard is upgraded',
-  async () => {
-    const [first, old] = await Promise.all([
-      nodes.start('new'),
-      nodes.start('old', versionOptions('0.3.0')),
-    ]);
-    await migrate(old, '8000-16383', await ask(old.port, `GROUPS ADD ${addressOf(first)}`));
-    expect(await ask(first.port, 'FUNCTION FLUSH')).toBe(`MOVED 0 ${addressOf(old)}`);
-    expect(await ask(first.port, 'CLUSTER INFO')).toContain('cluster_state:ok');
-    await migrate(old, '0', addressOf(first));
-    expect(await call(first, ['FUNCTION', 'LOAD', LIBRARY])).toBe('lib');
-    await waitForReply(old, 'FCALL f 0', /^7$/);
-    expect(await ask(old.port, 'FUNCTION FLUSH')).toBe(`MOVED 0 ${addressOf(first)}`);
-    await old.restartAs(versionOptions('current'));
-    await waitForReply(old, 'FUNCTION FLUSH', /^OK$/);
-    expect(await ask(first.port, 'FCALL f 0')).toMatch(/not found/);
-  },
-);

@@ -15,25 +15,4 @@ export interface IntendedDifference {
   readonly current: RegExp;
 }
 
-function callAsUser(member: LoneMachine, rules: string, call: string): Reply {
-  member.write('RPUSH', 'list', '1');
-  member.write('ACL', 'SETUSER', 'default', ...rules.split(' '));
-  return member.write(...call.split(' '));
-}
-
-export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
-  {
-    title: 'SORT needs access to its last destination',
-    note: 'the last `STORE` of `SORT`',
-    run: (member) => callAsUser(member, 'resetkeys ~list ~by', 'SORT list STORE by STORE other'),
-    released: /^:1/,
-    current: /^-NOPERM/,
-  },
-  {
-    title: 'COPY needs access to its last database',
-    note: 'the last `DB` of `COPY`',
-    run: (member) => callAsUser(member, 'db=0', 'COPY list other DB 0 DB 1'),
-    released: /^:1/,
-    current: /^-NOPERM/,
-  },
-];
+export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [];

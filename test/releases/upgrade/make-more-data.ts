@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { largeMessage, queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { Daemon, startAlone } from '../../harness/daemon.js';
+import { startMail } from '../../harness/mail-program.js';
 import {
   builtRelease,
   jobsLibraryOf,
@@ -15,7 +16,6 @@ import {
 } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
-import { startMail } from '../interfaces/mail-program.js';
 import { LARGE_MESSAGE_BYTES, SHARDED_KEYS, storeJobs, storeValues } from './stored-work.js';
 
 export async function makeMoreData(release: Release, directory: string): Promise<void> {

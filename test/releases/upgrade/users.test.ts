@@ -7,13 +7,13 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { queueIdOf, sendOne } from '../../e2e/smtp/client.js';
 import { type Daemon, startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
+import { startMail } from '../../harness/mail-program.js';
 import { freePort } from '../../harness/ports.js';
 import { hasRelease, releaseDirectory, versionOptions } from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { cli } from '../../integration/cli/run-cli.js';
-import { startMail } from '../interfaces/mail-program.js';
 
 const PASSWORD = 'a-long-password';
 const ROLES = ['readonly', 'user'];

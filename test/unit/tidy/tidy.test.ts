@@ -360,13 +360,12 @@ describe('every file', () => {
   });
 
   it('has no literal spreads or tuple constants', () => {
-    const current = all.filter(({ path }) => !path.startsWith('test/releases/fixtures/'));
     // A spread of `[a, b].map(...)` is not a literal one.
     const array = String.raw`\[(?:[^[\]]|\[[^[\]]*\])*\]`;
     const spread = new RegExp(String.raw`\.\.\.(?:\{|${array}\s*[,)\]])`, 'g');
     const tuple = new RegExp(String.raw`const \[\w+(?:, \w+)+\] = ${array}(?: as const)?;`, 'g');
-    expect(matches(current, spread, 'literal spread')).toEqual([]);
-    expect(matches(current, tuple, 'tuple constant')).toEqual([]);
+    expect(matches(all, spread, 'literal spread')).toEqual([]);
+    expect(matches(all, tuple, 'tuple constant')).toEqual([]);
   });
 
   it('exports no type whose name another file exports', () => {

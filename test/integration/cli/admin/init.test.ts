@@ -20,7 +20,6 @@ import { createCa } from '../../../../src/cli/init/certificates.js';
 import { Deployment } from '../../../../src/cli/init/deployment.js';
 import { DeploymentDirectory } from '../../../../src/cli/init/directory.js';
 import { hasPrograms, run } from '../../../harness/programs.js';
-import { hasRelease, releaseDirectory } from '../../../harness/releases.js';
 import { REPOSITORY } from '../../../harness/repository.js';
 import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { cli } from '../run-cli.js';
@@ -360,31 +359,6 @@ describe.skipIf(!hasPrograms('openssl'))('the inventory', () => {
       expect((await init('update')).error).toMatch(message);
     }
   });
-
-  for (const release of ['0.5.0', '0.6.0'] as const) {
-    it.skipIf(!hasRelease(release))(`keeps the edits in a directory of ${release}`, async () => {
-      const hosts = ['a.test', 'b.test', 'c.test', '--mail', 'm.test', 'n.test'];
-      const program = join(releaseDirectory(release), 'bin/helios-cli');
-      expect((await run(program, ['init', ...hosts, '--dir', directory])).code).toBe(0);
-      rmSync(pathOf('node-3'), { recursive: true });
-      edit('node-2/host', /^/, 'ann@');
-      edit(CONFIG, 'b.test:7000" }', 'b.private:7000" }\n      - other:x.test:7000');
-      edit('mail-1/etc/store.url', ',c.test:6379', '');
-      edit('mail-2/etc/store.url', /@.*/, '@balancer.test:6379');
-      expect(opened().logins[1]).toMatchObject({ id: 'node-2', login: 'ann@b.test', shard: 1 });
-      expect((await init('add d.test')).out).toContain('mail-2/etc/store.url does not list');
-      expect(peersOf('node-1')).toEqual([
-        'node-1=a.test:7000',
-        'node-2=b.private:7000',
-        'node-4=d.test:7000',
-        'other=x.test:7000',
-      ]);
-      expect(hostsIn('mail-1/etc/store.url')).toBe('a.test:6379,b.test:6379,d.test:6379');
-      expect(hostsIn('mail-2/etc/store.url')).toBe('balancer.test:6379');
-      expect(inventory()['node-2'].ssh).toBe('ann@b.test');
-      expect(Object.keys(files()).filter((name) => name.endsWith('/host'))).toEqual([]);
-    });
-  }
 });
 
 it.each(['url: "valkey://:secret@a', 'secret', '', 'url: secret', '{ url: "valkey://a", ca: x }'])(

@@ -10,7 +10,6 @@ import {
   RedisJobStore,
 } from '../../../../src/client/jobs/jobs.js';
 import { moveJobs } from '../../../../src/client/jobs/move.js';
-import { hasRelease, jobsLibraryOf, releaseDirectory } from '../../../harness/releases.js';
 import { eventually } from '../../../harness/waiting.js';
 import { SERVERS, type TestServer } from './test-store.js';
 
@@ -165,53 +164,5 @@ describe.each(SERVERS)('flows on %s', (_, start) => {
     expect(await mapped.admin.stats()).toMatchObject({ ready: 1, held: 1 });
     await completeReady(mapped);
     expect(await completed).toMatchObject({ id: 'child', result: 'child' });
-  });
-
-  describe.skipIf(!hasRelease('0.6.0'))('beside 0.6.0', () => {
-    async function openReleased(): Promise<JobQueue> {
-      const library = await import(jobsLibraryOf(releaseDirectory('0.6.0')));
-      return new library.JobQueue(server.store, 'q');
-    }
-
-    it("each version completes the other's flows, with a reused id", async () => {
-      const released = await openReleased();
-      for (const [producer, worker] of [
-        [queue, released],
-        [released, queue],
-        [queue, queue],
-      ]) {
-        await producer!.enqueue(job('parent', { payload: 1 }, { payload: 2 }));
-        const children = await completeReady(worker);
-        const [parent] = await worker!.lease();
-        expect(await worker!.childResults(parent!)).toEqual(children);
-        await worker!.ack(parent!);
-      }
-    });
-
-    it('a released worker does not take a lost result for undefined', async () => {
-      const released = await openReleased();
-      await queue.enqueue(job('parent', job('child')));
-      await queue.ack((await queue.lease())[0]!, 1n);
-      await expect(released.childResults((await released.lease())[0]!)).rejects.toThrow();
-    });
-
-    it('the child of a cancelled parent does not start its successor', async () => {
-      const released = await openReleased();
-      await released.enqueue(job('parent', job('old')));
-      await released.cancel('parent');
-      await queue.enqueue(job('parent', { ...job('new'), held: true }));
-      expect(await completeReady()).toEqual(['old']);
-      expect(await completeReady()).toEqual([]);
-    });
-
-    it('the links that released workers leave behind do not pile up', async () => {
-      const released = await openReleased();
-      for (let n = 0; n < 60; n += 1) {
-        await queue.enqueue(job(`p${n}`, job(`c${n}`)));
-        await completeReady(released);
-        await completeReady(released);
-      }
-      expect(await server.store.redis.hlen(LINKS)).toBeLessThan(40);
-    });
   });
 });

@@ -1,10 +1,10 @@
 // Runs helios-smtp or helios-proxy from any build as a child process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { endProcess } from '../../e2e/smtp/node.js';
-import { END_WITH_PARENT } from '../../harness/daemon.js';
-import { freePorts } from '../../harness/ports.js';
-import { eventually } from '../../harness/waiting.js';
+import { endProcess } from '../e2e/smtp/node.js';
+import { END_WITH_PARENT } from './daemon.js';
+import { freePorts } from './ports.js';
+import { eventually } from './waiting.js';
 
 export interface MailProgram {
   readonly smtpPort: number;

@@ -1,46 +1,11 @@
-// Lists the library exports from their type declarations: one entry per export and per member,
-// including inherited members.
+// Finds declarations and their members in the libraries' built `.d.ts` files.
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type ApiEntry, apiEntry } from './api-entry.js';
 
 interface Declaration {
   readonly text: string;
   readonly file: string;
-}
-
-/** The compiled ES module of each export of a checkout, by subpath such as `./jobs`. */
-export function exportedModules(root: string): Map<string, string> {
-  const { exports = {} } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
-    exports?: Record<string, string | { module: string }>;
-  };
-  return new Map(
-    Object.entries(exports).map(([name, to]) => [name, typeof to === 'string' ? to : to.module]),
-  );
-}
-
-/** `entry` is the name of the library, and `file` its declarations. */
-export function exportEntries(entry: string, file: string): ApiEntry[] {
-  const names = [...statementsOf(file)].flatMap((text) => {
-    const [, list = ''] = /^export (?:type )?\{([^}]*)\} from/.exec(text) ?? [];
-    return [...bindingsIn(list).keys()];
-  });
-  return names.flatMap((name) => {
-    const found = findDeclaration(name, file);
-    if (found === null) throw new Error(`${file} does not declare ${name}`);
-    const [head, ...members] = splitDeclaration(found);
-    const own = apiEntry(`${entry} ${name}`, { is: head! });
-    return [own, ...members.map((text) => memberEntry(`${entry} ${name}`, text))];
-  });
-}
-
-function memberEntry(owner: string, text: string): ApiEntry {
-  const [, name = '', rest = ''] = /^((?:readonly |get |static )*[\w$]+\??|[([])(.*)$/.exec(text)!;
-  const plain = name.replace(/^(?:readonly |get )+/, '');
-  return apiEntry(`${owner}.${plain.replace('?', '')}`, {
-    is: `${plain.endsWith('?') ? '?' : ''}${rest.replace(/;$/, '')}`,
-  });
 }
 
 /** Splits a declaration into its header and its members, including inherited ones. */
