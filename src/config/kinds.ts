@@ -76,22 +76,16 @@ export function password(): Kind<string> {
 
 /**
  * An enumeration. `redis` maps Redis's names to values, in the order of Redis's error message. They
- * are valid everywhere, and replace the native names in CONFIG. `legacy` maps names from earlier
- * versions, which CONFIG does not accept.
+ * are valid everywhere, and replace the native names in CONFIG.
  */
 export function choice<const T extends string>(
   values: readonly T[],
   redis: Readonly<Record<string, T>> = {},
-  legacy: Readonly<Record<string, T>> = {},
 ): Kind<T> {
   const aliases = Object.entries(redis);
-  const known = new Map<string, T>([
-    ...values.map((value) => [value, value] as const),
-    ...aliases,
-    ...Object.entries(legacy),
-  ]);
+  const known = new Map<string, T>([...values.map((value) => [value, value] as const), ...aliases]);
   const redisWords = (aliases.length > 0 ? Object.keys(redis) : values).join(', ');
-  const others = [...Object.keys(redis), ...Object.keys(legacy)].join(', ');
+  const others = Object.keys(redis).join(', ');
   const also = others === '' ? '' : ` (also ${others})`;
   const parse = (value: string): T | InvalidValue =>
     known.get(value.toLowerCase()) ??

@@ -10,8 +10,6 @@ export interface Setting<T = unknown> {
   /** The default as text. Angle brackets describe a default derived from other settings. */
   readonly fallback: string;
   readonly help: string;
-  /** The path before a rename. It stays valid, with the flag and variable that it names. */
-  readonly formerPath?: string;
   /** Overrides the flag name derived from `path`. */
   readonly flag?: string;
   /** For a list of words: a repeated flag adds to the list, instead of replacing it. */
@@ -57,8 +55,6 @@ export interface Setting<T = unknown> {
   readonly fileOf?: Setting;
   /** CONFIG GET finds it by its full name only. */
   readonly hidden?: boolean;
-  /** Accepted for compatibility, but never suggested in messages. */
-  readonly isLegacy?: boolean;
 }
 
 export type SettingOptions = Omit<Setting, 'path' | 'kind' | 'fallback' | 'help'>;
@@ -85,12 +81,6 @@ export function flagOf(row: Setting): string {
   return row.flag ?? row.path.replace(/^(?:atlas|observability)\./, '').replaceAll(/[._]/g, '-');
 }
 
-/** The flag, followed by the flag of `formerPath`. */
-export function flagsOf(row: Setting): readonly string[] {
-  const { formerPath: path } = row;
-  return path === undefined ? [flagOf(row)] : [flagOf(row), flagOf({ ...row, path })];
-}
-
 /** A setting's names in CONFIG and redis-server options. */
 export function namesOf(row: Setting): readonly string[] {
   const name = row.redis ?? flagOf(row);
@@ -106,10 +96,11 @@ interface ProgramSpec<R extends Rows> {
   readonly common?: readonly string[];
   /** Redis parameters that have no YAML key or environment variable. */
   readonly redisRows: readonly Setting[];
-  /** Settings accepted only in the YAML file. */
-  readonly fileRows?: readonly Setting[];
-  /** Settings of earlier versions, now ignored or rejected. */
-  readonly legacy?: readonly Setting[];
+  /**
+   * The environment variables of removed settings, each with advice. Unlike an unknown key or flag,
+   * an unknown variable is not an error, so these would be ignored.
+   */
+  readonly removedVariables?: Readonly<Record<string, string>>;
   /** Prefix of the program's environment variables. */
   readonly prefix: string;
   /** The variable that names the YAML file. */
@@ -127,21 +118,18 @@ export function defineProgram<R extends Rows>(
 ): Program<R> {
   const rows = Object.values<Setting>(facts.rows);
   const own = [...rows, ...rows.filter(({ secret }) => secret === true).map(fileSettingFor)];
-  const known = [...own, ...(facts.legacy ?? [])];
-  const named = [...known, ...facts.redisRows].flatMap((row) =>
+  const named = [...own, ...facts.redisRows].flatMap((row) =>
     namesOf(row).map((name) => [name, row] as const),
   );
-  const flags = known.flatMap((row) => flagsOf(row).map((flag) => [flag, row] as const));
+  const flags = own.map((row) => [flagOf(row), row] as const);
   return {
     ...facts,
     byPath: new Map(
-      [...known, ...(facts.fileRows ?? [])].flatMap((row) =>
-        [row.path, row.formerPath ?? '', row.rivetq ?? '']
-          .filter(Boolean)
-          .map((path) => [path, row] as const),
+      own.flatMap((row) =>
+        [row.path, row.rivetq ?? ''].filter(Boolean).map((path) => [path, row] as const),
       ),
     ),
-    byVariable: new Map(flags.map(([flag, row]) => [variableOf(facts.prefix, flag), row])),
+    byVariable: new Map(own.map((row) => [envNameOf(facts.prefix, row), row])),
     byOption: new Map([...named, ...flags]),
   };
 }
@@ -155,9 +143,5 @@ function fileSettingFor(secret: Setting): Setting {
 
 /** A setting's environment variable, such as `HELIOS_DATA_DIR`. */
 export function envNameOf(prefix: string, row: Setting): string {
-  return variableOf(prefix, flagOf(row));
-}
-
-function variableOf(prefix: string, flag: string): string {
-  return prefix + flag.replaceAll('-', '_').toUpperCase();
+  return prefix + flagOf(row).replaceAll('-', '_').toUpperCase();
 }

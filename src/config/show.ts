@@ -59,10 +59,9 @@ export function settingsTable<R extends Rows>(program: Program<R>): string {
   );
 }
 
-function meaningOf({ help, scope, needsRestart, formerPath }: Setting): string {
+function meaningOf({ help, scope, needsRestart }: Setting): string {
   const note = needsRestart === true ? 'restart' : scope;
-  const meaning = note === undefined ? help : `${help} (${note})`;
-  return formerPath === undefined ? meaning : `${meaning} (alias: ${inlineCode(formerPath)})`;
+  return note === undefined ? help : `${help} (${note})`;
 }
 
 function configNames(row: Setting): string {

@@ -10,7 +10,7 @@ import { type FlagArgument, readArguments } from './arguments.js';
 import { InvalidValue, Problems, quoted } from './problem.js';
 import { readSecret } from './secret-file.js';
 import { isKubernetesServiceVariable } from './service-variables.js';
-import { flagsOf, type Program, type Rows, type Setting, type Values } from './setting.js';
+import { flagOf, type Program, type Rows, type Setting, type Values } from './setting.js';
 import { readYaml } from './yaml-file.js';
 
 export interface Invocation {
@@ -105,7 +105,7 @@ export class Sources<R extends Rows> {
 
   /** Reads the YAML file and the environment. Returns the file's path, or '' if there is none. */
   readFileAndVariables(options: ReadonlyMap<string, string>, env: Invocation['env']): string {
-    const { fileVariable, byVariable } = this.#program;
+    const { fileVariable, byVariable, removedVariables = {} } = this.#program;
     const file = options.get('config') ?? env[fileVariable] ?? '';
     if (file !== '') this.#readFile(file, options.has('config') ? '-config' : fileVariable);
     const serviceVariables: string[] = [];
@@ -119,6 +119,8 @@ export class Sources<R extends Rows> {
       }
       // Treat empty as unset, because Compose files cannot omit a variable conditionally.
       if (row !== undefined && text !== '') this.give(row, { source: 'env', label: name, text });
+      else if (Object.hasOwn(removedVariables, name) && text !== '')
+        this.problems.add(name, `has been removed; ${removedVariables[name]}`);
       else if (row === undefined && name !== fileVariable) this.#checkForTypo(name);
     }
     if (serviceVariables.length > 0) {
@@ -170,7 +172,7 @@ export class Sources<R extends Rows> {
     for (const [name, text] of options) {
       const row = this.#program.byOption.get(name);
       if (row === undefined) continue;
-      const label = row.path !== '' && flagsOf(row).includes(name) ? `-${name}` : `--${name}`;
+      const label = row.path !== '' && flagOf(row) === name ? `-${name}` : `--${name}`;
       const before = this.#explicitSources.get(row);
       if (before?.source === 'flag' && before.text !== text) {
         this.problems.add(label, `conflicts with ${before.label}; expected only one of them`);
@@ -184,8 +186,7 @@ export class Sources<R extends Rows> {
       return;
     }
     const before = this.#explicitSources.get(row);
-    const differsByName = row.formerPath !== undefined && before?.text !== given.text;
-    if (before?.source === given.source && (before.file !== given.file || differsByName)) {
+    if (before?.source === given.source && before.file !== given.file) {
       this.problems.add(given.label, `conflicts with ${before.label}; expected only one of them`);
     }
     const text = this.#clampToMaximum(row, given);

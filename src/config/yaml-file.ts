@@ -250,11 +250,11 @@ function suggestKey(reading: YamlContext, section: string, name: string): string
   return didYouMean(name, sectionKeys(reading, section), section === '' ? '' : `${section}.`);
 }
 
-/** Lists the keys of a section. Legacy, former and RivetQ keys appear only if it has no others. */
+/** Lists the keys of a section. RivetQ keys appear only if it has no others. */
 function sectionKeys(reading: YamlContext, section: string): string[] {
   const prefix = section === '' ? '' : `${section}.`;
   const all = [...reading.byPath].filter(([path]) => path.startsWith(prefix));
-  const own = all.filter(([path, row]) => path === row.path && row.isLegacy !== true);
+  const own = all.filter(([path, row]) => path === row.path);
   const below = (own.length > 0 ? own : all).map(([path]) => path);
   return [...new Set(below.map((path) => path.slice(prefix.length).split('.')[0] ?? ''))];
 }

@@ -62,8 +62,6 @@ export interface LimitRow {
    * `share` of the limit. Default: share
    */
   readonly on_store_error?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
-  /** @deprecated Use on_store_error. */
-  readonly when_store_is_away?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
 }
 
 /** Accepts any string, but lets editors suggest the values of T. Validated at run time. */
@@ -93,8 +91,6 @@ type LimitFields = {
 };
 
 const FIELD_NAMES = Object.keys(fieldKinds) as FieldName[];
-/** Released names that stay valid. */
-const ALIASES: ReadonlyMap<string, FieldName> = new Map([['when_store_is_away', 'on_store_error']]);
 
 /** Has no general `expected` text, because each parse error includes its own. */
 export const limitKind: Kind<Limit> = kind('limit', '', parseLimit, { hasFields: true });
@@ -128,27 +124,25 @@ function defaultAlgorithm(of: Counted): Algorithm {
 }
 
 function parseFields(row: string): LimitFields | InvalidValue {
-  const texts = new Map<string, string>();
+  const texts = new Map<FieldName, string>();
   for (const word of row.split(/\s+/)) {
     const [, key = word, value] = /^([^=]*)=(.*)$/.exec(word) ?? [];
-    if (!FIELD_NAMES.some((known) => known === key) && !ALIASES.has(key)) {
+    const name = FIELD_NAMES.find((known) => known === key);
+    if (name === undefined) {
       const expected = `${didYouMean(key, FIELD_NAMES)}; expected ${FIELD_NAMES.join(', ')}`;
       return new InvalidValue(`unknown key ${quoted(key)}${expected}`);
     }
     if (value === undefined) return new InvalidValue(`${key} has no value; expected ${key}=...`);
-    texts.set(key, value);
+    texts.set(name, value);
   }
   const fields: Record<string, unknown> = {};
   for (const [key, text] of texts) {
     const hasBytes = texts.get('of') === 'bytes' && (key === 'max' || key === 'burst');
-    const name = ALIASES.get(key) ?? (key as FieldName);
-    if ((texts.get(name) ?? text) !== text)
-      return new InvalidValue(`${key} conflicts with ${name}; expected only one of them`);
-    const of: Kind<unknown> = hasBytes ? size('1kb') : fieldKinds[name];
+    const of: Kind<unknown> = hasBytes ? size('1kb') : fieldKinds[key];
     const value = of.parse(text);
     if (value instanceof InvalidValue)
       return new InvalidValue(`${key}: ${value.what}; expected ${of.expected}`);
-    fields[name] = value;
+    fields[key] = value;
   }
   return fields;
 }

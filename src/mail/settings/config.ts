@@ -16,7 +16,6 @@ import { externalAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
 import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
-import { applyLegacySettings } from './legacy-translation.js';
 import { isSubmission } from './ports.js';
 import { MAIL, type MailConfig, type MailSettings, mailSettings } from './settings.js';
 
@@ -44,7 +43,6 @@ function resolveConfig(
   machineName: string,
   rules = RULES,
 ): LoadedConfig {
-  applyLegacySettings(sources);
   splitNextHopPort(sources);
   const loaded = sources.finish(rules, computedDefaults(machineName));
   const { values, origins } = loaded;

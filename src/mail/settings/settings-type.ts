@@ -258,8 +258,6 @@ export interface SharedMailSettings {
      * next hop is unavailable. Default: if-reachable
      */
     readonly verify?: SuggestedString<'never' | 'if-reachable' | 'always'> | undefined;
-    /** @deprecated Use recipients.verify. */
-    readonly ask_next_hop?: SuggestedString<'never' | 'if-reachable' | 'always'> | undefined;
     /**
      * Sender of recipient verification probes; the default domain is smtp.hostname; <>: the null
      * sender. Default: double-bounce
@@ -271,8 +269,6 @@ export interface SharedMailSettings {
     readonly url?: string | undefined;
     /** What to do with mail while rspamd is unavailable; defer: 451. Default: defer */
     readonly on_error?: SuggestedString<'defer' | 'accept'> | undefined;
-    /** @deprecated Use filter.on_error. */
-    readonly when_away?: SuggestedString<'defer' | 'accept'> | undefined;
     /** How long rspamd may take; less than nodes.reply_timeout of helios-proxy. Default: 20s */
     readonly timeout?: Duration | undefined;
     /** Larger messages pass unchecked; keep it at or below max_message of rspamd. Default: 50mb */

@@ -40,7 +40,6 @@ import { listedRecipient } from '../recipients/recipient-table.js';
 import { bounceSettings } from './bounce-settings.js';
 import { deliverySettings } from './delivery-settings.js';
 import { historySettings } from './history-settings.js';
-import { legacySettings } from './legacy-settings.js';
 import { listSettings } from './list-settings.js';
 import { portKind } from './ports.js';
 import { rewriteSettings } from './rewrite-settings.js';
@@ -168,7 +167,7 @@ export const mailSettings = {
     prefix,
     'elemta:ratelimit:',
     'prefix of rate limit keys',
-    { flag: 'valkey-key-prefix', alias: 'key-prefix', needsRestart: true },
+    { flag: 'valkey-key-prefix', needsRestart: true },
   ),
   namespace: setting('store.namespace', prefix, 'helios:mail:', 'prefix of all other keys', {
     needsRestart: true,
@@ -463,7 +462,6 @@ export const mailSettings = {
     choice(['never', 'if-reachable', 'always']),
     'if-reachable',
     'recipient verification for untrusted clients and domains without a list; always: 450 if the next hop is unavailable',
-    { formerPath: 'recipients.ask_next_hop' },
   ),
   probeSender: setting(
     'recipients.probe_sender',
@@ -482,7 +480,6 @@ export const mailSettings = {
     choice(['defer', 'accept']),
     'defer',
     'what to do with mail while rspamd is unavailable; defer: 451',
-    { formerPath: 'filter.when_away' },
   ),
   filterTimeoutMs: setting(
     'filter.timeout',
@@ -647,7 +644,10 @@ With -hash-password it asks for a password, prints its hash for smtp.auth.users,
     'logLevel',
   ],
   redisRows: [],
-  fileRows: Object.values(legacySettings),
+  removedVariables: {
+    RECIPIENTS_ASK_NEXT_HOP: 'expected RECIPIENTS_VERIFY',
+    FILTER_WHEN_AWAY: 'expected FILTER_ON_ERROR',
+  },
   prefix: '',
   fileVariable: 'HELIOS_SMTP_CONFIG',
 });

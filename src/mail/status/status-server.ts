@@ -1,11 +1,10 @@
 // The HTTP endpoints of an SMTP node, in JSON except for /metrics:
 //
-//   /livez           200 while the process runs; also /healthz and /health/livez
-//   /readyz          200 if mail can be accepted, otherwise 503 with the reasons; also /health
-//                    and /health/readyz
+//   /livez           200 while the process runs; also /healthz
+//   /readyz          200 if mail can be accepted, otherwise 503 with the reasons
 //   /metrics         Prometheus text format
 //   /sessions        sessions of all nodes
-//   /nodes           all nodes; also /cluster/nodes
+//   /nodes           all nodes
 //   /queue           queue depth and latest failed messages
 //   /queue/...       the messages themselves: queue-routes.ts
 //   /cluster/status  state of the cluster, its leader and nodes
@@ -53,14 +52,8 @@ interface Route extends StatusRoute {
   readonly access?: 'listing' | 'private';
 }
 
-const ALIASES: Readonly<Record<string, readonly string[]>> = {
-  '/livez': ['/health/livez'],
-  '/readyz': ['/health/readyz', '/health'],
-  '/nodes': ['/cluster/nodes'],
-};
-
 export function statusHandler(sources: StatusSources, token: string | null): HttpHandler {
-  const routes = routesFor(sources).flatMap(withAliases);
+  const routes = routesFor(sources);
   const router = new Router(routes);
   const paths = routes.map(({ method, path }) => `${method} ${path}`);
   const isRefused = (request: HttpRequest, access: Route['access']): boolean => {
@@ -90,11 +83,6 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
 function isLocalProgram(request: HttpRequest): boolean {
   const { host } = splitHostPort(request.connection.remote);
   return isLoopback(host) && request.header('origin') === undefined;
-}
-
-function withAliases(route: Route): Route[] {
-  const aliases = ALIASES[route.path] ?? [];
-  return [route, ...aliases.map((path) => ({ ...route, path }))];
 }
 
 function routesFor(sources: StatusSources): Route[] {

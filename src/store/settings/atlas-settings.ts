@@ -129,7 +129,7 @@ export const atlasSettings = {
   ),
   readLevel: setting(
     'atlas.read_level',
-    choice(['linearizable', 'local'], {}, { 'read-your-writes': 'local' }),
+    choice(['linearizable', 'local']),
     'linearizable',
     'read consistency: all acknowledged writes, or local data (clients always see their own writes)',
     { set: 'live', redis: 'helios-default-read-level' },
@@ -591,12 +591,6 @@ export const atlasSettings = {
 export type AtlasSettings = typeof atlasSettings;
 export type AtlasValues = Values<AtlasSettings>;
 
-/** Accepted for compatibility only: the data format fixes the number of databases at 16. */
-const databases = setting('atlas.databases', integer(1, 16_384), '16', '', {
-  isLegacy: true,
-  noEffect: 'there are always 16 databases',
-});
-
 export const ATLASD = defineProgram({
   name: 'helios-atlasd',
   summary: 'Redis-protocol server whose every write goes through a Raft log.',
@@ -621,7 +615,7 @@ export const ATLASD = defineProgram({
     'logLevel',
   ],
   redisRows: redisSettings,
-  legacy: [databases],
+  removedVariables: { HELIOS_DATABASES: 'there are always 16 databases' },
   prefix: 'HELIOS_',
   fileVariable: 'HELIOS_CONFIG',
 });

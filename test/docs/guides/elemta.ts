@@ -64,7 +64,7 @@ VALKEY_URL=valkey://elemta-valkey:6379 VALKEY_KEY_PREFIX="elemta:ratelimit:" bin
   },
   {
     fact: 'ELEMTA_CONFIG_PATH',
-    tests: ['unit/mail/settings/legacy-translation.test.ts'],
+    tests: ['unit/mail/settings/config.test.ts'],
     change: 'docs/migrate/other-systems.md',
   },
   {

@@ -58,7 +58,7 @@ describe('maintenance', () => {
     return node;
   };
   const readinessStatus = async ({ httpPort }: SmtpNode): Promise<number> =>
-    (await fetch(`http://127.0.0.1:${httpPort}/health/readyz`)).status;
+    (await fetch(`http://127.0.0.1:${httpPort}/readyz`)).status;
 
   it('a node finishes its transactions, releases its leases, and later resumes', async () => {
     const first = await start('a');
@@ -130,7 +130,7 @@ describe('maintenance', () => {
   it('the usual health probe paths respond', async () => {
     const { httpPort, smtpPort } = await start('a');
     expect(await sendOne(smtpPort)).toMatch(/^250 /);
-    for (const path of ['/health', '/health/livez', '/cluster/status', '/cluster/nodes']) {
+    for (const path of ['/readyz', '/livez', '/cluster/status', '/nodes']) {
       expect((await fetch(`http://127.0.0.1:${httpPort}${path}`)).status, path).toBe(200);
     }
     await eventually('the message is counted', async () => {

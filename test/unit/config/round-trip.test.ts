@@ -170,11 +170,8 @@ describe('round trip', () => {
   it('gives every setting a flag and variable of its own', () => {
     const rows = Object.values<Setting>(atlasSettings);
     const withFiles = rows.length + rows.filter(({ secret }) => secret === true).length;
-    const paths = [...ATLASD.byPath].filter(
-      ([path, row]) => path !== row.rivetq && row.isLegacy !== true,
-    );
+    const paths = [...ATLASD.byPath].filter(([path, row]) => path !== row.rivetq);
     expect(paths).toHaveLength(withFiles);
-    const variables = [...ATLASD.byVariable.values()].filter(({ isLegacy }) => isLegacy !== true);
-    expect(variables).toHaveLength(withFiles);
+    expect(ATLASD.byVariable.size).toBe(withFiles);
   });
 });

@@ -6,24 +6,19 @@ import type { Program, Rows, Setting } from '../../../src/config/setting.js';
 const WIDTH = 100;
 const CHOICE = /^[a-z][a-z-]*(?:\|[a-z-]+)+$/;
 
-interface Member extends Setting {
-  readonly renamedTo?: string;
-}
-
 interface Section {
-  readonly [name: string]: Member | Section;
+  readonly [name: string]: Setting | Section;
 }
 
 /** The members of an interface with these settings, each with its meaning and its default. */
 export function membersOf<R extends Rows>(program: Program<R>): string {
   const root: Record<string, unknown> = {};
   for (const [path, row] of program.byPath) {
-    if (row.isLegacy === true) continue;
     const names = path.split('.');
     const last = names.pop()!;
     let section = root;
     for (const name of names) section = (section[name] ??= {}) as Record<string, unknown>;
-    section[last] = path === row.formerPath ? { ...row, path, renamedTo: row.path } : row;
+    section[last] = row;
   }
   return linesOf(root as Section, '  ').join('\n');
 }
@@ -34,7 +29,7 @@ function linesOf(section: Section, indent: string): string[] {
       const inner = linesOf(member as Section, `${indent}  `);
       return [`${indent}readonly ${name}?: {`, ...inner, `${indent}};`];
     }
-    const row = member as Member;
+    const row = member as Setting;
     const value = row.kind.optionalKeys.length > 0 ? `DeliveryRows['${name}']` : typeOf(row.kind);
     const type = `readonly ${name}?: ${value} | undefined;`;
     return [...commentOf(row, indent), `${indent}${type}`];
@@ -51,9 +46,8 @@ function typeOf({ name, isList, itemKeys, hasFields }: Kind<unknown>): string {
   return CHOICE.test(name) ? `SuggestedString<'${name.split('|').join("' | '")}'>` : 'string';
 }
 
-function commentOf(row: Member, indent: string): string[] {
-  const { help, fallback, fileOf, renamedTo } = row;
-  if (renamedTo !== undefined) return [`${indent}/** @deprecated Use ${renamedTo}. */`];
+function commentOf(row: Setting, indent: string): string[] {
+  const { help, fallback, fileOf } = row;
   const description = fileOf === undefined ? help : `a file with ${fileOf.path}`;
   const defaultNote = fallback === '' ? '' : ` Default: ${fallback}`;
   const text = `${description[0]!.toUpperCase()}${description.slice(1)}.${defaultNote}`;

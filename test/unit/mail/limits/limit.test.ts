@@ -48,18 +48,6 @@ describe('a limit', () => {
     expect(mailConfigOf('limits: []').limits).toEqual([]);
   });
 
-  it('accepts when_store_is_away as an alias of on_store_error', () => {
-    const limit = 'name=a of=messages by=user max=1 per=1s when_store_is_away=open';
-    const expected = mailConfigOf('', [], { LIMITS: limit.replace(/when_\w+/, 'on_store_error') });
-    expect(expected.limits).toMatchObject([{ whenStoreIsAway: 'open' }]);
-    const yaml = `limits: [{ ${limit.replaceAll(' ', ', ').replaceAll('=', ': ')} }]`;
-    expect(mailConfigOf(yaml).limits).toEqual(expected.limits);
-    expect(mailConfigOf('', [`-limits=${limit}`]).limits).toEqual(expected.limits);
-    expect(() => mailConfigOf('', [], { LIMITS: `${limit} on_store_error=closed` })).toThrow(
-      'when_store_is_away conflicts with on_store_error',
-    );
-  });
-
   it('is parsed from the example in the manual', () => {
     const example = blockWith('docs/mail/rate-limits.md', 'limits:');
     expect(mailConfigOf(example).limits).toHaveLength(6);

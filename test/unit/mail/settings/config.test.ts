@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../../../src/config/problem.js';
+import { loadMailConfig } from '../../../../src/mail/settings/config.js';
 import { blockWith } from '../../../harness/manual.js';
 import { mailConfigOf } from '../../../harness/settings.js';
 import { authUser } from '../../../harness/smtp-user.js';
@@ -172,14 +173,6 @@ next_hop:
       'store: { namespace: "a{b}" }',
       /store\.namespace: "a{b}" is not valid; expected text without spaces and braces/,
     ],
-    [
-      'rate_limit: { max: 9 }\nlimits: []',
-      /1:20: rate_limit\.max: duplicates \S*n\.yaml:2:9: limits; expected only that/,
-    ],
-    [
-      'smtp: { recipient_domains: [] }',
-      /recipient_domains: is empty, which let everybody send .*; expected smtp\.relay_domains/,
-    ],
     ['lists: { secret: s3cret }', /lists\.secret.*is too short; expected at least 32/],
     [
       `lists: { secret: ${'x'.repeat(32)} }\nsmtp: { ports: [587] }`,
@@ -248,37 +241,35 @@ next_hop:
   });
 });
 
-describe.each([
-  ['verifyRecipients', 'recipients', 'verify', 'ask_next_hop', 'never', 'always'],
-  ['filterOnError', 'filter', 'on_error', 'when_away', 'accept', 'defer'],
-] as const)('the renamed setting %s', (key, section, name, former, value, other) => {
-  const flag = (word: string): string => `-${section}-${word.replaceAll('_', '-')}`;
-  const variable = (word: string): string => `${section}_${word}`.toUpperCase();
-
-  it.each([name, former])('is read as %s from YAML, a flag and a variable', (word) => {
-    expect(mailConfigOf(`${section}: { ${word}: ${value} }`)[key]).toBe(value);
-    expect(mailConfigOf('', [`${flag(word)}=${value}`])[key]).toBe(value);
-    expect(mailConfigOf('', [], { [variable(word)]: value })[key]).toBe(value);
+describe('a removed setting fails with its name', () => {
+  it.each([
+    ['smtp: { recipient_domains: [a.test] }', 'smtp.recipient_domains: unknown key'],
+    ['rate_limit: { max: 9 }', 'rate_limit: unknown key'],
+    ['queue: { poll_interval: 1s }', 'queue.poll_interval: unknown key'],
+    ['recipients: { ask_next_hop: always }', 'recipients.ask_next_hop: unknown key'],
+    ['filter: { when_away: accept }', 'filter.when_away: unknown key'],
+    ['limits: [{ name: a, when_store_is_away: open }]', 'unknown key "when_store_is_away"'],
+  ])('%s', (yaml, message) => {
+    expect(problems(yaml)).toEqual([expect.stringContaining(message)]);
   });
 
-  it('follows the precedence of sources under either name', () => {
-    const yaml = `${section}: { ${name}: ${other} }`;
-    expect(mailConfigOf(yaml, [], { [variable(former)]: value })[key]).toBe(value);
+  it.each(['-key-prefix', '-recipients-ask-next-hop', '-filter-when-away'])('%s', (flag) => {
+    expect(problems('', [`${flag}=x`])).toEqual([expect.stringContaining(`${flag}: unknown`)]);
   });
 
-  it('rejects different values for both names in one source', () => {
-    const conflict = [expect.stringContaining('conflicts with')];
-    expect(problems(`${section}: { ${name}: ${value}, ${former}: ${other} }`)).toEqual(conflict);
-    expect(problems('', [`${flag(name)}=${value}`, `${flag(former)}=${other}`])).toEqual(conflict);
-    const env = { [variable(name)]: value, [variable(former)]: other };
-    expect(problems('', [], env)).toEqual(conflict);
-    expect(problems('', [], { ...env, [variable(former)]: value })).toEqual([]);
+  it.each(['RECIPIENTS_ASK_NEXT_HOP', 'FILTER_WHEN_AWAY'])('%s, unless it is empty', (name) => {
+    expect(problems('', [], { [name]: 'x' })).toEqual([
+      expect.stringContaining(`${name}: has been removed; expected`),
+    ]);
+    expect(problems('', [], { [name]: '' })).toEqual([]);
   });
+});
 
-  it('reports a mistake under the name that was used, and suggests only the new name', () => {
-    expect(problems(`${section}: { ${former}: x }`)[0]).toContain(`${section}.${former}`);
-    const [unknown] = problems(`${section}: { zzzzzz: x }`);
-    expect(unknown).toContain(name);
-    expect(unknown).not.toContain(former);
+it('says what to use instead of ELEMTA_CONFIG_PATH', () => {
+  const loaded = (path: string) =>
+    loadMailConfig({ argv: [], env: { ELEMTA_CONFIG_PATH: path } }, 'machine');
+  expect(loaded('/app/config/elemta.toml')).toMatchObject({
+    config: { notes: [expect.stringMatching(/^ELEMTA_CONFIG_PATH: .* HELIOS_SMTP_CONFIG/)] },
   });
+  expect(loaded('')).toMatchObject({ config: { notes: [] } });
 });

@@ -243,11 +243,18 @@ describe('options of redis-server', () => {
   });
 
   it('produce a note if they have no effect', () => {
-    const { notes } = load(['--hz', '50', '--replica-lazy-flush', 'yes', '--databases', '64']);
+    const { notes } = load(['--hz', '50', '--replica-lazy-flush', 'yes']);
     expect(notes).toEqual([
       expect.stringMatching(/^--hz: has no effect: /),
       expect.stringMatching(/^--replica-lazy-flush: has no effect: /),
-      '-databases: has no effect: there are always 16 databases',
+    ]);
+  });
+
+  it('accept only 16 databases, and only as a Redis option', () => {
+    expect(problems(['--databases', '16'])).toEqual([]);
+    expect(problems(['--databases', '64'])).toEqual([expect.stringContaining('expected 16')]);
+    expect(problems([], { HELIOS_DATABASES: '16' })).toEqual([
+      'HELIOS_DATABASES: has been removed; there are always 16 databases',
     ]);
   });
 
