@@ -14,7 +14,6 @@ import { LIMITS_DENIED, LIMITS_DENIED_ADVICE } from '../mail/limits/limits.js';
 import { LIST_PROBLEM, UNREADABLE_RECORDS, VANISHED_RECORDS } from '../mail/lists/followers.js';
 import { messageStats } from '../mail/queue/backlog.js';
 import { KeptMail } from '../mail/queue/kept-mail.js';
-import { LegacyQueue } from '../mail/queue/legacy-queue.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { editAndDeploy, restartOrReplace } from './deployed-advice.js';
 import type { Finding } from './findings.js';
@@ -45,16 +44,11 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
     reported.push(...(await heldMailFindings(store, namespace)));
   }
   if (isServed) return [...failed, ...reported];
-  const legacy = new LegacyQueue(store, namespace);
-  const [legacyNodes, legacyWaiting, { ready, leased, delayed }] = await Promise.all([
-    legacy.nodes(),
-    legacy.waiting(),
-    messageStats(store, namespace),
-  ]);
+  const { ready, leased, delayed } = await messageStats(store, namespace);
   // SharedMail.start() without a server delivers mail but registers no node, so leases count as
   // delivery activity, unless they may be left over from a failed node.
   const isTaken = ready === 0 || (leased > 0 && failed.length === 0);
-  const count = (isTaken ? 0 : ready + leased + delayed) + (legacyNodes === 0 ? legacyWaiting : 0);
+  const count = isTaken ? 0 : ready + leased + delayed;
   if (count === 0) return [...failed, ...reported];
   const what = `${pluralize(count, 'message')} in the mail queue, and no SMTP node in service`;
   return [{ level: 'problem', member: '', what, advice: NO_NODE_ADVICE }, ...failed, ...reported];

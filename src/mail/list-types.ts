@@ -68,12 +68,12 @@ export interface ListPage<Item> {
   readonly next: string | null;
 }
 
-/** The field `lists` of a mail node's heartbeat. Versions before 0.6.0 do not have it. */
+/** The field `lists` of a mail node's heartbeat. */
 export interface ListFacts {
   /** The IDs of the node's secrets. Empty if it ignores stored logins and domains. */
   readonly secrets: readonly string[];
   readonly suppressions: boolean;
-  /** How many of its logins and domains the store has lost. Since 0.7.0, like `recovery`. */
+  /** How many of its logins and domains the store has lost. Absent without a secret. */
   readonly vanished?: number;
   /** The last recovery that it has finished (recovery.ts). */
   readonly recovery?: string;

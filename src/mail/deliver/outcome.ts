@@ -74,7 +74,7 @@ function assertOneOutcomeEach(recipients: readonly string[], outcome: DeliveryOu
     outcome.failed.map(({ to }) => to),
   ];
   const open = new Set(recipients);
-  // The envelope of an older version may repeat an address.
+  // An envelope that an earlier release stored may repeat an address.
   for (const to of lists.flatMap((list) => [...new Set(list)])) {
     assert(open.delete(to), 'an outcome is the only one of a recipient of the message');
   }

@@ -32,7 +32,7 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly namespace: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
-  /** Migrates the queue of 0.1.0 nodes. */
+  /** Migrates the mail that 0.1.0 stored. */
   readonly takeover: LegacyMigration;
 }
 
@@ -172,7 +172,7 @@ export class DeliveryWorker {
 
   /**
    * Limits the job groups that the scheduler does not manage: domains before their MX lookup, and
-   * the groups of 0.3.0 nodes. Their rate must not hold back a destination that allows more.
+   * groups that 0.3.0 stored. Their rate must not hold back a destination that allows more.
    */
   async #limitDestinations(): Promise<void> {
     const { queue, destinationConcurrency: concurrency, destinations } = this.#options;

@@ -24,7 +24,7 @@ export type MailEventCause =
   | 'content'
   | 'rate';
 
-/** `unrecorded`: the recipient left the queue without an event, for example on a 0.4.0 node. */
+/** `unrecorded`: the recipient left the queue, but no event of that is stored. */
 export type RecipientOutcome =
   | Exclude<MailEventType, 'accepted' | 'released'>
   | 'pending'

@@ -45,7 +45,7 @@ export function timelineOf(
   for (const event of events) {
     const own = byRecipient.get(event.to);
     if (own === undefined) byRecipient.set(event.to, [event]);
-    // A complaint is not marked `late`, so that the readers of older versions skip it.
+    // A stored complaint is not marked `late`.
     else if (event.late || event.type === 'complained') own.push(event);
     // An operator's action or the notice of a pause can race with the delivery.
     else if (!isFinal(own.at(-1)!.type)) own.push(event);

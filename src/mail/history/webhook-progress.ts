@@ -33,7 +33,7 @@ export interface WebhookProgress {
   dropped: number;
   /** Least recently tried first. */
   retries: WebhookRetry[];
-  /** When an event was last dropped, in Unix ms. 0.5.0 preserves this field and those below. */
+  /** When an event was last dropped, in Unix ms. */
   droppedAt?: number;
   /** Events after the cursor that were sent out of turn. */
   sentAhead?: string[];

@@ -63,10 +63,7 @@ export class Greylist {
     const prefix = `${this.#settings.namespace}grey:`;
     const network = `${prefix}{${clientNetwork(client, IPV6_PREFIX).replace(/\.\d+$/, '.0')}}`;
     const pair = hashAddressPair(stableSender(sender.toLowerCase()), recipient);
-    const legacyPair = hashAddressPair(sender, recipient);
-    const keys = [network, `${network}:${pair}`];
-    if (legacyPair !== pair) keys.push(`${network}:${legacyPair}`);
-    const networkMs = await this.#recordAttempt(keys);
+    const networkMs = await this.#recordAttempt([network, `${network}:${pair}`]);
     const domain = networkMs === 0 ? null : registeredDomain(clientName);
     if (domain === null) return networkMs;
     // A separate call, since these keys are in another slot.

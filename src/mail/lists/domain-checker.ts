@@ -34,8 +34,7 @@ export interface SendingNode {
   readonly profile: SendingProfile | null;
 }
 
-const NO_PROFILE =
-  'its keys and addresses are unknown; it needs version 0.6.0 and this lists.secret';
+const NO_PROFILE = 'its keys and addresses are unknown; it needs this lists.secret';
 const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
 
 export function sendingNodes(

@@ -8,7 +8,7 @@ export const LIST_PROBLEM = 'shared lists';
 export const VANISHED_RECORDS = 'the store has lost';
 export const UNREADABLE_RECORDS = 'lists.secret cannot decrypt';
 
-/** Null for a version before 0.6.0. */
+/** Null if the heartbeat is not that of a mail node. */
 export function listFactsOf({ facts }: ClusterNode): ListFacts | null {
   const lists = facts.lists as ListFacts | undefined;
   return Array.isArray(lists?.secrets) ? lists : null;

@@ -1,13 +1,13 @@
---- Migrates messages of version 0.1.0 to jobs, unless they have changed since they were read.
+--- Turns messages that version 0.1.0 stored into jobs.
 ---
 --- KEYS  the keys named below, then the keys of each message and of its jobs
---- ARGV  the value of the lock, then for each message: id, score, attempts, place (d failed,
----       w waiting), number of keys, number of jobs, and the jobs (adding.lua)
+--- ARGV  the value of the lock, then for each message: id, score, place (d failed, w waiting),
+---       number of keys, number of jobs, and the jobs (adding.lua)
 ---
 --- Returns '' if another node holds the lock. Otherwise it returns a letter per message:
 ---   1  migrated
----   0  changed, or being delivered
----   l  an expired lease of the job queue that a 0.1.0 node mistook for a message; it is put back
+---   0  no longer in the old queue
+---   l  an expired lease of the job queue that 0.1.0 stored as a message; it is put back
 ---   x  the message is missing
 --- include ../../client/jobs/lua/step ../../client/jobs/lua/clock ../../client/jobs/lua/state
 --- include ../../client/jobs/lua/ready ../../client/jobs/lua/adding
@@ -15,16 +15,11 @@
 local PENDING, FAILED, DONE, OWNERS, ATTEMPTS, FENCE, LOCK =
   unpack(KEYS, FIRST_KEY, LOCK_KEY)
 local lockValue = ARGV[2]
-local FIRST_MESSAGE, MESSAGE_ARGS = 3, 6
+local FIRST_MESSAGE, MESSAGE_ARGS = 3, 5
 if call('GET', LOCK) ~= lockValue then return done('') end
 
-local function isAsRead(id, score, attempts, place)
-  if (call('HGET', ATTEMPTS, id) or '0') ~= attempts then return false end
-  local died = call('ZSCORE', FAILED, id)
-  if place == 'd' then return died == score end
-  if died or (call('ZSCORE', PENDING, id) or '') ~= score then return false end
-  -- One that is in neither had a lease. It was delivered if there are no attempts any more.
-  return score ~= '' or (attempts ~= '0' and tonumber(call('ZSCORE', LEASED, id) or 0) <= now)
+local function isQueued(id)
+  return call('ZSCORE', PENDING, id) or call('ZSCORE', FAILED, id) or call('HGET', ATTEMPTS, id)
 end
 local dead = {}
 local function addJob(key, at, place, time)
@@ -41,15 +36,15 @@ end
 
 local reply, taken, key, at = {}, {}, MESSAGE_KEY, FIRST_MESSAGE
 while at <= #ARGV do
-  local id, score, attempts, place, keys, jobs = unpack(ARGV, at, at + MESSAGE_ARGS - 1)
+  local id, score, place, keys, jobs = unpack(ARGV, at, at + MESSAGE_ARGS - 1)
   local first, last, letter = key, key + keys - 1, '0'
   key, at = last + 1, at + MESSAGE_ARGS
-  if isAsRead(id, score, attempts, place) then
+  if isQueued(id) then
     local isLease = sub(id, 1, 1) == ' ' or call('ZSCORE', TOKENS, id)
     letter = jobs ~= '0' and '1' or isLease and 'l' or 'x'
   end
   local known = call('HGET', STATE, id)
-  -- A lease that has ended was damage to nodes of later versions.
+  -- Both queues have their leases in one key, so a worker may have taken this one for damage.
   local isNew = letter == '1' and (not known or match(known, '^d.* damaged: no state'))
   if isNew then call('ZREM', DEAD, id) end
   for _ = 1, tonumber(jobs) do
@@ -66,14 +61,11 @@ addAll()
 for _, message in ipairs(taken) do
   local id, letter, first, last = unpack(message)
   if letter == 'l' then call('ZADD', LEASED, 'NX', now, id) else call('ZREM', LEASED, id) end
-  if letter == '1' then call('ZADD', DONE, now, id) end
   call('ZREM', PENDING, id)
   call('ZREM', FAILED, id)
   call('HDEL', OWNERS, id)
   call('HDEL', ATTEMPTS, id)
   for i = first, last do call('DEL', KEYS[i]) end
 end
-call('ZREMRANGEBYSCORE', DONE, '-inf', now - REPEATED_MS)
-call('PEXPIRE', DONE, DAY_MS)
-call('PEXPIRE', FENCE, DAY_MS)
+call('DEL', DONE, FENCE)
 return done(table.concat(reply))

@@ -28,7 +28,7 @@ export interface ReceivedMessage {
   readonly clientIp: string;
   readonly helo: string;
   readonly user: string;
-  /** Without angle brackets. Older versions do not record it. */
+  /** Without angle brackets. Absent in mail that early releases stored. */
   readonly messageId?: string;
   /** Only with history.subjects. */
   readonly subject?: string;

@@ -102,7 +102,7 @@ export class SmtpNode {
       key: new ProxyKey(calls.advisory, mailKeys(config.namespace)),
       clock,
       unready: () => this.#notReadyReasons(),
-      accept: (socket, client) => void this.#servers.serveProxied(socket, client),
+      accept: (socket, client) => this.#servers.serveProxied(socket, client),
       log: log.child('proxy'),
     });
     this.#statusHandler = this.#buildHandler(

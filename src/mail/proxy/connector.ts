@@ -26,8 +26,11 @@ export interface ConnectorOptions {
 const HEALTH_CHECK: Omit<ProxiedClient, 'session'> = {
   address: '127.0.0.1',
   port: 0,
+  purpose: 'relay',
   tls: false,
   user: '',
+  account: '',
+  loginAt: 0,
   isCheck: true,
   connection: 0,
   messages: 0,

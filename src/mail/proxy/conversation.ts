@@ -6,7 +6,6 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { Origin } from '../receive/adapter/proxy-header.js';
-import { LOGIN_LOST } from '../receive/proxied-session.js';
 import type { Purpose } from '../settings/ports.js';
 import type { Affinity } from './affinity.js';
 import type { NodeConnector } from './connector.js';
@@ -53,7 +52,8 @@ const CRASHES_MAX = 3;
 /** A link that carried data for this long resets the count of node failures. */
 const STABLE_LINK_MS = 10_000;
 const RETRY_MS = 250;
-const LOG_IN_AGAIN = replyOf(421, LOGIN_LOST);
+/** For a session whose login cannot move to another node. */
+const LOG_IN_AGAIN = replyOf(421, '4.7.0 The server of this session has stopped; log in again');
 
 export class Conversation {
   readonly #options: ConversationOptions;

@@ -18,7 +18,7 @@ export interface LargeBody {
   readonly parts: number;
   /** How many jobs deliver the message. */
   readonly jobs: number;
-  /** Size of the message. Older versions do not record it. */
+  /** Size of the message. Absent in mail that early releases stored. */
   readonly bytes?: number;
 }
 

@@ -8,20 +8,18 @@ import type { DestinationStatus } from './mail-entry.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
-/** Prefix of the job groups that the scheduler manages. 0.3.0 nodes create no such groups. */
+/** Prefix of the job groups that the scheduler manages. */
 export const GROUP_PREFIX = '>';
 
 /** The reason of a parked message begins with this text. */
 export const PAUSED_REASON = 'delivery paused: ';
 
-/** Marks per-node pause records, to separate them from the records that 0.4.0 nodes write. */
+/** Ends the field of each stored pause record. */
 export const PAUSE_SUFFIX = ' *';
 
 /** Maximum entries per state. This bounds the number of time series in metrics. */
 const ENTRIES_MAX = 100;
 const RECORDS_PER_COMMAND = 1_000;
-/** The first server in the name of a scope (deliver/scheduling/lua/pauses.lua). */
-const FIRST_SERVER = /^(?:.*? at )?([^ ,]*)/;
 /** The scopes of all mail to some servers, whatever its sender and recipient. */
 const WHOLE_SCOPE = /^(?:mail at |TLS \S+ at |login .+ at )?\S+(?: as \S+)?$/;
 
@@ -33,33 +31,32 @@ interface DestinationRecord {
 }
 
 interface PauseRecord {
-  readonly paths?: Readonly<Record<string, { readonly round: number; readonly nodes: object }>>;
-  /** Released nodes do not record it. */
-  readonly destination?: string;
+  readonly paths: Readonly<Record<string, { readonly round: number; readonly nodes: object }>>;
+  readonly destination: string;
   readonly endsAt: number;
   readonly reason: string;
 }
 
 export interface DeliveringNode {
   readonly id: string;
-  /** Equal for nodes that are known to have the same addresses. Empty before 0.7.0. */
+  /** Equal for nodes that are known to have the same addresses. */
   readonly source: string;
   /** The jobs that it has lately delivered after another node had failed. */
   readonly rescued: readonly string[];
-  /** The jobs for which it has lately been refused like another node before. Since 0.8.0. */
+  /** The jobs for which it has lately been refused like another node before. */
   readonly confirmed: readonly string[];
-  /** Where its first attempts succeed (deliver/handover/track-record.ts). Since 0.8.0. */
+  /** Where its first attempts succeed (deliver/handover/track-record.ts). */
   readonly accepted: readonly string[];
 }
 
-/** The nodes that deliver mail. Older nodes lack the flag and are included. */
+/** The nodes that deliver mail. */
 export async function deliveringNodes(
   store: Commands,
   namespace: string,
 ): Promise<DeliveringNode[]> {
   const { nodes } = await lookAtCluster(store, namespace);
   return nodes
-    .filter(({ state, facts }) => state === 'active' && facts.delivers !== false)
+    .filter(({ state, facts }) => state === 'active' && facts.delivers === true)
     .map(({ id, facts: { source = '', rescued, confirmed, accepted_at } }) => ({
       id,
       source: String(source),
@@ -94,10 +91,12 @@ export async function restrictedDestinations(
     .filter((group) => group.startsWith(GROUP_PREFIX))
     .map((group) => group.slice(GROUP_PREFIX.length));
   const throttled = [...new Set([...atLimit, ...shrunk])].slice(0, entriesMax);
-  const [pauses, destinations] = await Promise.all([
+  const [stored, destinations] = await Promise.all([
     recordsOf<PauseRecord>(store, layout.key('pauses'), paused.sort()),
     recordsOf<DestinationRecord>(store, layout.key('destinations'), throttled.sort()),
   ]);
+  // A store may still hold a record of an earlier release, until it expires.
+  const pauses = stored.filter(([, { destination }]) => destination !== undefined);
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
   const delivering = nodes?.map(({ id }) => id) ?? [];
@@ -125,14 +124,14 @@ async function recordsOf<T>(store: Commands, key: string, names: string[]): Prom
 }
 
 function pausedStatus(
-  [field, { paths = {}, destination, endsAt, reason }]: [string, PauseRecord],
+  [field, { paths, destination, endsAt, reason }]: [string, PauseRecord],
   delivering: readonly string[],
 ): DestinationStatus {
-  const name = field.endsWith(PAUSE_SUFFIX) ? field.slice(0, -PAUSE_SUFFIX.length) : field;
+  const name = field.slice(0, -PAUSE_SUFFIX.length);
   const cause = name.startsWith('login ') ? 'login' : 'failures';
   const status = {
     name,
-    destination: destination ?? FIRST_SERVER.exec(name)![1]!,
+    destination,
     state: 'paused',
     cause,
     connections: 0,

@@ -1,5 +1,4 @@
-// Translates what earlier attempts have decided to and from a job's facts and reason, which
-// released nodes read and write too.
+// Translates what earlier attempts have decided to and from a job's stored facts and reason.
 
 import { unescape as decodeName } from 'node:querystring';
 import type { Job } from '../../client/jobs/job.js';
@@ -63,7 +62,7 @@ export function handoverReason({ leftBy, rule, mark, cause }: StoredHandover): s
   return `handed over by ${nodes}: ${mark ? MARKS[mark] : ''}rule ${rule}: ${cause}`;
 }
 
-/** A source that a released node has added to `refusedFrom` counts for every recipient. */
+/** A source that an earlier release stored only in `refusedFrom` counts for every recipient. */
 export function refusalsOf(facts: MessageFacts, recipient: string): PassedRefusal[] {
   const { refusedFrom, sickSources = [], refusals = [] } = facts;
   if (refusedFrom === undefined) return [];

@@ -2,7 +2,7 @@
 // message is kept until the bounce is delivered, and an operator can resend it (resend.ts).
 //
 // A copy is written before its failure is recorded, and counts only for the recipients that its job
-// lists as failed. Older nodes ignore these keys, which all expire (<q> as in client/jobs/keys.ts):
+// lists as failed. These keys all expire (<q> as in client/jobs/keys.ts):
 //
 //   <q>kept                    hash, job id -> KeptCopy
 //   <q>job:kept:<message>:<n>  string, part n of the body; Helios keeps keys with this name on disk
@@ -11,7 +11,7 @@
 //   <q>kept-reviews            zset, job id -> when its queued bounce is looked up again; expiry
 //                              plus FUTILE_OFFSET, which is never due, if all bounces are relayed
 //   <q>kept-unreported         zset, job id -> expiry, if its bounce has failed; plus FUTILE_OFFSET
-//                              if no resend can help, which 0.7.0 takes for a later expiry
+//                              if no resend can help
 //   <q>kept-dropped            string, the number of resendable copies recently dropped early
 
 import { queueScript, type Script } from '../../client/jobs/lua.js';
@@ -33,7 +33,7 @@ export interface KeptBatch {
   /** The queue ID of the bounce; empty if none was requested. */
   readonly bounce: string;
   /**
-   * `unknown`: an older node has delivered the bounce, or an operator has deleted it.
+   * `unknown`: the bounce has left the queue unnoticed, as when an operator deletes it.
    * `relayed`: the bounce counts as delivered, unless the next hop routes it back to the nodes.
    */
   readonly state: 'bouncing' | 'relayed' | 'unreported' | 'unknown' | 'no bounce';

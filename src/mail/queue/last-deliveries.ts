@@ -1,6 +1,6 @@
 // When each configured host, and any MX host, last accepted mail. Unlike the figures of the
-// destinations, these times never expire, and 0.10.0 nodes write and read them too. They are fields
-// of the queue's `counts` hash. Nodes save them periodically, so a delivery costs no further write.
+// destinations, these times never expire. They are fields of the queue's `counts` hash.
+// Nodes save them periodically, so a delivery costs no further write.
 
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
@@ -9,7 +9,7 @@ type Commands = Pick<JobStore, 'command'>;
 
 /** All MX hosts count as one next hop, so the configuration bounds the number of fields. */
 const OTHER_HOPS = '*';
-/** Holds the time since which nodes record their deliveries. Those before 0.10.0 do not. */
+/** Holds the time since which nodes record their deliveries. Stored mail may be older. */
 const FIRST_START = '';
 const FIELD_PREFIX = 'delivered-at:';
 /** The group may be reserved for a node (deliver/scheduling/reservation.ts). */

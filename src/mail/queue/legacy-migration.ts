@@ -1,6 +1,7 @@
-// Migrates mail from the 0.1.0 queue, even while 0.1.0 nodes are running. A lock lets one node
-// migrate at a time. Each message moves atomically, so it is always in exactly one queue.
+// Migrates the mail that version 0.1.0 stored, once, when a node starts to deliver. A lock lets one
+// node migrate at a time. Each message moves atomically, so it is always in exactly one queue.
 
+import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import { writeEvenIfFull } from '../../client/jobs/full-store.js';
@@ -41,7 +42,8 @@ interface PreparedMessage {
   readonly isCopied: boolean;
 }
 
-const POLL_MS = 5_000;
+const RETRY_MS_MIN = 1_000;
+const RETRY_MS_MAX = 30_000;
 const LOCK_TTL_MS = 30_000;
 const SCRIPT_TIMEOUT_MS = 10_000;
 const STOP_WAIT_MS = 2_000;
@@ -60,7 +62,7 @@ export class LegacyMigration {
   readonly #token: string;
   #callSequence = 0;
   #timer: Timer | null = null;
-  #currentPass: Promise<void> | null = null;
+  #currentPass: Promise<boolean> | null = null;
   #isStopping = false;
   #hasWarned = false;
 
@@ -79,11 +81,15 @@ export class LegacyMigration {
     });
   }
 
-  /** Polls for legacy mail, since a 0.1.0 node may be restarted at any time. */
+  /** Repeats the migration until the old queue is empty. */
   start(): void {
-    this.#timer = this.#options.clock.every(POLL_MS, () => void this.look());
-    void this.look();
-    this.#legacy.forgetNodes().catch(() => {});
+    void this.#migrateOrRetry(RETRY_MS_MIN);
+  }
+
+  async #migrateOrRetry(retryMs: number): Promise<void> {
+    if ((await this.runPass()) || this.#isStopping) return;
+    const nextMs = nextBackoffMs(retryMs, RETRY_MS_MIN, RETRY_MS_MAX);
+    this.#timer = this.#options.clock.after(retryMs, () => void this.#migrateOrRetry(nextMs));
   }
 
   async stop(): Promise<void> {
@@ -94,23 +100,25 @@ export class LegacyMigration {
     this.#queue.close();
   }
 
-  /** Runs one migration pass. Never rejects. */
-  look(): Promise<void> {
-    this.#currentPass ??= this.#migrateAll()
-      .catch((error: unknown) => {
-        const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
-        const reason = reasonOf(error);
-        this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
-      })
-      .finally(() => {
-        this.#currentPass = null;
-      });
+  /** Resolves with whether the old queue is empty afterwards. Never rejects. */
+  runPass(): Promise<boolean> {
+    this.#currentPass = this.#migrateUnlessEmpty().catch((error: unknown) => {
+      const level = error instanceof StoreUnavailableError ? 'debug' : 'warn';
+      const reason = reasonOf(error);
+      this.#options.log[level]('Mail of version 0.1.0 not migrated yet', { reason });
+      return false;
+    });
     return this.#currentPass;
+  }
+
+  async #migrateUnlessEmpty(): Promise<boolean> {
+    if (await this.#legacy.isEmpty()) return true;
+    await this.#migrateAll();
+    return this.#legacy.isEmpty();
   }
 
   async #migrateAll(): Promise<void> {
     const { store, namespace, log, clock } = this.#options;
-    if (await this.#legacy.isEmpty()) return;
     const lock = this.#legacy.key('lock');
     const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_TTL_MS, 'NX');
     if (locked === null) return;
@@ -139,9 +147,7 @@ export class LegacyMigration {
     counts: { waiting: number; failed: number },
   ): Promise<void> {
     const { log } = this.#options;
-    const found = await Promise.all(
-      messages.filter(({ place }) => place !== 'leased').map((message) => this.#prepare(message)),
-    );
+    const found = await Promise.all(messages.map((message) => this.#prepare(message)));
     const prepared = found.filter((each) => each !== null);
     const haveBodies = await this.#bodiesOutlastMove(prepared);
     const ready = prepared.filter((_, at) => haveBodies[at]);
@@ -217,7 +223,7 @@ export class LegacyMigration {
       const { id, score, tries, reason, place } = message;
       const added = jobs.map((job) => prepare(job, now, { tries, reason }));
       keys.push(...own, ...added.flatMap((job) => this.#keys.of(job)));
-      args.push(id, score, tries, place === 'dead' ? 'd' : 'w', own.length, added.length);
+      args.push(id, score, place === 'dead' ? 'd' : 'w', own.length, added.length);
       args.push(...added.flatMap((job) => job.args));
     }
     const letters = String(await store.script(takeOver, keys, args, SCRIPT_TIMEOUT_MS));

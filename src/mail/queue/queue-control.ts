@@ -1,5 +1,5 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
-// request. Messages that are still in the 0.1.0 queue are included.
+// request.
 
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
@@ -21,7 +21,6 @@ import { restrictedDestinations, resumeDestinations } from './destination-status
 import { baseEvent } from './entry-events.js';
 import { handoverOf } from './handover-format.js';
 import { type KeptBatch, KeptMail } from './kept-mail.js';
-import { LegacyQueue } from './legacy-queue.js';
 import type {
   DestinationOverview,
   DestinationStatus,
@@ -101,7 +100,6 @@ export class QueueControl {
   readonly #bodies: BodyStore;
   readonly #kept: KeptMail;
   readonly #resender: MailResender;
-  readonly #legacy: LegacyQueue;
   readonly #removals: Removals;
   readonly #clock: Clock;
   readonly #readPauses: () => Promise<DestinationStatus[]>;
@@ -118,7 +116,6 @@ export class QueueControl {
     this.#bodies = new BodyStore(store, options);
     this.#kept = new KeptMail(store, prefix, clock);
     this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
-    this.#legacy = new LegacyQueue(store, prefix);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
     this.#readPauses = () => restrictedDestinations(store, prefix, PAUSES_READ_MAX);
@@ -143,9 +140,9 @@ export class QueueControl {
 
   /** Counts messages by state. A message counts once per destination. */
   async counts(): Promise<Record<MailState, number>> {
-    const [stats, legacy] = await Promise.all([this.#jobs.admin.stats(), this.#legacy.waiting()]);
-    const { ready, leased: active, delayed: deferred, held: hold, dead: failed } = stats;
-    return { incoming: ready + legacy, active, deferred, hold, failed };
+    const stats = await this.#jobs.admin.stats();
+    const { ready: incoming, leased: active, delayed: deferred, held: hold, dead: failed } = stats;
+    return { incoming, active, deferred, hold, failed };
   }
 
   /** Lists the messages due next, or the latest failures, without scanning the whole queue. */
@@ -218,9 +215,7 @@ export class QueueControl {
         ids.map((id) => semaphore.take(() => this.#resender.resend(id, isById, onRefused))),
       );
     }
-    const legacy = await this.#legacy.change(what, ids);
-    const jobs = await this.#changeJobs(what, ids);
-    const changed = jobs.map((isChanged, at) => isChanged || legacy[at] === true);
+    const changed = await this.#changeJobs(what, ids);
     if (what === 'delete') await this.#removals.add(ids.filter((_, at) => changed[at]));
     return changed;
   }
@@ -339,27 +334,13 @@ export class QueueControl {
       .sort((a, b) => b.total - a.total || (a.domain < b.domain ? -1 : 1));
   }
 
-  /** Scans the queue, unordered. Concurrent inserts can cause duplicates; a migration cannot. */
+  /** Scans the queue, unordered. Concurrent inserts can cause duplicates. */
   async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? (filter.unreported ? MAIL_STATES : PENDING_STATES);
     const now = this.#clock.now();
-    const legacy = new Set<string>();
-    // The 0.1.0 queue exists only until it is migrated. The first part of a scan reads it all.
-    for await (const page of scan.isResumed ? [] : this.#legacy.pages()) {
-      const messages = page.filter(({ content }) => content !== null);
-      for (const { id } of messages) legacy.add(id);
-      const wanted = messages.filter((each) => states.includes(stateOf(each, now)));
-      const entries = wanted.map((each) => entryOf(each, each.content, now));
-      yield entries.filter(
-        (entry, at) =>
-          matchesFilter(entry, filter, now) && matchesLogin(wanted[at]?.content, filter),
-      );
-    }
     for (let hasMore = true; hasMore; ) {
       const page = await this.#jobs.admin.scan(scan.cursor);
-      const wanted = page.jobs.filter(
-        (job) => states.includes(stateOf(job, now)) && !legacy.has(messageIdOf(job.id)),
-      );
+      const wanted = page.jobs.filter((job) => states.includes(stateOf(job, now)));
       const { jobs, contents } = await this.#withPayloads(wanted);
       const entries = await this.#entriesOf(jobs, contents, now);
       yield entries.filter(
@@ -370,14 +351,6 @@ export class QueueControl {
   }
 
   async #find(id: string): Promise<FoundMessage | null> {
-    const legacy = await this.#legacy.find(id);
-    if (legacy !== null) {
-      return {
-        job: legacy,
-        content: legacy.content,
-        body: legacy.place === 'dead' ? null : this.#legacy.body(legacy),
-      };
-    }
     const job = await this.#jobs.admin.get(id);
     const content = job?.payload as MailPayload | null;
     if (job === null) return null;

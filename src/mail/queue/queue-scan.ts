@@ -4,13 +4,13 @@
 const ORIGIN = '0';
 
 export class QueueScan {
-  readonly isResumed: boolean;
+  readonly #isResumed: boolean;
   #cursor: string;
   #messagesLeft: number;
 
   /** By default, a scan reads the whole queue. */
   constructor(messagesMax = Number.POSITIVE_INFINITY, cursor = ORIGIN) {
-    this.isResumed = cursor !== ORIGIN;
+    this.#isResumed = cursor !== ORIGIN;
     this.#cursor = cursor;
     this.#messagesLeft = messagesMax;
   }
@@ -28,7 +28,7 @@ export class QueueScan {
 
   /** After the scan: true if it has covered only part of the queue. */
   get isPartial(): boolean {
-    return this.isResumed || this.#cursor !== ORIGIN;
+    return this.#isResumed || this.#cursor !== ORIGIN;
   }
 
   /** After the scan: the response field that continues it, unless it has reached the end. */

@@ -1,5 +1,5 @@
 // Estimates how much room the mail queue takes in the store. A running total would drift, since
-// nodes of older versions change the queue without updating it. So the size is extrapolated from a
+// the job library changes the queue without updating it. So the size is extrapolated from a
 // random sample of jobs, at a cost that does not grow with the queue.
 
 import type { QueueKeys } from '../../client/jobs/keys.js';
@@ -66,7 +66,7 @@ export async function bytesByGroup(
   return groups;
 }
 
-/** Older versions do not record the size of a body. Its last part is half full on average. */
+/** A body that an early release stored has no size. Its last part is half full on average. */
 function bodyBytes({ data, job }: JobRecord): number {
   return Number(/"bytes":(\d+)/.exec(data ?? '')?.[1] ?? (job.parts - 0.5) * PART_BYTES);
 }

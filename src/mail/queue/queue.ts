@@ -42,9 +42,9 @@ export interface RecipientFailure {
 }
 
 export interface MessageFacts extends ReceivedMessage {
-  /** The client sent only ASCII. Older versions do not record it. */
+  /** The client sent only ASCII. Absent in mail that early releases stored. */
   readonly isAscii?: boolean;
-  /** Submitted from a relay network or with a login. Older versions do not record it. */
+  /** Submitted from a relay network or with a login. Absent in mail that early releases stored. */
   readonly isOwn?: boolean;
   /** The sender of own mail, if the client gave no domain. An alias may redirect its bounces. */
   readonly unqualifiedFrom?: string;
@@ -430,7 +430,7 @@ export class MailQueue {
 
   /**
    * Moves an inline body out of the payload, which every deferral rewrites. The result has the form
-   * of a large message, because released nodes would deliver any other form with an empty body.
+   * of a large message, so the queue has only two stored forms.
    *
    * The job keeps its inline copy until the nack, so a crash loses nothing. The new copy is never
    * deleted on failure, since the job's next owner may rely on it. purge() collects it if unused.

@@ -17,10 +17,10 @@ export interface RetryProgress {
   readonly dueAt: number;
   /**
    * Attempts that do not advance the schedule: those before its last restart, manual retries, and
-   * repeats of the last delay. Older nodes also rely on this count.
+   * repeats of the last delay.
    */
   readonly early: number;
-  /** The number of the last attempt that recorded a result. Older versions omit it. */
+  /** The number of the last attempt that recorded a result. Absent in jobs of early releases. */
   readonly attempt?: number;
 }
 

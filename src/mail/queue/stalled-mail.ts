@@ -94,7 +94,7 @@ function isStuck(
   if (BAD_ADDRESS.test(reply) && !deniesWorkingDomain(reply, figures)) return false;
   if (!VAGUE_REPLY.test(reply)) return true;
   const mailboxes = refusedSince(figures.deferrals, deliveredAt).length;
-  // Without figures, as from an older node, a message counts unless later mail has passed it.
+  // Without figures, a message counts unless later mail has passed it.
   return mailboxes === 0 ? now - ageMs > deliveredAt : mailboxes >= DEFERRED_MAILBOXES;
 }
 

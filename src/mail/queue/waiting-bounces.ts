@@ -1,5 +1,5 @@
 // Cancels a bounce once webhooks have acknowledged all the failures in it. Such a bounce is an
-// ordinary job with a delay, so any fault here, or a node of an older version, only lets it go out.
+// ordinary job with a delay, so any fault here only lets it go out.
 
 import { reasonOf } from '../../base/errors.js';
 import { JOURNAL } from '../../client/jobs/journal.js';

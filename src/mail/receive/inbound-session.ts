@@ -91,9 +91,8 @@ export class InboundSession implements TransactionOwner {
   useProxy(client: ProxiedClient): void {
     assert(this.#proxied === null && this.#listing === null, 'a proxy introduces its client first');
     this.#proxied = new ProxiedSession(client);
-    const { user, account, loginAt = this.#reception.options.clock.now() } = client;
+    const { user, account, loginAt } = client;
     if (user === '') return;
-    assert(account !== undefined, 'a node has named the user');
     this.link.user = user;
     if (account !== '') this.#loginProof = { by: 'proxy', user: account, at: loginAt };
   }

@@ -2,9 +2,6 @@
 
 import { isSubmission, type Purpose } from '../settings/ports.js';
 
-/** The text of the 421 reply for a session whose login cannot move to another node. */
-export const LOGIN_LOST = '4.7.0 The server of this session has stopped; log in again';
-
 /** A login, as the node that checked it has named it. */
 export interface NamedLogin {
   readonly user: string;
@@ -22,15 +19,15 @@ export interface ProxiedClient {
   readonly isCounted: boolean;
   readonly address: string;
   readonly port: number;
-  /** The purpose of the proxy's port. Proxies before 0.3.0 omit it, which means `relay`. */
-  readonly purpose?: Purpose;
+  /** The purpose of the proxy's port. */
+  readonly purpose: Purpose;
   readonly tls: boolean;
   /** The authenticated user; empty without a login. */
   readonly user: string;
-  /** See NamedLogin. Proxies before 0.11.0 omit it, and give as `user` what the client typed. */
-  readonly account?: string;
-  /** Unix ms of the login. Proxies before 0.6.0 omit it. */
-  readonly loginAt?: number;
+  /** See NamedLogin. */
+  readonly account: string;
+  /** Unix ms of the login. */
+  readonly loginAt: number;
   /** The number of messages completed in this session. */
   readonly messages: number;
   /** The number of MAIL and RCPT commands that the proxy is about to replay. */
@@ -51,7 +48,7 @@ export class ProxiedSession {
 
   /** True if the client connected to a submission port of the proxy. */
   get isSubmission(): boolean {
-    return isSubmission(this.client.purpose ?? 'relay');
+    return isSubmission(this.client.purpose);
   }
 
   /** Call once per MAIL and RCPT. True for a replayed command, which is already charged. */

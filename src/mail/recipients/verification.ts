@@ -138,7 +138,7 @@ export class RecipientVerification {
       const text = (await store.bytes(this.#cacheKey(address)))?.toString();
       const [, at = '', reason = ''] = /^(\d+) (.+)$/.exec(text ?? '') ?? [];
       const is = existenceOf(reason);
-      // Ignore inconclusive entries: 0.3.0 nodes cache every 5xx reply.
+      // There is no entry, or it is inconclusive.
       if (is === 'unsure') return null;
       return { is, reason, ageMs: clock.now() - Number(at) };
     } catch {

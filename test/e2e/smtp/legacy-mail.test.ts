@@ -1,4 +1,4 @@
-// Current nodes deliver mail that 0.1.0 nodes have queued.
+// Current nodes deliver mail that version 0.1.0 stored.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Finding } from '../../../src/diagnostics/findings.js';
@@ -23,17 +23,9 @@ async function report(): Promise<{ list: string; mail: Finding[] }> {
   return { list, mail: findings.filter(({ what }) => what.includes('mail')) };
 }
 
-it('0.1.0 mail is visible before migration, and delivered once when nodes start concurrently', async () => {
+it('0.1.0 mail is delivered once when nodes start concurrently', async () => {
   const redis = storeClient(store);
   await writeLegacyMail(redis, Date.now() - 60_000);
-  const { list, mail } = await report();
-  expect(list).toMatch(/^5 messages: 5 incoming\.$/m);
-  if (process.env.HELIOS_TEST_STORE === undefined) {
-    expect(mail).toMatchObject([
-      { level: 'problem', what: '5 messages in the mail queue, and no SMTP node in service' },
-    ]);
-  }
-
   const sink = await startSink();
   const lines: LogLine[] = [];
   const plan = { storeUrl: urlOf(store), nextHopPort: sink.port, log: recordingLogger(lines) };

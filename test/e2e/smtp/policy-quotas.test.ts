@@ -1,5 +1,4 @@
-// helios-policy: refunds for mail that was not sent, overrides of limits, server pools, and the
-// counters and greylist entries of version 0.3.0.
+// helios-policy: refunds for mail that was not sent, overrides of limits, and server pools.
 
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

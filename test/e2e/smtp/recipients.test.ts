@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { startNode, testYaml } from './node.js';
-import { emptyStore, removeStore, startStore, storeClient, urlOf } from './store.js';
+import { emptyStore, removeStore, startStore, urlOf } from './store.js';
 
 const directory = temporaryDirectory();
 let store: Daemon;
@@ -86,14 +86,6 @@ it('does not report a full mailbox as an unknown recipient', async () => {
   const strict = await start('{ verify: always }');
   expect(await sendTo(strict, 'full@ours.test')).toMatch(/^450 4\.1\.1 .*mailbox full/);
   expect(probed).toEqual(['full@ours.test', 'full@ours.test']);
-});
-
-it('ignores a refused probe cached by 0.3.0', async () => {
-  const redis = storeClient(store);
-  const cached = `${Date.now()} 554 5.7.1 <>: Sender address rejected`;
-  await redis.set('helios:mail:recipient:ann@ours.test', cached);
-  redis.disconnect();
-  expect(await sendTo(await start('{}'), 'ann@ours.test')).toMatch(/^250 /);
 });
 
 it('accepts mail if the next hop does not answer, unless verification is required', async () => {

@@ -1,5 +1,5 @@
 // A retry is reserved for a node by moving it to a job group of its own, which the other nodes then
-// avoid. Nodes of older versions treat it as any other group.
+// avoid.
 
 const RESERVED = /^@[^@]*@/;
 

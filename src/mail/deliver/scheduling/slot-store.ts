@@ -137,7 +137,7 @@ export interface ReportReply {
 export interface Requeue {
   readonly lease: JobLease;
   readonly group: string;
-  /** The sender's fair-queuing lane, in case an older node queued the job without one. */
+  /** The sender's fair-queuing lane, in case an earlier release stored the job without one. */
   readonly lane: string;
   readonly delayMs: number;
   /** The pause that the job waits for, and the time until its next probe. */

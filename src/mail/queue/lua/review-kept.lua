@@ -1,5 +1,5 @@
 --- Looks up the bounces of the job `request.id`, or of the copies whose review is due, and deletes
---- expired copies. Older nodes fail a bounce without telling. Returns 1 if more work is due.
+--- expired copies. A bounce may have failed unnoticed. Returns 1 if more work is due.
 --- The bounce `request.droppedBounce` counts as failed, and `request.relayedBounce` as relayed.
 --- include kept
 --- role: drains

@@ -20,7 +20,7 @@ import { MailServer } from './mail-server.js';
 import { ProgramChecks } from './program-checks.js';
 import { type CustomServerOptions, customServerOptions } from './program-options.js';
 import { hasLogins } from './protocol.js';
-import { endUnnamedSession, hasTypedName, nameLogins, resolveTypedName } from './proxied-login.js';
+import { nameLogins } from './proxied-login.js';
 import { missingCertificate } from './sample-key.js';
 
 export interface ListenerOptions {
@@ -155,21 +155,14 @@ export class SmtpListener {
   }
 
   /** Serves the client of a proxy. The proxy waits for the greeting. */
-  async serveProxied(socket: TLSSocket, client: ProxiedClient): Promise<void> {
-    const { callbacks, reception } = this.#options;
+  serveProxied(socket: TLSSocket, client: ProxiedClient): void {
+    const { callbacks } = this.#options;
     if (this.#proxyServers === null) {
       socket.destroy();
       return;
     }
     const { relay, submission } = this.#proxyServers;
-    const server = isSubmission(client.purpose ?? 'relay') ? submission : relay;
-    if (hasTypedName(client)) {
-      // A program's onAuth may have given the session to any user.
-      const isTrusted = callbacks.builtInLogins.has(server.onAuth);
-      const named = isTrusted ? await resolveTypedName(client, reception.options) : null;
-      if (socket.destroyed) return;
-      return named === null ? endUnnamedSession(socket, client) : this.serveProxied(socket, named);
-    }
+    const server = isSubmission(client.purpose) ? submission : relay;
     // An earlier connection of the same session may still be open, so the id includes a counter.
     const id = `${client.session}.${client.connection}`;
     server.connect(socket, { id, remoteAddress: client.address, remotePort: client.port });
@@ -179,8 +172,6 @@ export class SmtpListener {
       connection.secure = client.tls;
       connection.session.secure = client.tls;
       callbacks.useProxy(connection.session, client);
-      // An older proxy would pass the name on to the client.
-      if (client.account === undefined) continue;
       nameLogins(connection, () => callbacks.sessionOf(connection.session).namedLogin);
     }
   }

@@ -24,6 +24,9 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEY_REFRESH_MS = 2_000;
 /** Maximum unauthenticated connections. Beyond this, the oldest is closed. */
 const UNAUTHENTICATED_MAX = 200;
+const INVALID_HANDSHAKE = 'Invalid handshake from a proxy; upgrade it if it is older than 0.11.0';
+/** The health check of a 0.11.0 proxy omits these fields. Require them in the next release. */
+const CHECK_DEFAULTS = { purpose: 'relay', account: '', loginAt: 0 } as const;
 
 export class ProxyPort {
   readonly #options: ProxyPortOptions;
@@ -115,7 +118,7 @@ export class ProxyPort {
   #beginSession(socket: TLSSocket, text: string): void {
     const hello = parseHandshake(text);
     if (hello === null) {
-      this.#options.log.warn('Invalid handshake from a proxy', { line: text.slice(0, 200) });
+      this.#options.log.warn(INVALID_HANDSHAKE, { line: text.slice(0, 200) });
       socket.destroy();
       return;
     }
@@ -140,10 +143,13 @@ function parseHandshake(text: string): ProxiedClient | null {
   } catch {
     return null;
   }
-  const { session, address, user } = value ?? {};
-  const words = [session, address, user].every((word) => typeof word === 'string');
-  const { connection, port, messages, repeated } = value ?? {};
-  const numbers = [connection, port, messages, repeated].every(Number.isSafeInteger);
+  if (value?.isCheck === true) value = { ...CHECK_DEFAULTS, ...value };
+  const { session, address, purpose, user, account } = value ?? {};
+  const words = [session, address, purpose, user, account].every(
+    (word) => typeof word === 'string',
+  );
+  const { connection, port, loginAt, messages, repeated } = value ?? {};
+  const numbers = [connection, port, loginAt, messages, repeated].every(Number.isSafeInteger);
   const flags = [value?.tls, value?.isCounted, value?.isCheck].every(
     (flag) => typeof flag === 'boolean',
   );

@@ -1,14 +1,15 @@
 // Migration of 0.1.0 mail, with a real store whose connection can fail at any step.
 
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { StoreUnavailableError } from '../../../../src/client/connection/store.js';
+import { HELD_UNTIL } from '../../../../src/client/jobs/lua.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
 import type { JobStore } from '../../../../src/client/jobs/store.js';
 import { BodyStore } from '../../../../src/mail/queue/bodies.js';
 import { LegacyMigration } from '../../../../src/mail/queue/legacy-migration.js';
 import type { MailEntry } from '../../../../src/mail/queue/mail-entry.js';
 import { MAIL_STATES, QueueControl } from '../../../../src/mail/queue/queue-control.js';
-import { systemClock } from '../../../../src/platform/clock.js';
+import { type Clock, systemClock } from '../../../../src/platform/clock.js';
 import { type LogLine, recordingLogger } from '../../../e2e/smtp/node.js';
 import { LEGACY_MAIL_IDS, writeLegacyMail } from '../../../harness/released-mail.js';
 import { eventually } from '../../../harness/waiting.js';
@@ -59,18 +60,25 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   afterAll(() => server.close());
   beforeEach(() => store.redis.flushall());
 
-  /** Runs one migration pass, and resolves with the log. */
-  const migrate = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
-    const lines: LogLine[] = [];
-    const migration = new LegacyMigration({
+  const migrationOf = (
+    from: JobStore,
+    lines: LogLine[],
+    nextHopHost = 'relay',
+    clock = systemClock,
+  ) =>
+    new LegacyMigration({
       store: from,
       namespace: NAMESPACE,
       nextHopHost: nextHopHost || null,
       destinationOf: (recipient) => recipient.split('@')[1] ?? '',
-      clock: systemClock,
+      clock,
       log: recordingLogger(lines),
     });
-    await migration.look();
+  /** Runs one migration pass, and resolves with the log. */
+  const migrate = async (from: JobStore = store, nextHopHost = 'relay'): Promise<LogLine[]> => {
+    const lines: LogLine[] = [];
+    const migration = migrationOf(from, lines, nextHopHost);
+    await migration.runPass();
     await migration.stop();
     return lines;
   };
@@ -85,7 +93,9 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   };
   const legacyKeys = async (): Promise<string[]> => {
     const keys = await store.redis.keys(`${Q}*`);
-    return keys.filter((key) => /:(pending|failed|owners|attempts|lock|msg:.*|body:.*)$/.test(key));
+    return keys.filter((key) =>
+      /:(pending|failed|done|fence|owners|attempts|lock|msg:.*|body:.*)$/.test(key),
+    );
   };
   /** The state that migration must preserve. A large message is split by destination. */
   const snapshot = async (): Promise<unknown[]> => {
@@ -98,57 +108,70 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       })),
     );
   };
-  const mergedSnapshot = async (): Promise<unknown[]> => {
-    const found = (await snapshot()) as { id: string; to: string[] }[];
-    const other = found.find(({ id }) => id === `${LEGACY_MAIL_IDS.large}.2`);
-    return found
-      .filter((entry) => entry !== other)
-      .map((entry) =>
-        entry.id === LEGACY_MAIL_IDS.large
-          ? { ...entry, to: [...entry.to, ...(other?.to ?? [])] }
-          : entry,
-      );
+  /** The snapshot after an undisturbed migration. Leaves the store empty. */
+  const expectedSnapshot = async (time: number): Promise<unknown[]> => {
+    await writeLegacyMail(store.redis, time);
+    await migrate();
+    const expected = await snapshot();
+    await store.redis.flushall();
+    return expected;
+  };
+  const storedBody = async (id: string): Promise<string> => {
+    const keys = (await store.redis.keys(`${Q}body:${id}:*`)).sort();
+    return (await Promise.all(keys.map((key) => store.redis.get(key)))).join('');
   };
 
-  it('is listed identically before and after migration', async () => {
+  it('keeps its state, recipients and body', async () => {
     await writeLegacyMail(store.redis, Date.now());
-    const before = await mergedSnapshot();
-    expect(before).toMatchObject([
-      { id: LEGACY_MAIL_IDS.part, state: 'deferred', attempts: 1, to: ['later1@example.net'] },
-      { id: LEGACY_MAIL_IDS.deferred, state: 'deferred', attempts: 1 },
-      { id: LEGACY_MAIL_IDS.failed, state: 'failed', to: ['never2@example.net'] },
-      { id: LEGACY_MAIL_IDS.active, state: 'active' },
-      { id: LEGACY_MAIL_IDS.waits, state: 'incoming', attempts: 0 },
-      {
-        id: LEGACY_MAIL_IDS.large,
-        state: 'incoming',
-        to: ['large@example.net', 'large@example.com'],
-      },
-    ]);
-    expect(await migrate()).toEqual([
-      expect.objectContaining({
-        event: expect.stringMatching(/^Migrated /),
-        waiting: 4,
-        failed: 1,
-      }),
-    ]);
-    expect(await mergedSnapshot()).toEqual(before);
-    const detailsOf = await control.show(LEGACY_MAIL_IDS.part);
-    expect(detailsOf?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
-    // A message that a 0.1.0 node is delivering stays with that node until its lease expires.
-    expect((await legacyKeys()).filter((key) => !key.includes(LEGACY_MAIL_IDS.active))).toEqual(
-      expect.arrayContaining([`${Q}owners`, `${Q}attempts`]),
-    );
-    await store.redis.zadd(`${Q}leased`, 1, LEGACY_MAIL_IDS.active);
-    expect(await migrate()).toMatchObject([{ waiting: 1, failed: 0 }]);
+    const { part, deferred, failed, active, waits, large } = LEGACY_MAIL_IDS;
+    const stored = async (id: string) => {
+      const body = await storedBody(id);
+      expect(body).not.toBe('');
+      return { id, body };
+    };
+    const expected = [
+      { ...(await stored(part)), state: 'deferred', attempts: 1, to: ['later1@example.net'] },
+      { ...(await stored(deferred)), state: 'deferred', attempts: 1 },
+      { id: failed, state: 'failed', to: ['never2@example.net'] },
+      { ...(await stored(active)), state: 'incoming', attempts: 1 },
+      { ...(await stored(waits)), state: 'incoming', attempts: 0 },
+      { ...(await stored(large)), state: 'incoming', to: ['large@example.net'] },
+      { ...(await stored(large)), id: `${large}.2`, to: ['large@example.com'] },
+    ];
+    expect(await migrate()).toMatchObject([{ waiting: 5, failed: 1 }]);
+    expect(await snapshot()).toMatchObject(expected);
+    const details = await control.show(part);
+    expect(details?.failures).toMatchObject([{ to: 'never1@example.net', code: 550 }]);
     expect(await legacyKeys()).toEqual([]);
     expect(await migrate()).toEqual([]);
   });
 
+  it('is retried until the old queue is empty, and then leaves no timer', async () => {
+    await writeLegacyMail(store.redis, Date.now());
+    await store.redis.set(`${Q}lock`, 'a node that was killed');
+    const retries: (() => void)[] = [];
+    const clock: Clock = Object.create(systemClock);
+    clock.after = (ms, call) => {
+      if (ms > 1_000) return systemClock.after(ms, call);
+      retries.push(call);
+      return systemClock.after(0, () => {});
+    };
+    const after = vi.spyOn(clock, 'after');
+    const migration = migrationOf(store, [], 'relay', clock);
+    const passes = vi.spyOn(migration, 'runPass');
+    migration.start();
+    await eventually('a retry is scheduled', () => retries.length === 1);
+    await store.redis.del(`${Q}lock`);
+    retries[0]!();
+    expect(await passes.mock.results[1]!.value).toBe(true);
+    expect(await legacyKeys()).toEqual([]);
+    expect(after).not.toHaveBeenCalledWith(2_000, expect.anything());
+    await migration.stop();
+  });
+
   it('is neither lost nor duplicated if nodes are killed at any moment', async () => {
     const readAt = Date.now() - MINUTE;
-    await writeLegacyMail(store.redis, readAt);
-    const before = await mergedSnapshot();
+    const expected = await expectedSnapshot(readAt);
     let changes = 0;
     for (let isGone = true; isGone; changes += 1) {
       await store.redis.flushall();
@@ -159,7 +182,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
       await store.redis.del(`${Q}lock`);
       await migrate();
       expect(await legacyKeys()).toEqual([]);
-      expect(await mergedSnapshot()).toEqual(before);
+      expect(await snapshot()).toEqual(expected);
     }
     expect(changes).toBeGreaterThan(8);
   });
@@ -167,7 +190,7 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   it('is not migrated until a leftover body copy from a killed node has been deleted', async () => {
     await writeLegacyMail(store.redis, Date.now() - MINUTE);
     const id = LEGACY_MAIL_IDS.large;
-    const body = await bodyOf(id);
+    const body = await storedBody(id);
     const bodies = new BodyStore(store, { prefix: NAMESPACE });
     const copied = Buffer.from('by a node that was killed');
     for (const part of [0, 1, 2]) await bodies.put(id, part, copied, MINUTE);
@@ -182,43 +205,15 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
   });
 
   it('is migrated once by nodes that start concurrently', async () => {
-    await writeLegacyMail(store.redis, Date.now() - MINUTE);
-    const before = await mergedSnapshot();
+    const time = Date.now() - MINUTE;
+    const expected = await expectedSnapshot(time);
+    await writeLegacyMail(store.redis, time);
     const logs = await Promise.all([migrate(), migrate(), migrate()]);
     expect(logs.flat()).toMatchObject([{ waiting: 5, failed: 1 }]);
-    expect(await mergedSnapshot()).toEqual(before);
+    expect(await snapshot()).toEqual(expected);
   });
 
-  it('is not resent to recipients that a 0.1.0 node has delivered to meanwhile', async () => {
-    await writeLegacyMail(store.redis, Date.now() - MINUTE);
-    const { large } = LEGACY_MAIL_IDS;
-    const facts = await store.redis.hget(`${Q}msg:${large}`, 'facts');
-    const racingStore: JobStore = {
-      async script(script, ...args) {
-        if (script.name === 'mail_take_over') {
-          const left = facts!.replace('"large@example.net",', '');
-          await store.redis.hset(`${Q}msg:${large}`, 'facts', left);
-          await store.redis.hset(`${Q}attempts`, large, 1);
-          await store.redis.zadd(`${Q}pending`, Date.now(), large);
-        }
-        return store.script(script, ...args);
-      },
-      command: store.command.bind(store),
-      bytes: store.bytes.bind(store),
-      openWaiter: () => store.openWaiter(),
-    };
-    expect(await migrate(racingStore)).toMatchObject([{ waiting: 4 }]);
-    expect(await migrate()).toMatchObject([{ waiting: 1 }]);
-    expect(await control.show(large)).toMatchObject({ to: ['large@example.com'], attempts: 1 });
-  });
-
-  it('is not stored again by a node of 0.1.0 that repeats a commit', async () => {
-    await writeLegacyMail(store.redis, Date.now() - MINUTE);
-    await migrate();
-    expect(await store.redis.zscore(`${Q}done`, LEGACY_MAIL_IDS.waits)).not.toBeNull();
-  });
-
-  it('is recovered if later versions have marked it as corrupt', async () => {
+  it('is recovered if a worker has marked it as corrupt', async () => {
     await writeLegacyMail(store.redis, Date.now() - MINUTE);
     const { active } = LEGACY_MAIL_IDS;
     await store.redis.zrem(`${Q}leased`, active);
@@ -233,25 +228,11 @@ describe.each(SERVERS)('mail of version 0.1.0 in %s', (_, start) => {
     expect(await store.redis.zscore(`${Q}dead`, active)).toBeNull();
   });
 
-  it('can be modified before migration', async () => {
+  it('stays on hold', async () => {
     await writeLegacyMail(store.redis, Date.now());
-    const { waits, large, part, deferred, active } = LEGACY_MAIL_IDS;
-    expect(await control.change('hold', [waits, deferred, active])).toEqual([true, true, false]);
-    expect(await control.change('retry', [part, large])).toEqual([true, false]);
-    expect(await control.change('delete', [large, 'other'])).toEqual([true, false]);
-    const states = async (): Promise<unknown> =>
-      Object.fromEntries((await listMessages()).map(({ id, state }) => [id, state]));
-    const expected = {
-      [waits]: 'hold',
-      [deferred]: 'hold',
-      [part]: 'incoming',
-      [active]: 'active',
-    };
-    expect(await states()).toEqual({ ...expected, [LEGACY_MAIL_IDS.failed]: 'failed' });
+    await store.redis.zadd(`${Q}pending`, HELD_UNTIL, LEGACY_MAIL_IDS.waits);
     await migrate();
-    expect(await states()).toEqual({ ...expected, [LEGACY_MAIL_IDS.failed]: 'failed' });
-    expect(await store.redis.keys(`*${large}*`)).toEqual([]);
-    expect(await control.change('release', [waits])).toEqual([true]);
+    expect(await control.show(LEGACY_MAIL_IDS.waits)).toMatchObject({ state: 'hold' });
   });
 
   it('finishes migrating even if a 0.1.0 node mistook a job lease for a message', async () => {

@@ -1,8 +1,7 @@
 --- The pause records of the delivery in `request.route`. scopes.ts explains scopes and paths.
 ---
 --- A record maps each failing path to its pause: consecutive failures, backoff round, start, end,
---- probe, and the nodes that use the path. The suffix of its field keeps it apart from the records
---- of 0.4.0 nodes, whose pauses apply to all nodes.
+--- probe, and the nodes that use the path.
 local route = request.route
 -- The scopes, narrowest first and by kind, and their records by field.
 local scopes, scopeOf, records = {}, {}, {}
