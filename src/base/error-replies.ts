@@ -66,13 +66,6 @@ export function hasErrorCode(error: unknown, ...codes: readonly ErrorCode[]): bo
   return (codes as readonly string[]).includes(errorCodeOf(error));
 }
 
-/** Also true if a script was denied one of its calls, which Redis words differently before 7.2. */
-export function isAclDenial(error: unknown): boolean {
-  if (hasErrorCode(error, 'NOPERM')) return true;
-  const inScript = /ACL failure in script|The user executing the script can't/;
-  return isErrorReply(error) && inScript.test(error.message);
-}
-
 /** False for a failure of the connection. ioredis and the gateway both use this name. */
 export function isErrorReply(error: unknown): error is Error {
   return error instanceof Error && error.name === 'ReplyError';

@@ -1,9 +1,5 @@
-// Validates the arguments of the client libraries. An invalid value throws if it always has.
-// Otherwise programs that worked with earlier versions keep running, by one rule:
-//
-//   a fraction where the store needs an integer   is rounded up
-//   a mistake that could widen a deletion         throws
-//   any other mistake                             causes one warning that names the right form
+// Validates the arguments of the client libraries. An invalid value or an unknown option throws an
+// error that names it. A fraction is rounded up where the store needs an integer.
 
 import { types } from 'node:util';
 import { OperationalError } from './errors.js';
@@ -64,83 +60,106 @@ export const aSignal: OptionKind = {
   fits: (value) => value instanceof AbortSignal,
 };
 
-/** Bounds the warnings of a program that spreads arbitrary data into its options. */
-const WARNINGS_MAX = 100;
-export const emittedWarnings = new Set<string>();
+/** For an option whose value is validated where it is used. */
+export const anyValue: OptionKind = { expected: 'any value', fits: () => true };
+
+/** Maps the names that other libraries give an option to ours. */
+type Synonyms = Readonly<Record<string, string>>;
+
+const NO_SYNONYMS: Synonyms = {};
+
+const emittedWarnings = new Set<string>();
 
 /**
- * Returns the options without undefined values. Throws an error with `code` if one is invalid.
- * `call` names the method and the parameter in warnings, as in `lease(options)`.
+ * Throws an error with `code` if an option is unknown or invalid. It allocates nothing, so it can
+ * run for every job. `call` names the method and the parameter, as in `lease(options)`.
  */
+export function requireOptions<T extends object>(
+  code: string,
+  call: string,
+  given: Partial<T>,
+  kinds: OptionKinds<T>,
+  synonyms: Synonyms = NO_SYNONYMS,
+): void {
+  if (!isRecord(given)) {
+    throw argumentError(code, call, given, `{ ${Object.keys(kinds).join(', ')} }`);
+  }
+  for (const name in given) {
+    const value = given[name];
+    if (value === undefined) continue;
+    if (!Object.hasOwn(kinds, name)) {
+      throw new OperationalError(code, `${call} ${describeUnknown(name, kinds, synonyms)}`);
+    }
+    const { fits, expected } = kinds[name];
+    if (!fits(value)) {
+      throw new OperationalError(code, `${name} is ${formatValue(value)}; expected ${expected}`);
+    }
+  }
+}
+
+/** Like requireOptions(), and returns the options rounded and without undefined values. */
 export function checkOptions<T extends object>(
   code: string,
   call: string,
   given: Partial<T>,
   kinds: OptionKinds<T>,
+  synonyms?: Synonyms,
 ): Partial<T> {
-  if (!anObject.fits(given)) {
-    throw new OperationalError(code, `the options are ${formatValue(given)}; expected an object`);
+  requireOptions(code, call, given, kinds, synonyms);
+  const checked: Record<string, unknown> = {};
+  for (const name in given) {
+    const value = given[name];
+    if (value === undefined) continue;
+    checked[name] = kinds[name].roundsUp && typeof value === 'number' ? Math.ceil(value) : value;
   }
-  const entries = Object.entries(given).filter(([, value]) => value !== undefined);
-  for (const entry of entries) {
-    const [name, value] = entry;
-    if (!Object.hasOwn(kinds, name)) {
-      warnOfUnknownOption(call, name, Object.keys(kinds));
-      continue;
-    }
-    const { fits, expected, roundsUp } = kinds[name as keyof T];
-    if (!fits(value)) {
-      throw new OperationalError(code, `${name} is ${formatValue(value)}; expected ${expected}`);
-    }
-    if (roundsUp && typeof value === 'number') entry[1] = Math.ceil(value);
-  }
-  return Object.fromEntries(entries) as Partial<T>;
+  return checked as Partial<T>;
 }
 
-/**
- * Returns a function that warns of options other than `names`, and is cheap enough for every job.
- * `synonyms` maps the names that other libraries use to ours. `call` names the parameter, as in
- * `lease(options)`.
- */
-export function unknownOptionCheck<T extends object>(
-  names: readonly (keyof T & string)[],
-  synonyms: Readonly<Record<string, string>> = {},
-): (given: T, call: string) => void {
-  const known = new Set<string>(names);
-  const reportedByCall = new Map<string, Set<string>>();
-  const meanings = new Map(Object.entries(synonyms));
-  return (given, call) => {
-    if (typeof given !== 'object' || Array.isArray(given) || types.isDate(given)) {
-      warnOfArgument(call, given, objectWith(names));
-      return;
-    }
-    for (const name in given) {
-      if (known.has(name) || given[name] === undefined) continue;
-      const reported = reportedByCall.get(call) ?? new Set();
-      if (reported.has(name) || reported.size >= WARNINGS_MAX) continue;
-      reportedByCall.set(call, reported.add(name));
-      warnOfUnknownOption(call, name, names, meanings.get(name));
-    }
-  };
+/** False for a Date, a Map, an array and the like, whose contents no option check would see. */
+function isRecord(given: unknown): boolean {
+  return Object.prototype.toString.call(given) === '[object Object]';
 }
 
-/** The warning shows only the kind of `given`, so that it is emitted once. */
-export function warnOfArgument(call: string, given: unknown, expected: string): void {
-  warnOnce(`${call} got ${kindOf(given)}; expected ${expected}`);
+function describeUnknown(name: string, kinds: object, synonyms: Synonyms): string {
+  const known = Object.keys(kinds);
+  const hint = Object.hasOwn(synonyms, name)
+    ? ` (did you mean "${synonyms[name]}"?)`
+    : didYouMean(name, known);
+  return `has no option ${formatValue(name)}${hint}; expected ${known.join(', ')}`;
+}
+
+export function argumentError(
+  code: string,
+  call: string,
+  given: unknown,
+  expected: string,
+): OperationalError {
+  return new OperationalError(code, `${call} got ${kindOf(given)}; expected ${expected}`);
+}
+
+/** For a call without options, which must not ignore an argument that is meant as a filter. */
+export function requireNoOptions(code: string, call: string, given: unknown): void {
+  if (given === undefined) return;
+  if (!isRecord(given)) throw argumentError(code, call, given, 'no further argument');
+  const [name] = Object.entries(given as object).find(([, value]) => value !== undefined) ?? [];
+  if (name === undefined) return;
+  throw new OperationalError(code, `${call} has no option ${formatValue(name)}; expected none`);
 }
 
 /** Numbers are fine as names. Other values would share a name such as `[object Object]`. */
-export function warnUnlessName(call: string, given: unknown): void {
+export function requireName(code: string, call: string, given: unknown): void {
   if (typeof given === 'string' || typeof given === 'number' || typeof given === 'bigint') return;
-  warnOfArgument(call, given, 'a string');
+  throw argumentError(code, call, given, 'a string');
 }
 
-export function warnUnlessNumber(call: string, given: unknown): void {
-  if (Number.isNaN(numberIn(given))) warnOfArgument(call, given, 'a number');
+export function requireNumber(code: string, call: string, given: unknown): number {
+  const value = numberIn(given);
+  if (Number.isNaN(value)) throw argumentError(code, call, given, 'a number');
+  return value;
 }
 
-export function warnUnlessFunction(call: string, given: unknown): void {
-  if (typeof given !== 'function') warnOfArgument(call, given, 'a function');
+export function requireFunction(code: string, call: string, given: unknown): void {
+  if (typeof given !== 'function') throw argumentError(code, call, given, 'a function');
 }
 
 /** A number, or a string of one, as environment variables have it. NaN for anything else. */
@@ -149,26 +168,11 @@ export function numberIn(given: unknown): number {
   return typeof given === 'string' && given.trim() !== '' ? Number(given) : Number.NaN;
 }
 
-function objectWith(names: readonly string[]): string {
-  return `{ ${names.join(', ')} }`;
-}
-
 export function kindOf(value: unknown): string {
-  if (value == null) return String(value);
+  if (value == null || Number.isNaN(value)) return String(value);
   if (Array.isArray(value)) return 'an array';
   if (types.isDate(value)) return 'a Date';
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
-}
-
-export function warnOfUnknownOption(
-  call: string,
-  name: string,
-  known: readonly string[],
-  meaning?: string,
-): void {
-  const likely = meaning === undefined ? didYouMean(name, known) : ` (did you mean "${meaning}"?)`;
-  const hint = likely === '' ? ` (expected ${known.join(', ') || 'none'})` : likely;
-  warnOnce(`${call} has no option ${formatValue(name)}${hint}; it has no effect`);
 }
 
 export function warnOnce(text: string): void {

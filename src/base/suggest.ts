@@ -44,8 +44,3 @@ export function editDistance(a: string, b: string): number {
   }
   return previous[b.length] ?? 0;
 }
-
-/** The words of a name in camel, snake or kebab case, in lower case. */
-export function wordsOf(name: string): string[] {
-  return name.split(/[^A-Za-z]+|(?<=[a-z])(?=[A-Z])/).map((word) => word.toLowerCase());
-}

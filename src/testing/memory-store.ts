@@ -1,6 +1,7 @@
 // An in-process job store that runs the real commands and scripts, without network or disk.
 
 import RedisParser from 'redis-parser';
+import { argumentError } from '../base/options.js';
 import { type RedisClient, RedisJobStore, type StoreValue } from '../client/jobs/store.js';
 import type { Clock } from '../platform/clock.js';
 import { libraryClock } from '../platform/library-clock.js';
@@ -29,6 +30,9 @@ export class MemoryJobStore extends RedisJobStore {
    * await clock.advance(60_000);
    */
   constructor(clock: Clock = libraryClock) {
+    if (typeof clock?.monotonic !== 'function') {
+      throw argumentError('E_CONFIG', 'new MemoryJobStore(clock)', clock, 'a TestClock');
+    }
     super(new MemoryClient(new InMemoryServer(clock)), clock);
   }
 }

@@ -1,9 +1,8 @@
 // A fake clock that tests advance manually.
 
 import { Heap } from '../base/heap.js';
-import { numberIn, warnOfArgument } from '../base/options.js';
+import { argumentError, requireNumber } from '../base/options.js';
 import type { Clock, Timer } from '../platform/clock.js';
-import { epochMsOf } from '../platform/iso-time.js';
 import { libraryClock } from '../platform/library-clock.js';
 
 interface FakeTimer {
@@ -28,8 +27,10 @@ export class TestClock implements Clock {
 
   /** `now` is the start time in Unix ms. Default: 2030-01-01T00:00:00Z */
   constructor(now = 1_893_456_000_000) {
-    if (typeof now !== 'number') warnOfArgument('new TestClock(now)', now, 'a time in Unix ms');
-    this.#now = Math.ceil(typeof now === 'number' ? now : epochMsOf(now));
+    if (!Number.isFinite(now)) {
+      throw argumentError('E_CONFIG', 'new TestClock(now)', now, 'a time in Unix ms');
+    }
+    this.#now = Math.ceil(now);
   }
 
   now(): number {
@@ -75,9 +76,7 @@ export class TestClock implements Clock {
    * settle, but does not wait for real I/O or timers outside this clock.
    */
   async advance(ms: number): Promise<void> {
-    const step = numberIn(ms);
-    if (Number.isNaN(step)) warnOfArgument('advance(ms)', ms, 'a number of milliseconds');
-    const end = this.#now + (step || 0);
+    const end = this.#now + requireNumber('E_CONFIG', 'advance(ms)', ms);
     await this.#settle();
     for (let next = this.#popDueTimer(end); next !== null; next = this.#popDueTimer(end)) {
       this.#now = Math.max(this.#now, next.at);

@@ -1,8 +1,15 @@
 // The export `helios-atlas/store`: a connection for the job and coordination libraries, with the
 // failover, discovery and zone preference of an SMTP node.
 
-import { OperationalError } from '../../base/errors.js';
-import { unknownOptionCheck } from '../../base/options.js';
+import { OperationalError, reasonOf } from '../../base/errors.js';
+import {
+  aBoolean,
+  aFunction,
+  anyValue,
+  aString,
+  type OptionKinds,
+  requireOptions,
+} from '../../base/options.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { libraryClock } from '../../platform/library-clock.js';
@@ -45,22 +52,34 @@ export interface StoreConnection extends JobStore {
 
 const NODE_CHECK_MS_MAX = 1_000;
 
-const warnOfUnknownOptions = unknownOptionCheck<ConnectOptions>(
-  [
-    'zone',
-    'learnMembers',
-    'discoverySecret',
-    'tls',
-    'connectTimeoutMs',
-    'commandTimeoutMs',
-    'onWarning',
-  ],
-  { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key', verify: 'tls.verify' },
-);
-const warnOfUnknownTlsOptions = unknownOptionCheck<NonNullable<ConnectOptions['tls']>>(
-  ['ca', 'cert', 'key', 'verify'],
-  { rejectUnauthorized: 'verify' },
-);
+const OPTION_KINDS: OptionKinds<ConnectOptions> = {
+  zone: aString,
+  learnMembers: aBoolean,
+  discoverySecret: aString,
+  tls: anyValue,
+  connectTimeoutMs: anyValue,
+  commandTimeoutMs: anyValue,
+  onWarning: aFunction,
+};
+const SYNONYMS = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key', verify: 'tls.verify' };
+const TLS_KINDS: OptionKinds<NonNullable<ConnectOptions['tls']>> = {
+  ca: anyValue,
+  cert: anyValue,
+  key: anyValue,
+  verify: aBoolean,
+};
+const TLS_SYNONYMS = { rejectUnauthorized: 'verify' };
+
+function requireConnectOptions(options: ConnectOptions): void {
+  try {
+    requireOptions('E_CONFIG', 'connectStore(url, options)', options, OPTION_KINDS, SYNONYMS);
+    // `tls: true` says what the URL says.
+    if (options.tls === undefined || (options.tls as unknown) === true) return;
+    requireOptions('E_CONFIG', 'connectStore(url, { tls })', options.tls, TLS_KINDS, TLS_SYNONYMS);
+  } catch (error) {
+    throw new TypeError(reasonOf(error));
+  }
+}
 
 /**
  * Connects to a store, and reconnects automatically until close() is called. `url` has the same
@@ -76,10 +95,8 @@ export async function connectStore(
   url: string,
   options: ConnectOptions = {},
 ): Promise<StoreConnection> {
+  requireConnectOptions(options);
   const { zone = '', tls = {}, connectTimeoutMs = 10_000, commandTimeoutMs = 5_000 } = options;
-  warnOfUnknownOptions(options, 'connectStore(url, options)');
-  // `tls: true` says what the URL says.
-  if ((tls as unknown) !== true) warnOfUnknownTlsOptions(tls, 'connectStore(url, { tls })');
   const address = parseStoreUrl(url);
   if (typeof address === 'string') throw new TypeError(address);
   const discoverySecrets = splitSecrets(options.discoverySecret);

@@ -6,7 +6,7 @@
 import { Cluster, type Redis } from 'ioredis';
 import { classifyReply, type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { unknownOptionCheck } from '../../base/options.js';
+import { anObject, anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
@@ -60,12 +60,12 @@ const SHARDED_CODES: readonly ErrorCode[] = ['MOVED', 'CROSSSLOT'];
 
 const BLOCKING_TIMEOUT_MS = 10_000;
 
-const warnOfUnknownCredentials = unknownOptionCheck<StoreCredentials>([
-  'username',
-  'password',
-  'tls',
-  'discoverySecrets',
-]);
+const CREDENTIAL_KINDS: OptionKinds<StoreCredentials> = {
+  username: anyValue,
+  password: anyValue,
+  tls: anObject,
+  discoverySecrets: { expected: 'an array of strings', fits: Array.isArray },
+};
 
 interface BlockingConnection {
   /** The store's client at the time this connection was opened. */
@@ -213,7 +213,7 @@ export class Store implements JobStore {
 
   /** Applies to new connections; open ones stay logged in. Tests the login in the background. */
   useCredentials(credentials: StoreCredentials): void {
-    warnOfUnknownCredentials(credentials, 'useCredentials(credentials)');
+    requireOptions('E_CONFIG', 'useCredentials(credentials)', credentials, CREDENTIAL_KINDS);
     if (this.#isClosed) return;
     this.#clients.useCredentials(credentials);
     this.#loginCheck?.cancel();

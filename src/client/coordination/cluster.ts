@@ -14,9 +14,9 @@ import {
   type OptionKinds,
   oneOf,
   orNull,
-  warnUnlessFunction,
-  warnUnlessName,
-  warnUnlessNumber,
+  requireFunction,
+  requireName,
+  requireNumber,
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -123,8 +123,8 @@ export async function lookAtCluster(
   prefix: string,
   now?: number,
 ): Promise<ClusterView> {
-  warnUnlessName('lookAtCluster(store, prefix)', prefix);
-  warnUnlessNumber('lookAtCluster(store, prefix, now)', now ?? 0);
+  requireName('E_CLUSTER', 'lookAtCluster(store, prefix)', prefix);
+  requireNumber('E_CLUSTER', 'lookAtCluster(store, prefix, now)', now ?? 0);
   const [time, leader, records] = await Promise.all([
     now ?? storeTime(store),
     store.command('get', keyOf(prefix, 'leader')),
@@ -143,8 +143,8 @@ export async function wantState(
   state: WantedState,
 ): Promise<void> {
   checkOptions('E_CLUSTER', 'wantState(state)', { state }, WANTED_STATE_VALIDATORS);
-  warnUnlessName('wantState(store, prefix)', prefix);
-  warnUnlessName('wantState(store, prefix, nodeId)', nodeId);
+  requireName('E_CLUSTER', 'wantState(store, prefix)', prefix);
+  requireName('E_CLUSTER', 'wantState(store, prefix, nodeId)', nodeId);
   await store.script(want, [keyOf(prefix, 'wanted')], [nodeId, state], ADMIN_TIMEOUT_MS);
 }
 
@@ -202,6 +202,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     options: Partial<ClusterOptions<Config, About>> = {},
   ) {
     super();
+    requireName('E_CLUSTER', 'new Cluster(store, nodeId)', nodeId);
     if (!/^\S{1,200}$/.test(nodeId)) {
       const what = 'the node id must be a word of 1 to 200 characters';
       throw new OperationalError('E_CLUSTER', `${what}, not ${JSON.stringify(nodeId)}`);
@@ -255,7 +256,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
    * the work.
    */
   lead(work: LeaderWork): () => void {
-    warnUnlessFunction('lead(work)', work);
+    requireFunction('E_CLUSTER', 'lead(work)', work);
     return this.#leaderTasks.add(work);
   }
 

@@ -27,7 +27,6 @@ export {
   type SharedSetOptions,
   type SharedState,
   TooFewCopiesError,
-  TooFewCopiesError as TooFewCopies,
   type WatchOptions,
   type WriteFailedEvent,
 } from './shared-state.js';

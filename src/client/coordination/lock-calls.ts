@@ -2,12 +2,9 @@
 // the background as soon as the store answers again.
 
 import { nextBackoffMs } from '../../base/backoff.js';
-import { isAclDenial } from '../../base/error-replies.js';
-import { warnOnce } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { isTemporary } from '../calls/repeat.js';
-import type { Script } from '../jobs/lua.js';
-import { entropyOf, type JobStore, type StoreValue } from '../jobs/store.js';
+import { entropyOf, type JobStore } from '../jobs/store.js';
 import { keyOf, LATE_CALL_MS, lock, prolong, withdraw } from './scripts.js';
 
 /** One caller's attempt to get a lock, from its first request until the release. */
@@ -33,14 +30,6 @@ const RETRY_MS_MAX = 500;
 /** Further withdrawals are dropped. The oldest are kept: their calls have most likely been sent. */
 const WITHDRAWALS_MAX = 10_000;
 const WITHDRAWALS_PER_BATCH = 100;
-/**
- * How many of a lock's keys a call passes: all, none for waiters, or none for late calls either.
- * An ACL that was written for a version before 0.8.0 may allow only the shorter forms.
- */
-const KEY_COUNTS = [5, 3, 2];
-const UNFAIR_WARNING =
-  'lock waiters are not served in order, because the ACL denies sorted sets or keys that match ' +
-  '<prefix>{cluster}:lock:*';
 
 export class LockCalls {
   readonly #store: JobStore;
@@ -51,8 +40,6 @@ export class LockCalls {
   readonly #freeCallers: number[] = [];
   #callerCount = 0;
   #callCount = 0;
-  /** The index in KEY_COUNTS of the longest form that the ACL is not known to deny. */
-  #form = 0;
   /** The first request, while it is in flight. Rejects only if the store is unavailable. */
   #firstRequest: Promise<unknown> | null = null;
   readonly #withdrawals = new Set<Withdrawal>();
@@ -86,9 +73,8 @@ export class LockCalls {
     const args = [++this.#callCount, claim.owner, ms, waits ? 1 : 0, ticket];
     try {
       const keys = this.#keysOf(claim, caller);
-      const reply = String(await this.#runPermitted(lock, keys, args, TIMEOUT_MS));
+      const reply = String(await this.#store.script(lock, keys, args, TIMEOUT_MS));
       this.#freeCallers.push(caller);
-      if (waits && this.#form > 0) warnOnce(UNFAIR_WARNING);
       if (reply.startsWith('+')) return { token: reply.slice(1) };
       const [ahead, nextTicket = ''] = reply.slice(1).split(' ');
       return { waitersAhead: Number(ahead), ticket: nextTicket };
@@ -139,29 +125,10 @@ export class LockCalls {
   async #tryWithdraw({ claim, caller, giveUpAt }: Withdrawal): Promise<boolean> {
     const args = [++this.#callCount, claim.owner];
     try {
-      await this.#runPermitted(withdraw, this.#keysOf(claim, caller), args, 0);
+      await this.#store.script(withdraw, this.#keysOf(claim, caller), args, 0);
       return true;
     } catch (error) {
       return !isTemporary(error) || this.#clock.monotonic() >= giveUpAt;
-    }
-  }
-
-  /** Runs the script with as many of its keys as the ACL allows. */
-  async #runPermitted(
-    script: Script,
-    keys: readonly string[],
-    args: readonly StoreValue[],
-    withinMs: number,
-  ): Promise<unknown> {
-    for (let form = this.#form; ; form += 1) {
-      try {
-        const passed = keys.slice(0, KEY_COUNTS[form]);
-        const reply = await this.#store.script(script, passed, args, withinMs);
-        this.#form = Math.max(this.#form, form);
-        return reply;
-      } catch (error) {
-        if (!isAclDenial(error) || form === KEY_COUNTS.length - 1) throw error;
-      }
     }
   }
 

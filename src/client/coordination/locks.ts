@@ -7,8 +7,9 @@ import {
   checkOptions,
   numberFrom,
   type OptionKinds,
+  requireFunction,
+  requireName,
   warnOnce,
-  warnUnlessName,
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
@@ -97,7 +98,7 @@ export class Locks {
       options,
       WAIT_OPTIONS,
     );
-    warnUnlessName('acquire(resource)', resource);
+    requireName('E_LOCK', 'acquire(resource)', resource);
     const held = await this.#acquire(resource, ttlMs, waitMs, signal);
     return held && this.#lockOf(resource, held);
   }
@@ -117,7 +118,8 @@ export class Locks {
   ): Promise<T> {
     const given = checkOptions('E_LOCK', 'hold(resource, work, options)', options, HOLD_OPTIONS);
     const { ttlMs = DEFAULT_TTL_MS, waitMs = Number.MAX_SAFE_INTEGER, signal } = given;
-    warnUnlessName('hold(resource)', resource);
+    requireName('E_LOCK', 'hold(resource)', resource);
+    requireFunction('E_LOCK', 'hold(resource, work)', work);
     const startedAt = this.#clock.monotonic();
     const held = await this.#acquire(resource, ttlMs, waitMs, signal);
     if (held === null) {

@@ -11,8 +11,8 @@ import {
   numberFrom,
   type OptionKinds,
   oneOf,
-  warnUnlessFunction,
-  warnUnlessName,
+  requireFunction,
+  requireName,
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
@@ -127,7 +127,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
 
   /** Returns the value, or null if the key does not exist. */
   async get(key: string): Promise<string | null> {
-    warnUnlessName('get(key)', key);
+    requireName('E_SHARED', 'get(key)', key);
     const pending = this.#asyncWrites.pending(key);
     if (pending !== undefined) await pending;
     return (await this.#store.bytes(keyOf(this.#prefix, `value:${key}`)))?.toString() ?? null;
@@ -143,8 +143,8 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     options: Partial<WatchOptions> = {},
   ): () => void {
     const given = checkOptions('E_SHARED', 'watch(key, onChange, options)', options, WATCH_KINDS);
-    warnUnlessName('watch(key)', key);
-    warnUnlessFunction('watch(key, onChange)', onChange);
+    requireName('E_SHARED', 'watch(key)', key);
+    requireFunction('E_SHARED', 'watch(key, onChange)', onChange);
     const { everyMs = 1_000, signal } = given;
     const onError = guardErrorCallback(given.onError ?? (() => {}));
     let last: string | null | undefined;
@@ -178,6 +178,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
 
   async set(key: string, value: string, options: SharedSetOptions = {}): Promise<void> {
     const { mode, ...rest } = checkOptions('E_SHARED', 'shared.set(options)', options, SET_KINDS);
+    requireName('E_SHARED', 'shared.set(key)', key);
     const what = ['set', encodeValue(value)] as const;
     if (mode === 'async') {
       await this.#asyncWrites.add(key, () =>
@@ -238,7 +239,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     const method = `shared.${METHOD_NAMES[what[0]] ?? what[0]}`;
     const given = checkOptions('E_SHARED', `${method}(options)`, options, CHANGE_KINDS);
     const { consistency = 'one', ttlMs } = given;
-    warnUnlessName(`${method}(key)`, key);
+    requireName('E_SHARED', `${method}(key)`, key);
     const done = keyOf(this.#prefix, `done:${entropyOf(this.#store).uuid()}`);
     const keys = [keyOf(this.#prefix, `value:${key}`), done];
     const args = [...what, String(ttlMs ?? ''), ...expected];

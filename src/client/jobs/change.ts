@@ -1,6 +1,6 @@
 // Updates waiting jobs.
 
-import { unknownOptionCheck } from '../../base/options.js';
+import { anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
 import {
   checkIdentifier,
   DATA_BYTES_MAX,
@@ -21,17 +21,17 @@ export type JobChanges<Payload = unknown> = Partial<
 
 export const change = queueScript('jobs_change', lua.change, { ...REFUSE_IF_FULL, DATA_BYTES_MAX });
 
-const warnOfUnknownChanges = unknownOptionCheck<JobChanges>([
-  'payload',
-  'priority',
-  'delayMs',
-  'runAt',
-  'group',
-  'attempts',
-]);
+const CHANGE_KINDS: OptionKinds<JobChanges> = {
+  payload: anyValue,
+  priority: anyValue,
+  delayMs: anyValue,
+  runAt: anyValue,
+  group: anyValue,
+  attempts: anyValue,
+};
 
 export function argsOf(changes: JobChanges): StoreValue[] {
-  warnOfUnknownChanges(changes, 'change(id, changes)');
+  requireOptions('E_JOB', 'change(id, changes)', changes, CHANGE_KINDS);
   const { payload, priority, delayMs, runAt, group, attempts } = changes;
   return [
     payload === undefined ? '' : payloadTextOf(payload),

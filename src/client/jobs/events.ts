@@ -4,7 +4,7 @@
 
 import { EventEmitter } from 'node:events';
 import { anySignal } from '../../base/any-signal.js';
-import { unknownOptionCheck } from '../../base/options.js';
+import { aSignal, requireOptions } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { repeatFor } from '../calls/time-limit.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';
@@ -50,8 +50,6 @@ export interface ReadOptions {
   readonly signal?: AbortSignal;
 }
 
-const warnOfUnknownOptions = unknownOptionCheck<ReadOptions>(['signal']);
-
 /**
  * Emits each job event under its name, and is an async iterable of all future events.
  *
@@ -92,7 +90,7 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
 
   /** All events from now on, in order. */
   read(options: ReadOptions = {}): AsyncGenerator<JobEvent<Result>, void, void> {
-    warnOfUnknownOptions(options, 'read(options)');
+    requireOptions('E_JOB', 'read(options)', options, { signal: aSignal });
     const { signal } = options;
     const stop = anySignal([
       this.#closeController.signal,

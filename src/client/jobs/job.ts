@@ -1,7 +1,14 @@
 // The public job types, and the validation and encoding of new jobs.
 
 import { OperationalError } from '../../base/errors.js';
-import { unknownOptionCheck, warnOnce } from '../../base/options.js';
+import {
+  aBoolean,
+  anObject,
+  anyValue,
+  type OptionKinds,
+  orNull,
+  requireOptions,
+} from '../../base/options.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { epochMsOf, type PointInTime } from '../../platform/iso-time.js';
 import { DETAILS_PREFIX } from './failure-reason.js';
@@ -157,6 +164,7 @@ export function prepareJobTree(
   entropy: Entropy = systemEntropy,
   parent?: ParentLink,
 ): PreparedJob[] {
+  requireOptions('E_JOB', 'enqueue(job)', job, JOB_KINDS, JOB_SYNONYMS);
   const { children = [], parts = 0, evenIfChildrenDie: isTolerant = false } = job;
   if (children.length === 0 && parent === undefined && job.keepResult !== true) {
     return [prepare(job, now, NO_FAILURES, entropy)];
@@ -166,17 +174,18 @@ export function prepareJobTree(
   }
   if (children.length > 0 && job.held === true)
     throw invalidJobError('a job with children cannot be held');
-  const isAwaited = children.map((child) => !isOwnAncestor(child, job, parent));
-  if (isAwaited.includes(false)) warnOnce("a child with its ancestor's id has no effect");
+  for (const child of children) {
+    if (!isOwnAncestor(child, job, parent)) continue;
+    throw invalidJobError(`the child ${child.id} has the id of its ancestor; expected another id`);
+  }
   const ms = job.keepResult === true ? resultMs : 0;
   const part = parent === undefined ? '0' : `${parent.part}${parent.isTolerant ? '?' : ''}`;
-  const link = `${isAwaited.includes(true) ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
+  const link = `${children.length > 0 ? 1 : 0} ${ms} ${part} ${parent?.id ?? ''}`;
   const own = prepare(job, now, NO_FAILURES, entropy, link);
   const others = children.map((child, at) => {
     if ((child as NewJob).idempotencyKey !== undefined) {
       throw invalidJobError('a child job cannot have an idempotencyKey');
     }
-    if (!isAwaited[at]) return [];
     return prepareJobTree(child, now, resultMs, entropy, {
       id: own.id,
       part: parts + at,
@@ -196,31 +205,36 @@ function isOwnAncestor({ id }: NewJob, parent: NewJob, grandparent?: ParentLink)
   return id !== undefined && id === parent.id;
 }
 
-const warnOfUnknownJobOptions = unknownOptionCheck<NewJob>(
-  [
-    'payload',
-    'headers',
-    'priority',
-    'delayMs',
-    'runAt',
-    'held',
-    'attempts',
-    'group',
-    'idempotencyKey',
-    'id',
-    'parts',
-    'keepResult',
-    'children',
-    'evenIfChildrenDie',
-  ],
-  {
-    data: 'payload',
-    jobId: 'id',
-    startAfter: 'runAt',
-    maxAttempts: 'attempts',
-    retries: 'attempts',
-  },
-);
+const JOB_KINDS: OptionKinds<NewJob> = {
+  payload: anyValue,
+  headers: anObject,
+  priority: anyValue,
+  delayMs: anyValue,
+  runAt: anyValue,
+  held: orNull(aBoolean),
+  attempts: anyValue,
+  group: anyValue,
+  idempotencyKey: anyValue,
+  id: anyValue,
+  parts: anyValue,
+  keepResult: orNull(aBoolean),
+  children: { expected: 'an array of jobs', fits: Array.isArray },
+  evenIfChildrenDie: orNull(aBoolean),
+};
+const JOB_SYNONYMS = {
+  data: 'payload',
+  jobId: 'id',
+  startAfter: 'runAt',
+  maxAttempts: 'attempts',
+  retries: 'attempts',
+};
+
+/** Prepares the job that follows a failed one. */
+export function prepareFollower(job: NewJob, now: number, entropy: Entropy): PreparedJob {
+  requireOptions('E_JOB', 'nack(lease, { follower })', job, JOB_KINDS, JOB_SYNONYMS);
+  if (job.children?.length) throw invalidJobError('a follower cannot have children');
+  return prepare(job, now, NO_FAILURES, entropy);
+}
 
 const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
@@ -234,8 +248,6 @@ export function prepare(
 ): PreparedJob {
   const { payload, headers = {}, priority = 5, attempts = 20, idempotencyKey } = job;
   const children = job.children?.length ?? 0;
-  if (children > 0 && link === '') warnOnce('the children of a follower have no effect');
-  warnOfUnknownJobOptions(job, 'enqueue(job)');
   const start = job.held === true ? HELD_UNTIL : encodeStart(job);
   for (const [name, value] of Object.entries(headers)) {
     if (typeof value !== 'string') throw invalidJobError(`header ${name} must be a string`);
@@ -288,9 +300,7 @@ export function encodeStart({
   if (!hasRunAt(runAt)) return delay;
   const time = epochMsOf(runAt);
   if (!Number.isNaN(time)) return `${delay}@${Math.min(Math.max(time, 0), HELD_UNTIL)}`;
-  // Released versions accepted any runAt, so this must not throw. Nor may the job run too early.
-  warnOnce('runAt is not a valid time; such jobs are held until they are released');
-  return HELD_UNTIL;
+  throw invalidJobError(`runAt is ${String(runAt)}; expected a Date, Unix ms or an ISO 8601 time`);
 }
 
 /** The reason, followed by each line of the stack trace after a tab (lua/state.lua). */

@@ -7,14 +7,13 @@ export { JsonText } from './json-text.js';
 export type { Limits } from './limits.js';
 export {
   EnqueueLimitedError,
-  EnqueueLimitedError as EnqueueLimited,
   type Failure,
   JobQueue,
   type QueueOptions,
 } from './queue.js';
 export type { PurgeOptions, RemoveOptions } from './queue-admin.js';
 export type { JobInfo, QueueStats } from './queue-view.js';
-export { NoResultError, NoResultError as NoResult, type ResultOptions } from './results.js';
+export { NoResultError, type ResultOptions } from './results.js';
 export { JobSchedule, type RepeatedJob, type ScheduleOptions } from './schedule.js';
 export { type JobStore, RedisJobStore } from './store.js';
 export { type Handler, JobWorker, LEFT, type WorkerOptions } from './worker.js';

@@ -1,7 +1,7 @@
 // Large values of jobs, such as the body of a message, in keys of their own. They are stored before
 // the job is added, and expire if it never is. From then on they stay until the job is deleted.
 
-import { warnUnlessName, warnUnlessNumber } from '../../base/options.js';
+import { requireName, requireNumber } from '../../base/options.js';
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 
@@ -16,25 +16,26 @@ export class JobParts {
 
   /** Stores a part. Safe to retry, even after the job was added. */
   async put(id: string, part: number, bytes: Buffer, expireMs: number): Promise<void> {
-    await this.#store.command('set', this.#keyOf(id, part), bytes, 'PX', Math.ceil(expireMs), 'NX');
+    const ms = Math.ceil(requireNumber('E_JOB', 'parts.put(id, part, bytes, expireMs)', expireMs));
+    await this.#store.command('set', this.#keyOf(id, part), bytes, 'PX', ms, 'NX');
   }
 
   /** Null if the part does not exist. */
-  get(id: string, part: number): Promise<Buffer | null> {
+  async get(id: string, part: number): Promise<Buffer | null> {
     return this.#store.bytes(this.#keyOf(id, part));
   }
 
   /** Deletes the parts of a job that was not added. */
   async discard(id: string, parts: number): Promise<void> {
-    warnUnlessName('parts.discard(id)', id);
-    warnUnlessNumber('parts.discard(id, parts)', parts);
+    requireName('E_JOB', 'parts.discard(id)', id);
+    requireNumber('E_JOB', 'parts.discard(id, parts)', parts);
     const keys = this.#keys.of({ id, parts, isInline: true });
     if (keys.length > 0) await this.#store.command('unlink', ...keys);
   }
 
   #keyOf(id: string, part: number): string {
-    warnUnlessName("a part's job id", id);
-    warnUnlessNumber("a part's index", part);
+    requireName('E_JOB', "a part's job id", id);
+    requireNumber('E_JOB', "a part's index", part);
     return this.#keys.part(id, typeof part === 'number' ? Math.ceil(part) : part);
   }
 }

@@ -1,12 +1,20 @@
 // Queue administration: bulk job changes, the dead-letter queue, limits and pausing.
 
-import { numberIn, warnOfArgument } from '../../base/options.js';
-import { checkDeletionOptions } from './deletion-options.js';
+import {
+  aBoolean,
+  anyValue,
+  argumentError,
+  type OptionKinds,
+  requireFunction,
+  requireNoOptions,
+  requireNumber,
+  requireOptions,
+} from '../../base/options.js';
 import { checkIdentifier, invalidJobError } from './job.js';
 import { JOURNAL, type Journaled } from './journal.js';
 import type { QueueKeys } from './keys.js';
 import { decodeLimits, encodeLimits, type Limits, limitField, type Scope } from './limits.js';
-import { type JobState, QueueView } from './queue-view.js';
+import { type JobState, QueueView, requireJobState } from './queue-view.js';
 import { forEachJobBatch } from './repair.js';
 import { configure, hold, remove, retry } from './scripts.js';
 import type { QueueSteps } from './steps.js';
@@ -26,14 +34,17 @@ export interface PurgeOptions {
 
 /** The job states that each method deletes: w waiting, l leased, d dead. */
 const DELETED_PLACES = { remove: 'wld', cancel: 'w', purge: 'd' } as const;
+/** The job states that each method makes ready: d dead, w delayed, h held. */
+const READIED_PLACES = { retry: 'dw', hurry: 'w', runNow: 'dwh', release: 'h' } as const;
 const JOBS_PER_BATCH = 500;
 const DEAD_JOBS_PER_PAGE = 4 * JOBS_PER_BATCH;
 
+const REMOVE_KINDS: OptionKinds<RemoveOptions> = { withChildren: aBoolean };
+const PURGE_KINDS: OptionKinds<PurgeOptions> = { olderThanMs: anyValue, withChildren: aBoolean };
+
 /** A single id would otherwise be read as a list of one-letter ids. */
-function listOf(ids: readonly string[], method: string): readonly string[] {
-  if (typeof ids !== 'string') return ids;
-  warnOfArgument(`${method}(ids)`, ids, 'an array, such as [id]');
-  return [ids];
+function requireIds(method: string, ids: readonly string[]): void {
+  if (!Array.isArray(ids)) throw argumentError('E_JOB', `${method}(ids)`, ids, 'an array of ids');
 }
 
 export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
@@ -45,15 +56,11 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   }
 
   /** Removes jobs in any state, including leased. Returns whether each job existed. */
-  remove(ids: readonly string[]): Promise<boolean[]>;
-  remove(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   remove(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'remove', options);
   }
 
   /** Removes jobs that wait for a worker: ready, delayed and held ones. */
-  cancel(ids: readonly string[]): Promise<boolean[]>;
-  cancel(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   cancel(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'cancel', options);
   }
@@ -66,8 +73,9 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     place: JobState,
     change: (ids: readonly string[]) => Promise<readonly boolean[]>,
   ): Promise<number> {
+    requireJobState(place);
+    requireFunction('E_JOB', 'eachIn(state, change)', change);
     const { [place]: total } = await this.stats();
-    if (total === undefined) warnOfArgument('eachIn(state)', place, "a state, such as 'dead'");
     let count = 0;
     let left = 0;
     while (count + left < total) {
@@ -90,41 +98,38 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   /** Removes all current jobs. */
   removeAll(): Promise<void>;
   async removeAll(filter?: unknown): Promise<void> {
-    checkDeletionOptions('removeAll()', filter, [], 'everything');
+    requireNoOptions('E_JOB', 'removeAll()', filter);
     return forEachJobBatch(this.store, this.keys, (ids) => this.remove(ids));
   }
 
   /** Makes dead and delayed jobs ready, and resets the attempts of dead jobs. */
-  retry(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(listOf(ids, 'retry'), (batch) =>
-      this.#steps.each(retry, ['dw', ...batch]),
-    );
+  retry(ids: readonly string[]): Promise<boolean[]>;
+  retry(ids: readonly string[], options?: unknown): Promise<boolean[]> {
+    return this.#move('retry', ids, options);
   }
 
   /** Makes delayed jobs ready immediately. */
-  hurry(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(listOf(ids, 'hurry'), (batch) =>
-      this.#steps.each(retry, ['w', ...batch]),
-    );
+  hurry(ids: readonly string[]): Promise<boolean[]>;
+  hurry(ids: readonly string[], options?: unknown): Promise<boolean[]> {
+    return this.#move('hurry', ids, options);
   }
 
   /** Like retry(), but also releases held jobs. */
-  runNow(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(listOf(ids, 'runNow'), (batch) =>
-      this.#steps.each(retry, ['dwh', ...batch]),
-    );
+  runNow(ids: readonly string[]): Promise<boolean[]>;
+  runNow(ids: readonly string[], options?: unknown): Promise<boolean[]> {
+    return this.#move('runNow', ids, options);
   }
 
   /** Keeps ready and delayed jobs, and jobs with an expired lease, from workers until release(). */
-  hold(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(listOf(ids, 'hold'), (batch) => this.#steps.each(hold, batch));
+  hold(ids: readonly string[]): Promise<boolean[]>;
+  hold(ids: readonly string[], options?: unknown): Promise<boolean[]> {
+    return this.#move('hold', ids, options);
   }
 
   /** Makes held jobs ready. */
-  release(ids: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(listOf(ids, 'release'), (batch) =>
-      this.#steps.each(retry, ['h', ...batch]),
-    );
+  release(ids: readonly string[]): Promise<boolean[]>;
+  release(ids: readonly string[], options?: unknown): Promise<boolean[]> {
+    return this.#move('release', ids, options);
   }
 
   /** Like the method named `change`, but writes journal entries. Not part of the public API. */
@@ -137,42 +142,35 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Retries every job in the dead-letter queue. Returns the number of jobs. */
   retryDead(): Promise<number>;
-  retryDead(filter?: unknown): Promise<number> {
-    if (filter !== undefined) warnOfArgument('retryDead()', filter, 'no argument, or retry(ids)');
+  async retryDead(filter?: unknown): Promise<number> {
+    requireNoOptions('E_JOB', 'retryDead()', filter);
     return this.#changeDeadJobs(0, (ids) => this.retry(ids));
   }
 
   /** Removes jobs that are dead. */
-  purge(ids: readonly string[]): Promise<boolean[]>;
-  purge(ids: readonly string[], options?: RemoveOptions): Promise<boolean[]>;
   purge(ids: readonly string[], options: RemoveOptions = {}): Promise<boolean[]> {
     return this.#remove(ids, 'purge', options);
   }
 
   /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
   async purgeDead(options: PurgeOptions = {}): Promise<number> {
-    // An age of 0 means all dead jobs, however it is read.
-    if ((options as unknown) !== 0) {
-      const reach = options?.olderThanMs === undefined ? 'everything' : 'a selection';
-      checkDeletionOptions('purgeDead(options)', options, ['olderThanMs', 'withChildren'], reach);
-    }
+    requireOptions('E_JOB', 'purgeDead(options)', options, PURGE_KINDS);
     const { olderThanMs = 0, withChildren = false } = options;
-    const ageMs = Math.ceil(numberIn(olderThanMs));
-    if (Number.isNaN(ageMs)) {
-      throw invalidJobError(`olderThanMs must be a number, not ${String(olderThanMs)}`);
-    }
+    const ageMs = Math.ceil(requireNumber('E_JOB', 'purgeDead({ olderThanMs })', olderThanMs));
+    if (ageMs < 0) throw invalidJobError(`olderThanMs is ${ageMs}; expected at least 0`);
     return this.#changeDeadJobs(ageMs, (ids) => this.purge(ids, { withChildren }));
   }
 
   /** Stops leasing jobs to workers until resume(). Enqueueing still works. */
   pause(): Promise<void>;
   async pause(scope?: unknown): Promise<void> {
-    if (scope !== undefined)
-      warnOfArgument('pause()', scope, 'no argument: it pauses the whole queue');
+    requireNoOptions('E_JOB', 'pause()', scope);
     await this.#steps.run(configure, ['paused', '1', '']);
   }
 
-  async resume(): Promise<void> {
+  resume(): Promise<void>;
+  async resume(scope?: unknown): Promise<void> {
+    requireNoOptions('E_JOB', 'resume()', scope);
     await this.#steps.run(configure, ['paused', '0', '']);
   }
 
@@ -184,16 +182,30 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
    * await queue.admin.limit('groups', { rate: { capacity: 10, perSecond: 10 } });
    */
   async limit(scope: Scope, limits: Limits | null): Promise<void> {
-    const group = typeof scope === 'object' ? checkIdentifier('group', scope.group) : '';
     const field = limitField(scope, 'limit(scope)');
+    const group = typeof scope === 'object' ? scope.group : '';
     const text = limits === null ? '' : encodeLimits(limits);
-    if (field !== null && text !== null) await this.#steps.run(configure, [field, text, group]);
+    await this.#steps.run(configure, [field, text, group]);
   }
 
   async limits(scope: Scope): Promise<Limits | null> {
     const field = limitField(scope, 'limits(scope)');
-    const text = field && (await this.store.command('hget', this.keys.named('settings'), field));
+    const text = await this.store.command('hget', this.keys.named('settings'), field);
     return text === null ? null : decodeLimits(String(text));
+  }
+
+  async #move(
+    method: keyof typeof READIED_PLACES | 'hold',
+    ids: readonly string[],
+    options: unknown,
+  ): Promise<boolean[]> {
+    requireIds(method, ids);
+    requireNoOptions('E_JOB', `${method}(ids)`, options);
+    return this.#inBatches(ids, (batch) =>
+      method === 'hold'
+        ? this.#steps.each(hold, batch)
+        : this.#steps.each(retry, [READIED_PLACES[method], ...batch]),
+    );
   }
 
   async #remove(
@@ -202,12 +214,9 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     options: RemoveOptions,
     jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
-    if (typeof ids === 'string') throw invalidJobError('ids must be an array, such as [id]');
-    // Set.forEach() passes the id twice.
-    if ((options as unknown) !== ids[0]) {
-      checkDeletionOptions(`${method}(options)`, options, ['withChildren'], 'named jobs');
-    }
-    const args = [DELETED_PLACES[method], options?.withChildren === false ? '0' : '1'];
+    requireIds(method, ids);
+    requireOptions('E_JOB', `${method}(options)`, options, REMOVE_KINDS);
+    const args = [DELETED_PLACES[method], options.withChildren === false ? '0' : '1'];
     // A batch may remove the jobs of another batch, as descendants.
     const removed = new Set(
       await this.#inBatches(ids, (batch) => this.#removeBatch(batch, args, jobs)),

@@ -1,7 +1,7 @@
 // Read-only access to a queue's statistics and jobs. It uses plain commands instead of scripts,
 // which would go through the Raft log.
 
-import { unknownOptionCheck } from '../../base/options.js';
+import { aBoolean, anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
 import { checkIdentifier, integer, invalidJobError, type Job, type StoredData } from './job.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { HELD_UNTIL, RECENT_MINUTES } from './lua.js';
@@ -115,11 +115,18 @@ const RANGE_BY_STATE = {
   dead: ['dead', '-inf', '+inf'],
 } as const;
 
-const warnOfUnknownRange = unknownOptionCheck<Range>(['offset', 'limit', 'newestFirst'], {
-  start: 'offset',
-  count: 'limit',
-  max: 'limit',
-});
+const RANGE_KINDS: OptionKinds<Range> = {
+  offset: anyValue,
+  limit: anyValue,
+  newestFirst: aBoolean,
+};
+const RANGE_SYNONYMS = { start: 'offset', count: 'limit', max: 'limit' };
+
+export function requireJobState(place: JobState): void {
+  if (Object.hasOwn(RANGE_BY_STATE, place)) return;
+  const states = Object.keys(RANGE_BY_STATE).join(', ');
+  throw invalidJobError(`the state must be one of ${states}, not ${String(place)}`);
+}
 
 export class QueueView<Payload = unknown> {
   protected readonly store: Commands;
@@ -227,11 +234,8 @@ export class QueueView<Payload = unknown> {
 
   /** Like list(), but returns only the job ids. */
   async ids(place: JobState, range: Range): Promise<string[]> {
-    warnOfUnknownRange(range, 'list(state, range)');
-    if (!Object.hasOwn(RANGE_BY_STATE, place)) {
-      const states = Object.keys(RANGE_BY_STATE).join(', ');
-      throw invalidJobError(`the state must be one of ${states}, not ${String(place)}`);
-    }
+    requireOptions('E_JOB', 'list(state, range)', range, RANGE_KINDS, RANGE_SYNONYMS);
+    requireJobState(place);
     const { newestFirst = false } = range;
     const offset = integer('offset', range.offset ?? 0, 0, 2 ** 40);
     const limit = integer('limit', range.limit ?? 100, 1, 1_000);

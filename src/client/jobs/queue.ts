@@ -3,19 +3,22 @@
 
 import { setMaxListeners } from 'node:events';
 import {
+  aBoolean,
   aFunction,
   anObject,
+  anyValue,
+  argumentError,
+  aSignal,
   aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
-  unknownOptionCheck,
-  warnOfArgument,
+  requireNoOptions,
+  requireOptions,
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { argsOf, change, type JobChanges } from './change.js';
-import { checkDeletionOptions } from './deletion-options.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
 import { type BatchTiming, perTurnTiming, type QueueTiming } from './group-commit.js';
@@ -30,7 +33,7 @@ import {
   jobTooLargeError,
   type Lease,
   type NewJob,
-  prepare,
+  prepareFollower,
   type StoredData,
   serializeJobData,
 } from './job.js';
@@ -180,40 +183,42 @@ const OPTION_KINDS: OptionKinds<QueueOptions> = {
   random: aFunction,
 };
 
+const ADD_KINDS: OptionKinds<AddOptions> = { signal: aSignal, evenIfFull: aBoolean };
 /** Other libraries take a job's options as the last argument. */
-const warnOfUnknownAddOptions = unknownOptionCheck<AddOptions>(['signal', 'evenIfFull'], {
+const ADD_SYNONYMS = {
   delay: 'job.delayMs',
   delayMs: 'job.delayMs',
   runAt: 'job.runAt',
   priority: 'job.priority',
   attempts: 'job.attempts',
   jobId: 'job.id',
-});
-const warnOfUnknownLeaseOptions = unknownOptionCheck<LeaseOptions>([
-  'max',
-  'maxBytes',
-  'leaseMs',
-  'waitMs',
-  'signal',
-]);
-const warnOfUnknownFailureOptions = unknownOptionCheck<Failure>([
-  'reason',
-  'stack',
-  'delayMs',
-  'dead',
-  'held',
-  'data',
-  'follower',
-]);
+};
+const LEASE_KINDS: OptionKinds<LeaseOptions> = {
+  max: anyValue,
+  maxBytes: anyValue,
+  leaseMs: anyValue,
+  waitMs: anyValue,
+  signal: aSignal,
+};
+const FAILURE_KINDS: OptionKinds<Failure> = {
+  reason: aString,
+  stack: aString,
+  delayMs: anyValue,
+  dead: aBoolean,
+  held: aBoolean,
+  data: anObject,
+  follower: anObject,
+};
 
-const A_LEASE = 'the leased job, or its { id, token }';
-
-function isLease(given: Lease): boolean {
-  return given?.token !== undefined;
+/** Null if `given` is a lease. */
+function leaseError(call: string, given: Lease): Error | null {
+  if (given?.token !== undefined) return null;
+  return argumentError('E_JOB', call, given, 'the leased job, or its { id, token }');
 }
 
-function warnUnlessLease(call: string, given: Lease): void {
-  if (!isLease(given)) warnOfArgument(call, given, A_LEASE);
+function requireLease(call: string, given: Lease): void {
+  const error = leaseError(call, given);
+  if (error !== null) throw error;
 }
 
 export const LEASE_MS_MAX = 86_400_000;
@@ -310,7 +315,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * @throws EnqueueLimitedError if the enqueue rate limit is exceeded.
    */
   async enqueue(job: NewJob<Payload>, options: AddOptions = {}): Promise<string> {
-    warnOfUnknownAddOptions(options, 'enqueue(job, options)');
+    requireOptions('E_JOB', 'enqueue(job, options)', options, ADD_KINDS, ADD_SYNONYMS);
     return this.#producer.enqueue(job, options);
   }
 
@@ -319,7 +324,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * Earlier batches stay in the queue if one fails, so set job ids to make a retry safe.
    */
   async enqueueAll(jobs: readonly NewJob<Payload>[], options: AddOptions = {}): Promise<string[]> {
-    warnOfUnknownAddOptions(options, 'enqueueAll(jobs, options)');
+    requireOptions('E_JOB', 'enqueueAll(jobs, options)', options, ADD_KINDS, ADD_SYNONYMS);
+    if (!Array.isArray(jobs)) throw argumentError('E_JOB', 'enqueueAll(jobs)', jobs, 'an array');
     return this.#producer.enqueueAll(jobs, options);
   }
 
@@ -347,15 +353,13 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * Deletes a waiting job, and its descendants that nothing else needs. Returns false if the job is
    * running, completed or dead.
    */
-  cancel(id: string): Promise<boolean>;
-  cancel(id: string, options?: RemoveOptions): Promise<boolean>;
   async cancel(id: string, options: RemoveOptions = {}): Promise<boolean> {
     return (await this.admin.cancel([id], options))[0]!;
   }
 
   /** Reports progress to callers awaiting the result. Returns false if the lease is lost. */
   async progress(lease: Lease, value: unknown): Promise<boolean> {
-    warnUnlessLease('progress(lease)', lease);
+    requireLease('progress(lease)', lease);
     const text = JSON.stringify(value) as string | undefined;
     if (text === undefined) throw invalidJobError('progress must be a JSON value');
     return (await this.#steps.run(progress, [lease.id, lease.token, `~${text}`])) === '1';
@@ -378,7 +382,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   /** Leases ready jobs. Call ack(), nack() or release() for each, or use a JobWorker instead. */
   async lease(options: LeaseOptions = {}): Promise<Job<Payload>[]> {
     const { clock } = this.#options;
-    warnOfUnknownLeaseOptions(options, 'lease(options)');
+    requireOptions('E_JOB', 'lease(options)', options, LEASE_KINDS);
     const max = integer('max', options.max ?? 1, 1, 1_000);
     const { maxBytes } = options;
     if (maxBytes !== undefined) integer('maxBytes', maxBytes, 1, Number.MAX_SAFE_INTEGER);
@@ -401,14 +405,15 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /** Extends a lease to `leaseMs` from now. Returns false if the lease is lost. */
-  extend(lease: Lease, leaseMs: number): Promise<boolean> {
-    warnUnlessLease('extend(lease)', lease);
+  async extend(lease: Lease, leaseMs: number): Promise<boolean> {
+    requireLease('extend(lease)', lease);
     return this.#extend(lease, leaseMs);
   }
 
   /** Completes a job and stores `result` if it is wanted. Returns false if the lease is lost. */
   ack(lease: Lease, result?: Result): Promise<boolean> {
-    if (!isLease(lease)) return Promise.reject(invalidJobError(`ack(lease) expects ${A_LEASE}`));
+    const error = leaseError('ack(lease)', lease);
+    if (error !== null) return Promise.reject(error);
     const withheld = this.openLeases.withheldResult(lease);
     this.openLeases.delete(lease);
     const send = (text: string | null): Promise<boolean> => this.#ackBatch.add({ lease, text });
@@ -428,8 +433,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
         'nack(lease, failure) expects a failure such as { reason: error.message }',
       );
     }
-    warnUnlessLease('nack(lease)', lease);
-    warnOfUnknownFailureOptions(failure, 'nack(lease, failure)');
+    requireLease('nack(lease)', lease);
+    requireOptions('E_JOB', 'nack(lease, failure)', failure, FAILURE_KINDS);
     const { backoffMs, backoffMaxMs, random } = this.#options;
     const { delayMs, dead = false, held = false } = failure;
     if (held && !dead) return this.#endLease(lease, 'retry', [HELD_UNTIL, HELD_UNTIL, 1], failure);
@@ -441,8 +446,10 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /** Requeues a job without using up an attempt. Returns false if the lease is lost. */
-  async release(lease: Lease): Promise<boolean> {
-    warnUnlessLease('release(lease)', lease);
+  release(lease: Lease): Promise<boolean>;
+  async release(lease: Lease, options?: unknown): Promise<boolean> {
+    requireNoOptions('E_JOB', 'release(lease)', options);
+    requireLease('release(lease)', lease);
     return (await this.#endLease(lease, 'release', [0, 0, 1], { reason: '' })) !== 'lost';
   }
 
@@ -480,8 +487,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * queue has jobs. The next enqueue recreates the queue.
    */
   async delete(options: { onlyEmpty?: boolean | undefined } = {}): Promise<boolean> {
-    const reach = options?.onlyEmpty ? 'a selection' : 'everything';
-    checkDeletionOptions('delete(options)', options, ['onlyEmpty'], reach);
+    requireOptions('E_JOB', 'delete(options)', options, { onlyEmpty: aBoolean });
     const { onlyEmpty = false } = options;
     for (let attempt = 0; attempt < DELETE_ATTEMPTS_MAX; attempt += 1) {
       if (!onlyEmpty) await this.admin.removeAll();
@@ -561,7 +567,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     const { id, token, keepsResult, children } = lease;
     const args = [token, what, ...delay, encodeFailure(reason, stack)];
     args.push(data === undefined ? '' : serializeJobData(data, { keepsResult, children }));
-    const next = follower && prepare(follower, this.clock.now(), undefined, entropyOf(this.#store));
+    const next = follower && prepareFollower(follower, this.clock.now(), entropyOf(this.#store));
     this.openLeases.delete({ id, token });
     const reply = await this.#steps.run(
       nack,

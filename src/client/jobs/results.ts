@@ -2,7 +2,13 @@
 // polling as a fallback for lost events.
 
 import { OperationalError } from '../../base/errors.js';
-import { unknownOptionCheck } from '../../base/options.js';
+import {
+  aFunction,
+  anyValue,
+  aSignal,
+  type OptionKinds,
+  requireOptions,
+} from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { isTemporary } from '../calls/repeat.js';
 import type { EventFeed, StoredEvent } from './event-feed.js';
@@ -51,10 +57,12 @@ export const WAIT_MS_MAX = 86_400_000;
 /** Encodes a result that a worker sends only if the store asks for it (lua/ack.lua). */
 export const WITHHELD = '?';
 
-const warnOfUnknownOptions = unknownOptionCheck<ResultOptions>(['waitMs', 'signal', 'onProgress'], {
-  timeout: 'waitMs',
-  timeoutMs: 'waitMs',
-});
+const OPTION_KINDS: OptionKinds<ResultOptions> = {
+  waitMs: anyValue,
+  signal: aSignal,
+  onProgress: aFunction,
+};
+const SYNONYMS = { timeout: 'waitMs', timeoutMs: 'waitMs' };
 
 /** Encodes a result for the store (lua/following.lua). */
 export function encodeResult(result: unknown): string {
@@ -105,7 +113,7 @@ export class JobResults {
   }
 
   wait(id: string, options: ResultOptions): Promise<unknown> {
-    warnOfUnknownOptions(options, 'result(id, options)');
+    requireOptions('E_JOB', 'result(id, options)', options, OPTION_KINDS, SYNONYMS);
     const { waitMs = 30_000, signal, onProgress } = options;
     checkIdentifier('id', id);
     integer('waitMs', waitMs, 0, WAIT_MS_MAX);

@@ -5,13 +5,13 @@ import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
   aFunction,
   anObject,
+  argumentError,
   aSignal,
   aString,
   checkOptions,
   numberFrom,
   type OptionKinds,
   oneOf,
-  warnOnce,
 } from '../../base/options.js';
 import { type CronTimes, cronTimes, intervalTimes } from '../../platform/calendar.js';
 import type { Clock, Timer } from '../../platform/clock.js';
@@ -174,9 +174,11 @@ export class JobSchedule<Payload = unknown, Result = unknown> {
   }
 
   #prepareJob(at: number): PreparedJob {
-    const job: NewJob = { ...this.#buildJob(at), id: jobIdForRun(this.name, at) };
-    if (job.children?.length) warnOnce('the children of a scheduled job have no effect');
-    return prepareJobTree({ ...job, children: [] }, at, this.#queue.resultMs)[0]!;
+    const job: NewJob = this.#buildJob(at);
+    if (!anObject.fits(job)) throw argumentError('E_JOB', 'a schedule', job, 'a job');
+    if (job.children?.length) throw invalidJobError('a scheduled job cannot have children');
+    if (job.id !== undefined) throw invalidJobError('a scheduled job cannot have an id of its own');
+    return prepareJobTree({ ...job, id: jobIdForRun(this.name, at) }, at, this.#queue.resultMs)[0]!;
   }
 }
 

@@ -2,7 +2,6 @@
 
 import { hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { parseInfo } from '../../base/info-reply.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { libraryClock } from '../../platform/library-clock.js';
@@ -68,19 +67,12 @@ export function pollIntervalMs({ isAlone = false }: JobStore): number {
   return isAlone ? 3_600_000 : LOOK_MS;
 }
 
-/**
- * The store's clock, in ms. Falls back to INFO for users who may not run TIME, such as the
- * `readonly` users that 0.2.0 created, and to the local clock if they may run neither.
- */
+/** The store's clock, in ms. A user who may not run TIME, such as a reader, gets the local one. */
 export async function storeTime(store: Pick<JobStore, 'command' | 'clock'>): Promise<number> {
   const time = await store.command('time').catch(nullIfDenied);
-  if (time !== null) {
-    const [seconds, micros] = time as readonly [string, string];
-    return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
-  }
-  const info = await store.command('info', 'server').catch(nullIfDenied);
-  const micros = parseInfo(info).server_time_usec;
-  return micros === undefined ? clockOf(store).now() : Math.floor(Number(micros) / 1_000);
+  if (time === null) return clockOf(store).now();
+  const [seconds, micros] = time as readonly [string, string];
+  return Number(seconds) * 1_000 + Math.floor(Number(micros) / 1_000);
 }
 
 export function nullIfDenied(error: unknown): null {

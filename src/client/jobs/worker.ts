@@ -9,10 +9,9 @@ import {
   aString,
   checkOptions,
   numberFrom,
-  numberIn,
   type OptionKinds,
-  warnOfArgument,
-  warnUnlessFunction,
+  requireFunction,
+  requireNumber,
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
@@ -114,7 +113,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
       options,
       OPTION_KINDS,
     );
-    warnUnlessFunction('new JobWorker(queue, handler)', handler);
+    requireFunction('E_JOB', 'new JobWorker(queue, handler)', handler);
     const { leaseMs } = { ...DEFAULTS, ...given };
     const { clock } = queue;
     const onError = guardErrorCallback(given.onError ?? DEFAULTS.onError);
@@ -136,8 +135,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
    * released without using up an attempt. Call it again to wait for handlers that still run.
    */
   async stop(drainMs = DRAIN_MS): Promise<void> {
-    const isDuration = !Number.isNaN(numberIn(drainMs));
-    if (!isDuration) warnOfArgument('stop(drainMs)', drainMs, 'a number of milliseconds');
+    const waitMs = requireNumber('E_JOB', 'stop(drainMs)', drainMs);
     this.#stopController.abort();
     this.#wakeLeaseLoop();
     this.#isolation.stop();
@@ -145,7 +143,7 @@ export class JobWorker<Payload = unknown, Result = unknown> {
     // The wait is bounded because a lease request keeps retrying while the store is down.
     await settledWithin(clock, this.#leaseLoop, ABORT_MS);
     const ended = Promise.all(this.#activeAttempts.values()).finally(() => this.#presence.close());
-    if (await settledWithin(clock, ended, isDuration ? drainMs : DRAIN_MS)) return;
+    if (await settledWithin(clock, ended, waitMs)) return;
     this.#abortCompleted ??= this.#abortAttempts(ended);
     await this.#abortCompleted;
   }

@@ -22,7 +22,7 @@ export class LibraryCalls implements LimitCalls {
   readonly #store: JobStore;
   readonly #clock: Clock;
   readonly #backgroundClock: Pick<Clock, 'monotonic' | 'after'>;
-  readonly #stepPrefixes: readonly string[];
+  readonly #stepPrefix: string;
   #pendingCalls = 0;
   #endedCalls = 0;
   /** Ends with the next call that ends. */
@@ -32,7 +32,7 @@ export class LibraryCalls implements LimitCalls {
     const clock = clockOf(store);
     this.#store = store;
     this.#clock = clock;
-    this.#stepPrefixes = [`${prefix}_step:`];
+    this.#stepPrefix = `${prefix}_step:`;
     this.#backgroundClock = {
       monotonic: () => clock.monotonic(),
       after(ms, run) {
@@ -43,8 +43,8 @@ export class LibraryCalls implements LimitCalls {
     };
   }
 
-  stepPrefixes(): readonly string[] {
-    return this.#stepPrefixes;
+  stepPrefix(): string {
+    return this.#stepPrefix;
   }
 
   async script(

@@ -1,6 +1,5 @@
 // Runs the scripts that include lua/limit-step.lua exactly once, however long the store takes.
 
-import { hasErrorCode } from '../../base/error-replies.js';
 import type { Script } from '../jobs/lua.js';
 import type { StoreValue } from '../jobs/store.js';
 
@@ -17,8 +16,8 @@ export interface LimitCalls {
   waitFor(work: Promise<unknown>, withinMs?: number): Promise<boolean>;
   /** Resolves when the store has no outage, however long that takes. */
   afterOutage(): Promise<void>;
-  /** The prefixes to try for a step key. The next one is used if an ACL denies one. */
-  stepPrefixes(): readonly string[];
+  /** The prefix of the step keys. */
+  stepPrefix(): string;
 }
 
 export class LimitSteps {
@@ -28,8 +27,6 @@ export class LimitSteps {
   readonly #freeCallerIds: number[] = [];
   #callerCount = 0;
   #stepNumber = 0;
-  /** The step key prefix that the store last accepted. */
-  #allowedPrefix = '';
 
   /** `owner` is unique to this process. */
   constructor(calls: LimitCalls, owner: string) {
@@ -40,33 +37,11 @@ export class LimitSteps {
   async run(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<string> {
     const caller = this.#freeCallerIds.pop() ?? ++this.#callerCount;
     const allArgs = [++this.#stepNumber, ...args];
-    let denial: unknown;
+    const allKeys = [`${this.#calls.stepPrefix()}${this.#owner}.${caller}`, ...keys];
     try {
-      for (const prefix of this.#stepPrefixes()) {
-        try {
-          const allKeys = [`${prefix}${this.#owner}.${caller}`, ...keys];
-          const reply = await this.#calls.script(
-            script,
-            allKeys,
-            allArgs,
-            Number.POSITIVE_INFINITY,
-          );
-          this.#allowedPrefix = prefix;
-          return String(reply);
-        } catch (error) {
-          if (!hasErrorCode(error, 'NOPERM')) throw error;
-          denial ??= error;
-        }
-      }
-      throw denial;
+      return String(await this.#calls.script(script, allKeys, allArgs, Number.POSITIVE_INFINITY));
     } finally {
       this.#freeCallerIds.push(caller);
     }
-  }
-
-  #stepPrefixes(): readonly string[] {
-    const all = this.#calls.stepPrefixes();
-    const allowed = this.#allowedPrefix;
-    return all.includes(allowed) ? [allowed, ...all.filter((each) => each !== allowed)] : all;
   }
 }

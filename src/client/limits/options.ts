@@ -5,12 +5,10 @@ import {
   aFunction,
   aString,
   checkOptions,
-  kindOf,
   type OptionKinds,
   oneOf,
   wholeFrom,
 } from '../../base/options.js';
-import { didYouMean } from '../../base/suggest.js';
 import { ALGORITHMS, type Algorithm, COUNTER_SUFFIXES, type LimitRule } from './rule.js';
 
 /** `max` calls per `perMs`, for each key. */
@@ -93,38 +91,30 @@ const OPTION_KINDS: OptionKinds<AllOptions> = {
 };
 
 /** The names that other rate limiters use. */
-const SYNONYMS = new Map([
-  ['points', 'max'],
-  ['limit', 'max'],
-  ['per', 'perMs'],
-  ['duration', 'perMs'],
-  ['window', 'perMs'],
-  ['windowMs', 'perMs'],
-  ['lockout', 'lockoutMs'],
-  ['blockDuration', 'lockoutMs'],
-  ['timeout', 'timeoutMs'],
-  ['keyPrefix', 'prefix'],
-  ['keyGenerator', 'key'],
-  ['handler', 'onRefused'],
-]);
+const SYNONYMS = {
+  points: 'max',
+  limit: 'max',
+  per: 'perMs',
+  duration: 'perMs',
+  window: 'perMs',
+  windowMs: 'perMs',
+  lockout: 'lockoutMs',
+  blockDuration: 'lockoutMs',
+  timeout: 'timeoutMs',
+  keyPrefix: 'prefix',
+  keyGenerator: 'key',
+  handler: 'onRefused',
+};
 
 export function limiterError(message: string): OperationalError {
   return new OperationalError('E_CONFIG', message);
 }
 
-/** An unknown option is an error, because a misspelt lockout would leave a login unprotected. */
 export function checkStrictly<T extends object>(
   given: Partial<T>,
   kinds: OptionKinds<T>,
 ): Partial<T> {
-  const known = Object.keys(kinds);
-  const names = kindOf(given) === 'an object' ? Object.keys(given) : [];
-  const unknown = names.find((name) => !known.includes(name));
-  if (unknown !== undefined) {
-    const hint = didYouMean(SYNONYMS.get(unknown) ?? unknown, known);
-    throw limiterError(`there is no option "${unknown}"${hint}; expected ${known.join(', ')}`);
-  }
-  return checkOptions('E_CONFIG', 'a rate limiter', given, kinds);
+  return checkOptions('E_CONFIG', 'a rate limiter', given, kinds, SYNONYMS);
 }
 
 export function checkLimiterOptions(options: RateLimiterOptions): CheckedLimiterOptions {

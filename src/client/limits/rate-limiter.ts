@@ -9,7 +9,7 @@
 
 import { hash } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
-import { kindOf, type OptionKinds, wholeFrom } from '../../base/options.js';
+import { kindOf, type OptionKinds, requireNoOptions, wholeFrom } from '../../base/options.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
 import { LibraryCalls } from './library-calls.js';
 import { Limiter } from './limiter.js';
@@ -102,7 +102,9 @@ export class RateLimiter {
    * Clears the key's counters and lockouts. Resolves with false if the store has not confirmed that
    * in time. During an outage, the reset is completed in the background.
    */
-  async reset(key: RateLimitKey): Promise<boolean> {
+  reset(key: RateLimitKey): Promise<boolean>;
+  async reset(key: RateLimitKey, options?: unknown): Promise<boolean> {
+    requireNoOptions('E_CONFIG', 'reset(key)', options);
     const { limiter } = this.#shared;
     const reset = limiter.reset(this.#unitsOf(key));
     const answer = await limiter.waitFor(reset, this.#options.timeoutMs);
@@ -209,7 +211,7 @@ export class RateLimiter {
  */
 function digestOf(what: string, key: unknown): string {
   if (typeof key !== 'string' && !Number.isFinite(key)) {
-    throw limiterError(`${what} is ${Number.isNaN(key) ? 'NaN' : kindOf(key)}; expected a string`);
+    throw limiterError(`${what} is ${kindOf(key)}; expected a string`);
   }
   return hash('sha256', String(key)).slice(0, DIGEST_LENGTH);
 }

@@ -11,17 +11,12 @@ export function limitCalls(calls: CallPolicy, namespace: string, prefix: () => s
       (Number.isFinite(ms) ? calls.owedFor(ms) : calls.owed).script(script, keys, args),
     waitFor: (work, withinMs) => calls.waitFor(work, prefix(), withinMs),
     afterOutage: () => calls.afterOutage(prefix()),
-    stepPrefixes: () => stepPrefixes(namespace, prefix(), calls.store.isCluster),
+    stepPrefix: () => stepPrefix(namespace, prefix(), calls.store.isCluster),
   };
 }
 
-/**
- * Operators list the counters by their prefix, so the first choice avoids it if the slot allows.
- * The others are for ACLs that were written for 0.6.0, which had no step keys: they allow the
- * counters' prefix, or at least its `_settled:` keys.
- */
-function stepPrefixes(namespace: string, prefix: string, isCluster: boolean): string[] {
+/** Operators list the counters by their prefix, so the step keys avoid it if the slot allows. */
+function stepPrefix(namespace: string, prefix: string, isCluster: boolean): string {
   const apart = `${namespace}{l}:`;
-  const isSameSlot = !isCluster || keySlot(apart) === keySlot(prefix);
-  return [...(isSameSlot ? [`${apart}step:`] : []), `${prefix}_step:`, `${prefix}_settled:step:`];
+  return !isCluster || keySlot(apart) === keySlot(prefix) ? `${apart}step:` : `${prefix}_step:`;
 }

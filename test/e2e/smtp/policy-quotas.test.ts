@@ -87,7 +87,11 @@ function drainQuota(more: Attributes = {}, port = servers.at(-1)!.port): Promise
 }
 
 describe.skipIf(IS_CLUSTER)('with a restricted store user', () => {
-  const COMMON_KEYS = ['helios:mail:policy:*', 'helios:mail:{cluster}:limit-overrides'];
+  const COMMON_KEYS = [
+    'helios:mail:policy:*',
+    'helios:mail:{cluster}:limit-overrides',
+    'helios:mail:{l}:step:*',
+  ];
   const OWN_KEYS = ['quota:*', '_settled:*', '_counted:*'].map((key) => `elemta:ratelimit:${key}`);
 
   /** Returns the flag that logs in as this user. */

@@ -5,7 +5,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { isErrorReply } from '../../../src/base/error-replies.js';
-import { emittedWarnings } from '../../../src/base/options.js';
 import * as connection from '../../../src/client/connection/connect-store.js';
 import * as coordination from '../../../src/client/coordination/exports.js';
 import * as jobs from '../../../src/client/jobs/jobs.js';
@@ -16,8 +15,8 @@ import { fieldsOf, type MethodSignature, signaturesOf, type TypedName } from './
 
 const LIBRARIES = { ...jobs, ...coordination, ...connection, ...testing };
 /** Exports that take no options: errors, constants, and stores, which only the libraries call. */
-const WITHOUT_OPTIONS = /Error$|^(?:NoResult|EnqueueLimited|TooFewCopies|LEFT|JsonText)$|JobStore$/;
-/** These throw instead of warning; unit/client/limits has their mistakes. */
+const WITHOUT_OPTIONS = /Error$|^(?:LEFT|JsonText)$|JobStore$/;
+/** unit/client/limits has the mistakes of these. */
 const RATE_LIMITS = ['RateLimiter', 'rateLimit', 'clientAddress'];
 /** Members and parameters that are typed for the libraries' own use, or that Node.js implements. */
 const INTERNAL_METHODS =
@@ -128,10 +127,9 @@ function mistakesIn(parameter: TypedName, at: number, file: string): Mistake[] {
   return [
     mistake('misplaced', name, misplace),
     ...(isNumber(parameter) ? [mistake('fractional', name, (valid) => Number(valid) + 0.5)] : []),
-    // A library warns of each name only once.
     ...fields.map((field) =>
       mistake('misspelt', `${name}.${field.name}`, (valid) =>
-        withField(`${field.name}${fixtureCount}`, 1)(valid),
+        withField(`${field.name}2`, 1)(valid),
       ),
     ),
     ...fields
@@ -172,7 +170,6 @@ async function tryCall(subject: string, method: MethodSignature, mistake: Mistak
   if (mistake.kind !== 'none') args[mistake.at] = mistake.change(args[mistake.at]);
   const callee = Reflect.get(target as object, isExport ? subject : method.name);
   const warnings: string[] = [];
-  emittedWarnings.clear();
   storeErrors.length = 0;
   vi.spyOn(process, 'emitWarning').mockImplementation((text) => void warnings.push(String(text)));
   let error: (Error & { code?: string }) | undefined;
@@ -234,7 +231,9 @@ describe.each(Object.entries(SUBJECTS))('%s', (subject, [path]) => {
         check([isRefused ? undefined : error, warnings, storeErrors]).toEqual([undefined, [], []]);
         continue;
       }
-      check(error !== undefined || warnings.length > 0).toBe(true);
+      check([error instanceof Error, warnings, storeErrors]).toEqual([true, [], []]);
+      const option = /^misspelt \w+\.(\w+)$/.exec(mistake.title)?.[1];
+      if (option !== undefined) check(error?.message).toContain(`"${option}2"`);
       if (isDeletion) check([error?.code, dead]).toEqual(['E_JOB', 1]);
     }
   });

@@ -1,17 +1,14 @@
 --- Names the keys of a lock, and makes the call run at most once. A caller has one call in flight,
 --- with a rising number. A repeat gets the recorded reply, and a superseded call does nothing.
---- A caller whose ACL denies them leaves out WAITERS and ALIVE, or LAST_CALL too.
 --- include own
 local LOCK, TOKENS, LAST_CALL, WAITERS, ALIVE = unpack(KEYS)
 local callNumber, owner = ARGV[1], ARGV[2]
 own(LOCK, 'string')
-if LAST_CALL then
-  own(LAST_CALL, 'string')
-  local lastNumber, lastReply = string.match(call('GET', LAST_CALL) or '', '^(%d+) (.*)$')
-  if lastNumber and tonumber(lastNumber) >= tonumber(callNumber) then return lastReply end
-end
+own(LAST_CALL, 'string')
+local lastNumber, lastReply = string.match(call('GET', LAST_CALL) or '', '^(%d+) (.*)$')
+if lastNumber and tonumber(lastNumber) >= tonumber(callNumber) then return lastReply end
 local function done(reply)
-  if LAST_CALL then call('SET', LAST_CALL, callNumber .. ' ' .. reply, 'PX', LATE_CALL_MS) end
+  call('SET', LAST_CALL, callNumber .. ' ' .. reply, 'PX', LATE_CALL_MS)
   return reply
 end
 local held = call('GET', LOCK)

@@ -34,7 +34,7 @@ local function keepWaiting()
   call('PEXPIRE', WAITERS, WAITER_MS)
   return call('ZRANK', WAITERS, owner)
 end
-if waits and WAITERS and (held or call('EXISTS', WAITERS) == 1) then
+if waits and (held or call('EXISTS', WAITERS) == 1) then
   local ahead = keepWaiting()
   if held or ahead > 0 then return done('-' .. ahead .. ' ' .. ticket) end
   removeWaiters(owner)

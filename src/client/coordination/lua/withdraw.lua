@@ -3,5 +3,5 @@
 --- include lock-step
 --- role: drains
 if holder == owner then call('DEL', LOCK) end
-if WAITERS and call('EXISTS', WAITERS) == 1 then removeWaiters(owner) end
+if call('EXISTS', WAITERS) == 1 then removeWaiters(owner) end
 return done('')

@@ -1,8 +1,7 @@
-// Locks work under every ACL that was enough before they were served in order.
+// Locks under an ACL that lists single commands and keys.
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { emittedWarnings } from '../../../../src/base/options.js';
 import { Locks } from '../../../../src/client/coordination/locks.js';
 import { RedisJobStore } from '../../../../src/client/jobs/store.js';
 import { eventually } from '../../../harness/waiting.js';
@@ -10,19 +9,15 @@ import { SERVERS, type TestServer } from '../jobs/test-store.js';
 
 const KEY = '{cluster}:lock:x';
 const FEWEST_COMMANDS = '+eval +evalsha +time +type +get +set +del +exists +incr';
-const FEWEST_KEYS = `~${KEY} ~${KEY}:allow-oom ~{cluster}:tokens`;
 
 describe.each(SERVERS)('on %s', (_, start) => {
   let server: TestServer;
 
   beforeAll(async () => {
     server = await start();
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    return () => warn.mockRestore();
   });
   afterAll(() => server.close());
   beforeEach(async () => {
-    emittedWarnings.clear();
     await server.store.redis.flushall();
   });
 
@@ -35,41 +30,23 @@ describe.each(SERVERS)('on %s', (_, start) => {
     return new RedisJobStore(redis);
   }
 
-  it.each([
-    `~* ${FEWEST_COMMANDS}`,
-    '~* +@all -zrank',
-    `~${KEY}* ~{cluster}:tokens +@all`,
-    `${FEWEST_KEYS} ${FEWEST_COMMANDS}`,
-  ])('a user with %s shares a lock with an unrestricted one', async (rules) => {
-    const limited = new Locks(await storeWith(rules), '');
-    const unlimited = new Locks(server.store, '');
-    const first = await unlimited.acquire('x', 60_000);
-    expect(await limited.acquire('x', 60_000, { waitMs: 20 })).toBeNull();
-    let holders = 0;
-    const all = [limited, unlimited, limited, unlimited].map((locks) =>
-      locks.hold('x', async (lock) => {
-        expect(++holders).toBe(1);
-        expect(await lock.extend(60_000)).toBe(true);
-        holders -= 1;
-      }),
-    );
-    await first!.release();
-    await Promise.all(all);
-    expect([...emittedWarnings]).toEqual([expect.stringContaining('not served in order')]);
+  it('a user who may not write the keys of waiters is refused', async () => {
+    const keys = `~${KEY} ~${KEY}:allow-oom ~{cluster}:tokens`;
+    const locks = new Locks(await storeWith(`${keys} +@all`), '');
+    await expect(locks.acquire('x', 60_000)).rejects.toThrow('NOPERM');
   });
 
   it('a burst of waiters sends its first request alone', async () => {
-    const store = await storeWith(`${FEWEST_KEYS} ${FEWEST_COMMANDS}`);
+    const store = await storeWith('~* +@all');
     const script = vi.spyOn(store, 'script');
     const locks = new Locks(store, '');
-    await Promise.all(Array.from({ length: 20 }, () => locks.hold('x', () => {})));
-    expect(script.mock.calls.map(([, keys]) => keys.length).filter((count) => count > 2)).toEqual([
-      5, 3,
-    ]);
+    const all = Array.from({ length: 20 }, () => locks.hold('x', () => {}));
+    expect(script).toHaveBeenCalledTimes(1);
+    await Promise.all(all);
   });
 
-  it('a late request of a restricted user does not shorten its lock', async () => {
-    const store = await storeWith(`${FEWEST_KEYS} ${FEWEST_COMMANDS}`);
+  it('a late request does not shorten its lock', async () => {
+    const store = await storeWith('~* +@all');
     const script = vi.spyOn(store, 'script');
     const lock = await new Locks(store, '').acquire('x', 60_000);
     const request = script.mock.lastCall!;
@@ -91,6 +68,5 @@ describe.each(SERVERS)('on %s', (_, start) => {
     );
     await lock!.release();
     await waiting;
-    expect([...emittedWarnings]).toEqual([]);
   });
 });

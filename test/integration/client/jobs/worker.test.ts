@@ -215,12 +215,14 @@ it('a queue times out while its store is unavailable', async () => {
   const patient = new JobQueue(new RedisJobStore(redis), 'q', { timeoutMs: 3_600_000 });
   const leaving = new AbortController();
   const adding = [
-    patient.enqueue({ payload: 1 }, leaving),
-    patient.enqueueAll([{ payload: 1 }], leaving),
+    patient.enqueue({ payload: 1 }, { signal: leaving.signal }),
+    patient.enqueueAll([{ payload: 1 }], { signal: leaving.signal }),
   ];
   leaving.abort(new Error('enough'));
   for (const each of adding) await expect(each).rejects.toThrow('enough');
-  await expect(patient.enqueue({ payload: 1 }, leaving)).rejects.toThrow('enough');
+  await expect(patient.enqueue({ payload: 1 }, { signal: leaving.signal })).rejects.toThrow(
+    'enough',
+  );
   redis.disconnect();
 });
 

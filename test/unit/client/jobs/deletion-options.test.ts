@@ -1,8 +1,6 @@
-// Which unknown arguments stop a deletion or keep a limit, and which only cause a warning.
+// A call that changes or removes jobs refuses an argument that it does not understand.
 
-import { Readable } from 'node:stream';
-import { beforeEach, expect, it, vi } from 'vitest';
-import { emittedWarnings } from '../../../../src/base/options.js';
+import { beforeEach, expect, it } from 'vitest';
 import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { MemoryJobStore, TestClock } from '../../../../src/testing/exports.js';
 
@@ -14,12 +12,7 @@ beforeEach(async () => {
   await queue.enqueueAll(['a', 'b'].map((id) => ({ id, payload: 0 })));
   await queue.nack((await queue.lease())[0]!, { reason: 'declined', dead: true });
   await clock.advance(10);
-  emittedWarnings.clear();
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  return () => {
-    queue.close();
-    warn.mockRestore();
-  };
+  return () => queue.close();
 });
 
 const CALLS = {
@@ -34,25 +27,17 @@ async function jobsLeft(): Promise<number> {
   return ready + dead;
 }
 
-it.each<[keyof typeof CALLS, unknown, number]>([
-  ['delete', { force: true }, 0],
-  ['removeAll', { force: true }, 0],
-  ['cancel', 'the customer asked', 1],
-  ['cancel', new Error('too late'), 1],
-  ['cancel', { reason: 'duplicate', by: 'ann' }, 1],
-  ['purgeDead', { olderThanMs: 5, name: 'nightly', everyMs: 9 }, 1],
-  ['purgeDead', { olderThanMs: 50, name: 'nightly' }, 2],
-  ['purgeDead', { olderThanMs: 5, dryRun: false }, 1],
-])('%s with %j warns and proceeds', async (method, given, left) => {
-  await CALLS[method](given as never);
-  expect([await jobsLeft(), emittedWarnings.size > 0]).toEqual([left, true]);
-});
-
 it.each<[keyof typeof CALLS, unknown]>([
   ['delete', { onlyEmtpy: true }],
   ['delete', { force: false }],
   ['delete', { force: true, dryRun: true }],
   ['delete', true],
+  ['delete', { onlyEmpty: 'yes' }],
+  ['cancel', { withChildren: 'false' }],
+  ['purgeDead', { olderThanMs: 5, tenant_id: 7 }],
+  ['purgeDead', { olderThanMs: -1 }],
+  ['purgeDead', new Date(0)],
+  ['purgeDead', new Map([['olderThanMs', 50]])],
   ['removeAll', { tenant: 'acme' }],
   ['removeAll', 'dead'],
   ['cancel', { withChildern: false }],
@@ -67,27 +52,39 @@ it.each<[keyof typeof CALLS, unknown]>([
   ['purgeDead', { olderThanMs: 5, reason: 'timeout' }],
   ['purgeDead', { olderThanMs: 5, dryRun: true }],
 ])('%s with %j throws and deletes nothing', async (method, given) => {
-  await expect(CALLS[method](given as never)).rejects.toThrow('Nothing was deleted');
+  await expect(CALLS[method](given as never)).rejects.toMatchObject({ code: 'E_JOB' });
   expect(await jobsLeft()).toBe(2);
 });
 
-it('deletions can be passed to the map() of arrays and streams', async () => {
-  expect(await Promise.all([['a']].map(queue.admin.purge, queue.admin))).toEqual([[true]]);
-  const cancel: (id: string) => Promise<boolean> = queue.cancel.bind(queue);
-  expect(await Readable.from(['b']).map(cancel).toArray()).toEqual([true]);
-  expect(await Promise.all(['b'].map(queue.cancel, queue))).toEqual([false]);
+it.each(Object.keys(CALLS))('%s ignores an option that is undefined', async (method) => {
+  await CALLS[method as keyof typeof CALLS]({ tenant: undefined } as never);
+  expect(await jobsLeft()).toBeLessThan(2);
 });
 
-it.each<[unknown, object]>([
-  [{ name: 'unlimited' }, {}],
-  [{ name: 'unlimited', price: 90, date: 'today' }, {}],
-  [{ concurrancy: 3 }, { concurrency: 1 }],
-  [{ name: 'basic', maxConcurrent: 3 }, { concurrency: 1 }],
-  [{ name: 'basic', rat: { capacity: 1, perSecond: 1 } }, { concurrency: 1 }],
-  [{ slots: 3 }, { concurrency: 1 }],
-  [3, { concurrency: 1 }],
-])('the limits %j warn and leave %j', async (given, left) => {
+it.each<[keyof JobQueue['admin'], unknown[]]>([
+  ['retry', [['a']]],
+  ['runNow', [['a']]],
+  ['hurry', [['b']]],
+  ['hold', [['b']]],
+  ['release', [['b']]],
+  ['retryDead', []],
+  ['pause', []],
+  ['resume', []],
+])('%s refuses options, since it has none', async (method, args) => {
+  const before = await queue.admin.stats();
+  const call = Reflect.apply(queue.admin[method], queue.admin, [...args, { group: 'g' }]);
+  await expect(call).rejects.toThrow('has no option "group"');
+  expect(await queue.admin.stats()).toEqual(before);
+});
+
+it.each<unknown>([
+  { name: 'unlimited' },
+  { concurrancy: 3 },
+  { rate: { capacity: 1, perSecond: 1, burst: 2 } },
+  3,
+  false,
+])('the limits %j throw and leave the old ones', async (given) => {
   await queue.admin.limit('queue', { concurrency: 1 });
-  await queue.admin.limit('queue', given as never);
-  expect([await queue.admin.limits('queue'), emittedWarnings.size > 0]).toEqual([left, true]);
+  await expect(queue.admin.limit('queue', given as never)).rejects.toMatchObject({ code: 'E_JOB' });
+  expect(await queue.admin.limits('queue')).toEqual({ concurrency: 1 });
 });

@@ -101,43 +101,39 @@ it('an empty runAt does not hold the job', async () => {
   expect(warnings).toEqual([]);
 });
 
-it("runAt follows the store's clock, and an invalid time holds the job", async () => {
+it("runAt follows the store's clock, and an invalid time throws", async () => {
   const producer = new JobQueue(store, 'q', { clock: new TestClock(0) });
   const tomorrow = new Date(clock.now() + DAY);
-  const times = [tomorrow, tomorrow.getTime(), tomorrow.toISOString(), 'soon'];
+  const times = [tomorrow, tomorrow.getTime(), tomorrow.toISOString()];
   await producer.enqueueAll(times.map((runAt) => ({ payload: 0, runAt })));
   await clock.advance(DAY - 1);
   expect(await queue.lease()).toEqual([]);
   await clock.advance(1);
   expect(await queue.lease({ max: 9 })).toHaveLength(3);
-  expect(warnings).toEqual([expect.stringContaining('runAt is not a valid time')]);
+  await expect(queue.enqueue({ payload: 0, runAt: 'soon' })).rejects.toThrow('runAt is soon');
 });
 
-it('an unknown option gets one warning that names the likely option', async () => {
-  const job = { payload: 0, delay: DAY, jobId: 'a' } as NewJob;
-  await queue.enqueueAll([job, job]);
-  await queue.enqueue({ payload: 0 }, { delay: DAY } as object);
-  expect(warnings).toEqual([
-    'enqueue(job) has no option "delay" (did you mean "delayMs"?); it has no effect',
-    'enqueue(job) has no option "jobId" (did you mean "id"?); it has no effect',
-    'enqueue(job, options) has no option "delay" (did you mean "job.delayMs"?); it has no effect',
-  ]);
+it.each<[object, object, string]>([
+  [{ delay: DAY }, {}, 'enqueue(job) has no option "delay" (did you mean "delayMs"?)'],
+  [{ jobId: 'a' }, {}, 'enqueue(job) has no option "jobId" (did you mean "id"?)'],
+  [{ children: [{ payload: 0, delay: DAY }] }, {}, 'has no option "delay"'],
+  [{ held: 'true' }, {}, 'held is "true"; expected true or false'],
+  [{}, { delay: DAY }, 'has no option "delay" (did you mean "job.delayMs"?)'],
+])('a job with %j and the options %j is refused', async (fields, options, message) => {
+  const job = { payload: 0, ...fields };
+  await expect(queue.enqueue(job, options)).rejects.toThrow(message);
+  await expect(queue.enqueueAll([{ payload: 0 }, job], options)).rejects.toThrow(message);
+  expect((await queue.admin.stats()).totals.enqueued).toBe(0);
 });
 
-it('a misspelt name gets a warning in each method', async () => {
-  const typo = { concurency: 3 } as object;
-  for (let round = 0; round < 2; round += 1) {
-    await new JobWorker(queue, () => {}, typo).stop();
-    await queue.admin.limit('queue', { ...typo, rate: { capacity: 9, perSecond: 9 } });
-    await queue.enqueue({ payload: 0 }, typo);
-    await queue.enqueueAll([{ payload: 0 }], typo);
-  }
-  expect(warnings.map((text) => text.split(' has no option "concurency"')[0])).toEqual([
-    'new JobWorker(queue, handler, options)',
-    'limit(scope, limits)',
-    'enqueue(job, options)',
-    'enqueueAll(jobs, options)',
-  ]);
+it('an unknown option that is undefined counts as omitted', async () => {
+  const unset = { delay: undefined } as object;
+  await queue.enqueue({ payload: 0, ...unset }, unset);
+  expect(await queue.lease(unset)).toHaveLength(1);
+});
+
+it('the in-memory store refuses options in place of its clock', () => {
+  expect(() => new MemoryJobStore({ clock } as never)).toThrow('expected a TestClock');
 });
 
 it('an id in place of a lease, or an error in place of a failure, names the right form', async () => {
@@ -147,25 +143,23 @@ it('an id in place of a lease, or an error in place of a failure, names the righ
   await expect(queue.nack(job, new Error('x') as never)).rejects.toThrow(
     '{ reason: error.message }',
   );
-  expect(await queue.release(id).catch(() => false)).toBe(false);
-  expect(warnings).toEqual([
-    expect.stringMatching(/^release\(lease\) got a string.*{ id, token }/),
-  ]);
+  await expect(queue.release(id)).rejects.toThrow(/^release\(lease\) got a string.*{ id, token }/);
   const wrong = queue.ack(id);
   const right = queue.ack(job);
-  await expect(wrong).rejects.toThrow('ack(lease) expects the leased job');
+  await expect(wrong).rejects.toThrow('expected the leased job');
   expect(await right).toBe(true);
 });
 
-it('children that cannot be awaited cause a warning, and block nothing', async () => {
+it('children that cannot be awaited are refused', async () => {
   const flow = { payload: 0, children: [{ id: 'a', payload: 0 }] };
-  await queue.enqueue({ id: 'a', payload: 0, children: [flow] });
-  await queue.nack((await queue.lease())[0]!, { reason: 'again', follower: flow });
-  new JobSchedule(queue, 's', { everyMs: 10_000 }, flow);
-  new JobWorker(queue, () => {});
-  await clock.advance(15_000);
-  expect(await queue.admin.stats()).toMatchObject({ held: 0, totals: { acked: 4 } });
-  expect(warnings.join()).toMatch(/ancestor.*follower.*scheduled/);
+  await expect(queue.enqueue({ id: 'a', payload: 0, children: [flow] })).rejects.toThrow(
+    'ancestor',
+  );
+  await queue.enqueue({ payload: 0 });
+  const failing = queue.nack((await queue.lease())[0]!, { reason: 'again', follower: flow });
+  await expect(failing).rejects.toThrow('a follower cannot have children');
+  expect(() => new JobSchedule(queue, 's', { everyMs: 10_000 }, flow)).toThrow('children');
+  expect(await queue.admin.stats()).toMatchObject({ leased: 1, totals: { enqueued: 1 } });
 });
 
 it('closing a queue lets its running jobs finish, and ends all calls to the store', async () => {

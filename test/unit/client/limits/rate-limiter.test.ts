@@ -356,7 +356,7 @@ it('the process forgets keys that have expired', async () => {
 const one = { max: 1, perMs: 1_000 };
 
 it.each([
-  [undefined, 'the options are undefined'],
+  [undefined, 'a rate limiter got undefined'],
   [{ max: 5 }, 'perMs is missing'],
   [{ ...one, max: 0 }, 'max is 0'],
   [{ ...one, max: '5' }, 'max is "5"'],
