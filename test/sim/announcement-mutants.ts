@@ -67,13 +67,6 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
     profile: 'announcements',
   },
   {
-    name: 'announced-below-its-level',
-    file: 'store/raft/announcements.ts',
-    from: '>= FOLLOWER_COMMIT_LEVEL',
-    to: '>= 0',
-    profile: 'announcements',
-  },
-  {
     name: 'announced-with-lease-reads',
     file: 'store/raft/announcements.ts',
     from: 'if (state.lease.enabled) return false;',

@@ -28,13 +28,6 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
 
   // Scripts that scan.
   {
-    name: 'layout-is-not-made-canonical',
-    file: 'store/machine/machine.ts',
-    from: 'this.keyspace.canonicalize();',
-    to: '',
-    profile: 'scan',
-  },
-  {
     name: 'free-slots-are-not-loaded',
     file: 'store/storage/rdb/reader.ts',
     from: 'table?.setLayout(slotCount, free);',

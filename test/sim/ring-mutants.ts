@@ -235,13 +235,6 @@ export const RING_MUTANTS: readonly Mutant[] = [
     profile: 'ring',
   },
   {
-    name: 'ring-below-its-level',
-    file: 'store/replica/ring-activation.ts',
-    from: 'machine.level < COMMIT_RING_LEVEL || ',
-    to: '',
-    profile: 'ring',
-  },
-  {
     name: 'ring-takes-scarce-space',
     file: 'store/replica/ring-activation.ts',
     from: ' || !canSpare(ringBytes)',

@@ -269,9 +269,9 @@ export class Machine {
     }
   }
 
-  /** Applies the first entry of a new single-node cluster, at the highest feature level. */
-  beginCluster(): void {
-    const payload = Buffer.from(JSON.stringify({ roster: { level: this.#levelMax } }));
+  /** Applies the first entry of a new single-node cluster. */
+  beginCluster(level = this.#levelMax): void {
+    const payload = Buffer.from(JSON.stringify({ roster: { level } }));
     const { time, appliedIndex } = this;
     const position = { index: appliedIndex + 1, term: 1, time, seed: 0, outOfMemory: false };
     this.apply({ ...position, kind: 'config', runs: [], payload }, DISCARD_RESULTS);

@@ -429,6 +429,7 @@ function makeSnapshots(
     lag,
     due,
     entriesKept,
+    raisedAt: () => opened.entryApplier.raisedAt,
     appendCheckpoint: () => writes.proposeEmpty('checkpoint'),
   });
   const served = new ServedSnapshots({

@@ -164,7 +164,6 @@ export class GroupMember {
     });
     this.#peerPort = new PeerPort({
       nodeId,
-      isReplica: config.raftRole === 'replica',
       peerCheck: this.#peerCheck,
       timelines: this.#timelines,
       fence: this.#fence,

@@ -2,7 +2,7 @@
 // that a member can contact it (boot/contact.ts) or a cluster can ask it to join.
 
 import { standingOf } from '../../base/conditions.js';
-import { ZONES_LEVEL } from '../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import type { TermHistory } from '../../base/term-history.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
@@ -32,7 +32,7 @@ import {
   type JoinAnswer,
   type LocalJoinState,
 } from './membership/join-answer.js';
-import { needsUpgrade } from './membership/membership-requests.js';
+import { levelRefusal } from './membership/level-offer.js';
 import { hasData } from './membership/own-cluster.js';
 import { type PeerCheck, untrusted } from './membership/peer-check.js';
 import { asksToWipe } from './membership/returning-member.js';
@@ -41,8 +41,6 @@ import type { TimelineGuard } from './membership/timeline-guard.js';
 export interface PeerPortParts {
   readonly nodeId: string;
   readonly peerCheck: PeerCheck;
-  /** This node is configured to join as a read replica. */
-  readonly isReplica: boolean;
   readonly timelines: TimelineGuard;
   readonly fence: Fence;
   /** True if a cluster secret or a CA is configured. */
@@ -222,10 +220,7 @@ export class PeerPort implements LinkEvents {
     const { running } = this;
     const mayLeave = hello.trusted || !this.#parts.requiresCredentials();
     if (hello.kind === 'join' && !mayLeave) return untrusted(hello, this.#parts.nodeId);
-    // An older leader would make this node a voter.
-    if (hello.kind === 'join' && this.#parts.isReplica && hello.level < ZONES_LEVEL) {
-      return refusalOf(needsUpgrade('the role replica'));
-    }
+    if (hello.kind === 'join' && hello.level < FLOOR_LEVEL) return levelRefusal(hello, 0);
     if (hello.kind === 'join' && running !== null) {
       if (this.#mustWipe(hello, running)) {
         this.#parts.leaveCluster('the cluster that removed this node is adding it again');
@@ -240,7 +235,7 @@ export class PeerPort implements LinkEvents {
     }
     const refusal = this.#parts.peerCheck.checkHello(hello);
     if (refusal === null) this.contact?.offer(hello);
-    if (refusal === null || running === null) return refusal;
+    if (refusal === null || running === null || refusal.cause === 'version') return refusal;
     const standing = this.#ownStanding(running);
     const answer = mayLeave ? answerLatePeer(hello, standing) : null;
     if (!answer?.leave && isClaim(hello, standing)) {

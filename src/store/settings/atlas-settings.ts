@@ -1,6 +1,6 @@
 // The settings of helios-atlasd, one row each. See config/setting.ts for what a row generates.
 
-import { RELIABLE_POPS_LEVEL } from '../../base/feature-levels.js';
+import { FLOOR_LEVEL, RELIABLE_POPS_LEVEL } from '../../base/feature-levels.js';
 import {
   boolean,
   choice,
@@ -42,6 +42,11 @@ const evictionPolicy = choice([
 ]);
 
 const OUTPUT_LIMITS = 'normal 0 0 0 slave 256mb 64mb 60 pubsub 32mb 8mb 60';
+
+const LEVEL_CAP = {
+  ...integer(FLOOR_LEVEL),
+  expected: `a level of ${FLOOR_LEVEL} or more (finalize an earlier upgrade by removing the setting)`,
+};
 
 export const atlasSettings = {
   dataDir: setting(
@@ -122,7 +127,7 @@ export const atlasSettings = {
   ),
   maxFeatureLevel: setting(
     'atlas.max_feature_level',
-    optional(integer(1)),
+    optional(LEVEL_CAP),
     '',
     'feature level above which the cluster does not rise, so that an upgrade can be rolled back; empty: no cap',
     { set: 'live' },

@@ -11,7 +11,7 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
-import { at, cli, doctorReports } from './run-cli.js';
+import { at, cli } from './run-cli.js';
 
 interface KeyPair {
   readonly file: string;
@@ -319,14 +319,5 @@ describe('backup_recipients', () => {
     expect(JSON.parse(readFileSync(`${plain}/backup.json`, 'utf8')).format).toBe(1);
     expect((await restore(plain)).out).toContain('Restored 1 keys');
     expect((await restore(rotated, '--identity', first.file)).out).toContain('Restored 2 keys');
-  });
-
-  it('takes no backup while a rollback is possible, and doctor says why', async () => {
-    const to = newPath();
-    const flags = [`-backup-recipients=${first.recipient}`, '-max-feature-level=7'];
-    const daemon = await startAlone(newPath(), [...scheduleTo(to), ...flags]);
-    onTestFinished(async () => void (await daemon.kill()));
-    await doctorReports(daemon.port, 1, /encryption needs feature level 8/);
-    expect(existsSync(to)).toBe(false);
   });
 });

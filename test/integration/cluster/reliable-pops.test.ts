@@ -79,26 +79,6 @@ describe('a node with reliable_pops', () => {
   });
 });
 
-it('a configured reliable_pops waits for its feature level, and keeps other settings', async () => {
-  const flags = ['-reliable-pops=true', '-maxmemory-samples=9', '-max-feature-level=7'];
-  const cluster = await Cluster.start(1, flags);
-  onTestFinished(() => cluster.stop());
-  const port = cluster.ports[0]!;
-  expect(await ask(port, 'CONFIG GET maxmemory-samples')).toContain('9');
-  expect(await ask(port, 'CONFIG GET reliable-pops')).toContain('no');
-  // Neither doctor nor the log may advise a CONFIG SET, which this level refuses.
-  expect((await infoAt(port, 'server')).config_overridden).toBe('');
-  const [daemon] = cluster.daemons;
-  await eventually('the node logs why', () =>
-    daemon!.output.includes('when the feature level rises'),
-  );
-  expect(daemon!.output).not.toContain('CONFIG SET reliable-pops');
-  expect(await ask(port, 'CONFIG SET max-feature-level 8')).toBe('OK');
-  await eventually('the setting is on', async () =>
-    (await ask(port, 'CONFIG GET reliable-pops')).includes('yes'),
-  );
-});
-
 it('a long script neither repeats the jobs of short-lived workers nor loses abandoned ones', async () => {
   const cluster = await Cluster.start(3, [
     '-reliable-pops=true',

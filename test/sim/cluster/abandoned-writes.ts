@@ -2,7 +2,6 @@
 // another. Their old commands must not take effect when that member returns, while clients that
 // keep waiting are served.
 
-import { PROPOSAL_EXPIRY_LEVEL } from '../../../src/base/feature-levels.js';
 import { BaseRun } from './base-run.js';
 import {
   type EpisodeContext,
@@ -24,12 +23,9 @@ const AFTERMATH_MS = 2500;
 const LONG_PIPELINE = 1100;
 
 export class AbandonedWritesRun extends BaseRun {
-  /** Some runs are in a rolling upgrade, where proposals do not expire yet. */
-  readonly #isUpgrading = this.rng.below(4) === 0;
-  readonly #hosts = nodeAddresses('10.0.0', this.options.nodes).map((place, at, places) => {
+  readonly #hosts = nodeAddresses('10.0.0', this.options.nodes).map((place, _, places) => {
     const host = this.makeHost(place);
     host.reconfigure(configOf(place, places, this.options));
-    if (this.#isUpgrading && at === 0) host.featureLevel = PROPOSAL_EXPIRY_LEVEL - 1;
     return host;
   });
   readonly #context: EpisodeContext = {
@@ -47,8 +43,8 @@ export class AbandonedWritesRun extends BaseRun {
       'partition during a pop': () => this.#closeDuringPop(),
       'freeze past a blocking timeout': () => this.#freezeDuringPop(),
       'stall of all members': () => this.#stallAll(),
+      'delayed proposal': () => this.#delayProposal(),
     });
-    if (!this.#isUpgrading) episodes.push(['delayed proposal', () => this.#delayProposal()]);
     const failure = await failureOf(async () => {
       for (const host of this.#hosts) host.start();
       await this.#recover();
@@ -65,7 +61,7 @@ export class AbandonedWritesRun extends BaseRun {
   }
 
   async #timeOutInPartition(): Promise<void> {
-    const victim = this.#isUpgrading ? this.#leader! : this.pick(...this.#hosts);
+    const victim = this.pick(...this.#hosts);
     const client = await this.#connect(victim);
     this.#isolate(victim);
     await client.send('SET order first');

@@ -1,7 +1,6 @@
 // Checks the invariants A1 and A2 (see ../README.md) on what leaders announce to followers. It sees
 // each announcement at the moment when the core hands it to the links.
 
-import { FOLLOWER_COMMIT_LEVEL } from '../../../src/base/feature-levels.js';
 import { isJoint } from '../../../src/store/raft/membership.js';
 import type { Announcement } from '../../../src/store/raft/messages.js';
 import { uuidOf } from '../../../src/store/raft/roster.js';
@@ -60,6 +59,5 @@ function violationOf(
   const isQuorum = voters.includes(message.to) && votes > voters.length / 2;
   if (!isQuorum) return 'although the two are not a quorum';
   if (message.voterUuid !== uuidOf(roster, message.to)) return 'with the wrong UUID';
-  if (roster.level < FOLLOWER_COMMIT_LEVEL) return `at feature level ${roster.level}`;
   return leaseReads ? 'with lease reads' : '';
 }

@@ -2,7 +2,6 @@
 // before its leader (src/store/raft/announcements.ts). The episodes drop chosen messages, because
 // random faults rarely keep a commit from the leader for long.
 
-import { FOLLOWER_COMMIT_LEVEL } from '../../../src/base/feature-levels.js';
 import type { PeerMessage } from '../../../src/store/peer/raft-codec.js';
 import { rosterMember, uuidOf, withMember } from '../../../src/store/raft/roster.js';
 import type { GroupParts } from '../../../src/store/replica/assemble.js';
@@ -64,8 +63,6 @@ export class FollowerCommitsRun extends BaseRun {
       await this.#expectNoAnnouncement(await this.#settle(), 'with five voters');
       this.#newCluster(3, true);
       await this.#expectNoAnnouncement(await this.#settle(), 'with lease reads');
-      for (const host of this.#newCluster(3)) host.featureLevel = FOLLOWER_COMMIT_LEVEL - 1;
-      await this.#expectNoAnnouncement(await this.#settle(), 'below its feature level');
     });
     if (failure !== '') this.fail(failure);
   }

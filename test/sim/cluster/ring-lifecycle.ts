@@ -1,6 +1,5 @@
 // Checks when a whole node has a commit ring, and that older versions cannot start meanwhile.
 
-import { COMMIT_RING_LEVEL } from '../../../src/base/feature-levels.js';
 import type { Config } from '../../../src/store/settings/load.js';
 import { RING_NAME } from '../../../src/store/storage/ring/frame.js';
 import { type EpisodeContext, expect, isServing, ScriptedClient, until } from './episode.js';
@@ -28,9 +27,7 @@ export async function checkRingLifecycle(
   };
 
   // The next start fails if the admission has reached the disk, and the log has not.
-  await restart({ maxFeatureLevel: COMMIT_RING_LEVEL - 1, aofFsync: 'none' });
-  await restart({ maxFeatureLevel: COMMIT_RING_LEVEL - 1 });
-  expect(!hasRing() && !refusesOlderVersions(), 'a node that may roll back has a ring');
+  await restart({ aofFsync: 'none' });
   await restart({ aofFsync: 'interval' });
   expect(!hasRing(), 'a node has a ring that it does not use');
   await restart({}, config.diskFreeMin + config.diskReserve + 2 ** 20);

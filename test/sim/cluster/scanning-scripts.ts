@@ -1,12 +1,11 @@
 // The run of the profile `scan`. Under the faults of `slots`, scripts page through the keys and
-// write what they find, while a rolling upgrade raises the feature level. Members start with
-// different key table layouts. A digest mismatch at any snapshot fails the run.
+// write what they find, while a rolling upgrade raises the feature level. A digest mismatch at
+// any snapshot fails the run.
 
-import { KEY_LAYOUT_LEVEL } from '../../../src/base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import type { Machine } from '../../../src/store/machine/machine.js';
 import { SETTLE_MS } from './episode.js';
-import type { SimHost } from './host.js';
 import { MovingSlotsRun } from './moving-slots.js';
 import { type SlotGroup, TAGS } from './slot-groups.js';
 
@@ -26,13 +25,12 @@ export class ScanningScriptsRun extends MovingSlotsRun {
 
   constructor(seed: number, durationMs: number) {
     super(seed, durationMs, 'scan');
-    for (const host of this.#hosts) host.featureLevel = KEY_LAYOUT_LEVEL - 1;
+    for (const host of this.#hosts) host.featureLevel = FLOOR_LEVEL;
   }
 
   protected override startOperators(): void {
     super.startOperators();
     this.repeat(40, () => this.#step());
-    this.repeat(50, () => this.#changeLayout(this.pick(...this.groups).hosts[0]!));
     for (const host of this.#hosts) {
       this.later(this.rng.below(Math.ceil(this.options.durationMs / 4)), () => {
         host.featureLevel = FEATURE_LEVEL;
@@ -65,13 +63,6 @@ export class ScanningScriptsRun extends MovingSlotsRun {
     const number = String(this.rng.below(1000));
     this.count(`scan step at level ${owner.mostCurrent?.machine.level ?? 'unknown'}`);
     this.write(owner, ['EVAL', SCAN_SCRIPT, '1', `${tag}scan`, `${tag}token:`, number], 0);
-  }
-
-  /** Renumbers the slots of one member only, which must be harmless below the level. */
-  #changeLayout({ active }: SimHost): void {
-    const machine = active?.parts?.machine;
-    if (machine === undefined || machine.level >= KEY_LAYOUT_LEVEL) return;
-    if (machine.keyspace.observer === null) machine.keyspace.canonicalize();
   }
 }
 

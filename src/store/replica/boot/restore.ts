@@ -3,7 +3,7 @@
 // new. The backup is read completely before anything is written, and is never changed.
 
 import { OperationalError } from '../../../base/errors.js';
-import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { Disk } from '../../../platform/disk.js';
 import { scratchDirectory } from '../../../platform/scratch-file.js';
 import type { Variables } from '../../backup/bucket.js';
@@ -111,8 +111,8 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
   const { last, sourceCluster, ...loaded } = await loadSource(options, machine);
   options.checkEnd?.({ last, endsEarly: loaded.endsEarly });
   const { slots } = machine;
-  // An older feature level would discard these keys, which may be the only copy.
-  if (slots.arriving?.complete && machine.level < SHARD_RECOVERY_LEVEL) machine.beginCluster();
+  // This comes first: at older levels, disowning the slots discards a complete incoming migration.
+  if (machine.level < FLOOR_LEVEL) machine.beginCluster(FLOOR_LEVEL);
   machine.feeds.reportRollback(Math.max(machine.time, options.platform.clock.now()), null);
   if (options.alone === true) slots.standAlone();
   else slots.disown();

@@ -3,7 +3,6 @@
 // membership change is answered when it is committed. One change runs at a time; the core refuses a
 // second one.
 
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import {
   type AdminOutcome,
@@ -24,17 +23,17 @@ import type { Leadership } from '../health/leadership.js';
 import type { StandingTimes } from '../health/standing-times.js';
 import { APPLIED_REPORT, AppliedQueries } from './applied-queries.js';
 import { declaredPlacement } from './declared-placement.js';
+import { FloorTakeover } from './floor-takeover.js';
 import { askToJoin } from './join-request.js';
 import type { LeaderChanges } from './leader-changes.js';
 import { done, LeaderRequests, refused, unknown } from './leader-requests.js';
-import { LevelOffer, type LevelOfferParts, OFFER_REQUEST } from './level-offer.js';
+import { LevelOffer, type LevelOfferParts, levelRefusal, OFFER_REQUEST } from './level-offer.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberLookup } from './member-facts.js';
 import { MemberReports, REPORT_REQUEST } from './member-reports.js';
 import {
   joiningRole,
   type Newcomer,
-  needsUpgrade,
   type Plan,
   planAdd,
   planAddAll,
@@ -161,11 +160,6 @@ function parseRole(option = ''): WantedRole | undefined {
   return role === 'replica' || role === 'spare' ? role : undefined;
 }
 
-function requestedRole([word, ...args]: readonly string[]): WantedRole | undefined {
-  if (word === 'addpeer') return parseRole(args.slice(2).at(-1));
-  return word === 'demote' ? parseRole(args[1]) : undefined;
-}
-
 const ADDED_ROLE_TEXTS: Readonly<Record<WantedRole, string>> = {
   voter: 'a learner now and becomes a voter by itself when it has caught up',
   spare: 'a spare replica now and becomes a voter when one is needed',
@@ -201,6 +195,7 @@ export class Administration {
   readonly #ownOperations: OwnOperations;
   readonly #placement: OwnPlacement;
   readonly #offer: LevelOffer;
+  readonly #takeover: FloorTakeover;
   readonly #recovery: Recovery;
   readonly #send: (to: string, request: AdminRequest) => void;
   readonly reports: MemberReports;
@@ -224,11 +219,9 @@ export class Administration {
     const notify = (to: string, words: readonly string[]): void =>
       this.#send(to, { id: ++this.#lastRequestId, words });
     this.#offer = new LevelOffer({ ...parts, notify });
-    this.#placement = new OwnPlacement({
-      ...parts,
-      askLeader: (words) => this.#requests.ask(words),
-      notify,
-    });
+    const askLeader = (words: readonly string[]) => this.#requests.ask(words);
+    this.#takeover = new FloorTakeover({ ...parts, askLeader });
+    this.#placement = new OwnPlacement({ ...parts, askLeader, notify });
     this.reports = new MemberReports({
       ...asking,
       others: () => allMembers(core.membership).filter((id) => id !== nodeId && links.isUp(id)),
@@ -242,12 +235,6 @@ export class Administration {
     const [word = '', id = ''] = words;
     const fault = validateAdminArgs(words);
     if (fault !== null) return refused(fault);
-    // An older leader would misread the role, so this node must refuse it.
-    const role = requestedRole(words);
-    const { leader, membership } = this.#parts.core;
-    if (role !== undefined && leader !== '' && membership.roster.level < ZONES_LEVEL) {
-      return refused(needsUpgrade(`the role ${role}`));
-    }
     if (word === 'recover') return this.#recovery.run(words.slice(1));
     return this.#ownOperations.run(word, id) ?? this.#requests.ask(words);
   }
@@ -305,6 +292,7 @@ export class Administration {
     this.#requests.follow();
     this.#placement.poll();
     this.#offer.poll();
+    this.#takeover.poll();
   }
 
   /** `again`: an earlier leader may have executed the request. */
@@ -423,9 +411,11 @@ export class Administration {
 
   /** The operator vouches for the address, but where there is a secret, the node must know it. */
   async #askToJoin(to: MemberAddress, wipes?: string): Promise<AuthenticatedPeer | string> {
-    const { members, net, clock, nodeId, capacities } = this.#parts;
+    const { core, members, net, clock, nodeId, capacities } = this.#parts;
     const check = (node: AuthenticatedPeer): HandshakeRefusal | null =>
-      node.trusted || !net.requiresCredentials ? null : untrusted(node, nodeId);
+      node.trusted || !net.requiresCredentials
+        ? levelRefusal(node, core.membership.roster.level)
+        : untrusted(node, nodeId);
     const self = () => ({ ...members.invitation(to), ...(wipes !== undefined && { wipes }) });
     const answer = await askToJoin({ to, self, check, net, clock });
     if (typeof answer === 'string') return answer;

@@ -9,11 +9,12 @@ import type { Config } from '../../settings/load.js';
 import type { Capacities } from '../capacity.js';
 import { STEADY_MS } from '../health/standing-times.js';
 import { declaredPlacement } from './declared-placement.js';
-import { offeredLevel } from './level-offer.js';
+import { levelRefusal, offeredLevel } from './level-offer.js';
 import { formatAddress, parseAddress } from './member-addresses.js';
 import type { MemberFacts, MemberLookup, PlannedChange } from './member-facts.js';
 import type { Members, MembersParts } from './members.js';
 import { firstRoster, planChange } from './membership-plan.js';
+import type { LastGreeting } from './peer-check.js';
 import { planReplacement, wantedVoters } from './voter-plan.js';
 
 export interface LeaderChangesParts extends MembersParts {
@@ -163,8 +164,17 @@ export class LeaderChanges {
     return (id) => this.#factsOf(id, byId.get(id));
   }
 
+  /** A node whose program is too old counts as absent, so that it is never added to the roster. */
+  #usableGreeting(nodeId: string): LastGreeting | null {
+    const { core, peerCheck } = this.#parts;
+    const greeting = peerCheck.lastGreeting(nodeId);
+    if (greeting === null) return null;
+    const refusal = levelRefusal({ ...greeting, nodeId }, core.membership.roster.level);
+    return refusal === null ? greeting : null;
+  }
+
   #factsOf(id: string, peer: PeerStatus | undefined): MemberFacts {
-    const { nodeId, uuid, level, raftAddress, members, peerCheck, links, clock, net } = this.#parts;
+    const { nodeId, uuid, level, raftAddress, members, links, clock, net } = this.#parts;
     const knownAddress = members.addressOf(id);
     const standing = this.#parts.health.standingOf(id, peer?.alive ?? false);
     if (id === nodeId) {
@@ -174,7 +184,7 @@ export class LeaderChanges {
       const seen = { ...own, admitted: true, level: offered, fresh: true, declared };
       return { seen, standing, caughtUp: true, reachedAt: '', knownAddress };
     }
-    const greeting = peerCheck.lastGreeting(id);
+    const greeting = this.#usableGreeting(id);
     const seen = greeting && {
       uuid: greeting.uuid,
       key: greeting.key,

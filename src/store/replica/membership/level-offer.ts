@@ -4,8 +4,13 @@
 // The offer is part of the handshake. An offer that changes later is sent over the open links,
 // because reconnecting would look like a failure to the peers.
 
-import { LEVEL_OFFER_LEVEL } from '../../../base/feature-levels.js';
-import type { MemberProfile } from '../../peer/handshake.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
+import {
+  type HandshakeRefusal,
+  type MemberIdentity,
+  type MemberProfile,
+  refusalOf,
+} from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import type { Config } from '../../settings/load.js';
 import type { GroupContext } from '../group-context.js';
@@ -24,6 +29,24 @@ export function offerProfile(maxFeatureLevel: number | null): OfferProfile {
 /** A missing or invalid cap counts as none. */
 export function offeredLevel(supported: number, { maxLevel = '' }: OfferProfile): number {
   return /^[1-9]\d*$/.test(maxLevel) ? Math.min(supported, Number(maxLevel)) : supported;
+}
+
+/**
+ * Refuses a peer whose program is too old for a cluster at `clusterLevel`. An admitted member only
+ * needs the floor: above that, it reads the level from the log, and exits with E_FEATURE_LEVEL.
+ */
+export function levelRefusal(
+  { nodeId, level, standing }: Pick<MemberIdentity, 'nodeId' | 'level' | 'standing'>,
+  clusterLevel: number,
+): HandshakeRefusal | null {
+  const needed = standing === 'admitted' ? FLOOR_LEVEL : Math.max(FLOOR_LEVEL, clusterLevel);
+  if (level >= needed) return null;
+  const remedy =
+    clusterLevel < FLOOR_LEVEL
+      ? 'stop all members, then start them with the new version'
+      : `upgrade ${nodeId}`;
+  const reason = `${nodeId} supports feature level ${level}, and ${needed} is required: ${remedy}`;
+  return refusalOf(reason, '', 'version');
 }
 
 export interface LevelOfferParts extends GroupContext {
@@ -66,8 +89,7 @@ export class LevelOffer {
   #announce(): void {
     const { core, links, notify } = this.#parts;
     for (const id of allMembers(core.membership)) {
-      const understands = (links.identityOf(id)?.level ?? 0) >= LEVEL_OFFER_LEVEL;
-      if (links.isUp(id) && understands) notify(id, [OFFER_REQUEST, String(this.#offered)]);
+      if (links.isUp(id)) notify(id, [OFFER_REQUEST, String(this.#offered)]);
     }
   }
 }

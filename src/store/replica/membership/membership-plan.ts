@@ -6,7 +6,7 @@
 // entries and voted. If the new one counted at once, a deposed leader could commit entries with it
 // that contradict the committed ones.
 
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import { allMembers, isJoint } from '../../raft/membership.js';
 import { withPlacement, withReplication } from '../../raft/placement.js';
 import { majority } from '../../raft/quorum.js';
@@ -25,9 +25,8 @@ export function firstRoster(initial: Membership, facts: MemberLookup, clusterId:
     const { uuid = '', key = '', address = knownAddress } = seen ?? {};
     return { id, uuid, key, address, promote: !seen?.declared?.isReplica };
   });
-  const level = Math.max(initial.roster.level, commonLevel(members, facts));
-  const roster = { ...initial.roster, clusterId, members, level };
-  return level < ZONES_LEVEL ? roster : withDeclaredPlacement(roster, facts);
+  const level = Math.max(FLOOR_LEVEL, commonLevel(members, facts));
+  return withDeclaredPlacement({ ...initial.roster, clusterId, members, level }, facts);
 }
 
 /** If the members declare different replication factors, the largest applies. */
@@ -46,6 +45,7 @@ function withDeclaredPlacement(roster: Roster, facts: MemberLookup): Roster {
 export function planChange(membership: Membership, facts: MemberLookup): PlannedChange | null {
   if (isJoint(membership)) return null;
   return (
+    planFloor(membership) ??
     planIdentity(membership, facts) ??
     planNewDirectory(membership, facts) ??
     planPromotion(membership, facts) ??
@@ -53,6 +53,16 @@ export function planChange(membership: Membership, facts: MemberLookup): Planned
     planVacancy(membership, facts) ??
     planLevel(membership, facts)
   );
+}
+
+/**
+ * Raises stored data to the floor without waiting for absent members. Those that return with an
+ * older program are refused in the handshake.
+ */
+function planFloor({ voters, learners, roster }: Membership): PlannedChange | null {
+  if (roster.level >= FLOOR_LEVEL) return null;
+  const what = `Raising the feature level from ${roster.level} to ${FLOOR_LEVEL}`;
+  return { voters, learners, roster: { ...roster, level: FLOOR_LEVEL }, what, member: '' };
 }
 
 /** Records a new address or key of a member that still has its data. */
@@ -127,13 +137,17 @@ function planLevel(membership: Membership, facts: MemberLookup): PlannedChange |
   return { voters, learners, roster: { ...roster, level }, what, member: '' };
 }
 
-/** The lowest feature level among the members; 0 if any has not connected yet. */
+/**
+ * The lowest feature level that the members offer; 0 if one that has data has not connected yet. A
+ * member without data counts only if it has connected, because it may never start.
+ */
 function commonLevel(members: readonly RosterMember[], facts: MemberLookup): number {
-  const levels = members.map(({ id, uuid }) => {
+  const levels = members.flatMap(({ id, uuid }) => {
     const { seen } = facts(id);
+    if (uuid === '') return seen?.fresh ? seen.level : [];
     return seen?.uuid === uuid ? seen.level : 0;
   });
-  return Math.min(...levels);
+  return levels.length === 0 ? 0 : Math.min(...levels);
 }
 
 /** Whether a majority of these voters acknowledges entries. */

@@ -13,7 +13,7 @@ import { allMembers } from '../../raft/membership.js';
 import { NO_ROSTER, rosterMember, vouchersFor } from '../../raft/roster.js';
 import type { Admission, Membership, Roster, RosterMember, Voucher } from '../../raft/types.js';
 import { type DeclaredPlacement, declaredPlacement } from './declared-placement.js';
-import { offeredLevel } from './level-offer.js';
+import { levelRefusal, offeredLevel } from './level-offer.js';
 import type { TimelineGuard } from './timeline-guard.js';
 
 /** Data from a member's last handshake. */
@@ -31,9 +31,9 @@ export interface LastGreeting {
   readonly address: string;
   /** The peer's member list; see MemberIdentity.members. */
   readonly members: string;
-  /** Bytes of data that fit into the peer's memory. Missing before version 0.4.0. */
+  /** Bytes of data that fit into the peer's memory. */
   readonly capacity: string | undefined;
-  /** Bytes of mail bodies that fit on the peer's disk. Missing before version 0.5.0. */
+  /** Bytes of mail bodies that fit on the peer's disk. */
   readonly diskCapacity?: string | undefined;
   readonly declared: DeclaredPlacement;
   /** When the handshake arrived, in monotonic ms. */
@@ -119,7 +119,8 @@ export class PeerCheck {
       const byTimeline = this.#parts.timelines.meet(member);
       if (byTimeline !== null && byTimeline.code !== 'again') return byTimeline;
     }
-    const refusal = byRoster ?? this.#parts.timelines.compare(member);
+    const refusal =
+      this.#withLevelRefusal(member, byRoster) ?? this.#parts.timelines.compare(member);
     // Do not record a handshake from an unauthenticated peer or a removed data directory.
     if (refusal?.cause === 'key' || refusal?.code === 'removed') return refusal;
     const { nodeId: id, uuid, key, clusterId, standing, level, members } = member;
@@ -155,6 +156,16 @@ export class PeerCheck {
       if (member.trusted && standing === 'admitted') this.unlistedWithData.add(id);
     }
     return refusal;
+  }
+
+  /** A peer that is too old learns that instead of a refusal that invites it to retry. */
+  #withLevelRefusal(
+    member: AuthenticatedPeer,
+    byRoster: HandshakeRefusal | null,
+  ): HandshakeRefusal | null {
+    if (byRoster !== null && (byRoster.code !== 'again' || byRoster.cause === 'key'))
+      return byRoster;
+    return levelRefusal(member, this.#rosterOrStored(this.#parts.membership()).level) ?? byRoster;
   }
 
   /** Whether an existing link would still be accepted. Its key was right when it was opened. */

@@ -1,6 +1,7 @@
 // Decides whether a node may be promoted after a permanent loss of quorum, and what becomes of the
 // other members.
 
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import { allMembers, isVoter } from '../../raft/membership.js';
 import { withRole } from '../../raft/placement.js';
 import { jointVote } from '../../raft/quorum.js';
@@ -62,15 +63,17 @@ export function survivorsOf(membership: Membership, running: readonly string[]):
 
 /**
  * Bans the data directories of the lost members. All members keep their wanted roles, so former
- * voters vote again once they have caught up with the promoted node.
+ * voters vote again once they have caught up with the promoted node. Older data rises to the
+ * floor in the same entry, so that the recovery keeps a complete incoming migration.
  */
 export function recoveredRoster(
   { roster }: Membership,
   promoted: string,
   survivors: readonly string[],
 ): Roster {
+  const raised = { ...roster, level: Math.max(roster.level, FLOOR_LEVEL) };
   return roster.members.reduce((next, row) => {
     if (row.id === promoted) return withMember(next, withRole(row, 'voter'));
     return survivors.includes(row.id) ? next : withMember(next, { ...row, uuid: '' });
-  }, roster);
+  }, raised);
 }

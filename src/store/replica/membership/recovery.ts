@@ -1,16 +1,13 @@
 // RAFT.RECOVER: makes this voter or read replica the only voter, on a new timeline, after checking
 // that neither it nor any member that it reaches still has a leader.
 
-import { SHARD_RECOVERY_LEVEL, TIMELINES_LEVEL } from '../../../base/feature-levels.js';
 import { restoreCommand, SET_ASIDE_RUNBOOK } from '../../../base/set-aside-log.js';
 import { isoTime } from '../../../platform/iso-time.js';
 import { waitUntil } from '../../../platform/wait-until.js';
-import { SLOTS_COMMAND } from '../../machine/sharding/slots.js';
 import type { AdminOutcome } from '../../peer/admin-codec.js';
-import { allMembers, isVoter } from '../../raft/membership.js';
+import { allMembers } from '../../raft/membership.js';
 import { uuidOf } from '../../raft/roster.js';
 import { ancestorsAfter, type Timeline } from '../../raft/timeline.js';
-import { CommandReader } from '../../resp/request.js';
 import type { Capacities } from '../capacity.js';
 import type { ClusterTime } from '../cluster-time.js';
 import type { GroupContext } from '../group-context.js';
@@ -45,11 +42,6 @@ const REPORT_TIMEOUT_MS = 2000;
 const DISCONNECT_WAIT_MS = 5000;
 /** How long a recovery may take to be committed on this node's disk. */
 const COMMIT_WAIT_MS = 15_000;
-
-const MIGRATION_LOSS_REFUSAL =
-  'this node may have the only copy of migrated slots, which a recovery deletes until all members ' +
-  'are upgraded: stop it and run helios-cli restore on its data directory, or add FORCE ' +
-  '(helios-cli: --force) to delete their keys';
 
 export class Recovery {
   readonly #parts: RecoveryParts;
@@ -98,10 +90,7 @@ export class Recovery {
     const refusal =
       this.#ownRefusal() ??
       recoveryRefusal({ nodeId, membership: core.membership, log: core, reports, force });
-    // FORCE overrides both refusals, so the operator must see both.
-    const reasons = refusal === null ? [] : [refusal];
-    if (!force && this.#wouldLoseMigration()) reasons.push(MIGRATION_LOSS_REFUSAL);
-    if (reasons.length > 0) return refused(reasons.join('. Also, '));
+    if (refusal !== null) return refused(refusal);
     const silent = this.#connectedIds().find((id) => !reports.has(id));
     if (silent !== undefined) {
       return refused(`${silent} is connected but does not answer: stop it, or try again`);
@@ -110,25 +99,13 @@ export class Recovery {
   }
 
   #ownRefusal(): string | null {
-    const { nodeId, core, capacities, fence, machine } = this.#parts;
+    const { nodeId, core, capacities, fence } = this.#parts;
     if (fence.cause === 'recovery') return `the cluster was already recovered without ${nodeId}`;
     if (fence.cause === 'diverged') return `${nodeId} is fenced: see helios-cli doctor`;
     if (core.leader !== '') return `the leader ${core.leader} answers, so the quorum is not lost`;
     if (core.lastIndex === 0) return this.#emptyLogRefusal();
     if (capacities.outgrown) return 'the data has outgrown this replica: give it more memory first';
-    if (this.#hasTimelines) return null;
-    const connected = this.#connectedIds();
-    if (connected.length > 0) {
-      return (
-        `${connected.join(', ')} can be reached. Until all members are upgraded, stop all but ` +
-        'the node with the highest raft_last_log_index (INFO), and recover that one'
-      );
-    }
-    if (machine.slots.map === null || isVoter(core.membership, nodeId)) return null;
-    return (
-      'a replica of a shard can be promoted only after all members were upgraded: stop it, and ' +
-      'use its data directory as the backup for helios-cli restore'
-    );
+    return null;
   }
 
   #emptyLogRefusal(): string {
@@ -142,31 +119,6 @@ export class Recovery {
       `doctor finds newer data on another member, follow ${SET_ASIDE_RUNBOOK} with this command: ` +
       restoreCommand(nodeId, log)
     );
-  }
-
-  /** True if the log ends with a complete incoming migration that this feature level discards. */
-  #wouldLoseMigration(): boolean {
-    const { core, machine } = this.#parts;
-    if (!this.#hasTimelines || core.membership.roster.level >= SHARD_RECOVERY_LEVEL) return false;
-    const { arriving } = machine.slots;
-    let complete = arriving?.complete ? `${arriving.number} ${arriving.group}` : null;
-    // The recovery also commits the entries that this node has not applied yet.
-    for (const { kind, body } of core.tailFrom(machine.appliedIndex + 1)) {
-      if (kind !== 'batch') continue;
-      const commands = new CommandReader(body.record.payload);
-      while (commands.at < commands.payload.length) {
-        const [name, step, number, source] = commands.next();
-        if (name !== SLOTS_COMMAND) continue;
-        const migration = `${number} ${source}`;
-        if (step === 'complete') complete = migration;
-        else if (migration === complete && (step === 'take' || step === 'drop')) complete = null;
-      }
-    }
-    return complete !== null;
-  }
-
-  get #hasTimelines(): boolean {
-    return this.#parts.core.membership.roster.level >= TIMELINES_LEVEL;
   }
 
   #otherMembers(): string[] {
@@ -203,11 +155,9 @@ export class Recovery {
     const { nodeId, core, machine, links, logger, schedule, clock } = this.#parts;
     const { membership, lastIndex } = core;
     const others = this.#otherMembers();
-    const survivors = this.#hasTimelines ? survivorsOf(membership, running) : [nodeId];
+    const survivors = survivorsOf(membership, running);
     const roster = recoveredRoster(membership, nodeId, survivors);
-    const next = this.#hasTimelines
-      ? { ...roster, timeline: this.#newTimeline(survivors) }
-      : roster;
+    const next = { ...roster, timeline: this.#newTimeline(survivors) };
     const lastEntry = this.#describeLastEntry();
     if (others.length === 0 || !core.recover(others, next)) {
       return refused(

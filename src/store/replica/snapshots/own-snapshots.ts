@@ -34,6 +34,8 @@ export interface OwnSnapshotParts extends SnapshotParts {
   readonly due: SnapshotSchedule;
   /** Number of applied entries kept in memory for slightly lagging members. */
   readonly entriesKept: number;
+  /** Index of the entry that raised older data to the floor; 0 if none was applied. */
+  readonly raisedAt: () => number;
   /** Leader: appends a checkpoint. Returns its index, or 0 if it cannot. */
   readonly appendCheckpoint: () => number;
 }
@@ -149,8 +151,8 @@ export class OwnSnapshots {
 
   /**
    * Called often. Leader: appends a checkpoint when one is due, so that every member takes a
-   * snapshot. Every member takes one by itself when its last one failed, its log is too long, or
-   * its disk space is low.
+   * snapshot. Every member takes one by itself when its last one failed, its log is too long or
+   * has entries below the floor, or its disk space is low.
    */
   takeIfDue(): void {
     const { space, core, base, due, integrity } = this.#parts;
@@ -166,7 +168,8 @@ export class OwnSnapshots {
       return;
     }
     if (!this.#hasRoom) return;
-    if (due.retryDue || due.overdue) this.take(false).catch(() => {});
+    const hasOlderEntries = this.#lastSucceeded && this.#parts.raisedAt() > (base.meta?.index ?? 0);
+    if (due.retryDue || due.overdue || hasOlderEntries) this.take(false).catch(() => {});
     else if (core.role === 'leader' && due.due) this.proposeCheckpoint();
   }
 

@@ -2,6 +2,7 @@
 // every member. If applying fails, the error identifies the entry.
 
 import { OperationalError } from '../../../base/errors.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, LogRecord } from '../../../base/log-entry.js';
 import { MissingValueError } from '../../../base/value-storage.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -14,6 +15,8 @@ import { commandPreview, type SuspectEntries } from './suspect-entries.js';
 export class EntryApplier {
   /** Index of the last entry that was skipped; 0 for none. */
   lastSkipped = 0;
+  /** Index of the entry that raised older data to the floor; 0 if none was applied. */
+  raisedAt = 0;
   /** Null in programs that only read a data directory. */
   suspects: SuspectEntries | null = null;
   readonly #machine: Machine;
@@ -51,7 +54,8 @@ export class EntryApplier {
     }
     this.suspects?.beforeApply(logged);
     try {
-      this.#machine.apply(record, sink);
+      if (record.kind === 'config') this.#applyConfig(record, sink);
+      else this.#machine.apply(record, sink);
     } catch (error) {
       if (error instanceof MissingValueError) this.#reloads.failedIndex = record.index;
       if (error instanceof OperationalError) throw error;
@@ -59,6 +63,13 @@ export class EntryApplier {
     } finally {
       this.suspects?.afterApply();
     }
+  }
+
+  #applyConfig(record: LogRecord, sink: ResultSink): void {
+    const machine = this.#machine;
+    const isOlderData = machine.appliedIndex > 0 && machine.level < FLOOR_LEVEL;
+    machine.apply(record, sink);
+    if (isOlderData && machine.level >= FLOOR_LEVEL) this.raisedAt = record.index;
   }
 
   #isSkipped({ record, bytes }: LoggedRecord): boolean {

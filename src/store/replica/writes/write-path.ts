@@ -1,14 +1,10 @@
 // The path of writes into the log. Local writes get sequence numbers and are sent to the leader in
 // batches, with retries until this node has applied them. The leader combines all members' batches
-// into entries. Writes wait while no leader is known.
+// into entries. Writes wait while no leader is known, and until stored data has risen to the floor.
 //
 // A forwarded batch expires when its writes time out, so a delayed copy cannot replace newer data.
 
-import {
-  MEMORY_LIMITS_LEVEL,
-  PROPOSAL_EXPIRY_LEVEL,
-  STREAMED_LOG_LEVEL,
-} from '../../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord, MemoryLimits } from '../../../base/log-entry.js';
 import type { Machine } from '../../machine/machine.js';
 import { nodeIdOf, originName } from '../../machine/origins.js';
@@ -124,7 +120,7 @@ export class WritePath {
 
   /** Gives this node's new writes to the leader. */
   forward(): void {
-    if (this.proposals.queued === 0 || this.absence.holdsWrites) return;
+    if (this.proposals.queued === 0 || this.absence.holdsWrites || this.#isBelowFloor) return;
     if (this.#core.role === 'leader') {
       if (this.#pipelineFull()) return;
     } else if (!this.#leaderIsUp()) {
@@ -148,16 +144,15 @@ export class WritePath {
   /** Leader: makes entries of the waiting batches. `now`: monotonic ms. */
   append(now: number): void {
     this.#releaseBuffers();
+    if (this.#isBelowFloor) return;
     if (this.#pacing.gathersWrites(this.#sequencer.bytes, now) || this.#parts.clocks.awaited)
       return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
       const content = this.#sequencer.peek();
       if (content === null) return;
       const { buffers } = this.#parts.links;
-      const { outOfMemory } = this;
-      const { level } = this.#core.membership.roster;
-      const memoryLimits = level >= MEMORY_LIMITS_LEVEL ? this.memoryLimits : undefined;
-      const commitIndex = this.#commitIndexToLog;
+      const { outOfMemory, memoryLimits } = this;
+      const { commitIndex } = this.#core;
       const entry = this.#core.propose('batch', content.bytes, (index, term) =>
         this.#parts.maker.make(
           {
@@ -195,7 +190,7 @@ export class WritePath {
   /** Leader: appends an entry without writes. Returns its index, or 0 if it cannot be appended. */
   proposeEmpty(kind: 'tick' | 'checkpoint'): number {
     if (this.#core.role !== 'leader') return 0;
-    const commitIndex = this.#commitIndexToLog;
+    const { commitIndex } = this.#core;
     const entry = this.#core.propose(kind, 1, (index, term) =>
       this.#parts.maker.make({ index, term, kind, outOfMemory: false, commitIndex, runs: [] }, []),
     );
@@ -348,8 +343,8 @@ export class WritePath {
     this.#expiryTicker.stop();
   }
 
-  get #commitIndexToLog(): number | undefined {
-    return this.#machine.level >= STREAMED_LOG_LEVEL ? this.#core.commitIndex : undefined;
+  get #isBelowFloor(): boolean {
+    return this.#machine.level < FLOOR_LEVEL;
   }
 
   /** Number of this node's last write in the machine's state. */
@@ -384,8 +379,7 @@ export class WritePath {
     }
   }
 
-  #expiryOf(arrivedAt: number): ProposalExpiry | undefined {
-    if (this.#machine.level < PROPOSAL_EXPIRY_LEVEL) return undefined;
+  #expiryOf(arrivedAt: number): ProposalExpiry {
     const { time, clock } = this.#parts;
     const leftMs = arrivedAt + this.#writeTimeoutMs - this.#lastPollAt;
     // A batch that has timed out contains only no-ops and patient writes.

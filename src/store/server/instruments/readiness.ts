@@ -8,8 +8,9 @@ import {
   EFFECTS,
   UNREADY,
 } from '../../../base/conditions.js';
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { Clock } from '../../../platform/clock.js';
-import type { GroupRequests, GroupView } from '../../replica/group.js';
+import type { Group, GroupRequests, GroupView } from '../../replica/group.js';
 import { ErrorReply } from '../../resp/reply.js';
 
 /** Shorter than the time limits of most health checks. */
@@ -19,6 +20,12 @@ const NOT_READABLE = new ErrorReply(
   'CLUSTERDOWN This node cannot answer reads: it has no leader, or is still catching up',
 );
 
+const BELOW_FLOOR = new ErrorReply(
+  `LOADING This node serves no clients until the cluster has feature level ${FLOOR_LEVEL}`,
+);
+
+type ReadinessGroup = GroupRequests & GroupView & Pick<Group, 'machine'>;
+
 export class Readiness {
   /** True from start-up until the first successful check; see connection/loading.ts. */
   loading = false;
@@ -26,12 +33,12 @@ export class Readiness {
   opening = false;
   waitsForSpace: () => boolean = () => false;
   onLoaded: () => void = () => {};
-  readonly #group: GroupRequests & GroupView;
+  readonly #group: ReadinessGroup;
   readonly #clock: Clock;
   /** The read in progress, which concurrent checks share. */
   #pendingCheck: Promise<ErrorReply | null> | null = null;
 
-  constructor(group: GroupRequests & GroupView, clock: Clock) {
+  constructor(group: ReadinessGroup, clock: Clock) {
     this.#group = group;
     this.#clock = clock;
   }
@@ -87,7 +94,9 @@ export class Readiness {
         timer.cancel();
         resolve(problem);
       };
-      this.#group.read({ onReadable: () => end(null), onFailed: end });
+      const onReadable = (): void =>
+        end(this.#group.machine.level < FLOOR_LEVEL ? BELOW_FLOOR : null);
+      this.#group.read({ onReadable, onFailed: end });
     });
   }
 }

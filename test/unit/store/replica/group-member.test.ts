@@ -2,6 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../src/base/feature-levels.js';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
 import { REPLICATION_LIMITS } from '../../../../src/store/replica/boot/start-core.js';
@@ -23,7 +24,7 @@ function memberIn(directory: string): GroupMember {
     config: configOf(`-data-dir=${directory}`, '-raft=false', '-disk-reserve=0'),
     limits: REPLICATION_LIMITS,
     commands: allCommands,
-    level: 1,
+    level: FLOOR_LEVEL,
     platform: systemPlatform,
     profile: { httpUrl: '', program: '1', tlsPort: '' },
     logger: silentLogger,

@@ -4,6 +4,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { CONDITION, standingOf } from '../../../../../src/base/conditions.js';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, RosterMember } from '../../../../../src/store/raft/types.js';
 import type {
@@ -20,12 +21,19 @@ const rosterMember = (id: string, uuid = `${id}-1`, promote = true): RosterMembe
 };
 const seenMember = (id: string, uuid = `${id}-1`, more: Partial<SeenMember> = {}): SeenMember => {
   const known = { uuid, key: `${id}-key`, address: `${id}:1` };
-  return { ...known, admitted: true, level: 1, fresh: true, ...more };
+  return { ...known, admitted: true, level: FLOOR_LEVEL, fresh: true, ...more };
 };
 
 function membership(voters: string, learners = '', rows?: RosterMember[], removed: string[] = []) {
   const members = rows ?? [...voters, ...learners].map((id) => rosterMember(id));
-  const roster = { clusterId: 'C', members, removed, removedKeys: [], level: 1, vouchers: [] };
+  const roster = {
+    clusterId: 'C',
+    members,
+    removed,
+    removedKeys: [],
+    level: FLOOR_LEVEL,
+    vouchers: [],
+  };
   return membershipOf([...voters], [...learners], roster);
 }
 
@@ -48,19 +56,20 @@ describe('the first roster', () => {
       clusterId: 'C',
       members: [rosterMember('a'), { ...rosterMember('b', ''), key: '', address: 'b:0' }],
       removed: [],
-      level: 1,
+      level: FLOOR_LEVEL,
       removedKeys: [],
       vouchers: [],
     });
   });
 });
 
-it('a new cluster has the feature level that all its members support', () => {
-  const of = membershipOf(['a', 'b'], []);
-  const facts = factsFor({ a: { seen: seenMember('a', 'a-1', { level: 3 }) } });
-  expect(firstRoster(of, facts, 'C').level).toBe(1);
-  const b = { seen: seenMember('b', 'b-1', { level: 2 }) };
-  expect(firstRoster(of, (id) => ({ ...facts(id), ...(id === 'b' ? b : {}) }), 'C').level).toBe(2);
+it('a new cluster has the feature level that the members which form it offer', () => {
+  const a = { seen: seenMember('a', 'a-1', { level: 12 }) };
+  const levelWith = (seen: SeenMember | null): number =>
+    firstRoster(membershipOf(['a', 'b'], []), factsFor({ a, b: { seen } }), 'C').level;
+  expect(levelWith(seenMember('b', 'b-1', { level: 11 }))).toBe(11);
+  expect(levelWith(null)).toBe(12);
+  expect(levelWith(seenMember('b', 'b-1', { level: 7 }))).toBe(FLOOR_LEVEL);
 });
 
 describe('a leader', () => {
@@ -156,12 +165,27 @@ describe('a leader', () => {
     const atLevel = (level: number, more = {}) => ({
       seen: seenMember('b', 'b-1', { level, ...more }),
     });
-    const facts = { a: { seen: seenMember('a', 'a-1', { level: 3 }) }, b: atLevel(2) };
+    const facts = { a: { seen: seenMember('a', 'a-1', { level: 12 }) }, b: atLevel(11) };
     const of = membership('a', 'b', [rosterMember('a'), rosterMember('b', 'b-1', false)]);
-    expect(plan(of, facts)).toMatchObject({ voters: ['a'], roster: { level: 2 } });
-    expect(plan(of, { ...facts, b: atLevel(1) })).toBeNull();
+    expect(plan(of, facts)).toMatchObject({ voters: ['a'], roster: { level: 11 } });
+    expect(plan(of, { ...facts, b: atLevel(10) })).toBeNull();
     expect(plan(of, { ...facts, b: { seen: null } })).toBeNull();
-    expect(plan(of, { ...facts, b: atLevel(2, { uuid: 'b-2' }) })).toBeNull();
+    expect(plan(of, { ...facts, b: atLevel(11, { uuid: 'b-2' }) })).toBeNull();
+  });
+
+  it('raises the feature level without a member that has never connected', () => {
+    const of = membership('ab', '', [rosterMember('a'), rosterMember('b', '')]);
+    const a = { seen: seenMember('a', 'a-1', { level: 11 }) };
+    expect(plan(of, { a, b: { seen: null, standing: DOWN } })?.roster.level).toBe(11);
+  });
+
+  it('raises older data to the floor first, without waiting for absent members', () => {
+    const current = membership('abc', 'd');
+    const of = { ...current, roster: { ...current.roster, level: 3 } };
+    expect(plan(of, { c: { seen: null, standing: DOWN } })).toMatchObject({
+      learners: ['d'],
+      roster: { level: FLOOR_LEVEL },
+    });
   });
 
   it('promotes caught-up learners one at a time', () => {

@@ -1,6 +1,7 @@
 // A node is accepted or refused by its identity, never by its address. A refusal says why.
 
 import { describe, expect, it } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import type { Hello } from '../../../../../src/store/peer/handshake.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership, Roster } from '../../../../../src/store/raft/types.js';
@@ -15,7 +16,7 @@ const ROSTER: Roster = {
   ],
   removed: ['x-1'],
   removedKeys: ['x-key'],
-  level: 1,
+  level: FLOOR_LEVEL,
   vouchers: [],
 };
 const MEMBERS = membershipOf(['a', 'b', 'c'], [], ROSTER);
@@ -46,6 +47,7 @@ function hello(nodeId: string, uuid: string, more: Partial<Hello> = {}): Hello {
     uuid,
     clusterId: 'C',
     standing: 'admitted',
+    level: FLOOR_LEVEL,
     key: `${nodeId}-key`,
     vouchedBy: [],
     trusted: false,
@@ -55,6 +57,25 @@ function hello(nodeId: string, uuid: string, more: Partial<Hello> = {}): Hello {
     ...more,
   } as Hello;
 }
+
+describe('the feature level of a peer', () => {
+  const atLevel = (level: number) =>
+    peerCheckFor(membershipOf(['a', 'b', 'c'], [], { ...ROSTER, level }), 'C');
+
+  it('must be at least the floor, even if the data is older', () => {
+    expect(atLevel(9).checkHello(hello('b', 'b-1', { level: 9 }))?.reason).toContain(
+      'stop all members',
+    );
+    expect(atLevel(10).checkHello(hello('b', 'b-1', { level: 9 }))?.reason).toContain('upgrade b');
+    expect(atLevel(9).checkHello(hello('b', 'b-1', { level: 10, maxLevel: '9' }))).toBeNull();
+  });
+
+  it('must be that of the cluster if the peer is new', () => {
+    const late = hello('c', 'c-1', { standing: 'new', clusterId: '', trusted: true });
+    expect(atLevel(11).checkHello(late)).toMatchObject({ code: '', cause: 'version' });
+    expect(atLevel(10).checkHello(late)).toMatchObject({ code: 'again', cause: 'identity' });
+  });
+});
 
 describe('a member of a cluster', () => {
   it.each<[string, Hello, string, string, string]>([

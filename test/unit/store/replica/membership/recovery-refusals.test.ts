@@ -1,6 +1,7 @@
-// RAFT.RECOVER in virtual time: flapping links, silent members, and clusters with 0.3.0 members.
+// RAFT.RECOVER in virtual time: flapping links, silent members, and older data.
 
 import { expect, it } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { silentLogger } from '../../../../../src/observe/logger.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { NO_ROSTER } from '../../../../../src/store/raft/roster.js';
@@ -13,7 +14,6 @@ import type { SurvivorReport } from '../../../../../src/store/replica/membership
 
 interface Situation {
   readonly level?: number;
-  readonly isSharded?: boolean;
   readonly leaderAt?: (ms: number) => string;
   /** Until when the link to the voter stays up. */
   readonly linkedMs?: number;
@@ -25,7 +25,7 @@ const IDLE: SurvivorReport = { leader: '', lastIndex: 9, lastTerm: 1, isRecoveri
 
 /** Recovers the replica of a cluster with one voter. Its last entry is a day old. */
 async function recover(situation: Situation): Promise<{ text: string; rosters: Roster[] }> {
-  const { level = 4, isSharded, leaderAt, linkedMs = 0, isStopping, report } = situation;
+  const { level = FLOOR_LEVEL, leaderAt, linkedMs = 0, isStopping, report } = situation;
   let now = 0;
   const rosters: Roster[] = [];
   const parts = {
@@ -49,7 +49,6 @@ async function recover(situation: Situation): Promise<{ text: string; rosters: R
     machine: {
       appliedIndex: 10,
       time: Date.UTC(2026, 0, 1),
-      slots: { map: isSharded ? {} : null },
     },
     time: { now: () => Date.UTC(2026, 0, 2) },
     members: { stopping: new Set(isStopping ? ['voter'] : []) },
@@ -80,8 +79,6 @@ it.each<[string, Situation, string]>([
     { linkedMs: Infinity, report: { ...IDLE, isRecovering: true } },
     'only one node',
   ],
-  ['a survivor may run 0.3.0', { level: 3, linkedMs: Infinity }, 'voter can be reached'],
-  ['a shard has 0.3.0 members', { level: 3, isSharded: true }, 'helios-cli restore'],
 ])('RAFT.RECOVER is refused if %s', async (_, situation, reason) => {
   expect(await recover(situation)).toEqual({ text: expect.stringContaining(reason), rosters: [] });
 });
@@ -92,7 +89,7 @@ it('RAFT.RECOVER waits for a dead link to close, then reports the age of the las
   expect(rosters[0]!.timeline?.id).toBe('timeline');
 });
 
-it('RAFT.RECOVER waits for a stopping member, and creates no timeline at feature level 3', async () => {
+it('RAFT.RECOVER waits for a stopping member, and raises older data to the floor', async () => {
   const { rosters } = await recover({ level: 3, linkedMs: 4000, isStopping: true });
-  expect(rosters).toEqual([{ ...NO_ROSTER, level: 3 }]);
+  expect(rosters).toMatchObject([{ level: FLOOR_LEVEL, timeline: { id: 'timeline' } }]);
 });

@@ -2,6 +2,7 @@
 // between the reply and the reset.
 
 import { expect, it } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import type { Clock } from '../../../../../src/platform/clock.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import type { Membership } from '../../../../../src/store/raft/types.js';
@@ -18,7 +19,7 @@ const WITH_ROSTER = membershipOf(['a', 'b'], [], {
   clusterId: 'C',
   members: [rosterMember('a'), rosterMember('b')],
   removed: [],
-  level: 1,
+  level: FLOOR_LEVEL,
   removedKeys: [],
   vouchers: [],
 });

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { standingOf } from '../../../../../src/base/conditions.js';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { membershipOf } from '../../../../../src/store/raft/membership.js';
 import { rosterFrom } from '../../../../../src/store/raft/membership-json.js';
 import { wantedRole } from '../../../../../src/store/raft/placement.js';
@@ -35,8 +36,8 @@ function node(id: string, replication = 0): Required<Newcomer> {
   return { id, uuid: id, key: id, address: `${id}:1`, declared };
 }
 
-function healthy(id: string, replication = 0, level = 4): MemberFacts {
-  const seen = { ...node(id, replication), admitted: true, fresh: true, level };
+function healthy(id: string, replication = 0): MemberFacts {
+  const seen = { ...node(id, replication), admitted: true, fresh: true, level: FLOOR_LEVEL };
   return {
     seen,
     standing: standingOf(0),
@@ -48,9 +49,9 @@ function healthy(id: string, replication = 0, level = 4): MemberFacts {
 }
 
 /** The cluster after its replicas have been demoted. */
-function formCluster(names: string, replication: number, level = 4): Membership {
+function formCluster(names: string, replication: number): Membership {
   const ids = names.split(' ');
-  const roster = firstRoster(membershipOf(ids, []), (id) => healthy(id, replication, level), 'c');
+  const roster = firstRoster(membershipOf(ids, []), (id) => healthy(id, replication), 'c');
   return membershipOf(wantedVoters(roster), ids, roster);
 }
 
@@ -73,12 +74,6 @@ describe('a new cluster', () => {
     const { roster } = formCluster(names, factor);
     expect(rolesIn(roster)).toBe(expected);
     expect(rosterFrom(JSON.parse(JSON.stringify(roster)))).toStrictEqual(roster);
-  });
-
-  it('records nothing that a 0.3.0 member would drop', () => {
-    const plan = planAdd(formCluster('a1 b1 c1', 1, 3), node('d1'));
-    expect(outcome(plan)).toBe('voter voter voter voter');
-    expect(JSON.stringify(plan)).not.toMatch(/zone|priority|spare|replication|declared/);
   });
 
   it('keeps one voter if all nodes are configured as replicas', () => {

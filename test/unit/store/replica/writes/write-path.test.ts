@@ -1,6 +1,7 @@
 // When the write path appends an entry, resends a batch, and releases an entry's memory.
 
 import { expect, test, vi } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { systemClock } from '../../../../../src/platform/clock.js';
 import { EntryBuffers } from '../../../../../src/store/peer/entry-buffers.js';
 import { NackReason } from '../../../../../src/store/peer/proposal-codec.js';
@@ -51,7 +52,7 @@ test('a sole voter with many writes per entry waits while each turn adds more', 
       firstIndex: 1,
       commitIndex: 0,
       lastIndex: 0,
-      membership: { voters: ['a'], roster: { level: 1 } },
+      membership: { voters: ['a'], roster: { level: FLOOR_LEVEL } },
       propose: (_kind: string, bytes: number) => ({
         index: entryBytes.push(bytes),
         body: { bytes: Buffer.alloc(0) },
@@ -84,7 +85,7 @@ test('a leader does not append writes that were still waiting when an earlier te
     firstIndex: 1,
     commitIndex: 0,
     lastIndex: 0,
-    membership: { voters: ['a', 'b', 'c'], roster: { level: 1 } },
+    membership: { voters: ['a', 'b', 'c'], roster: { level: FLOOR_LEVEL } },
     propose: (_kind: string, bytes: number) =>
       isTransferring ? null : { index: entryBytes.push(bytes), body: { bytes: Buffer.alloc(0) } },
   };
@@ -121,7 +122,7 @@ test.each([
   let isSending = false;
   const writes = createWritePath({
     core: { role: 'follower', leader: 'a', lastIndex: 0, term: 1 },
-    machine: { level: 1 },
+    machine: { level: FLOOR_LEVEL },
     links: {
       buffers: new EntryBuffers(),
       isUp: () => true,
@@ -161,7 +162,7 @@ test.each([
   const sentAt: number[] = [];
   const writes = createWritePath({
     core: { role: 'follower', leader: 'a', lastIndex: 0, term: 1 },
-    machine: { level: 1 },
+    machine: { level: FLOOR_LEVEL },
     links: {
       buffers: new EntryBuffers(),
       isUp: () => true,
