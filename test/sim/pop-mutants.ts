@@ -21,7 +21,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'kept-pops-take-no-memory',
     file: 'store/machine/pops/kept-pops.ts',
-    from: 'this.#keyspace.total.baseBytes += sign * bytes;',
+    from: 'this.#keyspace.total.bytes += sign * bytes;',
     to: '',
     profile: 'pop-rules',
   },

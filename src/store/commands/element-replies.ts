@@ -10,13 +10,7 @@ import type { PackableValue } from '../keyspace/value.js';
 import { type AggregateType, EncodedList } from '../resp/reply.js';
 import { REPEATS_MAX, randomPositions } from './collection-arguments.js';
 import type { CommandContext } from './spec.js';
-import {
-  admitElements,
-  admitItem,
-  admitLegacyElements,
-  admitWorkingBytes,
-  elementCount,
-} from './working-memory.js';
+import { admitElements, admitItem, admitWorkingBytes, elementCount } from './working-memory.js';
 
 /** For fewer elements, strings are as fast. */
 const COPIED_ELEMENTS_MIN = 4;
@@ -189,7 +183,7 @@ export function readRandom<T extends ReadElement>(
   choose = randomPositions,
 ): T[] {
   const size = elementCount(value);
-  admitLegacyElements(context, value, Math.abs(count));
+  context.legacyAccounting?.admitElements(context, value, Math.abs(count));
   admitWorkingBytes(context, RANDOM_POSITION_BYTES * Math.abs(Math.min(count, size)));
   const positions = choose(context.rng, size, count);
   if (count < 0) return readEach(context, value, positions, read);

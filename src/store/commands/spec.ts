@@ -2,10 +2,11 @@
 // COMMAND, ACL, dispatch, the state machine, scripts and the slow log all read the rows, and no
 // other table is keyed by command name.
 
-import { BASE_LEVEL, EXACT_DESTINATIONS_LEVEL } from '../../base/feature-levels.js';
+import { BASE_LEVEL } from '../../base/feature-levels.js';
 import type { Rng } from '../../base/rng.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import type { PackableValue } from '../keyspace/value.js';
 import type { RegisteredFunction } from '../lua/library-engine.js';
 import type { Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
@@ -143,8 +144,6 @@ interface OptionalMetadata {
   readonly level: number;
   /** The databases that a call uses. Null means the selected database, if the call has keys. */
   readonly databases: ((args: readonly string[], selected: number) => readonly number[]) | null;
-  /** What `apply` checks instead below EXACT_DESTINATIONS_LEVEL; null if that is the same. */
-  readonly legacyFootprint: Footprint | null;
   /** What is different from Redis 7.2, and why, for the manual; empty if nothing is. */
   readonly differs: string;
   /**
@@ -157,11 +156,6 @@ interface OptionalMetadata {
 
 /** The keys and databases that a command declares. */
 export type Footprint = Pick<OptionalMetadata, 'keys' | 'databases'>;
-
-/** For checks in `apply`. A node checks its own clients against the row itself, at any level. */
-export function footprintAt(command: Command, level: number): Footprint {
-  return level < EXACT_DESTINATIONS_LEVEL ? (command.legacyFootprint ?? command) : command;
-}
 
 /** A change that a command has made. */
 export interface Change {
@@ -230,7 +224,6 @@ const DEFAULT_METADATA: OptionalMetadata = {
   times: null,
   level: BASE_LEVEL,
   databases: null,
-  legacyFootprint: null,
   differs: '',
   effects: null,
 };
@@ -294,6 +287,8 @@ export interface CommandContext {
   readonly memory: MemoryBudget;
   /** The feature level of the cluster: commands above it do not exist for scripts. */
   readonly level: number;
+  /** Set only while entries of version 0.6.0 are applied. */
+  readonly legacyAccounting?: LegacyAccounting | null;
   readonly publish: Publish;
   /** DEBUG SLEEP in a script: pauses only the node that received the command. */
   readonly stop: (ms: number) => void;
@@ -311,6 +306,13 @@ export interface CommandContext {
   readonly onPop?: PopObserver | null;
   /** The calling user's permissions; null if the user is unrestricted. */
   readonly permissions: Permissions | null;
+}
+
+/** Counts what a command reads, and throws -OOM if that does not fit (machine/replay/). */
+export interface LegacyAccounting {
+  admitBytes(context: CommandContext, bytes: number): void;
+  /** Counts all elements, unless `count` is given. */
+  admitElements(context: CommandContext, value: PackableValue | undefined, count?: number): void;
 }
 
 export type PopObserver = (key: string, end: 'left' | 'right', elements: readonly string[]) => void;

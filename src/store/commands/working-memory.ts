@@ -84,7 +84,7 @@ export function admitElements(
 ): void {
   if (count <= 1) return;
   if (!countsWorkingMemory(context)) {
-    admitLegacyElements(context, value, count);
+    context.legacyAccounting?.admitElements(context, value, count);
     return;
   }
   const size = elementCount(value);
@@ -129,25 +129,4 @@ export function itemBytes(context: CommandContext, length: number, form: ReplyFo
     );
   }
   return form === 'copied' ? COPIED_ITEM_BYTES + length : STRING_ITEM_BYTES + 2 * length;
-}
-
-// The accounting of version 0.6.0, for entries of its level. It counts the sources of a command
-// unless they are packed, and releases nothing until the transaction ends.
-
-export function admitLegacyElements(
-  context: CommandContext,
-  value: PackableValue | undefined,
-  count = Number.POSITIVE_INFINITY,
-): void {
-  if (value === undefined || count <= 1 || countsWorkingMemory(context)) return;
-  const size = value.rows?.size ?? 0;
-  if (size === 0) return;
-  const bytes = (value.bytes + value.legacySurplus) * Math.min(1, count / size);
-  admitLegacyBytes(context, Math.floor(bytes));
-}
-
-export function admitLegacyBytes(context: CommandContext, bytes: number): void {
-  if (limitsElements(context) && !countsWorkingMemory(context)) {
-    context.memory.countLegacyRead(bytes, context.inScript);
-  }
 }

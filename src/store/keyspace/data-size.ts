@@ -7,22 +7,14 @@ const HANDLE_BYTES = 192;
 
 export class DataSize {
   /** The estimate for all keys and values (memory.ts), including external strings. */
-  baseBytes = 0;
-  legacySurplus = 0;
-  /** True in a keyspace's total below COMPACT_SIZES_LEVEL. */
-  countsSurplus = false;
+  bytes = 0;
   externalCount = 0;
   /** The disk space that the external strings need. */
   externalBytes = 0;
   /** The memory that is saved if all external strings are on disk. */
   #savableBytes = 0;
 
-  /** The estimate at the current feature level. */
-  get bytes(): number {
-    return this.baseBytes + (this.countsSurplus ? this.legacySurplus : 0);
-  }
-
-  /** Adds or subtracts an external string. The caller counts its length in `baseBytes`. */
+  /** Adds or subtracts an external string. The caller counts its length in `bytes`. */
   countExternal(length: number, sign: 1 | -1): void {
     this.externalCount += sign;
     this.externalBytes += sign * blocksFor(length) * VALUE_BLOCK_BYTES;
@@ -30,8 +22,7 @@ export class DataSize {
   }
 
   add(other: DataSize, sign: 1 | -1 = 1): void {
-    this.baseBytes += sign * other.baseBytes;
-    this.legacySurplus += sign * other.legacySurplus;
+    this.bytes += sign * other.bytes;
     this.externalCount += sign * other.externalCount;
     this.externalBytes += sign * other.externalBytes;
     this.#savableBytes += sign * other.#savableBytes;

@@ -16,7 +16,7 @@ import type { ExternalValues } from './external-values.js';
 import type { HashValue } from './hash.js';
 import { type ByteKind, KeyTable, type Renumbering } from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
-import type { Value } from './value.js';
+import type { SurplusEstimate, Value } from './value.js';
 import { countReads } from './work.js';
 
 /** Called before each change to a slot, so that the snapshot writer can save the old value. */
@@ -33,6 +33,7 @@ export interface ChangeObserver {
 export interface DatabaseOwner {
   dirty: number;
   readonly total: DataSize;
+  readonly surplusOf: SurplusEstimate | null;
   readonly externalValues: ExternalValues;
   readonly stats: { hits: number; misses: number; expired: number; expiredFields: number };
   readonly onMiss: ((db: number, key: string) => void) | null;
@@ -357,6 +358,7 @@ export class Database {
     this.#table.release();
     this.#table = new KeyTable(this.#keyspace.limits, this.#keyspace.externalValues);
     this.#table.countIn(this.#keyspace.total);
+    this.#table.useSurplus(this.#keyspace.surplusOf);
     this.#expiryQueue = new DeadlineQueue(this.#table);
     this.#expiringHashes = new ExpiringHashes(this.#table);
   }

@@ -12,7 +12,6 @@ import {
   MutableValue,
   ROW_OVERHEADS,
   rowBytes,
-  rowSurplus,
 } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { NAME, VALUE } from './row-block.js';
@@ -79,16 +78,11 @@ export class HashValue extends MutableValue {
   get bytes(): number {
     const table = this.#table;
     if (table === null) return this.#listpack!.length;
-    const expiryBytes = table.volatileSize * FIELD_EXPIRY_BYTES + this.#expiryColumnBytes;
+    const expiryBytes = table.volatileSize * FIELD_EXPIRY_BYTES + this.expiryColumnBytes;
     return rowBytes(ROW_OVERHEADS.hash, table) + expiryBytes;
   }
 
-  override get legacySurplus(): number {
-    const table = this.#table;
-    return table === null ? 0 : rowSurplus(ROW_OVERHEADS.hash, table) - this.#expiryColumnBytes;
-  }
-
-  get #expiryColumnBytes(): number {
+  get expiryColumnBytes(): number {
     return this.volatileSize === 0 ? 0 : this.size * EXPIRY_COLUMN_BYTES;
   }
 

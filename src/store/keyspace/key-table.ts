@@ -39,10 +39,12 @@ import { isRowBlock, storedSurplus, storeSurplus } from './row-block.js';
 import { SlotIndex } from './slot-index.js';
 import { LookupKey } from './sought-key.js';
 import {
+  isString,
   kindOf,
   openPacked,
   type PackableValue,
   recordForm,
+  type SurplusEstimate,
   type Value,
   valueBytes,
 } from './value.js';
@@ -106,6 +108,10 @@ export class KeyTable implements RecordOwner {
   readonly #freeHeapIndexes: number[] = [];
   readonly #dataSize = new DataSize();
   #keyspaceTotal = new DataSize();
+  /** Set while an old log is replayed. Only then is the surplus stored with a value valid. */
+  #surplusOf: SurplusEstimate | null = null;
+  /** The part of the table's size that is surplus. */
+  #surplusBytes = 0;
   /** Null in a table that is not part of a keyspace. */
   readonly #externalValues: ExternalValues | null;
   #references = 1;
@@ -133,8 +139,7 @@ export class KeyTable implements RecordOwner {
 
   /** Estimated size of keys and values (memory.ts). */
   get bytes(): number {
-    const { baseBytes, legacySurplus } = this.#dataSize;
-    return baseBytes + (this.#keyspaceTotal.countsSurplus ? legacySurplus : 0);
+    return this.#dataSize.bytes;
   }
 
   get hasExternalStrings(): boolean {
@@ -161,6 +166,17 @@ export class KeyTable implements RecordOwner {
     this.#keyspaceTotal.add(this.#dataSize, -1);
     this.#keyspaceTotal = total;
     total.add(this.#dataSize);
+  }
+
+  /** Adds a surplus to the size of each collection, which visits every key. Null removes it. */
+  useSurplus(surplusOf: SurplusEstimate | null): void {
+    if (surplusOf === this.#surplusOf) return;
+    this.#addSurplus(-this.#surplusBytes);
+    this.#surplusOf = surplusOf;
+    if (surplusOf === null) return;
+    for (const slot of this.slots()) {
+      this.#countSurplus(this.#slots.get(2 * slot), this.valueAt(slot)!, surplusOf);
+    }
   }
 
   /** Whether commands that need memory must be refused (record-pages.ts). */
@@ -340,7 +356,7 @@ export class KeyTable implements RecordOwner {
     const position = this.#slots.get(2 * slot);
     const { words } = this.#records.pageOf(position);
     const keyLength = words[wordOffset(position) + 1]! >>> 3;
-    const surplus = this.#keyspaceTotal.countsSurplus ? this.#surplusAt(position) : 0;
+    const surplus = this.#surplusOf === null ? 0 : this.#surplusAt(position);
     return KEY_BYTES + keyLength + this.#valueBytesAt(position) + surplus;
   }
 
@@ -406,7 +422,7 @@ export class KeyTable implements RecordOwner {
     const keyLength = words[word + 1]! >>> 3;
     const oldRoom = valueCapacityAt(words, word);
     this.#addBytes(-this.#valueBytesAt(old));
-    this.#countSurplus(this.#surplusAt(old), -1);
+    if (this.#surplusOf !== null) this.#addSurplus(-this.#surplusAt(old));
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     const kind = storedKind(value);
     const room = capacityFor(kind, value, oldRoom);
@@ -434,7 +450,7 @@ export class KeyTable implements RecordOwner {
     }
     this.#index.remove(isLast ? this.#lastHash : lookupKey.hash, slot);
     this.#addBytes(-(KEY_BYTES + keyLength + this.#valueBytesAt(position)));
-    this.#countSurplus(this.#surplusAt(position), -1);
+    if (this.#surplusOf !== null) this.#addSurplus(-this.#surplusAt(position));
     if ((words[word + 1]! & 7) === KIND.reference) this.#releaseHeapValue(words[word + 2]!);
     this.#records.free(position, recordUnits(keyLength, valueCapacityAt(words, word)));
     this.#slots.set(2 * slot, 0);
@@ -493,14 +509,13 @@ export class KeyTable implements RecordOwner {
   }
 
   #addBytes(bytes: number): void {
-    this.#dataSize.baseBytes += bytes;
-    this.#keyspaceTotal.baseBytes += bytes;
+    this.#dataSize.bytes += bytes;
+    this.#keyspaceTotal.bytes += bytes;
   }
 
-  #countSurplus(bytes: number, sign: 1 | -1): void {
-    if (bytes === 0) return;
-    this.#dataSize.legacySurplus += sign * bytes;
-    this.#keyspaceTotal.legacySurplus += sign * bytes;
+  #addSurplus(bytes: number): void {
+    this.#surplusBytes += bytes;
+    this.#addBytes(bytes);
   }
 
   #countExternal({ length }: ExternalString, sign: 1 | -1): void {
@@ -596,7 +611,7 @@ export class KeyTable implements RecordOwner {
       words[word + 2] = this.#storeHeapValue(value as StoredObject);
     } else if (kind > KIND.reference) {
       words[word + 2] = length | (room << 16);
-      this.#storeCollection(value as PackableValue, bytes, at, room);
+      recordForm(value as PackableValue)!.store(bytes, at, room);
     } else {
       words[word + 2] = length;
       if (kind === KIND.raw) (value as RawString).copyTo(bytes, at);
@@ -604,14 +619,19 @@ export class KeyTable implements RecordOwner {
       else putLatin1(bytes, at, value as string);
     }
     this.#addBytes(length);
+    if (this.#surplusOf !== null) this.#countSurplus(position, value, this.#surplusOf);
   }
 
-  #storeCollection(value: PackableValue, bytes: Buffer, at: number, room: number): void {
-    recordForm(value)!.store(bytes, at, room);
-    if (value.packed !== null) return;
-    const { legacySurplus } = value;
-    storeSurplus(bytes, at, legacySurplus);
-    this.#countSurplus(legacySurplus, 1);
+  /** Stores the surplus with the value, because an edit in place changes what it derives from. */
+  #countSurplus(position: number, value: Value, surplusOf: SurplusEstimate): void {
+    if (isString(value) || value.type === 'stream') return;
+    const surplus = surplusOf(value);
+    const { bytes, words } = this.#records.pageOf(position);
+    const head = words[wordOffset(position) + 1]!;
+    if ((head & 7) === KIND.reference) value.accountedSurplus = surplus;
+    else if (value.packed === null)
+      storeSurplus(bytes, 4 * keyWordOf(position) + (head >>> 3), surplus);
+    this.#addSurplus(surplus);
   }
 
   #surplusAt(position: number): number {
@@ -646,8 +666,6 @@ export class KeyTable implements RecordOwner {
         value.keep();
       } else if (value.type !== 'stream') {
         (value.packed ?? value.rows!).keep();
-        value.accountedSurplus = value.legacySurplus;
-        this.#countSurplus(value.accountedSurplus, 1);
       }
     }
     const number = this.#freeHeapIndexes.pop() ?? this.#heapValues.length;

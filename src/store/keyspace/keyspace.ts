@@ -11,7 +11,7 @@ import type { KeyTable } from './key-table.js';
 import { MassDeletions } from './mass-deletions.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RecentTouches } from './recent-touches.js';
-import { legacySurplusOf, type Value, valueBytes } from './value.js';
+import { isString, type SurplusEstimate, type Value, valueBytes } from './value.js';
 
 export const DATABASE_COUNT = 16;
 
@@ -39,6 +39,8 @@ export class Keyspace implements DatabaseOwner {
   readonly databases: readonly Database[];
   /** The estimated size of all databases, which their key tables update. */
   readonly total = new DataSize();
+  /** Change it with `useSurplus`. */
+  surplusOf: SurplusEstimate | null = null;
   readonly externalValues: ExternalValues;
   /**
    * External strings do not count as memory up to this size. The state machine sets it: to the
@@ -109,7 +111,16 @@ export class Keyspace implements DatabaseOwner {
 
   /** The estimated size of a value at the current feature level. */
   bytesOf(value: Value): number {
-    return valueBytes(value) + (this.total.countsSurplus ? legacySurplusOf(value) : 0);
+    if (this.surplusOf === null || isString(value) || value.type === 'stream') {
+      return valueBytes(value);
+    }
+    return value.bytes + this.surplusOf(value);
+  }
+
+  /** Selects the size estimate of a feature level. Call it again after `adopt`. */
+  useSurplus(surplusOf: SurplusEstimate | null): void {
+    this.surplusOf = surplusOf;
+    for (const { table } of this.databases) table.useSurplus(surplusOf);
   }
 
   /** The disk space that the external strings need. */

@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
 import { ChunkedList, type OnMatch } from './chunked-list.js';
 import { Listpack, listpackEntryBytes } from './listpack.js';
-import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { NAME } from './row-block.js';
 import { countLookups, countReads } from './work.js';
@@ -69,11 +69,6 @@ export class ListValue extends MutableValue {
   get bytes(): number {
     const { rows } = this;
     return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.list, rows);
-  }
-
-  override get legacySurplus(): number {
-    const { rows } = this;
-    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.list, rows);
   }
 
   get length(): number {

@@ -4,7 +4,7 @@
 //
 //   header, [gap], cells in row order, [gap], directory
 //
-//   header     u16 rows, u8 entry size, u8 MARKER, u16 padding, u16 legacy surplus (memory.ts)
+//   header     u16 rows, u8 entry size, u8 MARKER, u16 padding, u16 surplus (key-table.ts)
 //   directory  one entry per row in reverse order, then the u16 offset of the first cell
 //   entry      u16 end of the row, [u16 end of the name, or i32 tag], [f64 number]
 //

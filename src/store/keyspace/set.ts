@@ -9,7 +9,7 @@ import { parseInt64 } from '../../base/numbers.js';
 import { cellText, newSpan, type RowCell } from './cell.js';
 import { type Int64, Intset } from './intset.js';
 import { Listpack } from './listpack.js';
-import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { NAME } from './row-block.js';
 import { RowTable } from './row-table.js';
@@ -69,11 +69,6 @@ export class SetValue extends MutableValue {
   get bytes(): number {
     const { rows } = this;
     return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.set, rows);
-  }
-
-  override get legacySurplus(): number {
-    const { rows } = this;
-    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.set, rows);
   }
 
   get size(): number {

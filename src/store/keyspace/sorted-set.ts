@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Listpack } from './listpack.js';
-import { MutableValue, ROW_OVERHEADS, rowBytes, rowSurplus } from './memory.js';
+import { MutableValue, ROW_OVERHEADS, rowBytes } from './memory.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RankedSet } from './ranked-set.js';
 import { NAME } from './row-block.js';
@@ -59,11 +59,6 @@ export class SortedSetValue extends MutableValue {
   get bytes(): number {
     const { rows } = this;
     return rows === null ? this.packed!.length : rowBytes(ROW_OVERHEADS.zset, rows);
-  }
-
-  override get legacySurplus(): number {
-    const { rows } = this;
-    return rows === null ? 0 : rowSurplus(ROW_OVERHEADS.zset, rows);
   }
 
   get size(): number {

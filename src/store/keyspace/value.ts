@@ -59,10 +59,8 @@ export function frozenView(value: LargeValue): LargeValue {
   return value.freeze() as LargeValue;
 }
 
-/** What the value counts for beyond `valueBytes` below COMPACT_SIZES_LEVEL. */
-export function legacySurplusOf(value: Value): number {
-  return isString(value) ? 0 : value.legacySurplus;
-}
+/** What a collection counts for beyond `valueBytes` in an old log (machine/replay/). */
+export type SurplusEstimate = (value: PackableValue) => number;
 
 /** Estimated size without the key. Inside `apply`, use `Keyspace.bytesOf`. */
 export function valueBytes(value: Value): number {

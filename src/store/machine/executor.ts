@@ -12,6 +12,7 @@ import type {
   CommandContext,
   FeedHost,
   ImportHost,
+  LegacyAccounting,
   Permissions,
   PopObserver,
   Publish,
@@ -34,6 +35,7 @@ export class ExecutionContext implements CommandContext {
   outOfMemory = false;
   readonly memory: MemoryBudget;
   level = BASE_LEVEL;
+  legacyAccounting: LegacyAccounting | null = null;
   publish: Publish = () => 0;
   stop: (ms: number) => void = () => {};
   permissions: Permissions | null = null;

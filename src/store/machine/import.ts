@@ -3,16 +3,12 @@
 
 import { BASE_LEVEL, CHECKED_IMPORT_LEVEL, IMPORT_LEVEL } from '../../base/feature-levels.js';
 import type { Catalogue } from '../commands/catalogue.js';
-import {
-  footprintAt,
-  type ImportedCommand,
-  type ImportHost,
-  type ImportStatus,
-} from '../commands/spec.js';
+import type { ImportedCommand, ImportHost, ImportStatus } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, OK, type Reply } from '../resp/reply.js';
 import type { StatePart } from './parts.js';
+import { footprintAt } from './replay/footprints.js';
 
 type RunImportedCommand = (args: readonly string[], db: number) => Reply;
 

@@ -56,6 +56,8 @@ import { fieldOf, type StatePart } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
 import { KeptPops } from './pops/kept-pops.js';
 import { POPS_COMMAND, PopSettlement } from './pops/settlement.js';
+import { legacySurplus } from './replay/collection-sizes.js';
+import { legacyAccountingAt } from './replay/read-accounting.js';
 import { CommonState } from './sharding/common-state.js';
 import { FORWARDED_COMMAND, ForwardedChanges } from './sharding/forwarded-change.js';
 import { withoutRetry } from './sharding/slot-guard.js';
@@ -192,7 +194,7 @@ export class Machine {
     this.#sender = self;
     this.#commands = commands;
     this.#levelMax = levelMax;
-    this.keyspace.total.countsSurplus = this.level < COMPACT_SIZES_LEVEL;
+    this.keyspace.useSurplus(legacySurplus);
     this.users = new Users(commands);
     this.scripting = interpreter === null ? null : this.#makeScripting(interpreter);
     const { keyspace, settings, users } = this;
@@ -463,7 +465,8 @@ export class Machine {
     if (level > this.#levelMax) throw levelTooHigh(level, this.#levelMax);
     this.level = level;
     this.#useDiskLimit(this.#diskLimit);
-    this.keyspace.total.countsSurplus = level < COMPACT_SIZES_LEVEL;
+    this.keyspace.useSurplus(level < COMPACT_SIZES_LEVEL ? legacySurplus : null);
+    this.#writeContext.legacyAccounting = legacyAccountingAt(level);
     this.settings.level = level;
     this.users.level = level;
     this.imports.level = level;

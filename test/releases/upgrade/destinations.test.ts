@@ -24,7 +24,11 @@ describe.skipIf(!hasRelease(RELEASE))(`at the feature level of ${RELEASE}`, () =
     run('ACL', 'SETUSER', 'default', 'resetkeys', ...rules.split(' '));
     for (const command of VARIABLE_KEY_COMMANDS) {
       for (const call of fixtureFor(command, 't')) run(...call);
-      for (let round = 0; round < tries(command.legacyFootprint === null ? 100 : 1000); round++) {
+      for (
+        let round = 0;
+        round < tries(/^(?:sort|copy)$/.test(command.name) ? 1000 : 100);
+        round++
+      ) {
         const call = oddCall(command, 't', rng);
         run(...call);
         run('EVAL', CALL_AND_FLUSH_WORK, '0', ...call);

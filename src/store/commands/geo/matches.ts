@@ -6,12 +6,7 @@ import { NAME } from '../../keyspace/row-block.js';
 import type { SortedSetValue } from '../../keyspace/sorted-set.js';
 import { countLookups } from '../../keyspace/work.js';
 import type { CommandContext } from '../spec.js';
-import {
-  admitLegacyElements,
-  admitWorkingBytes,
-  countsWorkingMemory,
-  hasLevel7Estimates,
-} from '../working-memory.js';
+import { admitWorkingBytes, countsWorkingMemory, hasLevel7Estimates } from '../working-memory.js';
 import {
   type Area,
   decodeScore,
@@ -102,7 +97,7 @@ function visitMatches(
   for (const [from, to] of rangesFor(area)) {
     const start = set.firstAtLeast(from);
     const end = set.firstAtLeast(to);
-    admitLegacyElements(context, set, end - start);
+    context.legacyAccounting?.admitElements(context, set, end - start);
     if (!countsVisits) countLookups(Math.max(0, end - start));
     let isCutShort = false;
     const visitScore: ScoreVisitor = (score, index, memberAt) => {

@@ -26,7 +26,7 @@ import {
   type WriteCondition,
 } from '../spec.js';
 import { editHash, readHash, readStoredHash } from '../typed-lookup.js';
-import { admitItem, admitLegacyElements } from '../working-memory.js';
+import { admitItem } from '../working-memory.js';
 import { asField } from './field-effects.js';
 import { fieldExpiryCommands } from './field-expiry.js';
 import { fieldSample } from './field-sample.js';
@@ -210,7 +210,7 @@ function hscan(context: CommandContext, args: Args): Reply {
     const copied = copiedRange(context, hash, { start: from, end: to }, selection);
     return [String(from), copied ?? fieldsBetween(hash, from, to, scan.namesOnly)];
   }
-  admitLegacyElements(context, hash, to - from);
+  context.legacyAccounting?.admitElements(context, hash, to - from);
   for (let i = from; i < to; i++) if (!hash.hasExpired(context.now, i)) add(hash.at(i));
   return [String(from), items];
 }

@@ -109,7 +109,7 @@ function move(context: CommandContext, args: Args): Reply {
   return 1;
 }
 
-const COPY_KEYS = [key(1, 'RO access'), key(2, 'OW update')];
+export const COPY_KEYS = [key(1, 'RO access'), key(2, 'OW update')];
 const COPY_OPERAND_COUNTS: OperandCounts = new Map([['db', 1]]);
 
 function optionsOfCopy(args: Args): Iterable<CommandOption> {
@@ -118,12 +118,6 @@ function optionsOfCopy(args: Args): Iterable<CommandOption> {
 
 function databasesOfCopy(args: Args, selected: number): readonly number[] {
   return [selected, ...lastOperand(args, optionsOfCopy(args), 'db').map((at) => Number(args[at]))];
-}
-
-/** Names the first DB option, although COPY uses the last. */
-function legacyDatabasesOfCopy(args: Args, selected: number): readonly number[] {
-  const option = args.findIndex((arg, at) => at > 2 && arg.toLowerCase() === 'db');
-  return option < 0 ? [selected] : [selected, Number(args[option + 1])];
 }
 
 function copy(context: CommandContext, args: Args): Reply {
@@ -190,7 +184,6 @@ export const keyCommands: readonly Command[] = [
   row('copy', -3, ['write', 'denyoom'], copy, {
     keys: COPY_KEYS,
     databases: databasesOfCopy,
-    legacyFootprint: { keys: COPY_KEYS, databases: legacyDatabasesOfCopy },
     effects: asValues,
     docs: ['6.2.0', 'O(N) for N elements', 'Copies a value and its expiry to another key.'],
   }),

@@ -21,8 +21,6 @@ import { type Args, type Command, type CommandContext, rowsOf } from '../spec.js
 import { chargeForRead, forFieldLookups, lengthOf, textOf } from '../typed-lookup.js';
 import {
   admitItem,
-  admitLegacyBytes,
-  admitLegacyElements,
   admitWorkingBytes,
   countsWorkingMemory,
   elementCount,
@@ -48,7 +46,7 @@ const SHARED_TEXT_BYTES_MAX = 16_383;
 const SHARED_TEXTS_MAX = 2 ** 22;
 
 const FIRST_OPTION_INDEX = 2;
-const OPERAND_COUNTS: OperandCounts = new Map([
+export const OPERAND_COUNTS: OperandCounts = new Map([
   ['by', 1],
   ['get', 1],
   ['limit', 2],
@@ -175,7 +173,7 @@ function collectPattern(
   { sharedTexts }: SortOptions,
 ): string | null {
   const text = lookUpPattern(context, pattern, element);
-  admitLegacyBytes(context, RESULT_BYTES + (text?.length ?? 0));
+  context.legacyAccounting?.admitBytes(context, RESULT_BYTES + (text?.length ?? 0));
   if (text === null || sharedTexts === null || text.length > SHARED_TEXT_BYTES_MAX) return text;
   const shared = sharedTexts.get(text);
   if (shared === undefined && sharedTexts.size < SHARED_TEXTS_MAX) sharedTexts.set(text, text);
@@ -305,7 +303,7 @@ function readElements(
 
 /** The elements within LIMIT, in the order of the result. */
 function selectElements(context: CommandContext, value: Sortable, options: SortOptions): string[] {
-  admitLegacyElements(context, value);
+  context.legacyAccounting?.admitElements(context, value);
   const size = elementCount(value);
   const start = Math.min(size, Math.max(0, options.offset));
   const end = options.count < 0 ? size : Math.min(size, start + options.count);
@@ -346,21 +344,17 @@ function runSort(context: CommandContext, args: Args, readOnly: boolean): Reply 
   return store(context, options.store, list, 'sortstore');
 }
 
-function sortKeys(counts: OperandCounts): readonly KeySpecification[] {
+export function sortKeys(counts: OperandCounts): readonly KeySpecification[] {
   const findDestination = (args: Args): readonly number[] =>
     lastOperand(args, optionsOf(args, FIRST_OPTION_INDEX, counts), 'store');
   return [key(1, 'RO access'), optionKeys('RO access'), optionKeys('OW update', findDestination)];
 }
-
-/** Reads a destination as an option too, so `STORE by STORE x` hides `x`. */
-const LEGACY_OPERAND_COUNTS: OperandCounts = new Map([...OPERAND_COUNTS, ['store', 0]]);
 
 const row = rowsOf('generic');
 
 export const sortCommands: readonly Command[] = [
   row('sort', -2, ['write', 'denyoom'], (context, args) => runSort(context, args, false), {
     keys: sortKeys(OPERAND_COUNTS),
-    legacyFootprint: { keys: sortKeys(LEGACY_OPERAND_COUNTS), databases: null },
     categories: ['+dangerous', '+list', '+set', '+sortedset', '-keyspace'],
     effects: asValues,
     docs: ['1.0.0', 'O(N*log(N))', 'Sorts a list, set or sorted set; may store the result.'],

@@ -13,7 +13,7 @@ import { NEGATIVE_LIMIT, NO_NUMKEYS, SYNTAX, TOO_MANY_KEYS } from '../errors.js'
 import { countedKeys, key, keysFrom } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { readSet } from '../typed-lookup.js';
-import { admitItem, admitLegacyElements, admitWorkingBytes } from '../working-memory.js';
+import { admitItem, admitWorkingBytes } from '../working-memory.js';
 
 type Sets = readonly (SetValue | undefined)[];
 type SetOperation = (context: CommandContext, sets: Sets) => SetValue;
@@ -51,7 +51,7 @@ function visitIntersection(
   take: (member: RowCell) => void,
 ): void {
   const smallest = sets.reduce((a, b) => ((b?.size ?? 0) < (a?.size ?? 0) ? b : a));
-  admitLegacyElements(context, smallest);
+  context.legacyAccounting?.admitElements(context, smallest);
   intersect(sets, Number.POSITIVE_INFINITY, take);
 }
 

@@ -15,7 +15,7 @@ import { key } from '../key-specifications.js';
 import { parseCursor } from '../keys/scan.js';
 import { type Args, type Command, type CommandContext, type Effects, rowsOf } from '../spec.js';
 import { editSet, readSet } from '../typed-lookup.js';
-import { admitElements, admitItem, admitLegacyElements } from '../working-memory.js';
+import { admitElements, admitItem } from '../working-memory.js';
 import { setAlgebraCommands } from './algebra.js';
 
 /** An empty set with the encoding that Redis chooses for `count` members, `first` among them. */
@@ -161,7 +161,7 @@ function sscan(context: CommandContext, args: Args): Reply {
     const copied = copiedRange(context, set, { start: from, end: to });
     if (copied !== null) return [String(from), copied];
   } else {
-    admitLegacyElements(context, set, to - from);
+    context.legacyAccounting?.admitElements(context, set, to - from);
   }
   const members: string[] = [];
   for (let i = from; i < to; i++) {

@@ -12,7 +12,7 @@ import { copiedRange, SELECTIONS } from '../element-replies.js';
 import { NEGATIVE_LIMIT, SYNTAX, WRONG_TYPE } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
-import { admitLegacyElements, countsWorkingMemory } from '../working-memory.js';
+import { countsWorkingMemory } from '../working-memory.js';
 import { CombinedScores } from './combined-scores.js';
 
 const WEIGHT_NOT_FLOAT = new ErrorReply('ERR weight value is not a float');
@@ -118,7 +118,8 @@ function parseRequest(
     }
   }
   const read = sourcesOfResult(form.operation, sources);
-  for (const { value } of read) admitLegacyElements(context, value, request.limit || undefined);
+  for (const { value } of read)
+    context.legacyAccounting?.admitElements(context, value, request.limit || undefined);
   return request;
 }
 

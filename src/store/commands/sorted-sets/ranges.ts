@@ -10,7 +10,7 @@ import { SYNTAX } from '../errors.js';
 import { key } from '../key-specifications.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
-import { admitLegacyElements, admitWorkingBytes } from '../working-memory.js';
+import { admitWorkingBytes } from '../working-memory.js';
 import { resultMemberBytes } from './combined-scores.js';
 import { memberRange, type RangeFinder, type RankRange, scoreRange } from './scores.js';
 
@@ -144,7 +144,7 @@ function zrangestore(context: CommandContext, args: Args): Reply {
   const result = new SortedSetValue(context.keyspace.limits);
   if (sortedSet !== undefined) {
     const { start, end } = request.find(sortedSet);
-    admitLegacyElements(context, sortedSet, end - start);
+    context.legacyAccounting?.admitElements(context, sortedSet, end - start);
     // Each read of a packed set counts work, so it is read at once.
     const step = sortedSet.packed === null ? STORED_MEMBERS_PER_STEP : end - start;
     for (let from = start; from < end; from += step) {

@@ -16,7 +16,6 @@ import { type Args, type Command, type CommandContext, type Run, rowsOf } from '
 import { editSortedSet, readSortedSet } from '../typed-lookup.js';
 import {
   admitItem,
-  admitLegacyElements,
   admitWorkingBytes,
   hasLevel7Estimates,
   textBytesOf,
@@ -207,7 +206,7 @@ function zscan(context: CommandContext, args: Args): Reply {
   if (sortedSet === undefined) return EMPTY_SCAN;
   const scan = scanOptions(args, context.level);
   const count = context.inScript ? sortedSet.size : scan.count;
-  admitLegacyElements(context, sortedSet, count);
+  context.legacyAccounting?.admitElements(context, sortedSet, count);
   const memberBytes = SCANNED_MEMBER_BYTES + Math.floor(textBytesOf(sortedSet) / sortedSet.size);
   admitWorkingBytes(context, Math.min(count, sortedSet.size) * memberBytes);
   const isSmall = sortedSet.encoding === 'listpack';

@@ -9,12 +9,7 @@ import type { EntryLocation, EntryRange, StreamEntry, StreamValue } from '../../
 import { formatId, type StreamId } from '../../keyspace/stream-id.js';
 import { newRows, type ReplyRows, type Row, RowsReply } from '../../resp/rows-reply.js';
 import type { CommandContext } from '../spec.js';
-import {
-  admitLegacyBytes,
-  admitReplyBytes,
-  hasLevel7Estimates,
-  limitsElements,
-} from '../working-memory.js';
+import { admitReplyBytes, hasLevel7Estimates, limitsElements } from '../working-memory.js';
 
 /** The memory of a row with its id, and of each further item besides its characters. */
 const COPIED_ROW_BYTES = 64;
@@ -86,7 +81,7 @@ export function pushEntry(rows: ReplyRows, id: StreamId, { node, at }: EntryLoca
 }
 
 function admitRow(context: CommandContext, bytes: number): void {
-  admitLegacyBytes(context, bytes);
+  context.legacyAccounting?.admitBytes(context, bytes);
   const scriptFactor = hasLevel7Estimates(context) ? LEVEL_7_SCRIPT_ROW_FACTOR : SCRIPT_ROW_FACTOR;
   const factor = context.inScript ? scriptFactor : COPIED_ROW_FACTOR;
   admitReplyBytes(context, Math.floor(factor * bytes), bytes);

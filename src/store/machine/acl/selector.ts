@@ -13,8 +13,8 @@ import {
   type Command,
   type Denial,
   type Footprint,
-  footprintAt,
 } from '../../commands/spec.js';
+import { footprintAt } from '../replay/footprints.js';
 
 const READ = 1;
 const WRITE = 2;

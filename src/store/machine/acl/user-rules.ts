@@ -1,10 +1,9 @@
 // One user's ACL rules: credentials and permissions. ACL SETUSER edits a copy and then swaps it in,
 // which makes the command atomic.
 
-import { RESERVED_KEYS_LEVEL, SEALED_LISTS_LEVEL } from '../../../base/feature-levels.js';
-import { isPlaintextReservedKey, isReservedKey } from '../../../base/queue-rules.js';
 import type { Catalogue } from '../../commands/catalogue.js';
 import { type Command, type Denial, FEATURE_LEVEL, type Permissions } from '../../commands/spec.js';
+import { reservedKeysAt } from '../replay/reserved-keys.js';
 import { type KeyRules, Selector, type SelectorDump, SYNTAX_ERROR } from './selector.js';
 
 const NOT_A_HASH =
@@ -67,7 +66,8 @@ export class UserRules {
   permissionsOf(userName: string, level = FEATURE_LEVEL): Permissions | null {
     const { selectors } = this;
     if (selectors.some((each) => each.allowsAll)) return null;
-    return new RestrictedPermissions(userName, selectors, this.#catalogue, keyRulesAt(level));
+    const keyRules = { level, isReserved: reservedKeysAt(level) };
+    return new RestrictedPermissions(userName, selectors, this.#catalogue, keyRules);
   }
 
   /** Applies a rule at a feature level. Returns an error message, or null. */
@@ -147,11 +147,6 @@ export class UserRules {
     const others = this.#extraSelectors.map((each) => `(${each})`);
     return [...this.flags, ...hashes, this.#rootSelector, ...others].join(' ');
   }
-}
-
-function keyRulesAt(level: number): KeyRules {
-  if (level >= SEALED_LISTS_LEVEL) return { level, isReserved: isReservedKey };
-  return { level, isReserved: level < RESERVED_KEYS_LEVEL ? () => false : isPlaintextReservedKey };
 }
 
 class RestrictedPermissions implements Permissions {

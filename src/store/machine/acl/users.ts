@@ -5,8 +5,6 @@ import {
   BASE_LEVEL,
   BOUNDED_STATE_LEVEL,
   EXACT_DESTINATIONS_LEVEL,
-  RESERVED_KEYS_LEVEL,
-  SEALED_LISTS_LEVEL,
 } from '../../../base/feature-levels.js';
 import type { WriteRun } from '../../../base/log-entry.js';
 import type { Catalogue } from '../../commands/catalogue.js';
@@ -71,12 +69,8 @@ export class User {
   passwordSince: number;
   /** Null if the user may do everything. */
   permissions: Permissions | null = null;
-  /** The permissions that `apply` uses below RESERVED_KEYS_LEVEL. */
-  #legacyPermissions: Permissions | null = null;
-  /** The permissions that `apply` uses from there until SEALED_LISTS_LEVEL. */
-  #permissionsBeforeLists: Permissions | null = null;
-  /** The permissions that `apply` uses from there until EXACT_DESTINATIONS_LEVEL. */
-  #permissionsBeforeDestinations: Permissions | null = null;
+  /** The permissions at the level of an old log, compiled when an entry first needs them. */
+  #replayed: { readonly level: number; readonly permissions: Permissions | null } | null = null;
   deleted = false;
   readonly endedLogins = new RevokedLogins();
   /** The length of the name and of the rules as text. */
@@ -93,17 +87,17 @@ export class User {
   setRules(rules: UserRules): void {
     this.rules = rules;
     this.permissions = rules.permissionsOf(this.name);
-    this.#legacyPermissions = rules.permissionsOf(this.name, BASE_LEVEL);
-    this.#permissionsBeforeLists = rules.permissionsOf(this.name, RESERVED_KEYS_LEVEL);
-    this.#permissionsBeforeDestinations = rules.permissionsOf(this.name, SEALED_LISTS_LEVEL);
+    this.#replayed = null;
     this.bytes = this.name.length + String(rules).length;
   }
 
   /** The permissions that `apply` uses at this feature level. */
   permissionsAt(level: number): Permissions | null {
-    if (level >= EXACT_DESTINATIONS_LEVEL) return this.permissions;
-    if (level >= SEALED_LISTS_LEVEL) return this.#permissionsBeforeDestinations;
-    return level < RESERVED_KEYS_LEVEL ? this.#legacyPermissions : this.#permissionsBeforeLists;
+    if (level >= EXACT_DESTINATIONS_LEVEL || this.deleted) return this.permissions;
+    if (this.#replayed?.level !== level) {
+      this.#replayed = { level, permissions: this.rules.permissionsOf(this.name, level) };
+    }
+    return this.#replayed.permissions;
   }
 
   remove(): void {
@@ -116,8 +110,6 @@ export class User {
       readsAllKeys: () => false,
       hides: () => true,
     };
-    this.#legacyPermissions = this.permissions;
-    this.#permissionsBeforeDestinations = this.permissions;
   }
 }
 

@@ -9,19 +9,14 @@ import { keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { FEEDS_MAX, type FeedDefinition, staysInOneSlot } from '../../commands/feeds/definition.js';
 import { keysOf } from '../../commands/key-specifications.js';
-import {
-  type Args,
-  type Command,
-  type FeedHost,
-  type Footprint,
-  footprintAt,
-} from '../../commands/spec.js';
+import type { Args, Command, FeedHost, Footprint } from '../../commands/spec.js';
 import type { Database } from '../../keyspace/database.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { StreamValue } from '../../keyspace/stream.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { EffectRecorder } from '../effects.js';
 import type { StatePart } from '../parts.js';
+import { footprintAt } from '../replay/footprints.js';
 import { GONE, refusal, type SlotState } from '../sharding/slot-state.js';
 import { EventRecorder } from './event-recorder.js';
 import { ChangeFeed } from './feed.js';

@@ -218,7 +218,7 @@ export class KeptPops implements StatePart, KeptPopsObserver {
   #count({ list, elements }: KeptPop, sign: 1 | -1): void {
     let bytes = POP_BYTES + list.key.length;
     for (const { length } of elements) bytes += ELEMENT_BYTES + length;
-    this.#keyspace.total.baseBytes += sign * bytes;
+    this.#keyspace.total.bytes += sign * bytes;
     this.size += sign * elements.length;
     this.#keyspace.keptPops = this.size === 0 ? null : this;
   }

@@ -4,8 +4,9 @@ import { BASE_LEVEL, SHARD_CHANNELS_LEVEL } from '../../../base/feature-levels.j
 import { KeySpan, keySlot } from '../../../base/key-slot.js';
 import { arityMatches } from '../../commands/catalogue.js';
 import { keyPositions } from '../../commands/key-specifications.js';
-import { type Command, footprintAt } from '../../commands/spec.js';
+import type { Command } from '../../commands/spec.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
+import { footprintAt } from '../replay/footprints.js';
 import { COMMON_SLOT, refusal, type SlotState } from './slot-state.js';
 
 const NOT_EXECUTED = 'TRYAGAIN The slot was about to move. The command was not executed';

@@ -13,9 +13,9 @@ import {
   type CommandFlag,
   type CommandLookup,
   FEATURE_LEVEL,
-  footprintAt,
   type Run,
 } from '../../commands/spec.js';
+import { footprintAt } from '../../machine/replay/footprints.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './command-reply.js';

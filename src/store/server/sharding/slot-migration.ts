@@ -351,7 +351,7 @@ export class SlotMigration {
     if (room === undefined || room >= total.memoryBytes(diskRoom)) return;
     const size = new DataSize();
     await this.#visitKeys((_key, table, at) => {
-      size.baseBytes += table.bytesAt(at);
+      size.bytes += table.bytesAt(at);
       const external = table.externalAt(at);
       if (external !== null) size.countExternal(external.length, 1);
       return null;

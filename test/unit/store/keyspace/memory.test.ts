@@ -192,7 +192,6 @@ describe('real memory stays close to the estimate', () => {
     // A snapshot must leave nothing behind in the values.
     member.beginSnapshot()();
     const estimate = keyspace.bytes;
-    expect(keyspace.total.legacySurplus).toBeGreaterThanOrEqual(0);
 
     const full = liveMemory();
     keyspace.discard();
