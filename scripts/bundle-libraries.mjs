@@ -20,6 +20,12 @@ const TYPES = join(DIRECTORY, 'types');
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const libraries = Object.values(manifest.exports);
 
+/** These dependencies are only ES modules, which Jest cannot `require`, so they are bundled. */
+const ES_MODULES = ['@exodus/bytes'];
+const external = Object.keys(manifest.dependencies)
+  .filter((name) => !ES_MODULES.includes(name))
+  .map((name) => new RegExp(`^${name}(/|$)`));
+
 /** Copies the declarations of a compiled module, and of all modules that they import. */
 function copyDeclarations(module) {
   const source = module.replace(/\.js$/, '.d.ts');
@@ -38,7 +44,7 @@ await buildBundles('libraries', [
       libraries.map((each) => [basename(each.default, '.cjs'), each.module]),
     ),
     platform: 'node',
-    external: Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`)),
+    external,
     output: {
       dir: DIRECTORY,
       format: 'cjs',
