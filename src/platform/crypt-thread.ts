@@ -3,7 +3,7 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { Semaphore } from '../base/semaphore.js';
+import pLimit from 'p-limit';
 
 export type CryptScheme = 'bcrypt' | 'sha-crypt' | 'md5-crypt' | 'argon2';
 
@@ -13,12 +13,12 @@ export interface CryptRequest {
   readonly hash: string;
 }
 
-const workerLock = new Semaphore(1);
+const workerLock = pLimit(1);
 let worker: Worker | null = null;
 
 /** Rejects if the thread crashes; the next call starts a new one. */
 export function verifyCrypt(request: CryptRequest): Promise<boolean> {
-  return workerLock.take(async () => {
+  return workerLock(async () => {
     // The path resolves from both src/platform and dist/platform.
     const program = new URL('../../dist/platform/crypt-worker.cjs', import.meta.url);
     worker ??= new Worker(program, { execArgv: [] });

@@ -2,10 +2,10 @@
 
 import { promisify } from 'node:util';
 import { constants, deflateRaw, deflateRawSync, inflateRawSync, type ZlibOptions } from 'node:zlib';
-import { Semaphore } from '../base/semaphore.js';
+import pLimit from 'p-limit';
 
 /** The log's writes and syncs share the four threads of Node's pool, and must not wait for zlib. */
-const threadPoolPermits = new Semaphore(2);
+const threadPoolPermits = pLimit(2);
 /** With this much spare room, zlib finishes a block in one call. */
 const SPARE_BYTES = 512;
 
@@ -14,7 +14,7 @@ export function deflateNow(block: Uint8Array): Buffer {
 }
 
 export function deflateInPool(block: Uint8Array): Promise<Buffer> {
-  return threadPoolPermits.take(() => promisify(deflateRaw)(block, optionsFor(block)));
+  return threadPoolPermits(() => promisify(deflateRaw)(block, optionsFor(block)));
 }
 
 /** Null unless the block inflates to exactly `length` bytes. Inflation stops beyond that length. */

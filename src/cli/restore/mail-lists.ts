@@ -1,8 +1,8 @@
 // Merges the logins, DKIM keys and suppressions of a backup into the running cluster, record by
 // record. Whatever the cluster or a running mail node knows is newer, and takes precedence.
 
+import pLimit from 'p-limit';
 import { pluralize } from '../../base/quantities.js';
-import { Semaphore } from '../../base/semaphore.js';
 import { escapeControls } from '../../base/visible-text.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
@@ -144,7 +144,7 @@ export class MailListRestore {
   ): Promise<string[]> {
     if (this.#isDryRun) return names;
     const summaries = savedHash(this.#backup, this.#keys[kind]);
-    const semaphore = new Semaphore(CONCURRENT_WRITES);
+    const limit = pLimit(CONCURRENT_WRITES);
     const write = (name: string): Promise<boolean> =>
       writeRecord(this.#store, this.#keys, kind, name, {
         expected: '',
@@ -154,7 +154,7 @@ export class MailListRestore {
         max: 2 * RECORDS_MAX[kind],
         mode: 'restore',
       });
-    const written = await Promise.all(names.map((name) => semaphore.take(() => write(name))));
+    const written = await Promise.all(names.map((name) => limit(() => write(name))));
     return names.filter((_, at) => written[at]);
   }
 

@@ -1,9 +1,9 @@
 // Queue inspection and administration for helios-cli and the HTTP APIs. Bodies are read only on
 // request.
 
+import pLimit from 'p-limit';
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
-import { Semaphore } from '../../base/semaphore.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
@@ -210,9 +210,9 @@ export class QueueControl {
     onRefused?: OnResendRefused,
   ): Promise<boolean[]> {
     if (what === 'resend') {
-      const semaphore = new Semaphore(CONCURRENT_RESENDS);
+      const limit = pLimit(CONCURRENT_RESENDS);
       return Promise.all(
-        ids.map((id) => semaphore.take(() => this.#resender.resend(id, isById, onRefused))),
+        ids.map((id) => limit(() => this.#resender.resend(id, isById, onRefused))),
       );
     }
     const changed = await this.#changeJobs(what, ids);

@@ -140,7 +140,7 @@ export class ClientAdmission {
   async checkPassword(client: string, name: string, password: string): Promise<SmtpReply | null> {
     const { users, log } = this.#options;
     const isCorrect = await this.#withLoginsOf(client, ({ hashing }) =>
-      hashing.take(() => users.accepts(name, password)),
+      hashing(() => users.accepts(name, password)),
     ).catch((error: unknown) => {
       log.error('Password verification failed', { user: name, reason: reasonOf(error) });
       return null;

@@ -2,7 +2,7 @@
 // verified, so parallel guesses cannot exceed the limit of failed logins. Logins run in parallel
 // while that limit has room, and otherwise wait, so that valid ones never reach it.
 
-import { Semaphore } from '../../base/semaphore.js';
+import pLimit from 'p-limit';
 import type { Receipt } from '../limits/limits.js';
 import { SmtpReply } from '../smtp-reply.js';
 
@@ -18,8 +18,8 @@ export class PendingLogins {
   /** The number of calls that use this object. */
   callers = 0;
   /** A client gets one password hash at a time. Its other logins then find the result cached. */
-  readonly hashing = new Semaphore(1);
-  readonly #charging = new Semaphore(1);
+  readonly hashing = pLimit(1);
+  readonly #charging = pLimit(1);
   readonly #guesses = new Map<string, Guess>();
   /** How many more guesses may be charged while others are running. */
   #spare = 0;
@@ -31,7 +31,7 @@ export class PendingLogins {
     charge: () => Promise<Receipt>,
     check: () => Promise<string | SmtpReply>,
   ): Promise<string | SmtpReply> {
-    const guess = this.#join(id) ?? (await this.#charging.take(() => this.#begin(id, charge)));
+    const guess = this.#join(id) ?? (await this.#charging(() => this.#begin(id, charge)));
     if (guess instanceof SmtpReply) return guess;
     try {
       const result = await check();

@@ -2,8 +2,8 @@
 // share the results in `<ns>recipient:<address>`. A positive result is refreshed after a day, and
 // stays valid while the next hop is unavailable.
 
+import pLimit from 'p-limit';
 import { reasonOf } from '../../base/errors.js';
-import { Semaphore } from '../../base/semaphore.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
 import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { Logger } from '../../observe/logger.js';
@@ -61,7 +61,7 @@ export class RecipientVerification {
   /** Unresponsive destinations, with the error and the end of their cooldown. */
   readonly #unresponsive = new Map<string, { readonly reason: string; readonly until: number }>();
   readonly #logLimiter = new LocalLimiter();
-  readonly #probeSlots = new Semaphore(PROBE_CONCURRENCY);
+  readonly #probeSlots = pLimit(PROBE_CONCURRENCY);
 
   constructor(options: VerificationOptions) {
     this.#options = options;
@@ -94,10 +94,11 @@ export class RecipientVerification {
 
   async #queueProbe(address: string, recipient: string): Promise<VerificationResult> {
     const to = this.#options.destinationOf(recipient);
-    if (this.#probeSlots.waiting >= QUEUED_PROBES_MAX) {
+    const { activeCount, pendingCount } = this.#probeSlots;
+    if (activeCount + pendingCount >= PROBE_CONCURRENCY + QUEUED_PROBES_MAX) {
       return { is: 'unsure', reason: 'too many verifications are pending' };
     }
-    return this.#probeSlots.take(() => this.#probe(to, address, recipient));
+    return this.#probeSlots(() => this.#probe(to, address, recipient));
   }
 
   async #probe(to: Destination, address: string, recipient: string): Promise<VerificationResult> {

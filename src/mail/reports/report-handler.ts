@@ -1,8 +1,8 @@
 // Handles the reports that arrive for a return domain. One that quotes the token of a delivery
 // becomes a `bounced` or a `complained` event. The others are listed separately.
 
+import pLimit from 'p-limit';
 import { reasonOf } from '../../base/errors.js';
-import { Semaphore } from '../../base/semaphore.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -67,7 +67,7 @@ export const NOT_NOW = new SmtpReply(
 
 export class ReportHandler {
   readonly #parts: ReportHandlerParts;
-  readonly #lookups = new Semaphore(CONCURRENT_LOOKUPS);
+  readonly #lookups = pLimit(CONCURRENT_LOOKUPS);
 
   constructor(parts: ReportHandlerParts) {
     this.#parts = parts;
@@ -119,7 +119,7 @@ export class ReportHandler {
   async #match(report: StatusReport | FeedbackReport): Promise<ReportMatch | ComplaintMatch> {
     let match: ReportMatch | ComplaintMatch = { is: 'unmatched', reason: 'it quotes no token' };
     for (const token of report.tokens) {
-      const events = await this.#lookups.take(() =>
+      const events = await this.#lookups(() =>
         this.#parts.history.eventsOf(token.queueId, timeOfQueueId(token.queueId)),
       );
       match =

@@ -1,7 +1,7 @@
 // Recognizes mail for a return address that a next hop has routed back to these nodes. Anybody can
 // write a queue ID into a header, and so does another cluster, so only the history proves a pass.
 
-import { Semaphore } from '../../base/semaphore.js';
+import pLimit from 'p-limit';
 import type { Logger } from '../../observe/logger.js';
 import { mailboxKey } from '../address/table-lookup.js';
 import type { MailEvent } from '../history/history-types.js';
@@ -27,7 +27,7 @@ const NEVER_SENT: readonly string[] = ['bounced', 'expired', 'deleted', 'discard
 /** The methods take the beginning of a message, and reject if the store is unavailable. */
 export class ReturnedMail {
   readonly #parts: ReturnedMailParts;
-  readonly #lookups = new Semaphore(CONCURRENT_LOOKUPS);
+  readonly #lookups = pLimit(CONCURRENT_LOOKUPS);
 
   constructor(parts: ReturnedMailParts) {
     this.#parts = parts;
@@ -37,9 +37,7 @@ export class ReturnedMail {
   async countPasses(message: Buffer, { from, to }: Envelope): Promise<number> {
     let passes = 0;
     for (const id of new Set(queueIdsIn(headerOf(message)).slice(0, QUEUE_IDS_MAX))) {
-      const events = await this.#lookups.take(() =>
-        this.#parts.history.eventsOf(id, timeOfQueueId(id)),
-      );
+      const events = await this.#lookups(() => this.#parts.history.eventsOf(id, timeOfQueueId(id)));
       if (to.every((recipient) => wasSent(events, from, recipient))) passes += 1;
     }
     return passes;

@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { InvalidArgumentError } from 'commander';
+import pLimit from 'p-limit';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
-import { Semaphore } from '../../../base/semaphore.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { parseDomainEntry } from '../../../mail/address/domains.js';
@@ -304,14 +304,14 @@ async function checkDomains(
   );
   if (names.length + broken.length === 0)
     throw new CliError('no domain has a DKIM key; name a domain, or run "smtp domains add"');
-  const semaphore = new Semaphore(CONCURRENT_CHECKS);
+  const limit = pLimit(CONCURRENT_CHECKS);
   const checkOne = async (name: string) => {
     const checks = await checker.check(name);
     const domain = stored.find((each) => each.name === name);
     const notes = domain === undefined ? [] : await recordResult(access, domain, checks);
     return { name, checks, notes };
   };
-  const domains = await Promise.all(names.map((name) => semaphore.take(() => checkOne(name))));
+  const domains = await Promise.all(names.map((name) => limit(() => checkOne(name))));
   const hasAdvice = domains.some(({ checks }) => checks.some(({ publish }) => publish !== ''));
   if (access.sealed === null && hasAdvice) session.terminal.error(UNAUTHENTICATED);
   return {
