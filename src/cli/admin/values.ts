@@ -11,8 +11,7 @@ export function wholeNumber(text: string): number {
 
 /** Parses a duration into ms. */
 export function parseDurationMs(text: string): number {
-  const days = /^(\d+)d$/.exec(text);
-  const ms = days === null ? parseDuration(text) : Number(days[1]) * 86_400_000;
+  const ms = parseDuration(text);
   if (ms !== null) return ms;
   throw new InvalidArgumentError('expected a time such as 90s, 10m, 6h or 2d');
 }
