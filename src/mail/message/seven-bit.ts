@@ -2,9 +2,9 @@
 // is 8bit or binary become quoted-printable. What is not declared so stays as it is.
 
 import { isAscii } from 'node:buffer';
+import { encode, wrap } from 'libqp';
 
 const LF = 10;
-const LINE_LENGTH_MAX = 76;
 const LINE = /[^\n]*\n|[^\n]+$/g;
 const EIGHT_BIT_FIELD = /^content-transfer-encoding:\s*(?:8bit|binary)\b/i;
 
@@ -117,20 +117,9 @@ class SevenBitConverter {
 
 function toQuotedPrintable(line: string): string {
   const text = line.replace(/\r\n$/, '');
-  const escaped = text.replace(/[^\t -<>-~]|[\t ]$/g, (character) => {
-    const code = character.charCodeAt(0).toString(16).toUpperCase();
-    return `=${code.padStart(2, '0')}`;
-  });
-  let result = '';
-  let length = 0;
-  for (const unit of escaped.match(/=..|[^=]/g) ?? []) {
-    // Leave room for the `=` of a soft line break.
-    if (length + unit.length > LINE_LENGTH_MAX - 1) {
-      result += '=\r\n';
-      length = 0;
-    }
-    result += unit;
-    length += unit.length;
-  }
-  return result + line.slice(text.length);
+  // A lone CR or LF is data, but encode() leaves it as a line break.
+  const escaped = encode(Buffer.from(text, 'latin1'))
+    .replaceAll('\r', '=0D')
+    .replaceAll('\n', '=0A');
+  return wrap(escaped) + line.slice(text.length);
 }

@@ -57,13 +57,10 @@ it.each([1, 7, 10_000])(
   },
 );
 
-it('wraps quoted-printable lines without splitting an escape', async () => {
-  const body = lines(`${'x'.repeat(74)}${'\xe9'.repeat(60)}`);
+it('wraps long lines, and keeps lone line ends and boundaries out of the encoded text', async () => {
+  const body = `${'x'.repeat(75)}--b\ra\nb\xe9 \r\n`;
   const text = await convert(`Content-Transfer-Encoding: 8bit\r\n\r\n${body}`, 100);
-  const quoted = text.slice(text.indexOf('\r\n\r\n') + 4);
-  expect(Math.max(...quoted.split('\r\n').map(({ length }) => length))).toBe(76);
-  const plain = quoted.replaceAll('=\r\n', '').replaceAll('=E9', '\xe9');
-  expect(plain).toBe(body);
+  expect(text.split('\r\n').slice(2)).toEqual([`${'x'.repeat(75)}=`, '=2D-b=0Da=0Ab=E9=20', '']);
 });
 
 it('leaves content without a declared encoding unchanged', async () => {
