@@ -240,11 +240,12 @@ it.each([[[]], [['production']]])(
     import { Cluster } from 'helios-atlas/cluster';
     console.log(JobQueue.name, Cluster.name);`,
     );
+    const external = ['croner', 'ipaddr.js'];
     const traced = [join(directory, 'node_modules/helios-atlas/package.json')];
     await build({
       input,
       platform: 'node',
-      external: ['croner'],
+      external,
       resolve: { conditionNames: [...conditions, 'node', 'import'], symlinks: false },
       plugins: [{ name: 'trace', load: (file) => void traced.push(file) }],
       write: false,
@@ -252,7 +253,8 @@ it.each([[[]], [['production']]])(
     const deployed = temporaryDirectory();
     for (const file of traced.filter((each) => each.startsWith(directory)))
       cpSync(file, file.replace(directory, deployed));
-    symlinkSync(join(REPOSITORY, 'node_modules/croner'), join(deployed, 'node_modules/croner'));
+    for (const name of external)
+      symlinkSync(join(REPOSITORY, 'node_modules', name), join(deployed, 'node_modules', name));
     const run = promisify(execFile)(process.execPath, ['traced.mjs'], { cwd: deployed });
     expect((await run).stdout).toBe('JobQueue Cluster\n');
   },

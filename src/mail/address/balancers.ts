@@ -19,7 +19,7 @@ export const balancerKind: Kind<string> = kind(
 function parseBalancer(text: string): Network | InvalidValue {
   const network = parseNetwork(text);
   if (network instanceof InvalidValue) return network;
-  if (network.hostBits < (network.family === 4 ? 32n : 128n)) return network;
+  if (network.prefixLength > 0) return network;
   return new InvalidValue(`${quoted(text)} would let every host impersonate any client`);
 }
 
@@ -31,7 +31,7 @@ export class Balancers {
     this.#networks = entries
       .map(parseBalancer)
       .filter((one): one is Network => !(one instanceof InvalidValue));
-    this.#hosts = this.#networks.filter(({ hostBits }) => hostBits === 0n);
+    this.#hosts = this.#networks.filter(({ isHost }) => isHost);
   }
 
   /** True if a connection from this peer begins with a PROXY header. */

@@ -2,15 +2,16 @@
 // [2001:db8::]/32. An address without a prefix length matches only itself.
 
 import { isIP } from 'node:net';
-import { canonicalIp, ipToBigInt } from '../../base/ip-address.js';
+import ipaddr, { type IPv4, type IPv6 } from 'ipaddr.js';
+import { canonicalIp, networkName } from '../../base/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 
 export interface Network {
   readonly text: string;
-  readonly family: number;
-  readonly hostBits: bigint;
-  /** The network address, shifted right by `hostBits`. */
-  readonly prefix: bigint;
+  readonly address: IPv4 | IPv6;
+  readonly prefixLength: number;
+  /** True if the prefix covers the whole address. */
+  readonly isHost: boolean;
 }
 
 export function parseNetwork(text: string): Network | InvalidValue {
@@ -35,25 +36,26 @@ function readNetwork(text: string, allowsHostBits: boolean): Network | InvalidVa
   if (prefixLength > bits) {
     return new InvalidValue(`${quoted(text)} has a prefix of over ${bits + mappedBits} bits`);
   }
-  const hostBits = BigInt(bits - prefixLength);
-  const prefix = ipToBigInt(address) >> hostBits;
-  if (!allowsHostBits && prefix << hostBits !== ipToBigInt(address)) {
+  if (!allowsHostBits && networkName(address, prefixLength) !== `${address}/${prefixLength}`) {
     return new InvalidValue(`${quoted(text)} has host bits set`);
   }
-  return { text, family, hostBits, prefix };
+  return { text, address: ipaddr.parse(address), prefixLength, isHost: prefixLength === bits };
 }
 
 export function isInNetworks(networks: readonly Network[], ip: string): boolean {
   if (networks.length === 0) return false;
-  const address = canonicalIp(ip);
-  const family = isIP(address);
-  if (family === 0) return false;
-  const number = ipToBigInt(address);
-  return networks.some((one) => one.family === family && number >> one.hostBits === one.prefix);
+  const text = canonicalIp(ip);
+  // ipaddr.js also accepts octal and short forms: it reads 010.1.1.1 as 8.1.1.1.
+  if (isIP(text) === 0) return false;
+  const client = ipaddr.parse(text);
+  return networks.some(
+    ({ address, prefixLength }) =>
+      address.kind() === client.kind() && client.match(address, prefixLength),
+  );
 }
 
 /** The octets (IPv4) or nibbles (IPv6) in reverse order, as in reverse DNS names. */
 export function reversedName(ip: string): string {
   if (!ip.includes(':')) return ip.split('.').reverse().join('.');
-  return [...ipToBigInt(ip).toString(16).padStart(32, '0')].reverse().join('.');
+  return [...Buffer.from(ipaddr.parse(ip).toByteArray()).toString('hex')].reverse().join('.');
 }

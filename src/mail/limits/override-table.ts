@@ -25,8 +25,7 @@ export function parseTarget(by: Subject, text: string): string | InvalidValue {
   if (by === 'client') {
     const network = parseNetwork(text);
     if (network instanceof InvalidValue) return network;
-    const [address = ''] = text.replace(/[[\]]/g, '').split('/');
-    return networkName(address, (network.family === 4 ? 32 : 128) - Number(network.hostBits));
+    return networkName(String(network.address), network.prefixLength);
   }
   if (by === 'user' && !text.startsWith('@')) {
     return /^\P{Cc}+$/u.test(text) ? text.toLowerCase() : new InvalidValue('expected a user name');
