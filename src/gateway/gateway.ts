@@ -185,9 +185,9 @@ class Gateway {
     return this.#authorizeAndRun(request, route, read);
   }
 
-  #dispatch(request: HttpRequest): Promise<HttpResponse> {
+  async #dispatch(request: HttpRequest): Promise<HttpResponse> {
     this.#services.authentication.admit(request);
-    const { route, fields } = this.#router.find(request.method, request.path);
+    const { route, fields } = await this.#router.find(request.method, request.path);
     return this.#authorizeAndRun(request, route, () => readInput(request, route, fields));
   }
 

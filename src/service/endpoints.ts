@@ -77,7 +77,7 @@ export function getRoute(path: string, answer: HttpHandler): StatusRoute {
 /** Answers every method like GET. HAProxy's health check, for one, sends OPTIONS by default. */
 export function readOnlyHandler(routes: readonly StatusRoute[]): HttpHandler {
   const router = new Router(routes);
-  return (request) => router.find('GET', request.path).route.answer(request);
+  return async (request) => (await router.find('GET', request.path)).route.answer(request);
 }
 
 /** Opens the HTTP port of a mail daemon. Rejects with E_LISTEN. */

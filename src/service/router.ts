@@ -1,5 +1,6 @@
 // The HTTP router of all daemons: finds a request's route by method and path. HEAD matches GET.
 
+import type { HTTPMethod, HTTPVersion, Instance } from 'find-my-way';
 import { HttpError } from '../platform/http.js';
 
 export interface Routable {
@@ -14,82 +15,53 @@ interface Match<Route> {
   readonly fields: Readonly<Record<string, string>>;
 }
 
-/** A node in the tree of path segments. */
-interface TrieNode<Route> {
-  readonly named: Map<string, TrieNode<Route>>;
-  any: TrieNode<Route> | null;
-  /** The routes that end at this node, by HTTP method. */
-  readonly routes: Map<string, Route>;
-}
-
-function newNode<Route>(): TrieNode<Route> {
-  return { named: new Map(), any: null, routes: new Map() };
-}
-
 export class Router<Route extends Routable> {
-  readonly #root = newNode<Route>();
+  readonly #routes: readonly Route[];
   readonly #notFoundMessage: (path: string) => string;
+  /** Built for the first request, to keep the library out of a daemon's start. */
+  #tree: Promise<Instance<HTTPVersion.V1>> | undefined;
 
   /** `notFound` returns the error message for an unknown path. */
   constructor(routes: readonly Route[], notFound: (path: string) => string = () => 'not found') {
+    this.#routes = routes;
     this.#notFoundMessage = notFound;
-    for (const route of routes) this.#addRoute(route);
   }
 
-  /** Null if no route matches. Throws an HttpError with status 400 for a malformed parameter. */
-  match(method: string, path: string): Match<Route> | null {
-    const segments = segmentsOf(path);
-    const route = this.#nodeAt(segments)?.routes.get(method === 'HEAD' ? 'GET' : method);
-    if (route === undefined) return null;
-    const fields: Record<string, string> = {};
-    for (const [at, pattern] of segmentsOf(route.path).entries()) {
-      if (pattern.startsWith('{')) fields[pattern.slice(1, -1)] = decodeSegment(segments[at]!);
-    }
-    return { route, fields };
+  /** Null if no route matches. */
+  async match(method: string, path: string): Promise<Match<Route> | null> {
+    this.#tree ??= buildTree(this.#routes);
+    const found = (await this.#tree).find((method === 'HEAD' ? 'GET' : method) as HTTPMethod, path);
+    return found && { route: found.store, fields: found.params as Record<string, string> };
   }
 
-  /** Like match(), but throws an HttpError with status 404 or 405 if no route matches. */
-  find(method: string, path: string): Match<Route> {
-    const match = this.match(method, path);
+  /** Like match(), but rejects with an HttpError with status 400, 404 or 405 if no route matches. */
+  async find(method: string, path: string): Promise<Match<Route>> {
+    const match = await this.match(method, path);
     if (match !== null) return match;
-    const allow = [...(this.#nodeAt(segmentsOf(path))?.routes.keys() ?? [])].join(', ');
+    checkPercentEncoding(path);
+    const allowed = [];
+    for (const other of new Set(this.#routes.map((route) => route.method))) {
+      if ((await this.match(other, path)) !== null) allowed.push(other);
+    }
+    const allow = allowed.join(', ');
     if (allow === '') throw new HttpError(404, this.#notFoundMessage(path));
     throw new HttpError(405, `${path} does not support ${method}; expected ${allow}`, { allow });
   }
-
-  #nodeAt(segments: readonly string[]): TrieNode<Route> | null {
-    let at: TrieNode<Route> | null = this.#root;
-    for (const segment of segments) {
-      at = at.named.get(segment) ?? at.any;
-      if (at === null) break;
-    }
-    return at;
-  }
-
-  #addRoute(route: Route): void {
-    let at = this.#root;
-    for (const segment of segmentsOf(route.path)) {
-      if (segment.startsWith('{')) {
-        at.any ??= newNode<Route>();
-        at = at.any;
-      } else {
-        const next = at.named.get(segment) ?? newNode<Route>();
-        at.named.set(segment, next);
-        at = next;
-      }
-    }
-    at.routes.set(route.method, route);
-  }
 }
 
-function segmentsOf(path: string): string[] {
-  return path.split('/').slice(1);
+async function buildTree(routes: readonly Routable[]): Promise<Instance<HTTPVersion.V1>> {
+  const { default: findMyWay } = await import('find-my-way');
+  const tree = findMyWay({ maxParamLength: Number.POSITIVE_INFINITY });
+  for (const route of routes) {
+    tree.on(route.method as HTTPMethod, route.path.replace(/\{(\w+)\}/g, ':$1'), () => {}, route);
+  }
+  return tree;
 }
 
-function decodeSegment(segment: string): string {
+function checkPercentEncoding(path: string): void {
   try {
-    return decodeURIComponent(segment);
+    decodeURIComponent(path);
   } catch {
-    throw new HttpError(400, `the path has ${segment}, which is not valid percent-encoding`);
+    throw new HttpError(400, `the path ${path} is not valid percent-encoding`);
   }
 }

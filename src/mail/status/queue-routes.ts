@@ -96,7 +96,7 @@ export async function handleQueueRequest(
     const search = parseQuery(HISTORY_QUERY, request);
     return responseOf(await searchHistory(queue.history, search).catch(outageTo503));
   }
-  const { route, fields } = ROUTER.find(request.method, request.path);
+  const { route, fields } = await ROUTER.find(request.method, request.path);
   const { id } = fields;
   if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
   const query = parseQuery(QUERY, request);

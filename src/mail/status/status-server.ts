@@ -64,7 +64,7 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
   return async (request) => {
     if (request.path.startsWith(QUEUE_PATH))
       return handleQueueRequest(sources.messages, request, token, sources.audit);
-    const route = router.match(request.method, request.path)?.route;
+    const route = (await router.match(request.method, request.path))?.route;
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {
       const why =

@@ -67,10 +67,11 @@ export function listenMetrics(options: MetricsListenOptions): Promise<HttpListen
     ...healthRoutes(STORE_PROBES, () => readinessProblems(options.metrics())),
     getRoute('/metrics', () => scrape(options.metrics())),
   ]);
-  return listenHttp({ host, port, onError }, (request) => {
+  return listenHttp({ host, port, onError }, async (request) => {
     const { method, path } = request;
     if (method !== 'GET' && method !== 'HEAD') return plainText(405, 'method not allowed');
-    return router.match(method, path)?.route.answer(request) ?? plainText(404, 'not found');
+    const match = await router.match(method, path);
+    return match?.route.answer(request) ?? plainText(404, 'not found');
   });
 }
 
