@@ -1,62 +1,32 @@
-// Decodes text files in UTF-8, or in UTF-16 with a byte order mark. Other encodings are rejected
-// instead of being misread.
+// Decodes text files as browsers do: in UTF-8, or in UTF-16 with a byte order mark.
 
-import { isAscii } from 'node:buffer';
+import { isUtf8 } from 'node:buffer';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
 /** `message` continues a sentence that begins with the name of the file. */
 export class EncodingError extends Error {}
 
-const BOMS: readonly [mark: string, encoding: string][] = [
-  ['efbbbf', 'utf-8'],
-  ['fffe', 'utf-16le'],
-  ['feff', 'utf-16be'],
-];
-
-/** Strips the byte order mark. An EncodingError never quotes the text, which may be secret. */
-export function decodeText(bytes: Buffer): string {
-  if (isAscii(bytes) && !bytes.includes(0)) return bytes.latin1Slice();
-  const start = bytes.toString('hex', 0, 3);
-  const [mark = '', encoding = 'utf-8'] = BOMS.find(([mark]) => start.startsWith(mark)) ?? [];
-  const body = bytes.subarray(mark.length / 2);
-  if (encoding === 'utf-8' && body.includes(0)) {
-    throw new EncodingError('has zero bytes and may be UTF-16; save it as UTF-8');
-  }
-  try {
-    return new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(body);
-  } catch {
-    const line = encoding === 'utf-8' ? ` in line ${firstBadLine(body)}` : '';
-    throw new EncodingError(
-      `has bytes${line} that are not ${encoding.toUpperCase()}; save it as UTF-8`,
-    );
-  }
-}
-
-/** Stands for bytes that are not UTF-8. */
+/** Stands for bytes that are not valid in the file's encoding. */
 export const REPLACEMENT_CHARACTER = '\ufffd';
+
+/** Refuses what would be misread. An EncodingError never quotes the text, which may be secret. */
+export function decodeText(bytes: Buffer): string {
+  const text = decodeTextLossily(bytes);
+  if (!text.includes(REPLACEMENT_CHARACTER) || isUtf8(bytes)) return text;
+  const line = linesOf(text).findIndex((each) => each.includes(REPLACEMENT_CHARACTER)) + 1;
+  throw new EncodingError(`has bytes in line ${line} that are not UTF-8; save it as UTF-8`);
+}
 
 /** Like decodeText(), but leaves it to the caller to refuse values with REPLACEMENT_CHARACTER. */
 export function decodeTextLossily(bytes: Buffer): string {
-  return bytes.includes(0) ? decodeText(bytes) : new TextDecoder().decode(bytes);
+  const text = legacyHookDecode(bytes);
+  if (!text.includes('\0')) return text;
+  throw new EncodingError('has zero bytes and may be UTF-16; save it as UTF-8');
 }
 
-function firstBadLine(bytes: Buffer): number {
-  const lines = bytes.latin1Slice().split('\n');
-  const isBad = (line: string): boolean => {
-    const raw = Buffer.from(line, 'latin1');
-    return !raw.equals(Buffer.from(raw.toString()));
-  };
-  return lines.findIndex(isBad) + 1;
-}
-
-/** Decodes leniently, for formats such as PEM in which only ASCII characters matter. */
+/** Never throws. For formats such as PEM, in which only ASCII characters matter. */
 export function asciiText(bytes: Buffer): string {
-  let text = bytes.latin1Slice();
-  try {
-    text = decodeText(bytes);
-  } catch (error) {
-    if (!(error instanceof EncodingError)) throw error;
-  }
-  return linesOf(text).join('\n');
+  return linesOf(legacyHookDecode(bytes)).join('\n');
 }
 
 /** Splits on LF, CRLF or CR. */

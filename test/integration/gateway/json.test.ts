@@ -122,7 +122,7 @@ describe('a body', () => {
   });
 
   it.each([
-    [Buffer.from(TEXT, 'latin1'), 'application/json', 400, 'in line 1 that are not UTF-8'],
+    [Buffer.from(TEXT, 'latin1'), 'application/json', 400, 'is not UTF-8 text'],
     [Buffer.from(TEXT, 'latin1'), 'application/json', 400, '; charset=iso-8859-1'],
     [Buffer.from(TEXT, 'utf16le'), 'application/json', 400, '; charset=utf-16le'],
     [Buffer.from(TEXT), 'application/json; charset=klingon', 415, 'klingon is not supported'],
