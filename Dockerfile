@@ -16,7 +16,7 @@ FROM node:24-slim
 # As in the image of Redis, other containers may connect, to atlasd without a password. Publish ports
 # only where that is wanted, or set HELIOS_REQUIREPASS_FILE.
 ENV NODE_ENV=production HELIOS_PROTECTED_MODE=no SMTP_HOST=0.0.0.0 METRICS_HOST=0.0.0.0
-# Operators expect redis-cli, or valkey-cli, in the container of their store. `helios-cli init` needs openssl.
+# Operators expect redis-cli, or valkey-cli, in the container of their store. docker-compose.yml runs openssl.
 RUN apt-get update && apt-get install -y --no-install-recommends redis-tools openssl && rm -rf /var/lib/apt/lists/* \
   && ln -s redis-cli /usr/bin/valkey-cli
 WORKDIR /app

@@ -3,7 +3,6 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { type BucketLocation, isMeantAsUrl, parseBucketUrl } from '../../base/backup-location.js';
-import { CERTIFICATE_DAYS } from '../init/certificates.js';
 import type { Deployment, DeploymentAdditions } from '../init/deployment.js';
 import { DeploymentDirectory } from '../init/directory.js';
 import { LOCAL_BACKUPS, PROFILE_FILE, shellWord } from '../init/templates.js';
@@ -133,7 +132,7 @@ function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcomma
   };
 }
 
-/** Loaded lazily, to keep the schema library out of the start-up of other subcommands. */
+/** Loaded lazily, to keep its libraries out of the start-up of other subcommands. */
 const loadDeployment = () => import('../init/deployment.js');
 
 async function open(directory: DeploymentDirectory): Promise<Deployment> {
@@ -154,7 +153,7 @@ async function create(directory: DeploymentDirectory, given: Flags, hosts: reado
   }
   const key = given.encryptBackups === true ? await newBackupKey() : null;
   const recipients = [key?.recipient ?? [], (given.backupRecipient ?? []) as string[]].flat();
-  Deployment.create(directory, additions, backupTo, { recipients, usesMetadata });
+  await Deployment.create(directory, additions, backupTo, { recipients, usesMetadata });
   if (key !== null) directory.stage(BACKUP_KEY_FILE, key.text);
   const lines = [`Wrote ${directory.path}. Keep it safe: it holds the CA key and all passwords.`];
   const { length } = additions.storeHosts;
@@ -188,7 +187,7 @@ function credentialAdvice({ scheme, title }: BucketLocation, usesMetadata: boole
 async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly string[]) {
   const additions = additionsOf(hosts, given);
   const deployment = await open(directory);
-  const lines = deployment.add(additions);
+  const lines = await deployment.add(additions);
   if (lines.length === 0) throw new CliError('nothing to add; name hosts, --mail or --client');
   if (additions.storeHosts.length + additions.mailHosts.length === 0) return lines;
   const { shard } = additions;
@@ -201,15 +200,16 @@ async function add(directory: DeploymentDirectory, given: Flags, hosts: readonly
 
 async function replace(directory: DeploymentDirectory, given: Flags, pairs: readonly string[]) {
   const deployment = await open(directory);
-  return withNextStep(directory, deployment.replace(splitList(pairs), splitList(given.ssh)));
+  return withNextStep(directory, await deployment.replace(splitList(pairs), splitList(given.ssh)));
 }
 
 async function remove(directory: DeploymentDirectory, _given: Flags, names: readonly string[]) {
-  return withNextStep(directory, (await open(directory)).remove(splitList(names)));
+  const deployment = await open(directory);
+  return withNextStep(directory, await deployment.remove(splitList(names)));
 }
 
 async function update(directory: DeploymentDirectory) {
-  const lines = (await open(directory)).update();
+  const lines = await (await open(directory)).update();
   return withNextStep(directory, [...lines, 'The peer lists and URLs follow hosts.yaml.']);
 }
 
@@ -218,7 +218,8 @@ function withNextStep(directory: DeploymentDirectory, lines: readonly string[]):
 }
 
 async function renew(directory: DeploymentDirectory) {
-  const skipped = (await open(directory)).renew();
+  const skipped = await (await open(directory)).renew();
+  const { CERTIFICATE_DAYS } = await import('../init/certificates.js');
   const advice = 'Renew it yourself, or delete it and repeat this command.';
   return [
     ...skipped.map((folder) => `Warning: kept another CA's certificate in ${folder}. ${advice}`),

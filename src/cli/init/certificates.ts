@@ -1,11 +1,10 @@
-// Issues X.509 certificates with the openssl program. They pass strict RFC 5280 verification.
+// Issues X.509 certificates. They pass strict RFC 5280 verification.
 
-import { spawnSync } from 'node:child_process';
-import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+// @peculiar/x509 needs this polyfill while it loads.
+import 'reflect-metadata';
+import { createPrivateKey, KeyObject, subtle, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import * as x509 from '@peculiar/x509';
 import { CliError } from '../admin/errors.js';
 
 /** PEM text. */
@@ -14,50 +13,63 @@ export interface CertifiedKey {
   readonly key: string;
 }
 
+const DAY_MS = 24 * 3_600_000;
 const CA_DAYS = 20 * 365;
 export const CERTIFICATE_DAYS = 365;
-/** Replaces the system's openssl.cnf, whose defaults vary. */
-const OPENSSL_CONFIG = `[req]
-distinguished_name=name
-[name]
-[ca]
-default_ca=issuer
-[issuer]
-database=index
-serial=serial
-new_certs_dir=.
-default_md=sha256
-policy=policy
-[policy]
-commonName=supplied
-`;
 /** A machine whose clock is behind, even by a wrong time zone, still accepts a new certificate. */
-const BACKDATING_MS = 24 * 3_600_000;
+const BACKDATING_MS = DAY_MS;
 
-export function createCa(name: string): CertifiedKey {
-  return sign(name, null, [
-    'basicConstraints=critical,CA:TRUE,pathlen:0',
-    'keyUsage=critical,keyCertSign,cRLSign',
-  ]);
+export async function createCa(name: string): Promise<CertifiedKey> {
+  const { keys, key } = await generateKeys();
+  const cert = await x509.X509CertificateGenerator.createSelfSigned({
+    ...validity(CA_DAYS),
+    name: [{ CN: [name] }],
+    keys,
+    extensions: [
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(
+        x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign,
+        true,
+      ),
+    ],
+  });
+  return { cert: `${cert.toString('pem')}\n`, key };
 }
 
 /** Without `hosts`, the certificate identifies a client and is not valid for a server. */
-export function issueCertificate(
+export async function issueCertificate(
   ca: CertifiedKey,
   name: string,
   hosts: readonly string[],
-): CertifiedKey {
-  const names = [...new Set(hosts)].map((host) => `${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`);
-  const usage =
-    names.length === 0
-      ? ['extendedKeyUsage=clientAuth']
-      : ['extendedKeyUsage=serverAuth,clientAuth', `subjectAltName=${names.join(',')}`];
-  return sign(name, ca, [
-    'basicConstraints=critical,CA:FALSE',
-    'keyUsage=critical,digitalSignature',
-    'authorityKeyIdentifier=keyid',
-    ...usage,
-  ]);
+): Promise<CertifiedKey> {
+  const caKey = keyOf(ca).export({ type: 'pkcs8', format: 'der' });
+  const issuer = new x509.X509Certificate(new X509Certificate(ca.cert).raw);
+  const algorithm = { ...issuer.publicKey.algorithm, hash: 'SHA-256' };
+  const { keys, key } = await generateKeys();
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const names = [...new Set(hosts)].map(
+    (value) => new x509.GeneralName(isIP(value) === 0 ? 'dns' : 'ip', value),
+  );
+  const issuerKeyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const cert = await x509.X509CertificateGenerator.create({
+    ...validity(CERTIFICATE_DAYS),
+    subject: [{ CN: [name] }],
+    issuer: issuer.subjectName,
+    publicKey: keys.publicKey,
+    signingKey: await subtle.importKey('pkcs8', caKey, algorithm, false, ['sign']),
+    extensions: [
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension(
+        names.length > 0 ? [serverAuth, clientAuth] : [clientAuth],
+      ),
+      names.length > 0 ? new x509.SubjectAlternativeNameExtension(names) : [],
+      issuerKeyId === undefined ? [] : new x509.AuthorityKeyIdentifierExtension(issuerKeyId),
+    ].flat(),
+  });
+  return { cert: `${cert.toString('pem')}\n`, key };
 }
 
 /** False if `cert` is not a certificate. */
@@ -69,43 +81,23 @@ export function isIssuedBy(ca: CertifiedKey, cert: string): boolean {
   }
 }
 
-/** Generates a key and its certificate, which is self-signed if `ca` is null. */
-function sign(name: string, ca: CertifiedKey | null, extensions: readonly string[]): CertifiedKey {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  const key = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
-  const directory = mkdtempSync(join(tmpdir(), 'helios-init-'));
+function keyOf(ca: CertifiedKey): KeyObject {
   try {
-    const inputs = {
-      key,
-      config: OPENSSL_CONFIG,
-      index: '',
-      serial: `01${randomBytes(16).toString('hex')}\n`,
-      extensions: ['subjectKeyIdentifier=hash', ...extensions, ''].join('\n'),
-      ca: ca === null ? '' : `${ca.cert}${ca.key}`,
-    };
-    for (const [file, text] of Object.entries(inputs)) writeFileSync(join(directory, file), text);
-    openssl(directory, `req -new -config config -key key -subj /CN=${name} -out request`);
-    const signer =
-      ca === null
-        ? `-selfsign -keyfile key -days ${CA_DAYS}`
-        : `-cert ca -keyfile ca -days ${CERTIFICATE_DAYS}`;
-    const start = new Date(Date.now() - BACKDATING_MS).toISOString().replace(/\.\d+|[-:T]/g, '');
-    // Before OpenSSL 3.4, only `ca` can set the start date.
-    const cert = openssl(
-      directory,
-      `ca -batch -notext -config config -in request -extfile extensions -startdate ${start} ${signer}`,
-    );
-    return { cert, key };
-  } finally {
-    rmSync(directory, { recursive: true });
+    const key = createPrivateKey(ca.key);
+    if (new X509Certificate(ca.cert).checkPrivateKey(key)) return key;
+  } catch {
+    // Reported below.
   }
+  throw new CliError("the CA's key or certificate is damaged, or they do not belong together");
 }
 
-function openssl(cwd: string, args: string): string {
-  const result = spawnSync('openssl', args.split(' '), { cwd, encoding: 'utf8' });
-  if (result.error !== undefined) {
-    throw new CliError(`init needs the openssl program on the PATH: ${result.error.message}`);
-  }
-  if (result.status !== 0) throw new CliError(`openssl failed: ${result.stderr.trim()}`);
-  return result.stdout;
+async function generateKeys() {
+  const keys = await subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign']);
+  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' });
+  return { keys, key: String(key) };
+}
+
+function validity(days: number): { notBefore: Date; notAfter: Date } {
+  const now = Date.now();
+  return { notBefore: new Date(now - BACKDATING_MS), notAfter: new Date(now + days * DAY_MS) };
 }

@@ -72,12 +72,12 @@ export class Deployment {
     this.#files = new NodeFiles(directory, state, backups);
   }
 
-  static create(
+  static async create(
     directory: DeploymentDirectory,
     additions: DeploymentAdditions,
     backupTo: string,
     backups: NewBackupOptions = { recipients: [], usesMetadata: false },
-  ): void {
+  ): Promise<void> {
     if (!directory.isEmpty) {
       throw new CliError(
         `${directory.path} is not empty. Use "init add" to extend a deployment, or another --dir`,
@@ -87,16 +87,16 @@ export class Deployment {
     const passwords = newPasswords();
     const state = { id, backupTo, folders: ['admin'], passwords, nextPasswords: null };
     const deployment = new Deployment(directory, state, backups);
-    const ca = createCa(`helios-ca-${id}`);
+    const ca = await createCa(`helios-ca-${id}`);
     directory.stage('.gitignore', '*\n');
     directory.stage('private/ca.pem', ca.cert);
     directory.stage('private/ca.key', ca.key);
     deployment.#stageScript();
     directory.stage(LISTS_SECRET_FILE, `${newSecret()}\n`);
-    deployment.add(additions);
+    await deployment.add(additions);
     const stores = deployment.logins.filter(isStoreNode);
     directory.stage(PROFILE_FILE, adminProfile(storeUrl('default', passwords.default, stores)));
-    deployment.#files.certify('admin', null);
+    await deployment.#files.certify('admin', null);
   }
 
   static open(directory: DeploymentDirectory): Deployment {
@@ -212,40 +212,40 @@ export class Deployment {
   }
 
   /** This method and the next three return lines to print. */
-  add(additions: DeploymentAdditions): string[] {
+  async add(additions: DeploymentAdditions): Promise<string[]> {
     const hasHosts = additions.storeHosts.length + additions.mailHosts.length > 0;
-    const lines = hasHosts ? this.#editInventory((edits) => edits.add(additions)) : [];
+    const lines = hasHosts ? await this.#editInventory((edits) => edits.add(additions)) : [];
     for (const name of new Set(additions.clients)) {
       if (!/^\w[\w.-]{0,49}$/.test(name)) {
         throw new CliError(`"${name}" is not a client name; expected letters, digits, . _ and -`);
       }
       this.#claimFolder(`client-${name}`);
-      this.#files.certify(`client-${name}`, null);
+      await this.#files.certify(`client-${name}`, null);
       lines.push(`Wrote client-${name}.`);
     }
     this.#stageState();
     return lines;
   }
 
-  replace(pairs: readonly string[], ssh: readonly string[]): string[] {
+  replace(pairs: readonly string[], ssh: readonly string[]): Promise<string[]> {
     return this.#editInventory((edits) => edits.replace(pairs, ssh));
   }
 
-  remove(names: readonly string[]): string[] {
+  remove(names: readonly string[]): Promise<string[]> {
     return this.#editInventory((edits) => edits.remove(names));
   }
 
   /** Applies the operator's edits of the inventory, or writes it for an older directory. */
-  update(): string[] {
+  update(): Promise<string[]> {
     return this.#editInventory(() => {});
   }
 
   /** Replaces the certificates that the CA issued, and their keys. Returns the skipped folders. */
-  renew(): string[] {
+  async renew(): Promise<string[]> {
     const skipped: string[] = [];
     const hosts = new Map([...this.logins, ...this.leaving].map(({ id, host }) => [id, host]));
     for (const folder of this.#state.folders.filter((name) => this.#directory.has(name))) {
-      if (!this.#files.certify(folder, hosts.get(folder) ?? null)) skipped.push(folder);
+      if (!(await this.#files.certify(folder, hosts.get(folder) ?? null))) skipped.push(folder);
     }
     return skipped;
   }
@@ -316,7 +316,7 @@ export class Deployment {
     return this.records.filter(({ state }) => state === wanted);
   }
 
-  #editInventory(edit: (edits: InventoryEdits) => void): string[] {
+  async #editInventory(edit: (edits: InventoryEdits) => void): Promise<string[]> {
     const directory = this.#directory;
     const { records, leaving } = this;
     const inventory = this.#readInventory();
@@ -333,11 +333,15 @@ export class Deployment {
     refuseInvalidInventory(after, gone);
     refuseReusedShard(after, records);
     // New folders are copied from the old ones, whose URLs then change together.
-    const lines = after.flatMap((node) => {
+    const lines: string[] = [];
+    for (const node of after) {
       const record = records.find(({ id }) => id === node.id);
-      if (record !== undefined) return this.#changeNode(record, node);
-      return this.#createNode(node, edits.replaced.get(node.id), before, after);
-    });
+      const written =
+        record === undefined
+          ? await this.#createNode(node, edits.replaced.get(node.id), before, after)
+          : await this.#changeNode(record, node);
+      lines.push(...written);
+    }
     stagePeerLists(directory, { before, after }, this.#state.folders);
     for (const name of stageStoreUrls(directory, { before, after }))
       lines.push(`Warning: ${name} does not list the store hosts, so it is unchanged.`);
@@ -357,12 +361,12 @@ export class Deployment {
     return lines;
   }
 
-  #createNode(
+  async #createNode(
     node: InventoryNode,
     replaced: InventoryNode | undefined,
     before: readonly InventoryNode[],
     after: readonly InventoryNode[],
-  ): string[] {
+  ): Promise<string[]> {
     const { id, host } = node;
     if (this.#state.folders.includes(id)) throw new CliError(`the ID ${id} has been used already`);
     this.#claimFolder(id);
@@ -373,16 +377,16 @@ export class Deployment {
     if (model === undefined) {
       if (isStoreNode(node) && before.length > 0)
         throw new CliError("no store node's folder is left to copy from");
-      this.#files.generate(node, after);
+      await this.#files.generate(node, after);
       return [`Wrote ${id} for ${host}.`];
     }
-    this.#files.copy(model, node);
+    await this.#files.copy(model, node);
     const review = new NodeConfig(this.#directory, id).machineSettings;
     const advice = review.length > 0 ? ` Review ${review.join(', ')} there.` : '';
     return [`Wrote ${id} for ${host}, with the settings of ${model.id}.${advice}`];
   }
 
-  #changeNode(old: NodeRecord, node: InventoryNode): string[] {
+  async #changeNode(old: NodeRecord, node: InventoryNode): Promise<string[]> {
     const { id, host, role } = node;
     if (old.state === 'retired') throw new CliError(`the ID ${id} has been used already`);
     if (old.shard !== node.shard)
@@ -394,7 +398,7 @@ export class Deployment {
     if (old.role !== role) config.setRole(role);
     if (old.host === host) return old.state === 'leaving' ? [`${id} stays on ${host}.`] : [];
     config.moveHost(old.host, host);
-    const isCertified = this.#files.certify(id, host);
+    const isCertified = await this.#files.certify(id, host);
     return [`${id} is now at ${host}.${isCertified ? '' : ' Replace its certificate yourself.'}`];
   }
 

@@ -50,7 +50,7 @@ export class NodeFiles {
   }
 
   /** Writes the default files, for the first nodes of their kind. */
-  generate(node: InventoryNode, all: readonly InventoryNode[]): void {
+  async generate(node: InventoryNode, all: readonly InventoryNode[]): Promise<void> {
     const directory = this.#directory;
     const { backupTo, passwords, nextPasswords } = this.#facts;
     const { recipients, usesMetadata } = this.#backups;
@@ -74,11 +74,11 @@ export class NodeFiles {
     }
     const unit = `systemd/helios-${isStoreNode(node) ? 'atlasd' : 'smtp'}.service`;
     directory.stage(`${id}/${unit}`, readPackageFile(`examples/${unit}`));
-    this.#identify(node);
+    await this.#identify(node);
   }
 
   /** Gives a new node the operator's files of `model`, with its own ID, address and certificate. */
-  copy(model: InventoryNode, node: InventoryNode): void {
+  async copy(model: InventoryNode, node: InventoryNode): Promise<void> {
     const directory = this.#directory;
     for (const file of ['etc', 'systemd'].flatMap((it) => directory.filesIn(`${model.id}/${it}`))) {
       const name = file.slice(model.id.length + 1);
@@ -89,20 +89,20 @@ export class NodeFiles {
     config.setNodeId(node.id);
     config.moveHost(model.host, node.host);
     if (isStoreNode(node)) config.setRole(node.role);
-    this.#identify(node);
+    await this.#identify(node);
   }
 
   /**
    * `host` is null for a client. Returns false, and keeps the files, if the folder has a
    * certificate from another CA.
    */
-  certify(folder: string, host: string | null): boolean {
+  certify(folder: string, host: string | null): Promise<boolean> {
     const directory = this.#directory;
     const ca = { cert: directory.read('private/ca.pem'), key: directory.read('private/ca.key') };
-    const issue = (location: string, name: string, hosts: readonly string[]): boolean => {
+    const issue = async (location: string, name: string, hosts: readonly string[]) => {
       const file = `${location}/${name}.pem`;
       if (directory.has(file) && !isIssuedBy(ca, directory.read(file))) return false;
-      const { cert, key } = issueCertificate(ca, folder, hosts);
+      const { cert, key } = await issueCertificate(ca, folder, hosts);
       directory.stage(file, cert);
       directory.stage(`${location}/${name}.key`, key);
       // An operator may have appended other CAs.
@@ -119,8 +119,8 @@ export class NodeFiles {
     return `${this.#facts.id}-${id}`;
   }
 
-  #identify({ id, host }: InventoryNode): void {
+  async #identify({ id, host }: InventoryNode): Promise<void> {
     this.#directory.stage(`${id}/identity`, `${this.identityOf(id)}\n`);
-    this.certify(id, host);
+    await this.certify(id, host);
   }
 }

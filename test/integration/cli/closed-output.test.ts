@@ -4,11 +4,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { hasPrograms } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { cli } from './run-cli.js';
 
-it.skipIf(!hasPrograms('openssl')).each([
+it.each([
   ['stdout', ['init', 'renew'], 0],
   ['stdout', ['--json', 'deploy', 'misspelt'], 2],
   ['stderr', ['deploy', 'misspelt'], 2],

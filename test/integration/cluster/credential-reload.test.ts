@@ -32,8 +32,8 @@ describe.skipIf(!hasPrograms('openssl'))('after a change of credentials', () => 
 
   beforeAll(async () => {
     directory = temporaryDirectory();
-    const ca = createCa('ca');
-    const { cert, key } = issueCertificate(ca, 'node', ['127.0.0.1']);
+    const ca = await createCa('ca');
+    const { cert, key } = await issueCertificate(ca, 'node', ['127.0.0.1']);
     writeFileSync(pathOf('ca.pem'), ca.cert);
     writeFileSync(pathOf('node.pem'), `${cert}${key}`);
     for (const name of ['old', 'new']) certificate(directory, name);

@@ -1,7 +1,6 @@
 // Runs `deploy` and its agent on model hosts. The scenarios share a file to load the CLI once.
 
 import { describe } from 'vitest';
-import { hasPrograms } from '../../harness/programs.js';
 import { testBackups, testRestores } from './scenarios/backups.js';
 import { testHostFiles, testLifecycle } from './scenarios/lifecycle.js';
 import { testMembers, testShards } from './scenarios/members.js';
@@ -9,7 +8,7 @@ import { testRefusals } from './scenarios/refusals.js';
 import { testRollouts, testSettings, testUpgrades } from './scenarios/rollouts.js';
 import { testRepeatedRestores, testSequences } from './scenarios/sequences.js';
 
-describe.skipIf(!hasPrograms('openssl'))('deploy', () => {
+describe('deploy', () => {
   describe('from installation to removal', testLifecycle);
   describe('with the files of a host', testHostFiles);
   describe('before it changes a service', testRefusals);

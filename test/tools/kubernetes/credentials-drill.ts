@@ -15,12 +15,12 @@ import { type Site, slowly } from './site.js';
 const BUCKET = 's3://bucket/helios';
 
 export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
-  const ca = createCa('ca');
+  const ca = await createCa('ca');
   const names = ['helios-redis', '*.helios', '*.helios-members'].map(
     (name) => `${name}.${site.domain}`,
   );
   const renew = async (): Promise<string> => {
-    const { cert, key } = issueCertificate(ca, 'helios', names);
+    const { cert, key } = await issueCertificate(ca, 'helios', names);
     await site.writeSecret('tls', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca.cert });
     return new X509Certificate(cert).serialNumber;
   };
@@ -38,7 +38,7 @@ export async function credentialsDrill(site: Site, sink: Sink): Promise<void> {
   };
   await site.helm('install --wait', { ...values, replicaCount: 4 });
   await site.settle(4);
-  const tls = { ca: ca.cert, ...issueCertificate(ca, 'client', []) };
+  const tls = { ca: ca.cert, ...(await issueCertificate(ca, 'client', [])) };
   const password = await site.password();
   const load = new Load(site, sink, {
     username: '',

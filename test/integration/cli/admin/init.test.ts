@@ -143,7 +143,6 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
     const image = readFileSync(join(REPOSITORY, 'Dockerfile'), 'utf8')
       .split(/^FROM /m)
       .at(-1)!;
-    expect(image).toMatch(/apt-get install .* openssl/);
     for (const [, name = ''] of image.matchAll(/^COPY (?:--from=build \/app\/)?(\S+)/gm)) {
       if (name === 'node_modules') symlinkSync(join(REPOSITORY, name), pathOf(name));
       else cpSync(join(REPOSITORY, name), pathOf(name), { recursive: true });
@@ -170,7 +169,7 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
   it("does not overwrite another CA's certificate or its key", async () => {
     await changedBy('a.test');
     const file = pathOf('node-1/etc/atlasd.pem');
-    writeFileSync(file, createCa('other').cert);
+    writeFileSync(file, (await createCa('other')).cert);
     expect(await changedBy('renew')).toEqual(['admin/client.key', 'admin/client.pem']);
     expect((await init('renew')).out).toContain("kept another CA's certificate in node-1");
     rmSync(file);
@@ -207,7 +206,7 @@ describe.skipIf(!hasPrograms('openssl'))('helios-cli init', () => {
   });
 });
 
-describe.skipIf(!hasPrograms('openssl'))('the inventory', () => {
+describe('the inventory', () => {
   const CONFIG = 'node-1/etc/atlasd.yaml';
 
   it("gives a new node the operator's settings, and changes only the lists of the others", async () => {
