@@ -1,8 +1,9 @@
-// The library that embeds a mail node in a program with its own smtp-server instance.
+// The library that embeds a mail node in a program with its own SMTP callbacks.
 
 import { isIP } from 'node:net';
 import type { SMTPServer } from 'smtp-server';
 import { OperationalError } from '../base/errors.js';
+import { aString, type OptionKinds, requireOptions } from '../base/options.js';
 import type { StoreCredentials } from '../client/connection/store.js';
 import type { Cluster, WantedState } from '../client/coordination/cluster.js';
 import type { NodeState } from '../client/coordination/view.js';
@@ -14,16 +15,21 @@ import type { Caller } from './limits/uses.js';
 import { SmtpNode } from './node/node.js';
 import { systemMailPlatform } from './platform.js';
 import type { QueueDepth } from './queue/queue.js';
-import type { ServerOptions } from './receive/adapter/callbacks.js';
-import { RULES, watchCustomServers } from './receive/adapter/custom-servers.js';
 import type { CustomServerOptions } from './receive/adapter/program-options.js';
-import { hasLogins } from './receive/adapter/protocol.js';
 import type { ListedSession } from './receive/sessions.js';
 import { mailConfigFrom } from './settings/config.js';
 import { readFiles } from './settings/key-files.js';
 import type { SharedMailSettings } from './settings/settings-type.js';
 import type { SmtpReply } from './smtp-reply.js';
 import { openMailLog } from './telemetry/mail-log-lines.js';
+
+/** A misspelt field would skip the limits that count by it. */
+const CALLER_KINDS: OptionKinds<Caller> = {
+  client: aString,
+  user: aString,
+  senderDomain: aString,
+  recipientDomain: aString,
+};
 
 /**
  * A mail node with your own SMTP callbacks. It shares rate limits, sessions and the queue
@@ -51,9 +57,6 @@ export class SharedMail {
     const { values: config, origins, notes } = mailConfigFrom(settings, systemProcess.hostname);
     const log = openMailLog(config);
     for (const note of notes) log.warn(note);
-    if (config.smtpPorts.length > 0) {
-      log.warn('smtp.ports has no effect: a custom SMTP server listens on smtp.port');
-    }
     this.#hasHttp = origins.metricsPort.source !== 'default';
     this.#node = new SmtpNode({
       config,
@@ -67,7 +70,8 @@ export class SharedMail {
    * Creates a server from the options of smtp-server; pass it to start(). Your callbacks run before
    * the node's own checks, and those in `after` run once these have passed.
    *
-   * @throws An error with the code `E_CONFIG` for an unknown callback, or a missing certificate.
+   * @throws An error with the code `E_CONFIG` for an unknown or invalid option, or a missing
+   * certificate.
    * @example
    * const server = mail.createServer({
    *   onRcptTo: ({ address }, session, done) =>
@@ -79,33 +83,14 @@ export class SharedMail {
   }
 
   /**
-   * Options for a server from your own copy of smtp-server; prefer createServer(). To add checks,
-   * wrap a callback and delegate to the original. Always call the original `onClose`.
-   */
-  get serverOptions(): ServerOptions {
-    const { callbacks, service } = this.#node;
-    service.reception.hasCustomServer = true;
-    const protectsLogins = hasLogins(service.reception.options.config);
-    if (protectsLogins) watchCustomServers();
-    const options = {
-      ...callbacks.optionsFor('relay'),
-      [RULES]: protectsLogins ? callbacks.rules : undefined,
-      // Unlike MailServer, a plain SMTPServer would prepend a second enhanced status code.
-      lenientAddressParsing: true,
-      hideENHANCEDSTATUSCODES: true,
-    };
-    return options;
-  }
-
-  /**
    * Joins the cluster and starts delivering queued mail. The server listens on `smtp.host` and
    * `smtp.port` unless it is already listening. The HTTP listener opens only if `metrics.port` is
    * set. If the store is unavailable, the node starts anyway and replies 451 until it is back.
    *
-   * @param server Omit it to deliver mail without joining the node registry. In that case, call
-   * start() before your server listens.
+   * @param server A server from createServer(). Omit it to deliver mail without joining the node
+   * registry. In that case, call start() before your server listens.
    * @throws An error with the code `E_LISTEN` if a port cannot be bound, or `E_CONFIG` if the
-   * server lacks a certificate that its logins need.
+   * server is not from this object's createServer().
    */
   start(server?: SMTPServer): Promise<void> {
     if (server === undefined) return this.#node.deliver();
@@ -162,7 +147,7 @@ export class SharedMail {
    * none if one is exceeded. During a store outage, each limit follows `on_store_error`.
    *
    * @param amount A positive integer; the size for `bytes`. Default: 1
-   * @throws TypeError if an argument is invalid.
+   * @throws TypeError if an argument is invalid, and `E_CONFIG` for an unknown field of `caller`.
    * @example
    * const { refusal } = await mail.take('messages', { client: '192.0.2.1', user: 'ann' });
    */
@@ -170,6 +155,7 @@ export class SharedMail {
     if (!LIMITED_EVENTS.includes(of)) {
       throw new TypeError(`no limit counts ${of}; expected ${LIMITED_EVENTS.join(', ')}`);
     }
+    requireOptions('E_CONFIG', 'take(caller)', caller, CALLER_KINDS);
     if (isIP(caller.client) === 0) {
       throw new TypeError(`client is ${caller.client}; expected an IP address`);
     }

@@ -141,12 +141,11 @@ it('type-checks in strict mode, and the documented examples run', async () => {
   const program = `
     import { Cluster } from 'helios-atlas/cluster';
     import { SharedMail, type SharedMailSettings } from 'helios-atlas/smtp';
-    import { SMTPServer } from 'smtp-server';
     export const all: SharedMailSettings[] = [{ ${guideSnippets('settings ').join(' }, { ')} }];
     const mail = new SharedMail({
       store: { url: process.env.VALKEY_URL }, smtp: { port: 0 }, queue: { concurrency: 0 },
     });
-    const server = new SMTPServer(mail.serverOptions);
+    const server = mail.createServer();
     const { cluster } = mail;
     const typed = new Cluster<{ limit: number }, { load: number }>(mail.store, 'typed', {
       facts: () => ({ load: 1 }),

@@ -61,11 +61,10 @@ export function mailConfigFrom(settings: object, machineName: string): LoadedCon
     '',
     JSON.stringify(settings, (_, value) => stringifyNonJson(value)),
   );
-  return resolveConfig(
-    sources,
-    machineName,
-    RULES.filter((one) => one !== LOGIN_TLS_RULE),
-  );
+  return resolveConfig(sources, machineName, [
+    ...RULES.filter((one) => one !== LOGIN_TLS_RULE),
+    ONE_PORT_RULE,
+  ]);
 }
 
 /** Stringifies values that JSON would drop or throw on, so that the error names the setting. */
@@ -118,6 +117,12 @@ const LOGIN_TLS_RULE: Rule<MailSettings> = {
   about: ['authUsers', 'listSecrets', 'authRequired', 'smtpPorts', 'tlsCert', 'authInsecure'],
   check: checkLoginsHaveTls,
 };
+
+const ONE_PORT_RULE = rule(['smtpPorts'], ({ values, origins, problems }) => {
+  if (values.smtpPorts.length === 0) return;
+  const expectation = 'expected smtp.port, and a server from createServer() for each further port';
+  problems.add(origins.smtpPorts.label, `SharedMail opens only one port; ${expectation}`);
+});
 
 const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,

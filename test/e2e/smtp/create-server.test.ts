@@ -327,29 +327,24 @@ it('refuses options that would be ignored or unsafe', async () => {
   const create = (options: object) => () => mail.createServer(options);
   expect(create({ onRcpTo() {} })).toThrow('did you mean "onRcptTo"');
   expect(create({ authOptinal: false })).toThrow('did you mean "authOptional"');
-  expect(create({ after: { onData() {} } })).toThrow('no callback after.onData');
+  expect(create({ after: { onData() {} } })).toThrow('no option "onData"');
   expect(create({ cert: KEY_PAIR.cert })).toThrow('both key and cert');
   expect(create({ secure: true })).toThrow('no certificate');
   expect(create({ secure: true, secured: true })).not.toThrow();
-  expect(create(mail.serverOptions)).toThrow('adds serverOptions by itself');
-  const foreign = new SMTPServer({ ...mail.serverOptions, secure: true });
-  await expect(mail.start(foreign)).rejects.toMatchObject({ code: 'E_CONFIG' });
+  expect(create({ socketTimeoutMs: 1 })).toThrow('no option "socketTimeoutMs"');
+  expect(create({ authOptional: 'false' })).toThrow('authOptional is "false"');
+  expect(create({ onRcptTo: true })).toThrow('expected a function');
+  expect(create({ hideREQUIRETLS: false })).toThrow('does not support REQUIRETLS');
+  expect(create({ ...KEY_PAIR, allowInsecureAuth: true })).toThrow('allow_without_tls');
+  expect(create({ ...KEY_PAIR, allowInsecureAuth: false, ca: [KEY_PAIR.cert] })).not.toThrow();
 });
 
-it('patches EventEmitter only for serverOptions, and warns once of allowInsecureAuth', async () => {
-  const program = `
-  import { EventEmitter, once } from 'node:events';
-  import { connect } from 'node:net';
-  import { SharedMail } from 'helios-atlas/smtp';
-  const smtp = { host: '127.0.0.1', port: 0, auth: { users: ['${ANN}'] } };
-  const mail = new SharedMail({ store: { url: '${urlOf(store)}' }, smtp });
-  const server = mail.createServer({ allowInsecureAuth: true, secure: true, secured: true });
-  await mail.start(server);
-  for (const _ of [1, 2]) await once(connect(server.server.address().port, '127.0.0.1'), 'data');
-  const isPatched = () => 'secureContext' in EventEmitter.prototype;
-  console.log('patched', isPatched(), mail.serverOptions && isPatched());
-  process.exit();`;
-  const { output } = await run(process.execPath, ['--input-type=module', '-e', program]);
-  expect(output).toContain('patched false true');
-  expect(output.match(/allowInsecureAuth has no effect/g)).toHaveLength(1);
+it('starts only a server of its own, since any other would skip the checks', async () => {
+  const mail = startMail(store, {});
+  const other = startMail(store, {});
+  onTestFinished(async () => void (await Promise.all([mail.stop(), other.stop()])));
+  for (const server of [new SMTPServer(), other.createServer()])
+    await expect(mail.start(server)).rejects.toMatchObject({ code: 'E_CONFIG' });
+  await mail.start(mail.createServer());
+  expect(mail.state).toBe('active');
 });

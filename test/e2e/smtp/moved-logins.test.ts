@@ -1,13 +1,16 @@
-// Logins that helios-proxy moves between programs of different versions, or with a user that has no
-// name. The session stays that of its user, or ends with 421.
+// Logins that helios-proxy moves between programs of different versions, or whose user the node has
+// not named. The session stays that of its user, or ends with 421.
 
 import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { SMTPServer } from 'smtp-server';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type CustomServerOptions, SharedMail, SmtpReply } from '../../../src/mail/exports.js';
+import { mailKeys } from '../../../src/mail/keys.js';
+import { NodeLink } from '../../../src/mail/proxy/node-link.js';
+import type { ProxiedClient } from '../../../src/mail/receive/proxied-session.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import { type Daemon, END_WITH_PARENT } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
 import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
@@ -15,19 +18,27 @@ import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
 import { endProcess, httpJson } from './node.js';
 import { connectSecurely, loginByKey } from './paths.js';
-import { type ListedNode, startProxy } from './proxy.js';
+import { type ListedNode, nodesOf, startProxy, waitForNodes } from './proxy.js';
 import { KEY_PAIR, loginCommand, TLS_FILES } from './server-rules.js';
-import { clusterFlags, emptyStore, IS_CLUSTER, removeStore, startStore, urlOf } from './store.js';
+import {
+  clusterFlags,
+  emptyStore,
+  IS_CLUSTER,
+  removeStore,
+  startStore,
+  storeClient,
+  urlOf,
+} from './store.js';
 
 type Version = 'old' | 'new';
-type Logins = 'built-in' | 'onAuth' | 'XOAUTH2' | 'an object';
+type Logins = 'built-in' | 'onAuth' | 'XOAUTH2' | 'a long name';
 
 const OLD = releaseDirectory(PREVIOUS_RELEASE);
 const COMMANDS: Record<Logins, string> = {
   'built-in': loginCommand('ANN', 'secret'),
   onAuth: loginCommand('bob', 'key-of-ann'),
   XOAUTH2: `AUTH XOAUTH2 ${btoa('user=bob\x01auth=Bearer key-of-ann\x01\x01')}`,
-  'an object': loginCommand('bob', 'key-of-ann'),
+  'a long name': loginCommand('bob', 'key-of-ann'),
 };
 
 let store: Daemon;
@@ -37,8 +48,13 @@ beforeAll(async () => {
 beforeEach(() => emptyStore(store));
 afterAll(() => removeStore(store));
 
+/** Too long for the handshake, so the proxy repeats the login on the next node. */
+const LONG_NAME = 'ann'.padEnd(3_000, 'n');
+const logInLongName: CustomServerOptions['onAuth'] = (_, __, done) =>
+  done(null, { user: LONG_NAME });
+
 const tellUser: NonNullable<CustomServerOptions['onRcptTo']> = (_, { user }, done) =>
-  done(new SmtpReply(450, `4.0.0 ${JSON.stringify(user)}`));
+  done(new SmtpReply(450, `4.0.0 ${JSON.stringify(user === LONG_NAME ? 'long' : user)}`));
 
 async function startMailNode(id: string, version: Version, logins: Logins): Promise<SharedMail> {
   const Mail: typeof SharedMail =
@@ -56,15 +72,13 @@ async function startMailNode(id: string, version: Version, logins: Logins): Prom
   });
   onTestFinished(() => mail.stop());
   const options: CustomServerOptions = { authMethods: ['PLAIN', 'XOAUTH2'], onRcptTo: tellUser };
-  await mail.start(
-    logins === 'an object'
-      ? new SMTPServer({
-          ...mail.serverOptions,
-          ...options,
-          onAuth: (_, __, done) => done(null, { user: { id: 'ann' } }),
-        })
-      : mail.createServer(logins === 'built-in' ? options : { ...options, onAuth: loginByKey }),
-  );
+  const onAuth = {
+    'built-in': undefined,
+    onAuth: loginByKey,
+    XOAUTH2: loginByKey,
+    'a long name': logInLongName,
+  }[logins];
+  await mail.start(mail.createServer(onAuth === undefined ? options : { ...options, onAuth }));
   return mail;
 }
 
@@ -106,7 +120,7 @@ const ENDED = '421 4.7.0 The server of this session has stopped; log in again';
 
 it.skipIf(!hasRelease(PREVIOUS_RELEASE)).each<[Logins, Version, Version, Version, string]>([
   ['XOAUTH2', 'new', 'new', 'new', ANN],
-  ['an object', 'new', 'new', 'new', '450 4.0.0 {"id":"ann"}'],
+  ['a long name', 'new', 'new', 'new', '450 4.0.0 "long"'],
   ['built-in', 'new', 'old', 'new', ANN],
   ['built-in', 'new', 'new', 'old', ANN],
   ['built-in', 'old', 'old', 'new', ANN],
@@ -114,6 +128,8 @@ it.skipIf(!hasRelease(PREVIOUS_RELEASE)).each<[Logins, Version, Version, Version
   ['onAuth', 'new', 'old', 'new', ANN],
   ['onAuth', 'new', 'new', 'old', ANN],
   ['onAuth', 'old', 'new', 'new', ANN],
+  ['onAuth', 'old', 'new', 'old', ANN],
+  ['onAuth', 'old', 'old', 'new', ANN],
 ])('%s: the %s proxy moves a login from the %s to the %s node', async (...row) => {
   const [logins, proxyVersion, from, to, expected] = row;
   const first = await startMailNode('first', from, logins);
@@ -128,16 +144,48 @@ it.skipIf(!hasRelease(PREVIOUS_RELEASE)).each<[Logins, Version, Version, Version
   expect((await client.say('RCPT TO:<a@example.net>')).trim()).toBe(expected);
 });
 
-it.skipIf(!hasRelease(PREVIOUS_RELEASE))(
-  'ends a session whose login the next node refuses',
-  async () => {
-    const first = await startMailNode('first', 'old', 'onAuth');
-    const { smtpPort, httpPort } = await startProxyOf('new');
-    await waitForNode(httpPort, 'first');
-    const [client] = await connectSecurely(smtpPort);
-    expect(await client.say(COMMANDS.onAuth)).toMatch(/^235 /);
-    await startMailNode('second', 'new', 'built-in');
-    await first.stop();
-    expect((await client.say('MAIL FROM:<bob@example.org>')).trim()).toBe(ENDED);
-  },
-);
+it('ends a session whose login the next node refuses', async () => {
+  const first = await startMailNode('first', 'new', 'a long name');
+  const { smtpPort, httpPort } = await startProxyOf('new');
+  await waitForNode(httpPort, 'first');
+  const [client] = await connectSecurely(smtpPort);
+  expect(await client.say(COMMANDS.onAuth)).toMatch(/^235 /);
+  await startMailNode('second', 'new', 'built-in');
+  await first.stop();
+  expect((await client.say('MAIL FROM:<bob@example.org>')).trim()).toBe(ENDED);
+});
+
+it('refuses a proxy that gives a user without the account', async () => {
+  await startMailNode('first', 'new', 'built-in');
+  const proxy = await startProxy(store);
+  onTestFinished(() => proxy.stop());
+  await waitForNodes(proxy, 1);
+  const redis = storeClient(store);
+  const key = Buffer.from((await redis.get(mailKeys('helios:mail:').proxyKey))!, 'hex');
+  redis.disconnect();
+  const [node] = await nodesOf(proxy);
+  const link = { host: '127.0.0.1', port: node!.port, key, connectMs: 30_000, replyMs: 30_000 };
+  const open = (hello: object) =>
+    NodeLink.open(
+      { ...link, clock: systemClock, onData() {}, links: new Set() },
+      hello as ProxiedClient,
+    );
+  const hello = {
+    session: 'a',
+    connection: 0,
+    isCounted: true,
+    address: '192.0.2.1',
+    port: 1,
+    purpose: 'relay',
+    tls: true,
+    user: 'ann',
+    loginAt: Date.now(),
+    messages: 0,
+    repeated: 0,
+    isCheck: false,
+  };
+  await expect(open(hello)).rejects.toMatchObject({ code: 'E_NODE' });
+  const accepted = await open({ ...hello, account: 'ann' });
+  expect(accepted.greeting.code).toBe(220);
+  accepted.link.close();
+});

@@ -1,6 +1,6 @@
-// An application's own smtp-server instances can act as regular SMTP nodes.
+// An application's own SMTP servers can act as regular SMTP nodes.
 
-import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
+import type { SMTPServer } from 'smtp-server';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { SharedMail } from '../../../src/mail/exports.js';
 import type { SmtpProxy } from '../../../src/mail/proxy/proxy.js';
@@ -53,11 +53,9 @@ async function startEmbedded(id: string, more = {}): Promise<EmbeddedServer> {
     ...more,
   });
   running.push(mail);
-  const { onRcptTo, ...options } = mail.serverOptions;
-  const server = new SMTPServer({
-    ...options,
-    onRcptTo(recipient, session, done) {
-      if (!recipient.address.startsWith('nobody@')) onRcptTo(recipient, session, done);
+  const server = mail.createServer({
+    onRcptTo(recipient, _session, done) {
+      if (!recipient.address.startsWith('nobody@')) done();
       else done(Object.assign(new Error('5.1.1 There is no such user'), { responseCode: 550 }));
     },
   });
@@ -125,7 +123,7 @@ it('embedded servers keep their existing listening port', async () => {
     log: { level: 'silent' },
   });
   running.push(mail);
-  const server = new SMTPServer(mail.serverOptions);
+  const server = mail.createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const port = portOf({ mail, server });
   await mail.start(server);
@@ -133,10 +131,7 @@ it('embedded servers keep their existing listening port', async () => {
   expect(mail.cluster.view.nodes).toMatchObject([{ id: 'own-4', facts: { smtp_port: port } }]);
 });
 
-/** Starts an embedded server with `lists.secret` and no `smtp.tls`, and returns a client after EHLO. */
-async function greetEmbedded(
-  change: (options: SharedMail['serverOptions']) => SMTPServerOptions,
-): Promise<{ mail: SharedMail; client: SmtpClient }> {
+it('embedded servers may pass a changed copy of the session, and replace a callback', async () => {
   const mail = new SharedMail({
     node_id: 'own-5',
     store: { url: urlOf(store), cluster: IS_CLUSTER, command_timeout: '10s' },
@@ -146,21 +141,15 @@ async function greetEmbedded(
     log: { level: 'silent' },
   });
   running.push(mail);
-  const server = new SMTPServer(change(mail.serverOptions));
+  const server = mail.createServer();
+  const { onConnect } = server;
+  server.onConnect = (session, done) => onConnect({ ...session, remoteAddress: '192.0.2.9' }, done);
+  server.onMailFrom = (_sender, _session, done) => done();
   await mail.start(server);
   const port = portOf({ mail, server });
   const client = SmtpClient.open(port);
   await client.reply();
   await client.say('EHLO client.test');
-  return { mail, client };
-}
-
-it('embedded servers may pass a changed copy of the session, and skip a callback', async () => {
-  const { mail, client } = await greetEmbedded(({ onConnect, ...options }) => ({
-    ...options,
-    onConnect: (session, done) => onConnect({ ...session, remoteAddress: '192.0.2.9' }, done),
-    onMailFrom: (_sender, _session, done) => done(),
-  }));
   await eventually('the session is listed', async () =>
     (await mail.sessions()).some((session) => session.client_ip === '192.0.2.9'),
   );

@@ -44,6 +44,19 @@ it.each([
   },
 );
 
+it('refuses smtp.ports, which it would not open', () => {
+  expect(problemsWith({ smtp: { ports: ['25', '2525'] } })).toEqual([
+    expect.stringContaining('smtp.ports: SharedMail opens only one port'),
+  ]);
+});
+
+it('SharedMail.take() refuses a misspelt field, which would skip a limit', async () => {
+  const mail = new SharedMail(QUIET);
+  const caller = { client: '10.0.0.1', username: 'ann' };
+  await expect(mail.take('messages', caller)).rejects.toThrow('no option "username"');
+  await mail.stop();
+});
+
 it('stops without waiting for any timeout while the store is unavailable', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());

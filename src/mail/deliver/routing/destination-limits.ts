@@ -116,7 +116,7 @@ export class LimitTable {
     const limits = withRule(ofHost, findDomain(this.#domainRules, to.domain));
     if (limits !== defaults || known !== MICROSOFT_MAILBOX || to.host === null) return limits;
     const user = to.login?.user.toLowerCase();
-    // The default login gets no suffix. The name is that of a stored counter, which all nodes share.
+    // The default login gets no suffix. This name is that of a stored counter.
     const isHostUser = user === this.#hostUserOf(to.host)?.toLowerCase();
     const name = isHostUser ? limits.name : sanitizeName(`${limits.name}/login:${user}`);
     return { ...limits, name, shared: { name: `${limits.name}/all`, concurrency, rate } };

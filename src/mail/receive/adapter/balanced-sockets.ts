@@ -17,8 +17,7 @@ export function isBalancerSession(id: string): boolean {
 
 /** Follows the server's `useProxy` list, also after a reload. */
 export function acceptProxyHeaders(server: SMTPServer): void {
-  // Old versions of smtp-server lack this method, and never call it.
-  const expectsHeader = server._expectsProxyHeader?.bind(server);
+  const expectsHeader = server._expectsProxyHeader.bind(server);
   const handleOthers = server._handleProxy.bind(server);
   let parsedFrom: unknown;
   let balancers = new Balancers([]);

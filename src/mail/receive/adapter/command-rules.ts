@@ -1,4 +1,4 @@
-// Decides for each connection whether it is offered STARTTLS and AUTH, on every kind of server:
+// Decides for each connection whether it is offered STARTTLS and AUTH:
 //
 //   STARTTLS  needs a certificate other than smtp-server's sample
 //   AUTH      needs TLS, because some clients would send their password in clear text, and a login,
@@ -7,58 +7,30 @@
 // The commands that a program disables for its server or for a session stay disabled too.
 
 import { TLSSocket } from 'node:tls';
-import type { SMTPServer } from 'smtp-server';
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { ReceptionState } from '../reception-state.js';
 import { probeTokenIn } from '../test-probe.js';
-import { MailServer, parseLoggedCommand } from './mail-server.js';
-import { hasCertificate, missingCertificate, removeSampleKey } from './sample-key.js';
+import { parseLoggedCommand } from './mail-server.js';
+import { hasCertificate, removeSampleKey } from './sample-key.js';
 
-const INSECURE_AUTH_IGNORED =
-  'allowInsecureAuth has no effect; set smtp.auth.allow_without_tls to allow logins in clear text';
 const NEEDS_STARTTLS = '5.7.0 Must issue a STARTTLS command first';
-const OLD_PACKAGE = 'smtp-server is older than 3.21; create the server with mail.createServer()';
 
 export class CommandRules {
   readonly #reception: ReceptionState;
-  readonly #restricted = new WeakSet<SMTPConnection>();
-  readonly #warnings = new Set<string>();
 
   constructor(reception: ReceptionState) {
     this.#reception = reception;
   }
 
-  /** Call it before the server's first handshake. It may be called again at any time. */
-  secure(server: SMTPServer): void {
-    const { options } = server;
-    const problem = missingCertificate(this.#reception.options.config, options);
-    if (problem !== null) this.#warnOnce(problem);
-    removeSampleKey(server);
-    // `serverOptions` disables STARTTLS before it can know of the program's certificate.
-    const isOwnList = server instanceof MailServer || this.#reception.options.tls !== null;
-    if (isOwnList || !hasCertificate(options)) return;
-    options.disabledCommands = options.disabledCommands.filter((name) => name !== 'STARTTLS');
-  }
-
   /** Applies the rules to a connection that has not been greeted yet. */
   restrict(connection: SMTPConnection): void {
-    if (this.#restricted.has(connection)) return;
-    this.#restricted.add(connection);
-    const server = connection._server;
-    this.secure(server);
-    if (this.allowsClearTextByItself(server)) this.#warnOnce(INSECURE_AUTH_IGNORED);
-    if (!('_isDisabled' in connection)) this.#warnOnce(OLD_PACKAGE);
-    // Unlike `session.disabledCommands`, this method exists in all versions.
+    // A program may have changed the certificate since the last connection.
+    removeSampleKey(connection._server);
     const isSupported = connection._isSupported.bind(connection);
     connection._isSupported = (name) =>
       isSupported(name) && this.#allows(connection, name.trim().toUpperCase());
     this.#askForTls(connection, () => isSupported('AUTH') && this.#loginAwaitsTls(connection));
     if (this.#reception.hasCustomServer) this.#keepDemandingLogin(connection, isSupported);
-  }
-
-  /** True if the server's options allow clear-text logins, but the node's settings do not. */
-  allowsClearTextByItself({ options }: SMTPServer): boolean {
-    return Boolean(options.allowInsecureAuth) && !this.#reception.options.config.authInsecure;
   }
 
   #allows(connection: SMTPConnection, command: string, isSecure?: boolean): boolean {
@@ -112,11 +84,5 @@ export class CommandRules {
       connection.send(530, '5.7.0 Log in first, after STARTTLS');
       done();
     };
-  }
-
-  #warnOnce(text: string): void {
-    if (this.#warnings.has(text)) return;
-    this.#warnings.add(text);
-    this.#reception.options.log.warn(text);
   }
 }

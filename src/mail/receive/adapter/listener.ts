@@ -19,9 +19,8 @@ import { type HandshakeFailure, isTlsError, logFailedHandshake } from './handsha
 import { MailServer } from './mail-server.js';
 import { ProgramChecks } from './program-checks.js';
 import { type CustomServerOptions, customServerOptions } from './program-options.js';
-import { hasLogins } from './protocol.js';
 import { nameLogins } from './proxied-login.js';
-import { missingCertificate } from './sample-key.js';
+import { removeSampleKey } from './sample-key.js';
 
 export interface ListenerOptions {
   readonly config: Pick<MailConfig, 'smtpHost' | 'smtpPort' | 'smtpPorts'>;
@@ -54,8 +53,7 @@ export class SmtpListener {
   #connections: Connections = new Set();
   #ports: readonly ServerPort[] = [];
   #proxyServers: Readonly<Record<'relay' | 'submission', SMTPServer>> | null = null;
-  /** The servers from `serverOptions` that start() has seen, which may fail and run again. */
-  readonly #equipped = new WeakSet<SMTPServer>();
+  readonly #customServers = new WeakSet<SMTPServer>();
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -87,32 +85,22 @@ export class SmtpListener {
       new Set(),
       (created) => new ProgramChecks({ server: created, program, ours, callbacks, reception }),
     );
-    callbacks.rules.secure(server);
+    removeSampleKey(server);
+    this.#customServers.add(server);
     return server;
   }
 
-  /** Adopts a server that uses our callbacks. If it is already listening, it keeps its port. */
+  /** Adopts a server from createCustomServer(). If it is already listening, it keeps its port. */
   takeServer(server: SMTPServer): void {
-    if (!(server instanceof MailServer)) this.#equipForeignServer(server);
+    if (!this.#customServers.has(server)) {
+      const text = 'start() takes a server from createServer() of the same SharedMail';
+      throw new OperationalError('E_CONFIG', text);
+    }
     const { smtpHost, smtpPort: port } = this.#options.config;
     const opened = boundAddress(server) ?? { host: smtpHost, port: 0 };
-    this.#options.callbacks.customServer = server;
     this.#connections = server.connections;
     this.#ports = [{ port, purpose: 'relay', server, opened }];
     this.#proxyServers = { relay: server, submission: server };
-  }
-
-  #equipForeignServer(server: SMTPServer): void {
-    const { callbacks, reception } = this.#options;
-    if (hasLogins(reception.options.config)) {
-      const problem = missingCertificate(reception.options.config, server.options);
-      if (problem !== null) throw new OperationalError('E_CONFIG', problem);
-      callbacks.rules.secure(server);
-    }
-    if (this.#equipped.has(server)) return;
-    this.#equipped.add(server);
-    this.#listenForErrors(server);
-    acceptProxyHeaders(server);
   }
 
   /** The relay port, or else the first port; 0 until bound. Without servers, smtp.port. */
@@ -171,7 +159,7 @@ export class SmtpListener {
       if (connection._socket !== socket) continue;
       connection.secure = client.tls;
       connection.session.secure = client.tls;
-      callbacks.useProxy(connection.session, client);
+      callbacks.sessionOf(connection.session).useProxy(client);
       nameLogins(connection, () => callbacks.sessionOf(connection.session).namedLogin);
     }
   }

@@ -4,7 +4,7 @@ import type { SMTPServer, SMTPServerOptions } from 'smtp-server';
 import { loginsThatNeedTls } from '../../settings/config.js';
 import type { MailConfig } from '../../settings/settings.js';
 
-/** With `secure`, smtp-server copies its key into the options. All 3.x versions have the same. */
+/** With `secure`, smtp-server copies its key into the options. */
 const SAMPLE_KEY_START = 'MIIEpAIBAAKCAQEA6Z5Qqhw+oWfhtEiMHE32Ht94mwTBpAfjt3vPpX8M7DMCTwHs';
 
 const GIVE_CERTIFICATE = 'give it key and cert, or set smtp.tls.cert and smtp.tls.key';
