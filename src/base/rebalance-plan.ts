@@ -83,21 +83,6 @@ export function rebalancePlan(shards: readonly ShardLoad[]): readonly PlannedMig
   return moves;
 }
 
-/** Plans migrations that spread the slots of `drained` evenly over the other shards. */
-export function drainPlan(
-  shards: readonly Omit<ShardLoad, 'load'>[],
-  drained: string,
-): readonly PlannedMigration[] {
-  const others = shards.filter(({ id }) => id !== drained);
-  const slots = shards.find(({ id }) => id === drained)?.slots ?? [];
-  return others
-    .map(({ id }, at) => {
-      const [from, to] = [at, at + 1].map((n) => Math.round((n * slots.length) / others.length));
-      return { from: drained, to: id, slots: slots.slice(from, to) };
-    })
-    .filter((move) => move.slots.length > 0);
-}
-
 function sumOf(numbers: readonly number[]): number {
   return numbers.reduce((sum, each) => sum + each, 0);
 }

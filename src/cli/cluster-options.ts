@@ -23,7 +23,6 @@ const ports = list(integer(0, 65_535));
 export const clusterSettings = {
   nodes: setting('nodes', integer(1, 9), '3', 'number of atlasd nodes per shard'),
   shards: setting('shards', integer(1, 4), '1', 'number of shards'),
-  groups: setting('groups', integer(1, 4), '1', 'alias of -shards, which takes precedence'),
   smtp: setting('smtp', integer(0, 9), '3', 'number of SMTP nodes'),
   noSmtp: setting('no_smtp', boolean(), 'false', 'no SMTP nodes, like -smtp=0'),
   host: setting('host', text('address', 'an address'), '127.0.0.1', 'address to listen on'),
@@ -112,8 +111,7 @@ export function loadClusterOptions(invocation: Invocation): ParsedInvocation<Loc
   return readCommand(CLUSTER, invocation, (sources, options) => {
     sources.takeOptions(options);
     const { values, origins, problems, notes } = sources.finish([], {});
-    const shards = origins.shards.source === 'default' ? values.groups : values.shards;
-    const nodes = values.nodes * shards;
+    const nodes = values.nodes * values.shards;
     const smtp = values.noSmtp ? 0 : values.smtp;
     const portsOf = (key: PortsKey, count: number): readonly number[] => {
       const isFree = values.portsFrom === '0' && origins[key].source === 'default';
@@ -128,7 +126,6 @@ export function loadClusterOptions(invocation: Invocation): ParsedInvocation<Loc
     };
     const result = {
       ...values,
-      shards,
       smtp,
       ports: portsOf('ports', nodes),
       raftPorts: portsOf('raftPorts', nodes),

@@ -11,7 +11,6 @@ export function completionSubcommand(
   subcommands: readonly Subcommand[],
   options: readonly Option[],
 ): Subcommand {
-  const shown = subcommands.filter(({ isHidden }) => isHidden !== true);
   return {
     name: 'completion',
     args: '<shell>',
@@ -19,7 +18,10 @@ export function completionSubcommand(
     run: async (_, [shell]) => {
       const known = SHELLS.find((name) => name === shell);
       if (known === undefined) throw new CliError(`${shell}: expected ${SHELLS.join(', ')}`);
-      const script = { bash: bashScript, zsh: zshScript, fish: fishScript }[known](shown, options);
+      const script = { bash: bashScript, zsh: zshScript, fish: fishScript }[known](
+        subcommands,
+        options,
+      );
       return { lines: script.split('\n'), data: script };
     },
   };

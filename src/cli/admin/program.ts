@@ -31,7 +31,6 @@ import { INIT_SUBCOMMANDS } from './init.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
 import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
 import { JOB_SUBCOMMANDS } from './jobs.js';
-import { LEGACY_SUBCOMMANDS } from './legacy.js';
 import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
 import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
 import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
@@ -47,7 +46,7 @@ import { type ClientProfile, readProfile } from './profile.js';
 import { QUEUE_SUBCOMMANDS } from './queue.js';
 import { RESTORE_SUBCOMMAND } from './restore.js';
 import { CliSession } from './session.js';
-import { GROUP_ALIASES, SHARD_SUBCOMMANDS } from './shards/shards.js';
+import { SHARD_SUBCOMMANDS } from './shards/shards.js';
 import { STATUS_SUBCOMMAND } from './status.js';
 import { STATUS, type Subcommand } from './subcommand.js';
 import type { Terminal } from './terminal.js';
@@ -84,7 +83,6 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
     ],
   ],
   ['Job queues:', [...JOB_SUBCOMMANDS, ...JOB_CHANGE_SUBCOMMANDS, ...JOB_SCHEDULE_SUBCOMMANDS]],
-  ['Legacy commands:', [...GROUP_ALIASES, ...LEGACY_SUBCOMMANDS]],
 ];
 
 interface GlobalFlags {
@@ -179,11 +177,8 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
   const path = subcommand.name.split(' ');
   const last = path.pop();
   const parent = path.reduce((above, name) => parentCommand(above, name, heading), program);
-  const kind = {
-    hidden: subcommand.isHidden === true,
-    isDefault: subcommand.isDefault ?? last === 'list',
-  };
-  const command = parent.command(`${last} ${subcommand.args}`.trim(), kind);
+  const isDefault = subcommand.isDefault ?? last === 'list';
+  const command = parent.command(`${last} ${subcommand.args}`.trim(), { isDefault });
   if (parent === program) command.helpGroup(heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
   for (const { flags, help, read, isNeeded = false } of subcommand.options ?? []) {
@@ -197,7 +192,6 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
 const PARENT_HELP: Readonly<Record<string, string>> = {
   init: 'generate a production deployment, and rotate its credentials',
   shards: 'list, add, rebalance, drain and remove shards',
-  groups: 'alias of "shards"',
   backup: 'create, list and verify backups',
   feeds: 'create, list and delete change feeds',
   queue: 'inspect and manage queued mail',

@@ -28,8 +28,6 @@ export interface Subcommand {
   readonly options?: readonly SubcommandOption[];
   /** Runs when only the parent command is given. Defaults to true for `list`. */
   readonly isDefault?: boolean;
-  /** Omits the subcommand from --help. */
-  readonly isHidden?: boolean;
   /** Describes the action for the audit log. Not needed if the node audits the commands itself. */
   readonly audit?: (args: readonly string[], options: Readonly<Record<string, unknown>>) => string;
   /** Uses no cluster, so the profile is not read. */

@@ -288,8 +288,8 @@ it("smtp recover restores no message without its body if one shard's backups lag
   };
   const [bodies, queue] = await Promise.all([start('bodies'), start('queue')]);
   const rig = await ListsRig.open(urlOf(bodies));
-  await rig.cli(`groups add 127.0.0.1:${queue.port}`);
-  await rig.cli('groups even');
+  await rig.cli(`shards add 127.0.0.1:${queue.port}`);
+  await rig.cli('shards rebalance');
   const source = join(directory, 'source');
   /** Copies a shard's backups once they have a command that affects the key `{bodies}mark`. */
   const copyAfter = async (name: string, command: string): Promise<void> => {

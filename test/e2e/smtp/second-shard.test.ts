@@ -67,8 +67,8 @@ async function connect(node: number): Promise<boolean> {
 it('adding a shard preserves the counters on all mail nodes', async () => {
   const before = [await connect(0), await connect(1), await connect(0), await connect(1)];
   expect(before).toEqual([true, true, true, true]);
-  expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
-  expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect((await at(first, 'shards', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
+  expect((await at(first, 'shards', 'rebalance')).code).toBe(0);
   const after = [await connect(0), await connect(1), await connect(0), await connect(1)];
   expect(after).toEqual([true, true, false, false]);
   expect(stores.map(({ isCluster }) => isCluster)).toEqual([true, true]);

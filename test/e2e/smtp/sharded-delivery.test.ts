@@ -28,8 +28,8 @@ it('keeps the connection limit while the queue migrates to another shard', async
   await rig.start(`host: "${hop.address}"`, 'destination_concurrency: 2', 3);
   await rig.send(6, { to: ['ann@x.test', 'bad@x.test'] });
   await eventually('both slots are in use', () => hop.open === 2);
-  expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
-  expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect((await at(first, 'shards', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
+  expect((await at(first, 'shards', 'rebalance')).code).toBe(0);
   expect(await ask(second.port, `ZCARD helios:mail:{q}:slots:${hop.address}`)).toBe('2');
   resume();
   await rig.logged('sent', 12);

@@ -96,8 +96,8 @@ async function startTwoStores() {
 }
 
 async function migrateLists(first: Daemon, second: Daemon) {
-  expect((await at(first, 'groups', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
-  expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect((await at(first, 'shards', 'add', `127.0.0.1:${second.port}`)).code).toBe(0);
+  expect((await at(first, 'shards', 'rebalance')).code).toBe(0);
   expect(await ask(first.port, `EXISTS ${SEALED_KEY}`)).toContain('MOVED');
 }
 

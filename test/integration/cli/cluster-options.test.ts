@@ -48,15 +48,13 @@ describe('options', () => {
     expect(parse(['--next-hop', 'mx:25']).nextHop).toEqual({ host: 'mx', port: 25 });
   });
 
-  it.each(['--shards=2', '--groups=2', '--shards=2 --groups=3'])(
-    '%s plans two shards',
-    async (line) => {
-      const plan = await planCluster(parse([...line.split(' '), '--nodes=2', '--ports-from=0']));
-      expect(plan.atlas.map(({ shard }) => shard)).toEqual([0, 0, 1, 1]);
-    },
-  );
+  it('plans two shards', async () => {
+    const plan = await planCluster(parse(['--shards=2', '--nodes=2', '--ports-from=0']));
+    expect(plan.atlas.map(({ shard }) => shard)).toEqual([0, 0, 1, 1]);
+  });
 
   it.each([
+    ['--groups=2', '-groups'],
     ['--shards=5', '-shards: 5 is out of range'],
     ['--nodes=0', '-nodes: 0 is out of range; expected a whole number from 1 to 9'],
     ['--base-port=1,2', '-base-port: has 2 ports for 3 nodes; expected one per node'],

@@ -79,10 +79,10 @@ test('a queue is not evicted after its slot has migrated', async () => {
   const target = await Cluster.start(1, ['-maxmemory=1mb', '-maxmemory-policy=allkeys-random']);
   onTestFinished(() => target.stop());
   const source = cluster.daemons[0]!;
-  expect(await at(source, 'groups', 'add', `127.0.0.1:${target.ports[0]}`)).toMatchObject({
+  expect(await at(source, 'shards', 'add', `127.0.0.1:${target.ports[0]}`)).toMatchObject({
     code: 0,
   });
-  expect(await at(source, 'groups', 'even')).toMatchObject({ code: 0 });
+  expect(await at(source, 'shards', 'rebalance')).toMatchObject({ code: 0 });
   const moved = connect(target.ports[0]!);
   await fillCache(moved);
   expect(await drain(queueOn(moved))).toBe(1);

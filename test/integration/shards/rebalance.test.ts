@@ -80,7 +80,8 @@ it('waits for memory at the target, and leaves a pinned queue in place', async (
   const blocked = await waitForState('blocked', /not have enough memory: the keys need 2\.0 MB/);
   // Smaller batches have moved every slot above the one that does not fit.
   expect(blocked.remaining_slots).toBe(keySlot(keyIn(16_000, 16_383)) - 8191);
-  expect((await at(a, 'shards', 'rebalance')).error).toContain('the cluster is rebalancing');
+  const manual = await at(a, 'shards', 'move', '0', addressOf(b));
+  expect(manual.error).toContain('the cluster is rebalancing');
 
   await ask(a.port, 'CONFIG SET maxmemory 0');
   const done = await jsonAt<RebalanceStatus>(b, 'shards', 'status', '--wait');
@@ -187,11 +188,12 @@ it('undrains, unpins and stops over HTTP', async () => {
   expect((await http(a, 'POST', `${PATH}/resume`)).body).toMatchObject({ state: 'idle' });
 });
 
-it('does not refill a shard that was drained in the foreground during a pause', async () => {
+it('a drain fails during a pause, and the next rebalance finishes it', async () => {
   await jsonAt(a, 'shards', 'pause');
   await jsonAt(a, 'shards', 'drain', addressOf(b), '--preview');
   expect(shardAt(await waitForState('paused'), b).state).toBe('active');
-  await jsonAt(a, 'shards', 'drain', addressOf(b));
-  await jsonAt(a, 'shards', 'rebalance', '--background');
+  const { code, out } = await at(a, 'shards', 'drain', addressOf(b));
+  expect([code, out]).toEqual([1, expect.stringContaining('run "shards resume"')]);
+  await jsonAt(a, 'shards', 'rebalance');
   expect(shardAt(await waitForState('idle'), b)).toMatchObject({ count: 0, state: 'drained' });
 });

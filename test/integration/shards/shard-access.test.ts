@@ -26,7 +26,7 @@ beforeEach(() => {
 afterEach(() => nodes.stop());
 
 async function addShard(first: Daemon, second: Daemon): Promise<void> {
-  expect((await at(first, 'groups', 'add', addressOf(second))).error).toBe('');
+  expect((await at(first, 'shards', 'add', addressOf(second))).error).toBe('');
 }
 
 async function twoShards(
@@ -103,7 +103,7 @@ it('users and functions reach other shards when the libraries exceed the request
   await loadLargeLibraries(first);
   await expectPropagation(first, second, 'ann');
   await waitForReply(second, 'FCALL h 0', /^1$/);
-  expect((await at(first, 'groups', 'move', '0', addressOf(second))).error).toBe('');
+  expect((await at(first, 'shards', 'move', '0', addressOf(second))).error).toBe('');
   await expectPropagation(second, first, 'bob');
 });
 
@@ -118,7 +118,7 @@ it('both shards and doctor report changes that cannot arrive, until the link is 
   await waitForFinding(first, 'users and settings cannot be sent');
   await waitForFinding(first, 'users and functions do not arrive');
   await waitForFinding(first, 'does not have the shard secret');
-  expect((await at(second, 'groups', 'rotate-secret')).code).toBe(0);
+  expect((await at(second, 'shards', 'rotate-secret')).code).toBe(0);
   await waitForReply(second, 'ACL USERS', /ann/);
   for (const node of [first, second])
     await waitForReply(node, 'GROUPS STATUS', /^secret=sealed.*$/);
@@ -199,8 +199,8 @@ it('a backup holds no usable shard secret, so a restored shard needs credentials
   expect(await ask(first.port, 'GROUPS STATUS')).toMatch(/^secret=sealed/);
   const key = keyIn(100, 199);
   await ask(first.port, `SET ${key} kept`);
-  await at(first, 'groups', 'move', '100-199', addressOf(second));
-  expect((await at(first, 'groups', 'rotate-secret')).code).toBe(0);
+  await at(first, 'shards', 'move', '100-199', addressOf(second));
+  expect((await at(first, 'shards', 'rotate-secret')).code).toBe(0);
   const [, backup] = await backUp(first);
   expect(await usableSecrets(join(nodes.directory, 'backups'), first)).toEqual([]);
 
@@ -210,7 +210,7 @@ it('a backup holds no usable shard secret, so a restored shard needs credentials
   expect(await ask(restored.port, 'GROUPS CLAIM FORCE')).toContain('administrator (NOAUTH)');
   expect(await ask(restored.port, 'GROUPS CLAIM AUTH wrong')).toContain('(WRONGPASS)');
   const env = { HELIOS_SHARD_PASSWORD: 'changed-later' };
-  const claimed = await cli(['--port', String(restored.port), 'groups', 'claim'], env);
+  const claimed = await cli(['--port', String(restored.port), 'shards', 'claim'], env);
   expect(claimed.out + claimed.error).toContain('(100-199)');
   expect(await ask(restored.port, `GET ${key}`)).toMatch(/^NOAUTH/);
   const client = connect(restored);
@@ -241,7 +241,7 @@ it('members that missed a rotation or lost their key get the secret from the oth
   await addShard(first, follower);
   await absent.kill();
   rmSync(join(absent.dataDir, 'raft/shard.key'), { force: true });
-  expect((await at(first, 'groups', 'rotate-secret')).code).toBe(0);
+  expect((await at(first, 'shards', 'rotate-secret')).code).toBe(0);
   await absent.start();
   await waitForReply(absent, 'GROUPS STATUS', /^secret=sealed generation=2/);
   await leader.kill();

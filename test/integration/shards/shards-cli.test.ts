@@ -57,17 +57,13 @@ it('adds a shard and rebalances', async () => {
   expect((await at(first, 'shards', 'rebalance')).out).toBe('There is nothing to move.');
 });
 
-it('helios-cli accepts the legacy "groups" subcommands, and offers them in bash completion', async () => {
-  const [, { id }] = (await listShards()) as [ShardSummary, ShardSummary];
-  const drain = await at(first, 'shards', 'drain', id, '--preview');
-  expect(drain.out).toContain('8,192 slots');
-  expect(await at(first, 'groups', 'empty', id, '--preview')).toEqual(drain);
-  expect(await jsonAt(first, 'groups', 'even')).toEqual([]);
-  expect(await jsonAt(first, 'groups')).toHaveLength(2);
-  const { out } = await at(first, 'completion', 'bash');
-  expect(out).toContain("shards) words='list add rebalance move drain ");
-  expect(out).toContain("groups) words='list add even move empty ");
-});
+it.each(['groups', 'listnodes', 'nodeforkey', 'clusterstats'])(
+  'refuses the unknown subcommand %s by name',
+  async (name) => {
+    const { code, error } = await at(first, name);
+    expect([code, error]).toEqual([2, expect.stringContaining(`unknown command '${name}'`)]);
+  },
+);
 
 it('serves the queues of both shards over HTTP on any node', async () => {
   const queues = ['a', 'b', 'c', 'd'];

@@ -22,13 +22,13 @@ beforeAll(async () => {
     nodes.start('third'),
   ]);
   await ask(first.port, 'ACL SETUSER early on');
-  for (const other of [second, third]) await at(first, 'groups', 'add', addressOf(other));
+  for (const other of [second, third]) await at(first, 'shards', 'add', addressOf(other));
 });
 afterAll(() => nodes.stop());
 
 const valuePerShard = (key: string): Promise<string[]> => valuesAt([first, second, third], key);
 const move = (slots: number | string, to: Daemon): ReturnType<typeof at> =>
-  at(first, 'groups', 'move', String(slots), addressOf(to));
+  at(first, 'shards', 'move', String(slots), addressOf(to));
 
 it('new shards receive the existing users', async () => {
   for (const { port } of [second, third]) {
@@ -41,9 +41,9 @@ it('new shards receive the existing users', async () => {
 });
 
 it('a wrong address adds nothing', async () => {
-  const nobody = await at(first, 'groups', 'add', `127.0.0.1:${await freePort()}`);
+  const nobody = await at(first, 'shards', 'add', `127.0.0.1:${await freePort()}`);
   expect(nobody.error).toContain('Expected: the client port of a Helios node');
-  expect(await jsonAt(first, 'groups')).toHaveLength(3);
+  expect(await jsonAt(first, 'shards')).toHaveLength(3);
 });
 
 it('rejects one of two concurrent migrations of the same slots to different shards', async () => {
@@ -93,17 +93,17 @@ it('a node with a stale slot map redirects clients to a node with a newer map', 
 });
 
 it('all shards forget a removed shard, whichever shard gets the request', async () => {
-  expect((await at(third, 'groups', 'empty', addressOf(third))).code).toBe(0);
-  expect((await at(third, 'groups', 'remove', addressOf(third))).error).toBe('');
+  expect((await at(third, 'shards', 'drain', addressOf(third))).code).toBe(0);
+  expect((await at(third, 'shards', 'remove', addressOf(third))).error).toBe('');
   const counts = [first, second, third].map(async (node) => {
-    return (await jsonAt<readonly unknown[]>(node, 'groups')).length;
+    return (await jsonAt<readonly unknown[]>(node, 'shards')).length;
   });
   expect(await Promise.all(counts)).toEqual([2, 2, 1]);
 });
 
 it('a migration that does not fit is cancelled with the reason, before it fills the target', async () => {
   const small = await nodes.start('small', {}, ['-memory-capacity=8mb']);
-  await at(first, 'groups', 'add', addressOf(small));
+  await at(first, 'shards', 'add', addressOf(small));
   const key = keyIn(16_000, 16_099);
   await call(first, ['SET', key, 'x'.repeat(10 * 2 ** 20)]);
   const { error } = await move('16000-16099', small);

@@ -18,8 +18,8 @@ beforeAll(async () => {
   groups = await Promise.all([start(), start()]);
   await Promise.all(groups.map((group) => group.ready()));
   const first = groups[0].daemons[0]!;
-  expect((await at(first, 'groups', 'add', `127.0.0.1:${groups[1].ports[0]}`)).code).toBe(0);
-  expect((await at(first, 'groups', 'even')).code).toBe(0);
+  expect((await at(first, 'shards', 'add', `127.0.0.1:${groups[1].ports[0]}`)).code).toBe(0);
+  expect((await at(first, 'shards', 'rebalance')).code).toBe(0);
 });
 afterAll(() => Promise.all(groups.map((group) => group.stop())));
 

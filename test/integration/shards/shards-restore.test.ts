@@ -28,8 +28,8 @@ beforeEach(async () => {
   nodes = new ShardNodes();
   [first, second] = await Promise.all([nodes.start('first'), nodes.start('second')]);
   await ask(first.port, `MSET ${LOW} low ${MIDDLE} middle ${HIGH} high`);
-  await at(first, 'groups', 'add', addressOf(second));
-  await at(first, 'groups', 'even');
+  await at(first, 'shards', 'add', addressOf(second));
+  await at(first, 'shards', 'rebalance');
   const to = join(nodes.directory, 'backups');
   type BackupReport = { groups: readonly { id: string; backup: string }[] };
   const { groups } = await jsonAt<BackupReport>(first, 'backup', '--to', to);
@@ -53,31 +53,31 @@ async function expectOwners(
 ): Promise<void> {
   for (const id of ended) {
     await eventually('the lost shard is removed', async () => {
-      return (await at(remaining[0]!, 'groups', 'remove', id)).code === 0;
+      return (await at(remaining[0]!, 'shards', 'remove', id)).code === 0;
     });
   }
   for (const node of remaining) {
-    const listed = await jsonAt<readonly ShardSummary[]>(node, 'groups');
+    const listed = await jsonAt<readonly ShardSummary[]>(node, 'shards');
     expect(listed.map((group) => group.slots).sort()).toEqual(slots);
   }
 }
 
 it('a restored shard gets the slots that its predecessor last owned', async () => {
-  await at(first, 'groups', 'move', '100-199', addressOf(second));
-  await at(first, 'groups', 'move', '9000', addressOf(first));
+  await at(first, 'shards', 'move', '100-199', addressOf(second));
+  await at(first, 'shards', 'move', '9000', addressOf(first));
   await ask(first.port, 'ACL SETUSER later on');
   await eventually('the user', async () => (await ask(second.port, 'ACL USERS')).includes('later'));
   const next = await startRestored('next', backups[0]!);
   expect(await valuesAt([next], LOW)).toEqual(['CLUSTERDOWN']);
-  expect((await at(next, 'groups', 'claim')).error).toContain(
+  expect((await at(next, 'shards', 'claim')).error).toContain(
     `the shard at ${addressOf(first)} serves some of these slots: stop it first`,
   );
 
   await first.kill();
-  const { out } = await at(next, 'groups', 'claim');
+  const { out } = await at(next, 'shards', 'claim');
   expect(out).toContain('8,092 slots (0-99,200-8191)');
   expect(out).toContain('Slots 9000 are not served');
-  expect((await at(next, 'groups', 'claim', '9000', '--force')).code).toBe(0);
+  expect((await at(next, 'shards', 'claim', '9000', '--force')).code).toBe(0);
   expect(await valuesAt([next, second], LOW)).toEqual(['low', 'MOVED']);
   expect(await valuesAt([next, second], MIDDLE)).toEqual(['MOVED', 'middle']);
   await eventually('no old keys', async () => (await ask(next.port, 'GROUPS MOVES')) === '');
@@ -101,12 +101,12 @@ it('restores all shards from their backups', async () => {
     startRestored('one', backups[0]!),
     startRestored('other', backups[1]!),
   ]);
-  expect((await at(one, 'groups', 'claim')).error).toContain(
+  expect((await at(one, 'shards', 'claim')).error).toContain(
     `the shard at ${addressOf(second)} does not answer`,
   );
-  const claimed = await at(one, 'groups', 'claim', '--force', '--with', addressOf(other));
+  const claimed = await at(one, 'shards', 'claim', '--force', '--with', addressOf(other));
   expect(claimed.out).toContain('(0-8191)');
-  expect((await at(other, 'groups', 'claim', '--force')).out).toContain('(8192-16383)');
+  expect((await at(other, 'shards', 'claim', '--force')).out).toContain('(8192-16383)');
   await expectOwners([one, other], ids, ['0-8191', '8192-16383']);
   expect(await valuesAt([one, other], LOW)).toEqual(['low', 'MOVED']);
   expect(await valuesAt([one, other], HIGH)).toEqual(['MOVED', 'high']);
@@ -114,8 +114,8 @@ it('restores all shards from their backups', async () => {
 
 it('restores two of three shards from their backups', async () => {
   const third = await nodes.start('third');
-  await at(first, 'groups', 'add', addressOf(third));
-  await at(first, 'groups', 'move', '100-199', addressOf(third));
+  await at(first, 'shards', 'add', addressOf(third));
+  await at(first, 'shards', 'move', '100-199', addressOf(third));
   type BackupReport = { groups: readonly { id: string; backup: string }[] };
   const { groups } = await jsonAt<BackupReport>(
     first,
@@ -127,7 +127,7 @@ it('restores two of three shards from their backups', async () => {
   const next: Daemon[] = [];
   for (const id of ids) {
     const node = await startRestored(id, groups.find((group) => group.id === id)!.backup);
-    expect((await at(node, 'groups', 'claim', '--force')).error).toBe('');
+    expect((await at(node, 'shards', 'claim', '--force')).error).toBe('');
     next.push(node);
   }
   const all = [third, ...next];
@@ -141,7 +141,7 @@ it('a backup fails if slots move meanwhile', async () => {
   let isMoving = true;
   const moves = (async () => {
     for (let slot = 200; isMoving; slot++) {
-      await at(first, 'groups', 'move', String(slot), addressOf(second));
+      await at(first, 'shards', 'move', String(slot), addressOf(second));
     }
   })();
   let attempts = 0;
@@ -156,9 +156,9 @@ it('a backup fails if slots move meanwhile', async () => {
 });
 
 it('reassigns the slots of a shard without a backup, without their keys', async () => {
-  expect((await at(first, 'groups', 'claim', '8192-16383', '--force')).error).toContain('serves');
+  expect((await at(first, 'shards', 'claim', '8192-16383', '--force')).error).toContain('serves');
   await second.kill();
-  const { error } = await at(first, 'groups', 'remove', ids[1]!);
+  const { error } = await at(first, 'shards', 'remove', ids[1]!);
   const advice = /"(shards claim 8192-16383 --force)"$/.exec(error)![1]!;
   expect((await at(first, ...advice.split(' '))).code).toBe(0);
   await expectOwners([first], [ids[1]!], ['0-16383']);
@@ -182,9 +182,9 @@ async function backupOf(node: Daemon): Promise<string> {
 
 it('the newer copy of a slot wins although the shard with the older copy claims first', async () => {
   const third = await nodes.start('third');
-  await at(first, 'groups', 'add', addressOf(third));
+  await at(first, 'shards', 'add', addressOf(third));
   const before = [await backupOf(first), await backupOf(second)];
-  await at(first, 'groups', 'move', '100-199', addressOf(third));
+  await at(first, 'shards', 'move', '100-199', addressOf(third));
   await ask(third.port, `SET ${MIDDLE} newer`);
   const after = await backupOf(third);
   await Promise.all([first, second, third].map((node) => node.kill()));
@@ -194,10 +194,10 @@ it('the newer copy of a slot wins although the shard with the older copy claims 
     startRestored('newer', after),
   ]);
   const claimWith = (other: Daemon) =>
-    at(older, 'groups', 'claim', '--force', '--with', addressOf(other));
+    at(older, 'shards', 'claim', '--force', '--with', addressOf(other));
   expect((await claimWith(unaware)).error).toContain(`${addressOf(third)} may have newer keys`);
   expect((await claimWith(newer)).out).toContain('(0-99,200-8191)');
-  expect((await at(newer, 'groups', 'claim', '--force')).out).toContain('(100-199)');
-  expect((await at(unaware, 'groups', 'claim', '--force')).out).toContain('(8192-16383)');
+  expect((await at(newer, 'shards', 'claim', '--force')).out).toContain('(100-199)');
+  expect((await at(unaware, 'shards', 'claim', '--force')).out).toContain('(8192-16383)');
   expect(await valuesAt([older, newer], MIDDLE)).toEqual(['MOVED', 'newer']);
 });

@@ -63,9 +63,9 @@ describe.skipIf(!CAN_RUN)('helios-cli with TLS', () => {
 
   it('adds a shard, rebalances, and queries each shard', async () => {
     const at = `127.0.0.1:${ports[2]}`;
-    expect((await withTls('groups', 'add', at)).out).toMatch(/ was added\./);
-    expect((await withTls('groups', 'even')).out).toBe('8,192 slots moved.');
-    const listed = await withTls('groups');
+    expect((await withTls('shards', 'add', at)).out).toMatch(/ was added\./);
+    expect((await withTls('shards', 'rebalance')).out).toBe('8,192 slots moved.');
+    const listed = await withTls('shards');
     expect(listed).toMatchObject({ code: 0, error: '' });
     expect(listed.out).toContain(at);
     expect(await withTls('status')).toMatchObject({ code: 0, error: '' });
@@ -74,7 +74,7 @@ describe.skipIf(!CAN_RUN)('helios-cli with TLS', () => {
     );
     const backup = await withTls('backup', '--to', join(directory, 'backups'));
     expect(backup.out.match(/up to entry/g)).toHaveLength(2);
-    expect((await withTls('groups', 'empty', at)).out).toBe('8,192 slots moved.');
-    expect((await withTls('groups', 'remove', at)).out).toMatch(/was removed\.$/);
+    expect((await withTls('shards', 'drain', at)).out).toBe('8,192 slots moved.');
+    expect((await withTls('shards', 'remove', at)).out).toMatch(/was removed\.$/);
   });
 });

@@ -49,8 +49,8 @@ const MIGRATIONS = 4;
 async function startShards(count: number): Promise<readonly Cluster[]> {
   const groups = await Promise.all(Array.from({ length: count }, () => Cluster.start(1)));
   const [first, ...others] = groups.map(({ ports }) => ports[0]!);
-  for (const port of others) await heliosCli(first!, 'groups', 'add', `127.0.0.1:${port}`);
-  await heliosCli(first!, 'groups', 'even');
+  for (const port of others) await heliosCli(first!, 'shards', 'add', `127.0.0.1:${port}`);
+  await heliosCli(first!, 'shards', 'rebalance');
   return groups;
 }
 
@@ -234,7 +234,7 @@ async function benchmarkOverhead(
 async function benchmarkMigration(): Promise<void> {
   const groups = await startShards(2);
   const [port = 0, to = 0] = groups.map(({ ports }) => ports[0]!);
-  await heliosCli(port, 'groups', 'move', `0-${SLOTS - 1}`, `127.0.0.1:${port}`);
+  await heliosCli(port, 'shards', 'move', `0-${SLOTS - 1}`, `127.0.0.1:${port}`);
   const filler = await RespClient.connect('127.0.0.1', port, 60_000);
   for (let at = 0; at < KEYS; at++) {
     void filler.call(['HSET', `session:${at}`, 'user', `user-${at}`, 'ip', '192.0.2.1']);
@@ -248,7 +248,7 @@ async function benchmarkMigration(): Promise<void> {
   const without = await longestWait(client, sleep(QUIET_MS));
   const quiet = await other.longestWait();
   const begun = performance.now();
-  const move = heliosCli(port, 'groups', 'move', migratingSlots, `127.0.0.1:${to}`);
+  const move = heliosCli(port, 'shards', 'move', migratingSlots, `127.0.0.1:${to}`);
   const during = await longestWait(client, move);
   const seconds = (performance.now() - begun) / 1000;
   const busy = await other.longestWait();
@@ -258,7 +258,7 @@ async function benchmarkMigration(): Promise<void> {
   console.log(`a client whose keys move waits at most ${ms(during)}, without ${ms(without)}`);
   await other.stop();
   await benchmarkOverhead(storeOf(groups, [client]), (round) =>
-    heliosCli(port, 'groups', 'move', migratingSlots, `127.0.0.1:${round % 2 === 0 ? port : to}`),
+    heliosCli(port, 'shards', 'move', migratingSlots, `127.0.0.1:${round % 2 === 0 ? port : to}`),
   );
   client.disconnect();
   await Promise.all(groups.map((group) => group.stop()));

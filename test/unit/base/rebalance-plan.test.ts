@@ -1,7 +1,7 @@
 // Plans for rebalancing and draining shards.
 
 import { describe, expect, it } from 'vitest';
-import { drainPlan, evenSlotsPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
+import { evenSlotsPlan, rebalancePlan } from '../../../src/base/rebalance-plan.js';
 import { Rng } from '../../../src/base/rng.js';
 
 const range = (from: number, to: number): number[] =>
@@ -33,25 +33,6 @@ describe('rebalancePlan', () => {
       loads.map((load, at) => ({ id: String(at), slots: range(at * 10, at * 10 + 9), load }));
     expect(rebalancePlan(groups([100, 101]))).toEqual([]);
     expect(rebalancePlan(groups([0, 0]))).toEqual([]);
-  });
-});
-
-describe('drainPlan', () => {
-  it('distributes all slots of a shard among the other shards', () => {
-    const groups = [
-      { id: 'a', slots: range(0, 9) },
-      { id: 'b', slots: range(10, 14) },
-      { id: 'c', slots: [] },
-    ];
-    expect(drainPlan(groups, 'b')).toEqual([
-      { from: 'b', to: 'a', slots: [10, 11, 12] },
-      { from: 'b', to: 'c', slots: [13, 14] },
-    ]);
-    expect(drainPlan(groups, 'c')).toEqual([]);
-  });
-
-  it('returns an empty plan for the only shard', () => {
-    expect(drainPlan([{ id: 'a', slots: [1] }], 'a')).toEqual([]);
   });
 });
 

@@ -1,7 +1,7 @@
 // The `shards` subcommands that control the cluster's own rebalancer. The cluster does the work, so
 // interrupting one of these commands does not stop it.
 
-import { hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
+import { hasErrorCode } from '../../../base/error-replies.js';
 import { formatSlots, keySlot, parseSlots } from '../../../base/key-slot.js';
 import { bytesText, countText, pluralize } from '../../../base/quantities.js';
 import type { RebalanceStatus, SlotTransfer } from '../../../base/rebalance-status.js';
@@ -19,6 +19,7 @@ const POLL_MS = 200;
 const BLOCKED_TIMEOUT_MS = 10_000;
 /** Generous, because a node waits for unavailable shards before it replies. */
 const REPLY_TIMEOUT_MS = 30_000;
+export const NOTHING_TO_MOVE = 'There is nothing to move.';
 const PAUSED_MESSAGE = 'Rebalancing is paused: run "shards resume".';
 
 export const REBALANCER_SUBCOMMANDS: readonly Subcommand[] = [
@@ -75,12 +76,7 @@ function slotOf(queue: string): number {
 }
 
 async function askRebalancer(session: CliSession, words: readonly string[]): Promise<string> {
-  try {
-    return String(await session.ask(['GROUPS', ...words], REPLY_TIMEOUT_MS));
-  } catch (error) {
-    if (!isUnsupported(error)) throw error;
-    throw new CliError('background rebalancing needs version 0.4.0 or later on all nodes');
-  }
+  return String(await session.ask(['GROUPS', ...words], REPLY_TIMEOUT_MS));
 }
 
 export async function controlRebalancer(
@@ -97,12 +93,12 @@ async function readStatus(
   return JSON.parse(await askRebalancer(session, ['PLAN', ...options]));
 }
 
-/** Null if the node has no rebalancer, or if the user's ACL rules do not cover it. */
-export async function statusIfSupported(session: CliSession): Promise<RebalanceStatus | null> {
+/** Null if the user's ACL rules do not cover the rebalancer. */
+export async function statusIfAllowed(session: CliSession): Promise<RebalanceStatus | null> {
   try {
-    return JSON.parse(String(await session.ask(['GROUPS', 'PLAN'], REPLY_TIMEOUT_MS)));
+    return await readStatus(session);
   } catch (error) {
-    if (isUnsupported(error) || hasErrorCode(error, 'NOPERM')) return null;
+    if (hasErrorCode(error, 'NOPERM')) return null;
     throw error;
   }
 }
@@ -120,30 +116,45 @@ async function sendAction(
   return { lines: [line], data: 'OK' };
 }
 
-/** Implements `rebalance --background`, or `drain --background` if `drained` names a shard. */
-export async function startInBackground(
+/** Implements `rebalance`, or `drain` if `drained` names a shard. */
+export async function runRebalancer(
   session: CliSession,
   drained: string | null,
-  isPreview: boolean,
+  { preview, background }: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
   const drain = drained === null ? [] : ['DRAIN', drained];
-  if (isPreview) {
-    const { plan } = await readStatus(session, drain);
-    const lines = plan.length === 0 ? ['There is nothing to move.'] : plan.map(transferText);
-    return { lines, data: plan };
-  }
+  const { plan } = await readStatus(session, drain);
+  if (preview === true)
+    return { lines: plan.length === 0 ? [NOTHING_TO_MOVE] : plan.map(transferText), data: plan };
   await controlRebalancer(session, drained === null ? ['START'] : drain);
-  const status = await readStatus(session);
-  const marked = drained === null ? [] : [`Shard ${shortId(drained)} is marked for removal.`];
-  const started = 'The cluster is rebalancing in the background: see "shards status".';
-  return { lines: [...marked, status.state === 'paused' ? PAUSED_MESSAGE : started], data: status };
+  if (background === true) {
+    const status = await readStatus(session);
+    const marked = drained === null ? [] : [`Shard ${shortId(drained)} is marked for removal.`];
+    const started = 'The cluster is rebalancing in the background: see "shards status".';
+    return {
+      lines: [...marked, status.state === 'paused' ? PAUSED_MESSAGE : started],
+      data: status,
+    };
+  }
+  const isDrained = ({ shards }: RebalanceStatus): boolean =>
+    shards.some(({ id, state }) => id === drained && state === 'drained');
+  // A drain succeeds even if the other shards cannot be balanced afterwards.
+  const status = await pollStatusUntil(session, (now) => now.state === 'blocked' && isDrained(now));
+  const isDone = drained === null ? status.plan.length === 0 : isDrained(status);
+  if (!isDone) return { lines: unfinishedLines(status), data: status, status: STATUS.failed };
+  if (status.plan.length > 0)
+    return { lines: ['The shard is drained.', ...unfinishedLines(status)], data: plan };
+  const total = plan.reduce((sum, { count }) => sum + count, 0);
+  return {
+    lines: [total === 0 ? NOTHING_TO_MOVE : `${pluralize(total, 'slot')} moved.`],
+    data: plan,
+  };
 }
 
-/** Keeps a paused or automatic rebalance from refilling a shard that is drained manually. */
-export async function markIfRefillable(session: CliSession, shard: string): Promise<void> {
-  const status = await statusIfSupported(session);
-  if (status === null || (!status.auto && status.state === 'idle')) return;
-  await controlRebalancer(session, ['MARK', shard]);
+function unfinishedLines(status: RebalanceStatus): string[] {
+  if (status.state === 'idle') return ['Rebalancing was stopped before it finished.'];
+  const outlook = 'It continues once the cause is fixed. "shards stop" cancels it.';
+  return [statusHeadline(status), ...(status.state === 'blocked' ? [outlook] : [])];
 }
 
 /** Polls until `isDone`, or until the rebalancer is idle, paused or persistently blocked. */

@@ -4,8 +4,6 @@ import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { bytesText, countText, pluralize } from '../../../base/quantities.js';
 import {
   BATCH_SLOTS,
-  drainPlan,
-  evenSlotsPlan,
   type PlanConstraints,
   type PlannedMigration,
   rebalancePlan,
@@ -23,10 +21,10 @@ import { wordListParser } from '../values.js';
 import {
   controlRebalancer,
   isRebalancing,
-  markIfRefillable,
+  NOTHING_TO_MOVE,
   REBALANCER_SUBCOMMANDS,
-  startInBackground,
-  statusIfSupported,
+  runRebalancer,
+  statusIfAllowed,
   transferText,
 } from './rebalancer.js';
 import { rotateSecret, SHARD_USER, shardLogin, statusOf } from './shard-sync.js';
@@ -55,10 +53,11 @@ const STUCK_WARNING_MS = 3000;
 const LONG_TIMEOUT_MS = 60_000;
 
 const PREVIEW = { flags: '--preview', help: 'print the plan without migrating any slots' } as const;
+const BACKGROUND = { flags: '--background', help: 'return without waiting for the end' } as const;
 
 const UNCONSTRAINED: PlanConstraints = { draining: [], pinned: [] };
 
-const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
+export const SHARD_SUBCOMMANDS: readonly Subcommand[] = [
   subcommand('list', '', 'list the shards with their slots, keys and migrations', listShards),
   subcommand(
     'add',
@@ -73,16 +72,19 @@ const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
       help: 'slots, memory, or load (CPU time over ten seconds) (default: slots)',
       read: wordListParser(BALANCE_METRICS),
     },
-    { flags: '--background', help: 'let the cluster migrate the slots, and return at once' },
+    BACKGROUND,
     PREVIEW,
   ]),
   subcommand('move', '<slots> <shard>', 'migrate slots, such as 0-99,200, to a shard', moveSlots, [
     PREVIEW,
   ]),
-  subcommand('drain', '<shard>', 'migrate all slots of a shard to the other shards', drainShard, [
-    { flags: '--background', help: 'mark the shard for removal, and let the cluster drain it' },
-    PREVIEW,
-  ]),
+  subcommand(
+    'drain',
+    '<shard>',
+    'mark a shard for removal, and migrate its slots to the others',
+    drainShard,
+    [BACKGROUND, PREVIEW],
+  ),
   subcommand('stop', '', 'stop rebalancing and cancel the running slot migrations', stopMigrations),
   subcommand('remove', '<shard>', 'remove a drained shard', removeShard),
   subcommand('claim', '[slots]', 'take ownership of slots after a restore or a lost shard', claim, [
@@ -94,22 +96,8 @@ const ALIASED_SUBCOMMANDS: readonly Subcommand[] = [
     SHARD_USER,
   ]),
   subcommand('rotate-secret', '', 'replace the secret between shards', runRotate, [SHARD_USER]),
+  ...REBALANCER_SUBCOMMANDS,
 ];
-
-export const SHARD_SUBCOMMANDS = [...ALIASED_SUBCOMMANDS, ...REBALANCER_SUBCOMMANDS];
-
-const LEGACY_NAMES: Readonly<Record<string, string>> = {
-  'shards rebalance': 'groups even',
-  'shards drain': 'groups empty',
-};
-
-/** The same subcommands under their names in 0.3.0. */
-export const GROUP_ALIASES: readonly Subcommand[] = ALIASED_SUBCOMMANDS.map((each) => ({
-  ...each,
-  name: LEGACY_NAMES[each.name] ?? each.name.replace('shards', 'groups'),
-  args: each.args.replace('<shard>', '<group>'),
-  help: `alias of "${each.name}"`,
-}));
 
 /** Adds the clusters at these addresses as shards and rebalances. Skips existing shards. */
 export async function joinShards(session: CliSession, addresses: readonly string[]): Promise<void> {
@@ -120,8 +108,9 @@ export async function joinShards(session: CliSession, addresses: readonly string
     const others = addresses.filter((address) => !known.has(address));
     for (const address of others) await addShard(session, address);
     if (others.length === 0) return;
-    if (isRebalancing(await statusIfSupported(session))) return;
-    await rebalance({ session, clients, all: await clients.list() }, [], {});
+    if (isRebalancing(await statusIfAllowed(session))) return;
+    const { status, lines } = await runRebalancer(session, null, {});
+    if (status !== undefined) throw new CliError(lines.join('\n'));
   } finally {
     clients.close();
   }
@@ -223,7 +212,7 @@ async function runAdd(
   if (all.some((shard) => shard.id === id && shard.slots.length > 0)) {
     return { lines: [`Shard ${shortId(id)} is now at ${address}.`], data: { id } };
   }
-  const status = await statusIfSupported(session);
+  const status = await statusIfAllowed(session);
   const next =
     status?.auto === true || isRebalancing(status)
       ? 'It receives slots in the background: see "shards status".'
@@ -273,9 +262,7 @@ async function claim(
   const words = ['GROUPS', 'CLAIM', ...args];
   if (given.force === true) words.push('FORCE');
   if (given.with !== undefined) words.push('WITH', String(given.with));
-  // Nodes of 0.3.0 know neither GROUPS STATUS nor the AUTH option, and need no login.
-  const status = await session.ask(['GROUPS', 'STATUS']).catch(() => null);
-  if (status !== null) words.push(...shardLogin(session, given));
+  words.push(...shardLogin(session, given));
   const slots = String(await session.ask(words, LONG_TIMEOUT_MS));
   const claimed =
     slots === '' ? 'no slots' : `${pluralize(parseSlots(slots)!.length, 'slot')} (${slots})`;
@@ -300,7 +287,7 @@ function runRotate(
 
 /** Stops the rebalancer first, because it would restart a cancelled migration. */
 async function stopMigrations(known: ShardContext): Promise<Answer> {
-  const status = await statusIfSupported(known.session);
+  const status = await statusIfAllowed(known.session);
   const hasWork = isRebalancing(status) || (status?.remaining_slots ?? 0) > 0;
   if (!hasWork) return cancelMigrations(known);
   const failures = await controlRebalancer(known.session, ['STOP']).then(
@@ -337,7 +324,7 @@ async function manualConstraints(
   { session }: ShardContext,
   given: Flags,
 ): Promise<PlanConstraints> {
-  const status = await statusIfSupported(session);
+  const status = await statusIfAllowed(session);
   if (status === null) return UNCONSTRAINED;
   if (isRebalancing(status) && status.remaining_slots > 0 && given.preview !== true) {
     throw new CliError('the cluster is rebalancing: wait, or run "shards pause" or "shards stop"');
@@ -367,33 +354,25 @@ async function moveSlots(
   return executePlan(known, moves, given);
 }
 
-async function drainShard(
-  known: ShardContext,
+function drainShard(
+  { session, clients, all }: ShardContext,
   [name = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { session, clients, all } = known;
-  const drained = clients.find(all, name).id;
-  if (given.background === true) return startInBackground(session, drained, given.preview === true);
-  const { draining } = await manualConstraints(known, given);
-  const involved = all.filter(({ id }) => id === drained || !draining.includes(id));
-  if (involved.length === 1) throw new CliError('no other shard could take its slots');
-  if (given.preview !== true) await markIfRefillable(session, drained);
-  return executePlan(known, drainPlan(involved, drained), given);
+  return runRebalancer(session, clients.find(all, name).id, given);
 }
 
+/** The cluster's rebalancer counts only slots, so other measures become manual migrations. */
 async function rebalance(
   known: ShardContext,
   _args: readonly string[],
   given: Flags,
 ): Promise<Answer> {
+  if (known.all.length === 0) return { lines: [NOTHING_TO_MOVE], data: [] };
   const [by = 'slots'] = (given.by ?? []) as readonly BalanceMetric[];
-  if (given.background === true) {
-    if (by !== 'slots') throw new CliError('--background balances by slots only');
-    return startInBackground(known.session, null, given.preview === true);
-  }
+  if (by === 'slots') return runRebalancer(known.session, null, given);
+  if (given.background === true) throw new CliError('--background balances by slots only');
   const constraints = await manualConstraints(known, given);
-  if (by === 'slots') return executePlan(known, evenSlotsPlan(known.all, constraints), given);
   const pinned = new Set(constraints.pinned);
   const loads = (await measureLoads(known, by))
     .filter(({ id }) => !constraints.draining.includes(id))
@@ -422,7 +401,7 @@ async function executePlan(
   const planned = moves.filter(({ slots }) => slots.length > 0);
   const data = planned.map((each) => ({ ...each, slots: formatSlots(each.slots) }));
   const total = planned.reduce((sum, { slots }) => sum + slots.length, 0);
-  if (total === 0) return { lines: ['There is nothing to move.'], data };
+  if (total === 0) return { lines: [NOTHING_TO_MOVE], data };
   if (preview === true) {
     const lines = planned.map(({ from, to, slots }) => {
       return transferText({ from, to, count: slots.length, slots: formatSlots(slots) });

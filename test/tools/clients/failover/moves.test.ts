@@ -25,7 +25,7 @@ let groups: readonly Daemon[];
 beforeAll(async () => {
   groups = await Promise.all(['a', 'b'].map((name) => startAlone(join(directory, name))));
   await helios('add', addressOf(groups[1]!));
-  await helios('even');
+  await helios('rebalance');
 });
 afterAll(async () => {
   await Promise.all(groups.map((group) => group.kill()));
@@ -38,7 +38,7 @@ const clientOf = (): Cluster => new Cluster(portsOf().map((port) => ({ host: '12
 
 async function helios(...args: readonly string[]): Promise<void> {
   const program = join(REPOSITORY, 'bin/helios-cli');
-  const { code, output } = await run(program, ['-p', String(portsOf()[0]), 'groups', ...args]);
+  const { code, output } = await run(program, ['-p', String(portsOf()[0]), 'shards', ...args]);
   expect(code, output).toBe(0);
 }
 
