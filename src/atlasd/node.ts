@@ -4,7 +4,6 @@
 // room for.
 
 import { reasonOf } from '../base/errors.js';
-import { AUDIT_LOG_LEVEL } from '../base/feature-levels.js';
 import { systemPlatform } from '../platform/platform.js';
 import { type PreparedReload, Reloader, secretFilesOf } from '../service/reloader.js';
 import { FEATURE_LEVEL } from '../store/commands/spec.js';
@@ -122,8 +121,7 @@ export class Node {
   reloadOnSignal(): void {
     const { audit } = this.#lifecycle;
     if (audit === null) this.reload();
-    else
-      audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload(), AUDIT_LOG_LEVEL);
+    else audit.noteReload({ user: '(signal)', from: 'SIGHUP' }, () => this.reload());
   }
 
   /** Restarts in-process. During an earlier restart, a reload waits and other requests are ignored. */

@@ -15,6 +15,9 @@ export const BASE_LEVEL = 1;
  */
 export const FLOOR_LEVEL = 10;
 
+/** The version that introduced FLOOR_LEVEL. */
+export const FLOOR_VERSION = '0.11.0';
+
 /** By major and minor version. 0.2.0 supports level 2, but reports itself as 0.1.0. */
 const LEVELS_OF_VERSIONS: ReadonlyMap<string, number> = new Map([
   ['0.1', BASE_LEVEL],

@@ -92,8 +92,6 @@ export const INFO_NAMES = [
   'raft_feature_level_offered',
   'raft_feature_level_supported',
   'raft_conditions',
-  'raft_behind',
-  'raft_quarantined',
   'raft_quarantine_reason',
   'raft_checkpoint_verdict',
   'raft_fenced',

@@ -1,10 +1,9 @@
 // `doctor` checks of scheduled backups: their age, whether they can be restored, and encryption.
 
-import { ENCRYPTED_BACKUPS_LEVEL } from '../base/feature-levels.js';
 import type { InfoName } from '../base/info-names.js';
 import { formatDuration } from '../base/quantities.js';
 import { type MemberView, numberIn, type StoreView } from './cluster-view.js';
-import { editAndDeploy, FINALIZE } from './deployed-advice.js';
+import { editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
 export function backupFindings({ members }: StoreView): Finding[] {
@@ -29,13 +28,6 @@ function checkLastBackup({ id: member, info }: MemberView, isUnprotected: boolea
       'The member replaces a lost or damaged backup automatically. If this persists, check its ' +
       'log and backup_to. Meanwhile, run: helios-cli backup --to PLACE';
     return [{ level: 'problem', member, what: `backups cannot be restored: ${problem}`, advice }];
-  }
-  const level = numberIn(info, 'raft_feature_level');
-  if (info.get('backup_recipients') && level > 0 && level < ENCRYPTED_BACKUPS_LEVEL) {
-    const what = `it takes no backups, because encryption needs feature level ${ENCRYPTED_BACKUPS_LEVEL}`;
-    const advice = 'Finish and finalize the upgrade, or remove backup_recipients until then.';
-    const deployedAdvice = `Run ${FINALIZE}, which rules out a rollback.`;
-    return [{ level: 'problem', member, what, advice, deployedAdvice }];
   }
   const cause = info.get('backup_last_error');
   const what = cause ? `its last backup failed: ${cause}` : 'its last backup failed';

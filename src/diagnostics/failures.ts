@@ -11,7 +11,6 @@ import {
   type Standing,
   standingOf,
 } from '../base/conditions.js';
-import type { InfoName } from '../base/info-names.js';
 import {
   type InfoFields,
   type MemberView,
@@ -19,25 +18,10 @@ import {
   type StoreView,
 } from './cluster-view.js';
 
-/** The INFO fields from which the conditions of a member before version 0.7.0 follow. */
-const LEGACY_FIELDS: readonly (readonly [MemberCondition, field: InfoName, value: string])[] = [
-  ['fenced', 'raft_fenced', '1'],
-  ['quarantined', 'raft_quarantined', '1'],
-  ['behind', 'raft_behind', '1'],
-  ['loading', 'loading', '1'],
-  ['joining', 'raft_standing', 'new'],
-  ['joining', 'raft_standing', 'joining'],
-  ['disk-full', 'helios_disk_full', '1'],
-  ['disk-stalled', 'helios_disk_stalled', '1'],
-  ['directory-deleted', 'helios_directory_deleted', '1'],
-];
-
 /** What the member says about itself, directly or through its peers. */
 export function reportedConditions({ info, conditions = [] }: MemberView): ConditionSet {
   const own = info?.get('raft_conditions');
-  if (own !== undefined) return conditionSet(own.split(','));
-  const legacy = LEGACY_FIELDS.filter(([, field, value]) => info?.get(field) === value);
-  return conditionSet([...conditions, ...legacy.map(([name]) => name)]);
+  return conditionSet(own?.split(',') ?? conditions);
 }
 
 export function hasCondition(member: MemberView, name: MemberCondition): boolean {

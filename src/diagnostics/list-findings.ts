@@ -79,9 +79,6 @@ function ignores(
   list: string,
   setting: string,
 ): Finding {
-  const advice =
-    listFactsOf(node) === null
-      ? `Upgrade it to version 0.6.0 or later, and set ${setting}.`
-      : `Set ${setting}, then send SIGHUP to the node.`;
+  const advice = `Set ${setting}, then send SIGHUP to the node.`;
   return { level, member: '', what: `SMTP node ${node.id} ignores ${list}`, advice };
 }

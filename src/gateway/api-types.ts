@@ -205,7 +205,7 @@ export interface MailNode {
   /** Number of open SMTP sessions. */
   readonly connections: number;
   readonly deliveries: number;
-  /** The size of the shared queue and its limit, 0 for none. Older nodes do not report them. */
+  /** The size of the shared queue and its limit, 0 for none. */
   readonly queue_bytes?: number;
   readonly queue_max_bytes?: number;
   /** Why new mail gets 452; empty if it is accepted. */

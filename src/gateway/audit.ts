@@ -4,7 +4,6 @@
 
 import { resultText } from '../base/audit-text.js';
 import { reasonOf } from '../base/errors.js';
-import { AUDIT_LOG_LEVEL, BASE_LEVEL } from '../base/feature-levels.js';
 import type { Logger } from '../observe/logger.js';
 import { HttpError } from '../platform/http.js';
 import { formatId, type StreamId } from '../store/keyspace/stream-id.js';
@@ -29,26 +28,19 @@ export class Audit {
     this.#servesHttp = servesHttp;
     this.#server = server;
     this.#logger = logger;
-    server.onAction = ({ user, remote }, args, reply, since) => {
+    server.onAction = ({ user, remote }, args, reply) => {
       const [action, result] = [args.join(' '), replyText(reply)].map(fromUtf8) as [string, string];
-      this.note({ user: nameOf(user), from: remote, action, result }, since);
+      this.note({ user: nameOf(user), from: remote, action, result });
     };
   }
 
-  /**
-   * Logs an action locally, and replicates it from feature level `since` on. Below AUDIT_LOG_LEVEL
-   * the replicated log is a visible key, so it gets only the actions that older versions record.
-   */
-  note(
-    { user, from, action, result }: Pick<AuditAction, 'user' | 'from' | 'action' | 'result'>,
-    since = BASE_LEVEL,
-  ): void {
+  /** Logs an action locally, and replicates it. */
+  note({ user, from, action, result }: Actor & Pick<AuditAction, 'action' | 'result'>): void {
     const { group } = this.#server;
     const node = group.status().nodeId;
     const cut = (text: string): string => text.slice(0, FIELD_CHARS_MAX);
     const noted = { node, user: cut(user), from, action: cut(action), result: cut(result) };
     this.#logger.info('Administration', noted);
-    if (group.machine.level < (this.#servesHttp ? since : AUDIT_LOG_LEVEL)) return;
     if (!this.#servesHttp && group.membership().members.every(({ httpUrl }) => !httpUrl)) return;
     const command = auditCommand(Object.entries(noted).flat().map(toByteString));
     write(group, command, AUDIT_DATABASE).catch((error: unknown) => {
@@ -60,25 +52,25 @@ export class Audit {
   async noteOutcome(actor: Actor, action: string, run: () => unknown): Promise<unknown> {
     try {
       const reply = await run();
-      this.note({ ...actor, action, result: resultText(reply) }, AUDIT_LOG_LEVEL);
+      this.note({ ...actor, action, result: resultText(reply) });
       return reply;
     } catch (error) {
       // After any error other than a refusal, data may have changed.
       const isRefusal = error instanceof HttpError && error.status < 500;
-      if (!isRefusal) this.note({ ...actor, action, result: reasonOf(error) }, AUDIT_LOG_LEVEL);
+      if (!isRefusal) this.note({ ...actor, action, result: reasonOf(error) });
       throw error;
     }
   }
 
   /** Runs `reload`, and records the names of the changed settings, or the error. */
-  noteReload(actor: Actor, reload: () => ReloadReport, since = BASE_LEVEL): ReloadReport {
+  noteReload(actor: Actor, reload: () => ReloadReport): ReloadReport {
     const action = 'reload of the configuration';
     try {
       const report = reload();
-      this.note({ ...actor, action, result: `changed: ${report.changed.join(' ')}` }, since);
+      this.note({ ...actor, action, result: `changed: ${report.changed.join(' ')}` });
       return report;
     } catch (error) {
-      this.note({ ...actor, action, result: String(error) }, since);
+      this.note({ ...actor, action, result: String(error) });
       throw error;
     }
   }

@@ -25,10 +25,9 @@ export async function clusterHistory({ group }: Server): Promise<ApiHistory> {
   return { step: STEP_SECONDS, until: until * STEP_SECONDS, ...all };
 }
 
-/** Returns an empty list for members of older versions, which reply in another format. */
+/** The text is empty if the member has not answered. */
 function parseHourReport(text: string): HourReport[] {
-  const report = text === '' ? {} : (JSON.parse(text) as Partial<HourReport>);
-  return report.until === undefined ? [] : [report as HourReport];
+  return text === '' ? [] : [JSON.parse(text) as HourReport];
 }
 
 /** Summing also works for latencies, because only one member reports them at a time. */

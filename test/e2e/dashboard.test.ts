@@ -166,7 +166,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await add({ html: '<img src=x onerror=alert(1)>' });
     await failJob(node, 'reports');
     await add({ big: 'x'.repeat(200_000) }, { delay_ms: 3_600_000 });
-    const { page, errors } = await openDashboard(1, '#queue=reports');
+    const { page, errors } = await openDashboard(1, '#/jobs?queue=reports');
     const tab = (name: string): Promise<void> => page.getByRole('button', { name }).click();
     await tab('Dead 1');
     await page.getByRole('cell', { name: 'no such host' }).waitFor();
@@ -344,7 +344,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     for (let batch = 0; batch < 12; batch++) {
       await Promise.all(Array.from({ length: 500 }, () => queue.enqueue({ payload })));
     }
-    const url = `http://127.0.0.1:${httpPort(store)}/#/mail?find=bulk.test`;
+    const url = `http://127.0.0.1:${httpPort(store)}/#/mail/queue?find=bulk.test`;
     const { page } = await openPage(browser, url);
     await page.getByText('Partial result: each page searches').waitFor();
     await page.getByRole('button', { name: 'Next' }).click();

@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
+import { FLOOR_LEVEL } from '../../src/base/feature-levels.js';
 import { RelayPolicy } from '../../src/mail/access/relay-policy.js';
 import { loadMailConfig } from '../../src/mail/settings/config.js';
 import { FEATURE_LEVEL } from '../../src/store/commands/spec.js';
@@ -58,7 +59,7 @@ const EXAMPLE = {
 
 const EVERYTHING = {
   replicaCount: 5,
-  maxFeatureLevel: 6,
+  maxFeatureLevel: 10,
   commonLabels: { team: 'mail' },
   auth: { existingSecret: 'helios' },
   tls: { existingSecret: 'tls', authClients: true },
@@ -278,7 +279,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
   });
 
   it('keeps the level cap out of the ConfigMap, which older pods read too', () => {
-    expect(ofKind(render({ maxFeatureLevel: 6 }), 'ConfigMap')).toEqual(
+    expect(ofKind(render({ maxFeatureLevel: 10 }), 'ConfigMap')).toEqual(
       ofKind(render({}), 'ConfigMap'),
     );
   });
@@ -320,6 +321,21 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     );
   });
 
+  it.each([
+    ['is not final', 'rrr', FLOOR_LEVEL - 1, {}],
+    ['is too old to report its level', 'rrr', 0, {}],
+    ['has no quorum', 'udd', FLOOR_LEVEL - 1, { updateStrategy: 'OnDelete' }],
+  ])('refuses a cluster below the floor that %s', async (_name, members, level, values) => {
+    expect(await checkRollout(members, values, level)).toMatch(
+      /^1 A rolling upgrade .* 0\.11\.0 .*kubectl delete --namespace shop .* deployment\/helios-smtp statefulset\/helios\n/s,
+    );
+  });
+
+  it('accepts a cluster at the floor, and empty pods that have not formed one', async () => {
+    expect(await checkRollout('rrr', {}, FLOOR_LEVEL)).toMatch(/^0 The cluster can spare/);
+    expect(await checkRollout('uuu', {}, 1)).toMatch(/^0 No pod reports/);
+  });
+
   it('passes values on to the store', () => {
     expect(storeConfigOf(render(EVERYTHING))).toMatchObject({
       listen: { port: 0 },
@@ -331,7 +347,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
       maxmemory: 1_000_000_000,
       reportPrimary: false,
       logLevel: 'warn',
-      maxFeatureLevel: 6,
+      maxFeatureLevel: 10,
     });
   });
 
@@ -459,7 +475,7 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     [{ replicas: 5 }, 'replicas'],
     [{ backup: { to: '/backups' } }, 'backup'],
     [{ backup: { recipients: ['AGE-SECRET-KEY-1ABC'] } }, 'takes public keys'],
-    [{ backup: { recipients: [RECIPIENT] }, maxFeatureLevel: 7 }, 'needs feature level 8'],
+    [{ maxFeatureLevel: 9 }, 'first finalize 0.11.0'],
     [{ podLabels: { app: 'other' } }, 'podLabels'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40'],
     [{ backup: { to: 'abs://container/helios' } }, 'pattern'],

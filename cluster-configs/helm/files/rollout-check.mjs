@@ -1,4 +1,4 @@
-// Refuses a release whose rollout would lose the quorum, or whose image cannot read the data.
+// Refuses a release whose rollout would lose the quorum, or whose image cannot join the cluster.
 //
 // The chart passes this file to `node --eval` in the release's image, which may be an older version
 // without such a check. It reads the metrics port, which needs no Secret and never uses TLS.
@@ -18,6 +18,9 @@ const { values: options, positionals: urls } = parseArgs({
     // How long an unready pod may take to recover, in seconds.
     wait: { type: 'string' },
     'update-strategy': { type: 'string' },
+    namespace: { type: 'string' },
+    // The workloads of the release, as kubectl names them.
+    workloads: { type: 'string' },
   },
 });
 
@@ -37,13 +40,30 @@ function gauge({ metrics }, name) {
   return Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(metrics)?.[1] ?? 0);
 }
 
+function clusterLevel(pods) {
+  return Math.max(...pods.map((pod) => gauge(pod, 'helios_raft_feature_level')));
+}
+
 function levelRefusal(pods, supported) {
-  const level = Math.max(...pods.map((pod) => gauge(pod, 'helios_raft_feature_level')));
+  const level = clusterLevel(pods);
   if (level <= supported) return null;
   return (
     `The cluster uses feature level ${level}, and this image supports ${supported}. ` +
     'The upgrade is final, so only a backup leads back to this version.'
   );
+}
+
+/** The oldest versions report no level. An empty pod reports level 1, but is not ready. */
+function floorRefusal(pods, floor, previous) {
+  const level = clusterLevel(pods);
+  if (level >= floor || (level <= 1 && !pods.some(({ isReady }) => isReady))) return null;
+  return [
+    `A rolling upgrade to this image needs a cluster that runs ${previous} at feature level ${floor}.`,
+    `Upgrade with the chart and image of ${previous} and maxFeatureLevel=0 first, then repeat this upgrade.`,
+    'To upgrade with an outage instead, stop all pods. Their volumes are kept:',
+    `  1. kubectl delete --namespace ${options.namespace} --cascade=foreground --ignore-not-found ${options.workloads}`,
+    '  2. Repeat this upgrade with maxFeatureLevel=0. It cannot be rolled back.',
+  ].join('\n');
 }
 
 /**
@@ -76,20 +96,23 @@ function silenceRefusal() {
 function repairSteps(deletion) {
   return [
     '  1. Upgrade with updateStrategy=OnDelete, which restarts no pod.',
-    '     From the 0.6.0 chart, Helm 4 also needs --server-side=false.',
     `  2. ${deletion}`,
     '  3. Once all pods are ready, upgrade with updateStrategy=RollingUpdate.',
   ].join('\n');
 }
 
 async function check() {
-  const { FEATURE_LEVEL } = await import(pathToFileURL('dist/store/commands/spec.js').href);
+  const load = (path) => import(pathToFileURL(path).href);
+  const { FEATURE_LEVEL } = await load('dist/store/commands/spec.js');
+  // The image of 0.11.0 has no floor.
+  const { FLOOR_LEVEL = 0, FLOOR_VERSION } = await load('dist/base/feature-levels.js');
   const deadline = performance.now() + Number(options.wait) * 1000;
   for (;;) {
     const pods = await Promise.all(urls.map(inspectPod));
     if (!pods.some(({ exists }) => exists)) return [0, 'No pod is running.'];
-    const tooOld = levelRefusal(pods, FEATURE_LEVEL);
-    if (tooOld !== null) return [1, tooOld];
+    const mismatch =
+      levelRefusal(pods, FEATURE_LEVEL) ?? floorRefusal(pods, FLOOR_LEVEL, FLOOR_VERSION);
+    if (mismatch !== null) return [1, mismatch];
     if (options['update-strategy'] === 'OnDelete') return [0, 'This release restarts no pod.'];
     const isLate = performance.now() >= deadline;
     if (pods.some(({ isReady }) => isReady)) {

@@ -45,6 +45,8 @@ spec:
             - --
           args:
             - --wait=30
+            - --namespace=$(NAMESPACE)
+            - --workloads=deployment/{{ include "helios.name" . }}-smtp statefulset/{{ include "helios.name" . }}
             - --update-strategy={{ .Values.updateStrategy | default "RollingUpdate" }}
             {{- range include "helios.hosts" (list . 0 .Values.replicaCount) | splitList "," }}
             - http://{{ . }}:9090

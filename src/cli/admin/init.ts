@@ -97,7 +97,7 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
   initSubcommand(update, {
     name: 'init update',
     args: '',
-    help: 'apply your edits of hosts.yaml, or write that file for an older directory',
+    help: 'apply your edits of hosts.yaml',
   }),
   initSubcommand(renew, {
     name: 'init renew',
@@ -125,7 +125,6 @@ function initSubcommand(action: Action, spec: Omit<Subcommand, 'run'>): Subcomma
       if (action !== create) {
         const deployment = await open(directory);
         lines.unshift(...deployment.skippedNodes.map((line) => `Warning: ${line}.`));
-        lines.push(...deployment.upgradeScript());
       }
       return { lines, data: { directory: directory.path, files: directory.commit() } };
     },

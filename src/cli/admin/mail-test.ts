@@ -53,15 +53,11 @@ class SmtpTest {
   }
 
   async visitNode({ id, facts }: ClusterNode): Promise<void> {
-    if (!Array.isArray(facts.proxy_from)) {
-      this.failures.push(`${id} does not support this test. Upgrade it to 0.4.0 or later.`);
-      return;
-    }
     const target = {
       host: String(facts.proxy_address),
       port: Number(facts.smtp_port),
       hasImplicitTls: facts.implicit_tls === true,
-      proxyFrom: facts.proxy_from.map(String),
+      proxyFrom: facts.proxy_from as readonly string[],
     };
     const visit = await this.#probe(target, id);
     if (visit === null || visit.node === id) return;
@@ -109,7 +105,7 @@ function explainMissingReport(reply: string): string {
   if (reply.includes(UNKNOWN_TEST.message)) {
     return 'the node uses another queue. Compare store.url and store.namespace.';
   }
-  return reply.startsWith('2') ? 'the server is not an SMTP node of Helios 0.4.0 or later.' : reply;
+  return reply.startsWith('2') ? 'the server is not an SMTP node of Helios.' : reply;
 }
 
 function parseTarget(text: string): SmtpTestTarget {

@@ -33,9 +33,7 @@ export const MEMBER_SUBCOMMANDS: readonly Subcommand[] = [
   {
     ...raftAction('demote', '<id>', 'make a member a read replica'),
     run: async (session, args, options) =>
-      formatReply(
-        await session.ask(['RAFT.DEMOTE', ...args, ...(await roleOption(session, options))]),
-      ),
+      formatReply(await session.ask(['RAFT.DEMOTE', ...args, ...roleOption(options)])),
     options: [SPARE_OPTION],
   },
   {
@@ -88,27 +86,16 @@ async function peerLines(session: CliSession): Promise<string[]> {
   return ((await session.ask(['RAFT.LISTPEERS'])) as readonly unknown[]).map(String);
 }
 
-/** Rejects if the node is too old to know replication factors and roles. */
-async function replicationFactor(session: CliSession, feature: string): Promise<number> {
-  const factor = parseInfo(await session.ask(['RAFT.STATUS'])).raft_replication_factor;
-  if (factor !== undefined) return Number(factor);
-  throw new CliError(`${feature} needs version 0.4.0 or later on all members`);
-}
-
 async function showOrSetFactor(session: CliSession, args: readonly string[]): Promise<Answer> {
-  const factor = await replicationFactor(session, 'a replication factor');
   if (args.length > 0) return formatReply(await session.ask(['RAFT.REPLICATION', ...args]));
+  const factor = Number(parseInfo(await session.ask(['RAFT.STATUS'])).raft_replication_factor);
   return { lines: [factor === 0 ? '0 (unset)' : String(factor)], data: factor };
 }
 
 /** The command argument for --replica or --spare, if one is given. */
-async function roleOption(
-  session: CliSession,
-  options: Readonly<Record<string, unknown>>,
-): Promise<string[]> {
+function roleOption(options: Readonly<Record<string, unknown>>): string[] {
   const roles = ['replica', 'spare'].filter((role) => options[role] === true);
   if (roles.length > 1) throw new CliError('use either --replica or --spare');
-  if (roles.length > 0) await replicationFactor(session, `--${roles[0]}`);
   return roles;
 }
 
@@ -124,7 +111,7 @@ async function addPeer(
   args: readonly string[],
   options: Readonly<Record<string, unknown>>,
 ): Promise<Answer> {
-  const role = await roleOption(session, options);
+  const role = roleOption(options);
   const answer = formatReply(await session.ask(['RAFT.ADDPEER', ...args, ...role]));
   if (options.wait !== true) return answer;
   for (let before = ''; ; ) {

@@ -1,6 +1,5 @@
 // Streams a member's snapshot and log through the BACKUP command.
 
-import { isUnknownCommand } from '../../base/error-replies.js';
 import { parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import type { MemberView } from '../../diagnostics/cluster-view.js';
@@ -47,8 +46,7 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
     return { ...streamingCopy(client, facts), isOfLeader, isCurrent, recipients };
   } catch (error) {
     client.close();
-    if (!isUnknownCommand(error)) throw error;
-    throw new CliError(`${member.id} runs an older version that does not support backups`);
+    throw error;
   }
 }
 

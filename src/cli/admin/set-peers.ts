@@ -149,7 +149,7 @@ export class MembershipChange {
     for (const { id, address } of peers) {
       const command = ['RAFT.ADDPEER', id, formatEndpoint(address)];
       try {
-        // Leaders before 0.6.0 do not know RESET, so it is sent only when it is needed.
+        // RESET is sent only when it is needed, so that the report can name the wiped node.
         await member.ask(command).catch(async (error: unknown) => {
           if (!isRemovedMember(error)) throw error;
           await member.ask([...command, 'RESET']);

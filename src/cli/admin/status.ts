@@ -92,7 +92,7 @@ async function showShard(session: CliSession, namespace: string | null): Promise
   }
 }
 
-/** The limit is the lower of maxmemory and the hard limit. Old versions may report neither. */
+/** The limit is the lower of maxmemory and the hard limit. */
 function dataSizeLines({ members, leader }: StoreView): string[] {
   const reachable = members.filter(({ info }) => info !== null);
   const member = reachable.find(({ id }) => id === leader) ?? reachable[0];

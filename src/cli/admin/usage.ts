@@ -65,7 +65,7 @@ async function showReport<Report extends PartialReport>(
 ): Promise<Answer> {
   const reply = await session.ask(['RAFT.USAGE', ...words]).catch((error: Error) => {
     if (!isUnknownCommand(error)) throw error;
-    throw new CliError('this command needs a store that runs Helios 0.5.0 or later');
+    throw new CliError('this command needs a Helios store');
   });
   const report = JSON.parse(String(reply)) as Report;
   const warnings = report.missing.map((reason) => `! Incomplete: ${reason}.`);

@@ -1,7 +1,6 @@
 // The backup steps of a deployment. They run on the hosts, as the service user.
 
 import { reasonOf } from '../../base/errors.js';
-import { ENCRYPTED_BACKUPS_LEVEL } from '../../base/feature-levels.js';
 import { numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { haveSameKeys } from '../../store/backup/encryption.js';
@@ -15,12 +14,11 @@ import type { LiveNode } from './cluster-probe.js';
 import type { NodeFolder } from './node-folder.js';
 import { dataDirectoryOf } from './node-settings.js';
 import { type FileSet, SERVICE_USER } from './protocol.js';
-import { levelOf } from './release-plan.js';
 import { type DeployRun, forEachNode, type TargetNode } from './run.js';
 
 interface StoredBackupName {
   readonly backup: string;
-  /** Its public keys. Missing if the host's helios-cli is older than 0.8.0. */
+  /** Its public keys. Missing if it is not encrypted. */
   readonly recipients?: readonly string[];
 }
 
@@ -30,7 +28,7 @@ export interface ListedBackup extends StoredBackupName {
   readonly index: number;
   /** The time of its last write. */
   readonly ends: string;
-  /** The member that it came from. Missing if the host's helios-cli is older than 0.7.0. */
+  /** The member that it came from. */
   readonly node?: string;
 }
 
@@ -58,16 +56,9 @@ export class DeployBackups {
 
   /** Checks that every node can write backups, and read those of the others. */
   checkLocations(): Promise<void> {
-    const { levelCap, options } = this.#run;
-    const { isDryRun } = options;
+    const { isDryRun } = this.#run.options;
     return forEachNode(this.#scheduled, async (node) => {
       const { id, link, backupDirectory: directory, backupTo } = node;
-      if (isEncrypting(node) && (levelCap ?? ENCRYPTED_BACKUPS_LEVEL) < ENCRYPTED_BACKUPS_LEVEL) {
-        throw new CliError(
-          'with backup_recipients, it would take no backups until the upgrade is final. Add that ' +
-            'setting after "helios-cli deploy --finalize"',
-        );
-      }
       if (directory !== '' && (await link.call('prepareBackupDirectory', directory, isDryRun))) {
         this.#run.say(
           `${id}: ${isDryRun ? 'would give' : 'gave'} ${directory} to the user ${SERVICE_USER}`,
@@ -117,10 +108,8 @@ export class DeployBackups {
         );
         continue;
       }
-      // The running nodes lack the keys that this run adds. Both releases must read the backup.
-      const level = Math.min(levelOf(node.facts.version), levelOf(release.version));
-      const recipients =
-        level < ENCRYPTED_BACKUPS_LEVEL ? [] : settings.value(atlasSettings.backupRecipients);
+      // The running nodes lack the keys that this run adds.
+      const recipients = settings.value(atlasSettings.backupRecipients);
       return this.#load(node, await this.#create(node, target, recipients));
     }
   }

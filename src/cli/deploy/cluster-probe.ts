@@ -26,7 +26,6 @@ const DEFAULT_PORT = 6379;
 const SCAN_COUNT = 1_000;
 
 export interface LiveNode {
-  /** Empty for a mail node older than 0.6.0. */
   readonly version: string;
   readonly config: ConfigStatus;
   /** Why the node does not serve clients; empty if it does. */

@@ -17,8 +17,7 @@ const CAP_COMMENT = ' Set by helios-cli deploy until the upgrade is final.';
 export function withLevelCap<Node extends ConfiguredNode>(node: Node, level: number | null): Node {
   if (level === null || !node.isStore) return node;
   const { path } = atlasSettings.maxFeatureLevel;
-  const own = node.settings.given(atlasSettings.maxFeatureLevel) ?? Number.POSITIVE_INFINITY;
-  if (own <= level) return node;
+  if (node.settings.levelCap <= level) return node;
   return edited(node, (document) => {
     removeKeys(document.contents, '', [path]);
     const value = document.createNode(String(level));

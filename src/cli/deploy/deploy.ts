@@ -53,6 +53,7 @@ import {
 import { type SurveyedNode, surveyHosts } from './survey.js';
 import { DeployTopology } from './topology.js';
 import { noteClusters, Uninstallation } from './uninstall.js';
+import { checkUpgradeFloor } from './upgrade-floor.js';
 import { reportDrift, verifyNode } from './verification.js';
 
 const CONCLUSIONS = {
@@ -157,6 +158,7 @@ async function prepareOperation(
   if (options.goal === 'uninstall')
     return new Uninstallation(context, locks, leaving.hosts, survey);
   const plan = planRelease({ options, nodes: survey, own: own.id, recorded: revisions.fallback });
+  checkUpgradeFloor(plan.release, survey);
   enforce(context, [plan]);
   const run = runOf(context, plan, own, [...locks.hosts, ...leaving.hosts]);
   return new DeploySteps(run, { directory, deployment, leaving, survey }, locks, revisions);
@@ -234,11 +236,10 @@ class DeploySteps implements DeployOperation {
   }
 
   async run(): Promise<string[]> {
-    const { options, release, say } = this.#run;
+    const { options, release } = this.#run;
     const verified = await this.#deploy().finally(() => discardLoadedData(this.#directory.path));
     if (options.isDryRun) return [];
     this.#deployment.noteDeployed(verified);
-    for (const line of this.#deployment.upgradeScript()) say(line);
     this.#directory.commit();
     if (verified.length === 0) return [UNVERIFIED];
     const done = options.goal === 'rollback' ? 'Rolled back' : 'Deployed';

@@ -2,13 +2,7 @@
 // upgrade is final, every host keeps its package, and the store stays at its feature level.
 
 import { assert } from '../../base/assert.js';
-import { bytesText } from '../../base/quantities.js';
-import { compareVersions } from '../../base/versions.js';
 import { numberIn } from '../../diagnostics/cluster-view.js';
-import { KeptMail } from '../../mail/queue/kept-mail.js';
-import { mailSettings } from '../../mail/settings/settings.js';
-import { systemClock } from '../../platform/clock.js';
-import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import type { LockedHost } from './locks.js';
 import { type HostRelease, versionOf } from './release.js';
@@ -22,9 +16,6 @@ import {
   type TargetNode,
   waitOut,
 } from './run.js';
-
-/** Mail programs keep failed mail from this version on. */
-const KEPT_MAIL_VERSION = '0.7.0';
 
 /** `own` is the package of this program. `hosts` supply any other release of the plan. */
 export function runOf(
@@ -60,8 +51,7 @@ function releaseOnHosts(hosts: readonly LockedHost[], id: string): HostRelease {
 /** A finalization would wait in vain for a node whose own file holds the feature level down. */
 export function refuseOwnLevelCaps(run: DeployRun, stores: readonly TargetNode[]): Promise<void> {
   return forEachNode(stores, async ({ settings }) => {
-    const cap = settings.given(atlasSettings.maxFeatureLevel) ?? Number.POSITIVE_INFINITY;
-    if (cap < levelOf(run.release.version))
+    if (settings.levelCap < levelOf(run.release.version))
       throw new CliError('its atlasd.yaml sets max_feature_level. Remove that setting');
   });
 }
@@ -78,9 +68,9 @@ export async function copyFallback(run: DeployRun, hosts: readonly LockedHost[])
   }
 }
 
-/** Refuses a rollback if the store has left the fallback's level. Reports what the fallback ignores. */
+/** Refuses a rollback if the store has left the fallback's level. */
 export async function checkRollback(run: DeployRun, stores: readonly TargetNode[]): Promise<void> {
-  const { cluster, release, folders, warn } = run;
+  const { release } = run;
   await forEachNode(stores, async (node) => {
     const level = await clusterLevelAt(run, node);
     if (level === null || level <= levelOf(release.version)) return;
@@ -88,21 +78,6 @@ export async function checkRollback(run: DeployRun, stores: readonly TargetNode[
       `its feature level has risen to ${level}, which Helios ${release.version} does not support`,
     );
   });
-  if (compareVersions(release.version, KEPT_MAIL_VERSION) >= 0) return;
-  const mailNodes = folders.filter(({ isStore }) => !isStore);
-  if (mailNodes.length === 0 || !(await cluster.isServing())) return;
-  for (const namespace of new Set(
-    mailNodes.map(({ settings }) => settings.value(mailSettings.namespace)),
-  )) {
-    const { bytes, unreported } = await cluster.use(null, async (session) =>
-      new KeptMail(await session.store(), namespace, systemClock).status(),
-    );
-    if (bytes === 0) continue;
-    warn(
-      `Helios ${release.version} cannot resend the ${bytesText(bytes)} of kept failed mail ` +
-        `(undeliverable bounces: ${unreported}). The mail stays until queue.failed_retention ends`,
-    );
-  }
 }
 
 /** Waits until the store has reached the level of the release. */
@@ -118,7 +93,7 @@ export function awaitFinalLevel(run: DeployRun, stores: readonly TargetNode[]): 
   });
 }
 
-/** Null if the node does not answer, or is older than 0.7.0. */
+/** Null if the node does not answer. */
 export async function clusterLevelAt(
   { cluster }: DeployRun,
   node: TargetNode,

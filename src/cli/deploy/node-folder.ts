@@ -1,7 +1,6 @@
 // Turns a node's folder in the deployment directory into the files that its host should have.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { CREDENTIALS_VARIABLE, isMeantAsUrl } from '../../base/backup-location.js';
 import { reasonOf } from '../../base/errors.js';
 import { mailSettings } from '../../mail/settings/settings.js';
@@ -22,13 +21,7 @@ import {
   textIn,
   UNIT_DIRECTORY,
 } from './protocol.js';
-import {
-  backupDirectoryDropIn,
-  directiveValues,
-  parseEnvironment,
-  SHARED_DROP_INS,
-  startDropIn,
-} from './units.js';
+import { backupDirectoryDropIn, directiveValues, parseEnvironment, startDropIn } from './units.js';
 
 const BUCKET_ENVIRONMENT_FILE = `${CONFIG_DIRECTORY}/backup.env`;
 
@@ -70,7 +63,7 @@ export function readLeavingFolders(directory: DeploymentDirectory): NodeFolder[]
 
 function readWithId(directory: DeploymentDirectory, node: NodeLogin): NodeFolder {
   try {
-    return readNodeFolder(join(directory.path, node.id), node);
+    return readNodeFolder(directory, node);
   } catch (error) {
     throw new CliError(`${node.id}: ${reasonOf(error)}`);
   }
@@ -80,23 +73,19 @@ export function bucketVariables({ files }: Pick<NodeFolder, 'files'>): Record<st
   return parseEnvironment(textIn(files, BUCKET_ENVIRONMENT_FILE));
 }
 
-function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
+function readNodeFolder(directory: DeploymentDirectory, node: NodeLogin): NodeFolder {
   const isStore = isStoreNode(node);
   const service = isStore ? 'helios-atlasd' : 'helios-smtp';
   const unit = `${UNIT_DIRECTORY}/${service}.service`;
   const files = Object.fromEntries([
-    ...readTree(join(path, 'etc'), CONFIG_DIRECTORY),
-    ...readTree(join(path, 'systemd'), UNIT_DIRECTORY),
+    ...readTree(directory, `${node.id}/etc`, CONFIG_DIRECTORY),
+    ...readTree(directory, `${node.id}/systemd`, UNIT_DIRECTORY),
   ]);
   const put = (name: string, text: string): void => {
     files[name] = Buffer.from(text).toString('base64');
   };
   for (const name of [configFileOf(service), unit]) {
     if (!(name in files)) throw new Error(`its folder has no file for ${name}`);
-  }
-  for (const name of Object.keys(files).filter((each) => each.includes(`/${SHARED_DROP_INS}/`))) {
-    if (name.endsWith('.conf')) put(unit, `${textIn(files, unit)}\n${textIn(files, name)}`);
-    delete files[name];
   }
   if (directiveValues(textIn(files, unit), 'User').length === 0) {
     throw new Error(`${service}.service would run as root. Copy it from examples/systemd`);
@@ -113,7 +102,7 @@ function readNodeFolder(path: string, node: NodeLogin): NodeFolder {
   const ownUnits = Object.keys(files).filter((name) => name.startsWith(unit));
   const unitText = ownUnits.map((name) => textIn(files, name)).join('\n');
   put(startDropInOf(service), startDropIn(unitText, isStore ? settings.dataDirectories : []));
-  const identity = readFileSync(join(path, 'identity'), 'utf8').trim();
+  const identity = directory.read(`${node.id}/identity`).trim();
   const backupTo = backupDirectory || target;
   return { ...node, isStore, service, identity, files, settings, backupTo, backupDirectory };
 }
@@ -126,12 +115,18 @@ function bucketDropIn(settings: NodeSettings): string {
 }
 
 /** Follows links, and omits hidden files and the backup files of editors. */
-function readTree(source: string, target: string): [path: string, contents: string][] {
-  if (!statSync(source).isDirectory()) return [[target, readFileSync(source, 'base64')]];
-  return readdirSync(source)
-    .filter((name) => !/^\.|~$/.test(name))
+function readTree(
+  directory: DeploymentDirectory,
+  source: string,
+  target: string,
+): [path: string, contents: string][] {
+  return directory
+    .filesIn(source, (name) => !/^\.|~$/.test(name))
     .sort()
-    .flatMap((name) => readTree(join(source, name), `${target}/${name}`));
+    .map((name) => [
+      target + name.slice(source.length),
+      directory.readBytes(name).toString('base64'),
+    ]);
 }
 
 export function mailNamespacesOf(folders: readonly NodeFolder[]): string[] {

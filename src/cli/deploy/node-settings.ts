@@ -53,6 +53,12 @@ export class NodeSettings {
     return value instanceof InvalidValue ? undefined : value;
   }
 
+  /** Infinity without a cap. Hosts of the previous release accept levels that this one refuses. */
+  get levelCap(): number {
+    const source = this.#sources.givenTo(atlasSettings.maxFeatureLevel);
+    return Number(source?.text) || Number.POSITIVE_INFINITY;
+  }
+
   /** For a setting whose default does not depend on others. */
   value<T>(row: Setting<T>): T {
     return this.given(row) ?? (row.kind.parse(row.fallback) as T);

@@ -1,7 +1,7 @@
 // Decides which release the hosts will run, and which one they keep for a rollback. Only a plain
 // `deploy` and a rollback change the release.
 
-import { featureLevelOf } from '../../base/feature-levels.js';
+import { FLOOR_LEVEL, featureLevelOf } from '../../base/feature-levels.js';
 import { compareVersions } from '../../base/versions.js';
 import { CliError } from '../admin/errors.js';
 import { versionOf } from './release.js';
@@ -34,19 +34,24 @@ export function planRelease(facts: ReleaseFacts): ReleasePlan {
   const kept = isGone ? null : recorded;
   if (options.goal === 'rollback') {
     if (kept !== null) return planOf(kept, kept);
-    throw new CliError(
-      'the hosts have no previous release, because the last upgrade is final or began before 0.6.0',
-    );
+    throw new CliError('the hosts have no previous release, because the last upgrade is final');
   }
   if (options.goal === 'finalize') return planFinalization(facts, kept);
   if (options.keepsRelease) return planOf(keptRelease(facts), kept, facts.own);
-  if (options.restartsAll || options.restore !== null) return planWithoutUpgrade(facts, kept);
+  if (options.restore !== null) return planWithoutUpgrade(facts, fallbackOf(facts.own, kept));
+  if (options.restartsAll) return planWithoutUpgrade(facts, kept);
   return planUpgrade(facts, kept);
 }
 
 /** Of a version or a release. Infinity if it is newer than this program knows. */
 export function levelOf(version: string): number {
   return featureLevelOf(version) ?? Number.POSITIVE_INFINITY;
+}
+
+/** A release above the floor raises the data that it opens, so it has no way back below the floor. */
+function fallbackOf(target: string, release: string | null): string | null {
+  const isLost = levelOf(target) > FLOOR_LEVEL && levelOf(release ?? target) < FLOOR_LEVEL;
+  return isLost ? null : release;
 }
 
 /** `installed` lists the releases of the store nodes; '' is a program that npm installed. */
@@ -81,7 +86,7 @@ function planOf(release: string, fallback: string | null, own = release): Releas
 function planUpgrade({ options, nodes, own }: ReleaseFacts, kept: string | null): ReleasePlan {
   const stores = nodes.filter(({ role, place }) => role !== 'mail' && place === 'listed');
   const installed = stores.flatMap(({ found }) => (found?.version ? [found.release] : []));
-  const plan = planOf(own, fallbackAfter(installed, own, kept));
+  const plan = planOf(own, fallbackOf(own, fallbackAfter(installed, own, fallbackOf(own, kept))));
   const silent = stores
     .filter((node) => isSelected({ options }, node))
     .filter(({ found }) => found?.service === 'running' && ![own, ''].includes(found.release));
@@ -97,7 +102,9 @@ function planUpgrade({ options, nodes, own }: ReleaseFacts, kept: string | null)
 function planWithoutUpgrade(facts: ReleaseFacts, kept: string | null): ReleasePlan {
   const { own, options } = facts;
   const releases = installedReleases(facts);
-  if (releases.length === 1 && releases[0] !== '') return planOf(keptRelease(facts), kept, own);
+  const [only = ''] = releases.length === 1 ? releases : [];
+  const mayKeep = only !== '' && (options.restore === null || levelOf(only) >= FLOOR_LEVEL);
+  if (mayKeep) return planOf(keptRelease(facts), kept, own);
   const plan = planUpgrade(facts, kept);
   if (releases.length === 0) return plan;
   // A disaster may strike during an upgrade, and the restore must not wait for its end.

@@ -1,7 +1,7 @@
 // Finds out what each host has, before a run decides anything. The data is read over ssh, so the
 // result does not depend on a quorum, a certificate or a running store.
 
-import { keysIn } from '../../diagnostics/cluster-view.js';
+import { keysIn, numberIn } from '../../diagnostics/cluster-view.js';
 import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import { isTimeout } from '../admin/session.js';
@@ -35,7 +35,10 @@ export interface HostFindings {
 
 export interface StoreFindings {
   readonly isServing: boolean;
+  readonly version: string;
   readonly cluster: string;
+  /** The cluster's feature level, as far as this member has caught up. */
+  readonly level: number;
   readonly keys: number;
   /** It has keys. For a restore, the bookkeeping of mail nodes does not count. */
   readonly hasData: boolean;
@@ -98,14 +101,15 @@ async function askStore(
   await waitOut(context, folder.id, isRunning ? settleMsOf(context) : 0, async () => {
     const status = await context.cluster.statusOrError(folder);
     if (status instanceof Error) return isTimeout(status) ? status.message : '';
-    const { unready, info } = status;
+    const { version, unready, info } = status;
     const cluster = info.get('raft_cluster_id') ?? '';
     const isServing = unready === '';
     const keys = keysIn(info);
     const mayBeReplaced = isServing && context.options.restore !== null;
     const isUnused =
       keys === 0 || (mayBeReplaced && (await context.cluster.hasOnlyBookkeeping(folder, info)));
-    store = { isServing, cluster, keys, hasData: !isUnused };
+    const level = numberIn(info, 'raft_feature_level');
+    store = { isServing, version, cluster, level, keys, hasData: !isUnused };
     return '';
   });
   return store;

@@ -17,6 +17,7 @@ import {
   shardsOf,
 } from './inventory.js';
 import { InventoryEdits, type NewHosts } from './inventory-edits.js';
+import { stageMigration } from './migration.js';
 import { configNameOf, NodeConfig } from './node-config.js';
 import { type NewBackupOptions, NodeFiles } from './node-files.js';
 import { type NodeRecord, readNodeRecords, stageNodeRecords } from './node-records.js';
@@ -56,6 +57,15 @@ const stateSchema = z.object({
 });
 type State = z.infer<typeof stateSchema>;
 
+function readState(directory: DeploymentDirectory): State {
+  const text = directory.read(STATE_FILE);
+  try {
+    return stateSchema.parse(JSON.parse(text));
+  } catch {
+    throw new CliError(`${directory.path}/${STATE_FILE} is damaged; restore it from a copy`);
+  }
+}
+
 /** Methods only stage their changes; the caller commits the directory. They throw CliError. */
 export class Deployment {
   readonly #directory: DeploymentDirectory;
@@ -91,7 +101,8 @@ export class Deployment {
     directory.stage('.gitignore', '*\n');
     directory.stage('private/ca.pem', ca.cert);
     directory.stage('private/ca.key', ca.key);
-    deployment.#stageScript();
+    directory.stage('deploy.sh', deployScript(packagePath('bin/helios-cli')));
+    stageNodeRecords(directory, []);
     directory.stage(LISTS_SECRET_FILE, `${newSecret()}\n`);
     await deployment.add(additions);
     const stores = deployment.logins.filter(isStoreNode);
@@ -103,12 +114,9 @@ export class Deployment {
     if (!directory.has(STATE_FILE)) {
       throw new CliError(`${directory.path} was not written by "helios-cli init"; check --dir`);
     }
-    const text = directory.read(STATE_FILE);
-    try {
-      return new Deployment(directory, stateSchema.parse(JSON.parse(text)));
-    } catch {
-      throw new CliError(`${directory.path}/${STATE_FILE} is damaged; restore it from a copy`);
-    }
+    const state = readState(directory);
+    stageMigration(directory, state.folders);
+    return new Deployment(directory, state);
   }
 
   /**
@@ -127,8 +135,8 @@ export class Deployment {
   }
 
   /**
-   * A warning for each node without a folder. Up to 0.6.0, operators retired a node by deleting its
-   * folder. That can also be an accident, so no command touches the node's host or its membership.
+   * A warning for each node without a folder. That can be an accident, so no command touches the
+   * node's host or its membership.
    */
   get skippedNodes(): string[] {
     return this.#recorded('listed')
@@ -146,7 +154,7 @@ export class Deployment {
 
   /** Every node that the deployment has had. */
   get records(): NodeRecord[] {
-    return readNodeRecords(this.#directory, this.#state.folders);
+    return readNodeRecords(this.#directory);
   }
 
   identityOf(id: string): string {
@@ -159,22 +167,6 @@ export class Deployment {
       node.id === id ? { ...node, state: 'retired' } : node;
     stageNodeRecords(this.#directory, this.records.map(retire));
     this.#directory.stageRemoval(id);
-  }
-
-  /** Replaces the deploy.sh of version 0.5.0, which verifies nothing. Returns lines to print. */
-  upgradeScript(): string[] {
-    const directory = this.#directory;
-    const script = directory.has('deploy.sh') ? directory.read('deploy.sh') : '';
-    if (!script.includes('install.sh')) return [];
-    directory.stage('deploy-0.5.0.sh', script);
-    this.#stageScript();
-    return [
-      'deploy.sh now runs "helios-cli deploy", which also upgrades the hosts to this version.',
-    ];
-  }
-
-  #stageScript(): void {
-    this.#directory.stage('deploy.sh', deployScript(packagePath('bin/helios-cli')));
   }
 
   /** The shards that have served clients after a deployment from this directory. */
@@ -235,7 +227,7 @@ export class Deployment {
     return this.#editInventory((edits) => edits.remove(names));
   }
 
-  /** Applies the operator's edits of the inventory, or writes it for an older directory. */
+  /** Applies the operator's edits of the inventory. */
   update(): Promise<string[]> {
     return this.#editInventory(() => {});
   }
@@ -305,11 +297,8 @@ export class Deployment {
   }
 
   #readInventory(): Inventory {
-    if (this.#directory.has(INVENTORY_FILE))
-      return new Inventory(this.#directory.read(INVENTORY_FILE));
-    const inventory = new Inventory();
-    for (const node of this.#recorded('listed')) inventory.add(node);
-    return inventory;
+    const isNew = !this.#directory.has(INVENTORY_FILE);
+    return isNew ? new Inventory() : new Inventory(this.#directory.read(INVENTORY_FILE));
   }
 
   #recorded(wanted: NodeRecord['state']): NodeLogin[] {
@@ -357,7 +346,6 @@ export class Deployment {
       ...records.filter(({ state }) => state === 'retired'),
     ]);
     this.#stageState();
-    for (const { id } of before) directory.stageRemoval(`${id}/host`);
     return lines;
   }
 

@@ -42,16 +42,20 @@ export class DeploymentDirectory {
     return this.#staged.get(name) ?? withCliError(() => readFileSync(join(this.path, name)));
   }
 
-  /** The files in a folder and below it. Follows links. */
-  filesIn(folder: string): string[] {
+  /** The files in a folder and below it, as they will be after commit(). Follows links. */
+  filesIn(folder: string, isWanted = (_name: string) => true): string[] {
     const below = (name: string): string[] => {
       const path = join(this.path, name);
       if (!statSync(path).isDirectory()) return [name];
-      return readdirSync(path).flatMap((child) => below(`${name}/${child}`));
+      return readdirSync(path)
+        .filter(isWanted)
+        .flatMap((child) => below(`${name}/${child}`));
     };
     const staged = [...this.#staged.keys()].filter((name) => name.startsWith(`${folder}/`));
     const stored = existsSync(join(this.path, folder)) ? withCliError(() => below(folder)) : [];
-    return [...new Set([...stored, ...staged])];
+    const isRemoved = (name: string): boolean =>
+      [...this.#removals].some((removed) => `${name}/`.startsWith(`${removed}/`));
+    return [...new Set([...stored, ...staged])].filter((name) => !isRemoved(name));
   }
 
   stage(name: string, contents: string | Buffer): void {

@@ -2,13 +2,11 @@
 // from the inventory tells which files must change, and which nodes `deploy` must remove.
 
 import { z } from 'zod';
-import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { CliError } from '../admin/errors.js';
 import type { DeploymentDirectory } from './directory.js';
-import { type InventoryNode, NODE_ROLES, parseLogin } from './inventory.js';
-import { configNameOf, NodeConfig } from './node-config.js';
+import { type InventoryNode, NODE_ROLES } from './inventory.js';
 
-const RECORDS_FILE = 'private/nodes.json';
+export const RECORDS_FILE = 'private/nodes.json';
 
 export interface NodeRecord extends InventoryNode {
   /** A node is `leaving` from its removal in the inventory until a deployment has retired it. */
@@ -29,12 +27,8 @@ const recordsSchema = z.array(
   }),
 );
 
-/** `folders` has the names of the folders that `init` has generated. Throws CliError. */
-export function readNodeRecords(
-  directory: DeploymentDirectory,
-  folders: readonly string[],
-): NodeRecord[] {
-  if (!directory.has(RECORDS_FILE)) return recordsOfHostFiles(directory, folders);
+/** Throws CliError. */
+export function readNodeRecords(directory: DeploymentDirectory): NodeRecord[] {
   const text = directory.read(RECORDS_FILE);
   try {
     return recordsSchema.parse(JSON.parse(text));
@@ -48,34 +42,4 @@ export function stageNodeRecords(
   records: readonly NodeRecord[],
 ): void {
   directory.stage(RECORDS_FILE, `${JSON.stringify(records, null, 2)}\n`);
-}
-
-/**
- * Before version 0.7.0, each folder named its host, and deleting the folder retired the node. Nodes
- * whose peer lists overlap form a shard.
- */
-function recordsOfHostFiles(
-  directory: DeploymentDirectory,
-  folders: readonly string[],
-): NodeRecord[] {
-  const ids = (kind: string): string[] =>
-    folders.filter((id) => id.startsWith(kind) && directory.has(id));
-  const loginOf = (id: string) => parseLogin(directory.read(`${id}/host`).trim());
-  const shards: Set<string>[] = [];
-  const stores = ids('node-').map((id): NodeRecord => {
-    const settings = directory.has(configNameOf(id))
-      ? new NodeConfig(directory, id).settings
-      : null;
-    const peers = settings?.value(atlasSettings.raftPeers).map((peer) => peer.id) ?? [];
-    const names = [id, ...peers];
-    let at = peers.length === 0 ? 0 : shards.findIndex((set) => names.some((it) => set.has(it)));
-    if (at < 0) at = shards.length;
-    shards[at] = new Set([...(shards[at] ?? []), ...names]);
-    const role = settings?.value(atlasSettings.raftRole) ?? 'voter';
-    return { id, ...loginOf(id), role, shard: at + 1, state: 'listed' };
-  });
-  const mail = ids('mail-').map(
-    (id): NodeRecord => ({ id, ...loginOf(id), role: 'mail', shard: 0, state: 'listed' }),
-  );
-  return [...stores, ...mail];
 }

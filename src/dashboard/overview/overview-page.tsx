@@ -20,7 +20,7 @@ export function OverviewPage() {
     <>
       {overview?.cluster.health === 'no_quorum' && <MinorityNotice overview={overview} />}
       <Loaded from={session.diagnosis}>
-        {({ shards, mail = null }) => (
+        {({ shards, mail }) => (
           <>
             <Headlines shards={shards} mail={mail} />
             <div class="columns">
@@ -73,7 +73,7 @@ function Headlines({ shards, mail }: ClusterDiagnosis) {
   );
 }
 
-function Findings({ shards }: ClusterDiagnosis) {
+function Findings({ shards }: Pick<ClusterDiagnosis, 'shards'>) {
   const all = shards
     .flatMap(({ id, findings }) => findings.map((finding) => ({ ...finding, shard: id })))
     .sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));

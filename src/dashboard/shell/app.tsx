@@ -93,7 +93,7 @@ export function App({ views }: { views: readonly DashboardView[] }) {
   );
 }
 
-/** Keeps the navigation usable if a view fails, for example on a reply from an older node. */
+/** Keeps the navigation usable if a view fails. */
 function Content({ view: { Page } }: { view: DashboardView }) {
   const [error, retry] = useErrorBoundary(reportError);
   if (!error) return <Page />;

@@ -11,13 +11,7 @@ export interface PageUrl {
 }
 
 export function parseUrl({ hash, pathname }: { hash: string; pathname: string }): PageUrl {
-  const fragment = hash
-    // Links from versions before 0.5.0.
-    .replace(/^#queue=/, '#/jobs?queue=')
-    // Before 0.6.0, the Mail view opened on the queue.
-    .replace(/^#\/mail\/?\?/, '#/mail/queue?')
-    .replace(/^#\/mail\/?$/, '#/mail/history');
-  const [, view, section = '', query] = /^#\/(\w+)\/?(\w*)\??(.*)$/.exec(fragment) ?? [];
+  const [, view, section = '', query] = /^#\/(\w+)\/?(\w*)\??(.*)$/.exec(hash) ?? [];
   return {
     view: view ?? (pathname.endsWith('/cluster') ? 'cluster' : 'overview'),
     section,

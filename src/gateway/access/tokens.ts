@@ -4,12 +4,11 @@
 //
 // A token is revoked on logout, and when its user is deleted, disabled or given a new password.
 
-import { REVOKED_LOGINS_LEVEL } from '../../base/feature-levels.js';
 import type { Entropy } from '../../platform/entropy.js';
 import type { User } from '../../store/machine/acl/users.js';
-import { confirmPasswordCommand, endLoginCommand } from '../../store/server/acl/user-writes.js';
+import { endLoginCommand } from '../../store/server/acl/user-writes.js';
 import type { Server } from '../../store/server/server.js';
-import { write, writeCommon } from '../group-calls.js';
+import { writeCommon } from '../group-calls.js';
 
 /** Signs with this member's key. Implemented by PeerNet. */
 export interface Signer {
@@ -89,19 +88,9 @@ export class Tokens {
     return user.endedLogins.has(token.id, token.generation) ? null : user;
   }
 
-  /**
-   * Revokes a token on all nodes. Below REVOKED_LOGINS_LEVEL this sets the password again, which
-   * revokes all of the user's tokens. Rejects with a ReplyError if the write fails.
-   */
-  async revoke({ user: number, name, id, expires }: Token): Promise<void> {
-    const { access, group } = this.#server;
-    const { users } = access;
-    if (users.level >= REVOKED_LOGINS_LEVEL) {
-      return writeCommon(this.#server, endLoginCommand(number, id, expires));
-    }
-    const [hash] = users.find(name)?.rules.passwords ?? [];
-    // Revocation is pointless for a user without a password.
-    if (hash !== undefined) await write(group, confirmPasswordCommand(name, hash));
+  /** Revokes a token on all nodes. Rejects with a ReplyError if the write fails. */
+  revoke({ user, id, expires }: Token): Promise<void> {
+    return writeCommon(this.#server, endLoginCommand(user, id, expires));
   }
 
   #isMember(key: string): boolean {

@@ -47,8 +47,7 @@ export interface DiagnosedShard {
   readonly backup: {
     readonly age_seconds: number | null;
     readonly overdue: boolean;
-    /** Missing before version 0.8.0. */
-    readonly is_restorable?: boolean;
+    readonly is_restorable: boolean;
   } | null;
   readonly members: readonly DiagnosedMember[];
   readonly findings: readonly ApiFinding[];
@@ -59,8 +58,8 @@ export interface MailQueueFigures {
   readonly messages: number;
   readonly deferred: number;
   readonly held: number;
-  /** Those that have waited for over an hour, without held mail. Missing before version 0.10.0. */
-  readonly old?: number;
+  /** Those that have waited for over an hour, without held mail. */
+  readonly old: number;
   readonly nodes: number;
   /** The mail nodes that are in service. */
   readonly active_nodes: number;
@@ -69,6 +68,6 @@ export interface MailQueueFigures {
 export interface ClusterDiagnosis {
   /** The shard of the answering node comes first, and has the findings about mail and slots. */
   readonly shards: readonly DiagnosedShard[];
-  /** Null without mail, or if the queue cannot be read. Missing before version 0.8.0. */
-  readonly mail?: MailQueueFigures | null;
+  /** Null without mail, or if the queue cannot be read. */
+  readonly mail: MailQueueFigures | null;
 }

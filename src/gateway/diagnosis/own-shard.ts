@@ -2,10 +2,8 @@
 // requests their INFO over the Raft links.
 
 import { reasonOf } from '../../base/errors.js';
-import type { InfoName } from '../../base/info-names.js';
 import { infoOf, type MemberView, peerFields } from '../../diagnostics/cluster-view.js';
 import { listedMember, withInfo } from '../../diagnostics/member-views.js';
-import type { MemberReport } from '../../store/server/info/report.js';
 import { INFO_REPORT } from '../../store/server/info/sections.js';
 import type { Server } from '../../store/server/server.js';
 import { RefusedError } from '../../store/server/sharding/link.js';
@@ -25,15 +23,9 @@ export async function pollOwnMembers(
   return Promise.all(
     members.map((member) => {
       const text = reports.get(member.id);
-      if (!text) return probeClientPort(server, member);
-      if (!text.startsWith('{')) return withInfo(member, infoOf(text), sentAt, receivedAt);
-      // Members before 0.5.0 send their status report instead.
-      const { state, term, disk } = JSON.parse(text) as MemberReport;
-      return withPartialInfo(server, member, {
-        raft_state: state,
-        raft_term: String(term),
-        helios_disk_full: disk.full ? '1' : '0',
-      });
+      return text
+        ? withInfo(member, infoOf(text), sentAt, receivedAt)
+        : probeClientPort(server, member);
     }),
   );
 }
@@ -50,18 +42,14 @@ async function probeClientPort(server: Server, member: MemberView): Promise<Memb
   } catch (error) {
     if (!(error instanceof RefusedError)) return { ...member, problem: reasonOf(error) };
     if (member.isConnected) return { ...member, problem: 'no answer on the Raft link' };
-    return withPartialInfo(server, member, {});
+    return withVersionOnly(server, member);
   } finally {
     link.close();
   }
 }
 
-function withPartialInfo(
-  { group }: Server,
-  member: MemberView,
-  fields: Readonly<Partial<Record<InfoName, string>>>,
-): MemberView {
-  const info = new Map(Object.entries(fields));
+function withVersionOnly({ group }: Server, member: MemberView): MemberView {
+  const info = new Map<string, string>();
   const version = group.membership().members.find(({ id }) => id === member.id)?.program;
   if (version) info.set('helios_version', version);
   return { ...member, info, clockError: Number.POSITIVE_INFINITY };

@@ -74,7 +74,6 @@ export async function pollCluster(server: Server, askSelf: AskMember): Promise<P
 }
 
 async function checkStatus(ask: AskMember): Promise<Finding[]> {
-  // Shards before 0.4.0 lack this command.
   const [text = ''] = await ask('GROUPS', 'STATUS').catch(() => []);
   return shardStatusFindings(text.split('\n').map(peerFields));
 }

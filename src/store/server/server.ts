@@ -109,15 +109,10 @@ export interface Server {
   onCommand: ((client: Client, args: readonly string[]) => void) | null;
   /**
    * Called when an administrative command is answered, with its arguments without secrets; null
-   * while nobody listens. `since` is the feature level from which the action is replicated.
+   * while nobody listens.
    */
   onAction:
-    | ((
-        client: Pick<Client, 'user' | 'remote'>,
-        args: readonly string[],
-        reply: Reply,
-        since?: number,
-      ) => void)
+    | ((client: Pick<Client, 'user' | 'remote'>, args: readonly string[], reply: Reply) => void)
     | null;
   /**
    * Handles a blocking command, and answers it with `Client.resolve`. If null, commands never

@@ -1,4 +1,4 @@
-// The part of the deployment drill (npm run tool -- deploy) that takes a cluster of 0.6.0 through
+// The part of the deployment drill (npm run tool -- deploy) that takes a cluster of 0.11.0 through
 // an upgrade, a rollback and a final upgrade. Each step runs under load, and is interrupted first.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -8,6 +8,7 @@ import {
   CAN_RUN_SITE,
   DEPLOY_PAGE,
   MAIL_HOST,
+  PRIVILEGED_PORT,
   ProductionSite,
   STORE_HOSTS,
 } from './production-site.js';
@@ -26,11 +27,10 @@ async function expectOnStores(field: RegExp): Promise<void> {
     expect(await site.run(`helios-cli --host ${host} call INFO`)).toMatch(field);
 }
 
-/** Adds a setting that 0.6.0 does not know, and a route to a server that refuses to relay. */
-async function addMailSettings(): Promise<void> {
+/** Adds a route to a server that refuses to relay. */
+async function addRefusingRoute(): Promise<void> {
   const file = 'helios-deploy/mail-1/etc/smtp.yaml';
   const route = `{ domain: reject.example.net, host: "${MAIL_HOST}:25" }`;
-  await site.run(`sed -i 's/^store:/&\\n  learn_members: false/' ${file}`);
   await site.run(`sed -i 's/^next_hop: {/& routes: [${route}],/' ${file}`);
 }
 
@@ -44,12 +44,21 @@ async function failOneMessage(): Promise<void> {
   await site.until('helios-cli queue --state failed', /can be resent/);
 }
 
+/** A failed start reverts the program, because the upgrade holds the feature level down. */
+async function failUpgrade(): Promise<void> {
+  await site.withEdits(async () => {
+    await site.setOnStores({ metrics_port: PRIVILEGED_PORT });
+    await site.deploy(4, 'node-3');
+  });
+  await site.until('helios-cli --host 10.0.0.3 call INFO server', /helios_version:0\.11\.0/);
+}
+
 export function testLifecycle(): void {
-  const canRun = CAN_RUN_SITE && hasRelease('0.6.0');
-  describe.skipIf(!canRun)('the life cycle of a cluster of 0.6.0', { timeout: TIMEOUT_MS }, () => {
+  const canRun = CAN_RUN_SITE && hasRelease('0.11.0');
+  describe.skipIf(!canRun)('the life cycle of a cluster of 0.11.0', { timeout: TIMEOUT_MS }, () => {
     beforeAll(async () => {
       site = new ProductionSite();
-      await site.installRelease('0.6.0');
+      await site.installRelease('0.11.0');
     }, TIMEOUT_MS);
     afterEach(async ({ task }) => {
       if (task.result?.state === 'fail') process.stderr.write(await site.logs());
@@ -61,19 +70,25 @@ export function testLifecycle(): void {
 }
 
 function testUpgrades(): void {
-  it('upgrades, and stays at the feature level of 0.6.0', async () => {
+  it('upgrades, and stays at the feature level of 0.11.0', async () => {
     await site.underLoad(async () => {
-      await interruptAt(['copying', 'backing up', ...RESTARTS]);
+      await interruptAt(['copying', 'backing up']);
+      await failUpgrade();
+      await interruptAt(RESTARTS);
       expect(await site.runSection(DEPLOY_PAGE, 'Upgrade')).toContain('The upgrade is not final');
     });
-    await expectOnStores(/helios_version:0\.11\..*raft_feature_level:6\b/s);
+    await expectOnStores(/helios_version:0\.12\..*raft_feature_level:10\b/s);
     await site.until('helios-cli doctor', /the upgrade is not final/);
+    const backup = '$(ls -d hosts/*/var/backups/helios/before-* | head -n 1)';
+    expect(await site.run(`old/bin/helios-cli backup verify --from ${backup}`)).toContain(
+      'is intact',
+    );
   });
 
   it('rolls back with the writes, snapshots, passwords and mail of the new version', async () => {
     await site.underLoad(async () => {
       const oldUrl = /valkeys:[^"]+/.exec(await site.run('cat $HELIOS_PROFILE'))![0];
-      await addMailSettings();
+      await addRefusingRoute();
       await site.runSection(DEPLOY_PAGE, 'Rotate the passwords');
       await failOneMessage();
       for (const host of STORE_HOSTS) await site.run(`helios-cli --host ${host} call SAVE`);
@@ -81,11 +96,10 @@ function testUpgrades(): void {
       expect(await site.run('old/bin/helios-cli backup verify --from held')).toContain('is intact');
       await interruptAt(['backing up', ...RESTARTS], '--rollback');
       const output = await site.runSection(DEPLOY_PAGE, 'Roll back');
-      expect(output).toMatch(/mail-1: leaving out store.learn_members/);
-      expect(output).toMatch(/cannot resend .* kept failed mail.*verified Helios 0.6.0\S* on 4/s);
+      expect(output).toMatch(/verified Helios 0.11.0\S* on 4/s);
       await site.until(`helios-cli --url ${oldUrl} get a`, /rejected the username or password/);
     });
-    await expectOnStores(/helios_version:0\.6\.0/);
+    await expectOnStores(/helios_version:0\.11\.0/);
     await site.healthy();
     expect(await site.deploy(1, '--finalize')).toContain('Deploy without --finalize first');
   });
@@ -98,9 +112,9 @@ function testUpgrades(): void {
       await interruptAt(['node-.: reloading', 'verifying'], '--finalize');
       expect(await site.runSection(DEPLOY_PAGE, 'Finalize')).toContain('The upgrade is final');
     });
-    await expectOnStores(/raft_feature_level:10\b/);
+    await expectOnStores(/raft_feature_level:11\b/);
     await site.healthy();
-    await site.run('! ls -d hosts/*/opt/helios/releases/0.6.*');
+    await site.run('! ls -d hosts/*/opt/helios/releases/0.11.*');
     expect(await site.deploy(1, '--rollback')).toContain('the hosts have no previous release');
   });
 }

@@ -118,9 +118,6 @@ export class ProductionSite {
   async installRelease(release: Release): Promise<void> {
     await this.run(`mkdir old && mount --rbind ${quote(releaseDirectory(release))} old`);
     await this.boot();
-    // This version expects that npm has installed it on the hosts.
-    for (const host of release === '0.5.0' ? [...STORE_HOSTS, MAIL_HOST] : [])
-      await this.on(host, `ln -s ${this.directory}/old/bin/helios-* /usr/local/bin/`);
     await this.run(`old/bin/helios-cli init ${STORE_HOSTS} --mail ${MAIL_HOST} --client shop`);
     this.configure();
     await this.run('PATH=$PWD/old/bin:$PATH helios-deploy/deploy.sh');

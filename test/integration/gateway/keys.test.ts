@@ -360,10 +360,4 @@ describe('activity', () => {
     expect(missing.join()).toContain('node-1 is busy');
     await eventually('sampling stops', () => !profiler.isActive);
   });
-
-  it('names members that run an older version', async () => {
-    gateway.group.reports.own = () => '{"state":"leader"}';
-    const { missing } = await get<SlowlogReport>('/v1/activity/slowlog');
-    expect(missing).toContain('node-1 runs an older version');
-  });
 });

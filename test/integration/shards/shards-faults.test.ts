@@ -104,6 +104,7 @@ it('all shards forget a removed shard, whichever shard gets the request', async 
 it('a migration that does not fit is cancelled with the reason, before it fills the target', async () => {
   const small = await nodes.start('small', {}, ['-memory-capacity=8mb']);
   await at(first, 'shards', 'add', addressOf(small));
+  await move('16000-16199', first);
   const key = keyIn(16_000, 16_099);
   await call(first, ['SET', key, 'x'.repeat(10 * 2 ** 20)]);
   const { error } = await move('16000-16099', small);

@@ -92,7 +92,7 @@ function infoOf(site: ModelSite, node: ModelDaemon): string {
     raft_standing: data === null ? 'new' : 'admitted',
     raft_state: leader === node ? 'Leader' : 'Follower',
     raft_leader: leader?.id ?? '',
-    raft_behind: Number(Date.now() < node.caughtUpAt),
+    raft_conditions: Date.now() < node.caughtUpAt ? 'behind' : '',
     raft_timeline: '',
     raft_feature_level: cluster?.level ?? 0,
     db0: `keys=${site.heartbeats.size}`,

@@ -26,7 +26,7 @@ export type ConfigFault =
   | 'finds no leader'
   | 'keeps its users';
 
-const { metricsPort, tlsPort, dataDir, raftNodeId, raftPeers, maxFeatureLevel } = atlasSettings;
+const { metricsPort, tlsPort, dataDir, raftNodeId, raftPeers } = atlasSettings;
 const parsed = new Map<string, NodeSettings>();
 let lastPid = 1;
 
@@ -70,7 +70,7 @@ export class ModelDaemon {
   }
 
   get offeredLevel(): number {
-    return this.settings.given(maxFeatureLevel) ?? featureLevelOf(this.version)!;
+    return Math.min(this.settings.levelCap, featureLevelOf(this.version)!);
   }
 
   has(fault: ConfigFault): boolean {

@@ -4,6 +4,7 @@ import { describe } from 'vitest';
 import { testBackups, testRestores } from './scenarios/backups.js';
 import { testHostFiles, testLifecycle } from './scenarios/lifecycle.js';
 import { testMembers, testShards } from './scenarios/members.js';
+import { testOldReleases } from './scenarios/old-releases.js';
 import { testRefusals } from './scenarios/refusals.js';
 import { testRollouts, testSettings, testUpgrades } from './scenarios/rollouts.js';
 import { testRepeatedRestores, testSequences } from './scenarios/sequences.js';
@@ -15,6 +16,7 @@ describe('deploy', () => {
   describe('in a rollout', testRollouts);
   describe('with replicated settings', testSettings);
   describe('in an upgrade', testUpgrades);
+  describe('hosts below the floor', testOldReleases);
   describe('with other members', testMembers);
   describe('with shards', testShards);
   describe('with backups', testBackups);

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { startSink } from '../../e2e/smtp/next-hop.js';
 import { hasPrograms } from '../../harness/programs.js';
-import { builtRelease } from '../../harness/releases.js';
+import { builtRelease, PREVIOUS_RELEASE } from '../../harness/releases.js';
 import { type RunEnvironment, runIsolated } from '../chaos/isolated-program.js';
 import { ControlPlane, PROGRAMS } from './control-plane.js';
 import { credentialsDrill } from './credentials-drill.js';
@@ -13,11 +13,12 @@ import { BRIDGE_ADDRESS, Emulator } from './emulator.js';
 import { examplesDrill, templateDrill } from './manifests-drill.js';
 import { scalingDrill } from './scaling-drill.js';
 import { Site } from './site.js';
-import { PREVIOUS_RELEASE, repairDrill, upgradeDrill } from './upgrade-drill.js';
+import { outageDrill, repairDrill, upgradeDrill } from './upgrade-drill.js';
 
 const DRILLS = new Map([
   ['scaling', scalingDrill],
   ['upgrade', upgradeDrill],
+  ['outage', outageDrill],
   ['repair', repairDrill],
   ['credentials', credentialsDrill],
   ['examples', examplesDrill],
@@ -63,10 +64,7 @@ await runIsolated<Options>({
   file: fileURLToPath(import.meta.url),
   usage: `npm run tool -- kubernetes [--keep] [--only ${[...DRILLS.keys()]}]`,
   parse,
-  prepare({ drills }) {
-    if (drills.includes('examples')) builtRelease('0.5.0');
-    if (drills.includes('upgrade') || drills.includes('repair')) builtRelease(PREVIOUS_RELEASE);
-  },
+  prepare: () => void builtRelease(PREVIOUS_RELEASE),
   argumentsOf: (_options, args) => args,
   title: () => 'Kubernetes: a real control plane, with pods as processes',
   // All processes exit with the namespaces.

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Sink } from '../../e2e/smtp/next-hop.js';
-import { releaseDirectory } from '../../harness/releases.js';
+import { PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { BRIDGE_ADDRESS } from './emulator.js';
 import { Load, MAIL_VALUES } from './load.js';
@@ -17,17 +17,16 @@ const SECRET = { password: LOGIN.password, 'cluster-secret': 'a secret of this r
 
 export async function examplesDrill(site: Site, sink: Sink): Promise<void> {
   await site.writeSecret('helios', SECRET);
-  await applyExamples(site, releaseDirectory('0.5.0'), releasedImage('0.5.0'));
+  await applyExamples(site, releaseDirectory(PREVIOUS_RELEASE), releasedImage(PREVIOUS_RELEASE));
   const load = new Load(site, sink, LOGIN);
-  assert.match(await relayFromLoopback(site), /250/);
-  await load.check('the manifests and programs of 0.5.0');
+  await load.check(`the manifests and programs of ${PREVIOUS_RELEASE}`);
 
   await applyExamples(site, REPOSITORY, 'helios:latest');
   await site.settle(3);
   assert.match(await relayFromLoopback(site), /Relay access denied/);
   const probe = await site.pod('helios-smtp').exec('curl', '-fsS', 'http://[::1]:8080/readyz');
   assert.equal(probe.code, 0, probe.output);
-  await load.check('the examples apply over them, close the relay, and answer probes over IPv6');
+  await load.check('the examples apply over them, refuse to relay, and answer probes over IPv6');
 
   const peers = [0, 1, 2, 3].map((at) => `helios-${at}:helios-${at}.helios-members:7000`);
   await site.kubectl('scale statefulset/helios --replicas=4');

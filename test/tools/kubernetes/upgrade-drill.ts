@@ -1,21 +1,22 @@
-// Upgrades: one from the previous release that is rolled back, and one that repairs a broken pod.
+// Upgrades: one from the previous release that is rolled back, one that needs an outage, and one
+// that repairs a broken pod.
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import type { Sink } from '../../e2e/smtp/next-hop.js';
-import { releaseDirectory } from '../../harness/releases.js';
+import { PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { TOLERATED_TAINT } from './emulator.js';
 import { Load, MAIL_VALUES } from './load.js';
 import { releasedImage } from './sandbox.js';
 import { type Site, slowly } from './site.js';
 
-export const PREVIOUS_RELEASE = '0.6.0';
-const PREVIOUS_LEVEL = 6;
-
 const mail = { ...MAIL_VALUES, replicaCount: 1 };
 const [repository, tag] = releasedImage(PREVIOUS_RELEASE).split(':');
 const PREVIOUS = { mail, image: { repository, tag } };
-const CAPPED = { mail, maxFeatureLevel: PREVIOUS_LEVEL };
+const PREVIOUS_CHART = join(releaseDirectory(PREVIOUS_RELEASE), 'cluster-configs/helm');
+const BELOW_FLOOR = { ...PREVIOUS, maxFeatureLevel: FLOOR_LEVEL - 1 };
+const CAPPED = { mail, maxFeatureLevel: FLOOR_LEVEL };
 const REPAIR = {
   tolerations: [{ key: TOLERATED_TAINT, operator: 'Exists' }],
   // Other drills cover this check, and the broken pod falls behind while it runs.
@@ -23,8 +24,11 @@ const REPAIR = {
 };
 
 export async function upgradeDrill(site: Site, sink: Sink): Promise<void> {
-  const previousChart = join(releaseDirectory(PREVIOUS_RELEASE), 'cluster-configs/helm');
-  await site.helm('install --wait', PREVIOUS, previousChart);
+  await site.helm('install --wait', BELOW_FLOOR, PREVIOUS_CHART);
+  await site.settle(3);
+  await assert.rejects(site.helm('upgrade', CAPPED), /pre-upgrade hooks failed/);
+  assert.match(site.pod('helios-rollout-check').log, /maxFeatureLevel=0 first/);
+  await site.helm('upgrade --wait', PREVIOUS, PREVIOUS_CHART);
   const load = new Load(site, sink, { username: '', password: await site.password(), tls: null });
   await site.settle(3);
   await load.check(`the chart and the programs of ${PREVIOUS_RELEASE}`);
@@ -42,6 +46,20 @@ export async function upgradeDrill(site: Site, sink: Sink): Promise<void> {
   await finish(site, load);
 }
 
+export async function outageDrill(site: Site): Promise<void> {
+  await site.helm('install --wait', BELOW_FLOOR, PREVIOUS_CHART);
+  await site.settle(3);
+  await site.cli('set', 'kept', 'yes');
+  await assert.rejects(site.helm('upgrade', { mail }), /pre-upgrade hooks failed/);
+  await site.kubectl(/kubectl (delete .*)/.exec(site.pod('helios-rollout-check').log)![1]!);
+  await site.helm('upgrade --wait', { mail });
+  await site.settle(3);
+  assert.equal(await site.cli('get', 'kept'), 'yes\n');
+  assert.ok(!storeImages(site).includes(releasedImage(PREVIOUS_RELEASE)));
+  console.log('a cluster below the floor is refused, and upgrades after the advised stop');
+  await site.helm('uninstall');
+}
+
 export async function repairDrill(site: Site, sink: Sink): Promise<void> {
   await site.helm('install --wait', CAPPED);
   const load = new Load(site, sink, { username: '', password: await site.password(), tls: null });
@@ -50,7 +68,7 @@ export async function repairDrill(site: Site, sink: Sink): Promise<void> {
 
   await slowly('the feature level rises', async () => {
     const info = await site.cli('call', 'INFO', 'raft');
-    return Number(/raft_feature_level:(\d+)/.exec(info)![1]) > PREVIOUS_LEVEL;
+    return Number(/raft_feature_level:(\d+)/.exec(info)![1]) > FLOOR_LEVEL;
   });
   await assert.rejects(
     site.helm('upgrade', { ...PREVIOUS, ...REPAIR }),

@@ -22,7 +22,7 @@ import { atlasSettings } from '../../../src/store/settings/atlas-settings.js';
 const MEMBER_STATES: Readonly<Record<string, Partial<MemberView>>> = {
   up: {},
   down: { isConnected: false },
-  loading: { info: new Map([['loading', '1']]) },
+  loading: { info: new Map([['raft_conditions', 'loading']]) },
   lagging: { lag: 3, lagSeconds: 5 },
   busy: { lag: 5_000, lagSeconds: 0.1 },
   joining: { role: 'learner' },
@@ -138,7 +138,7 @@ describe("a host's configuration", () => {
     ['atlas: { maxclients: 7, max_feature_level: 5 }', 5],
   ])('%j is capped at level %i', (yaml, level) => {
     const { settings } = withLevelCap(nodeWith(yaml), 6);
-    expect(settings.given(atlasSettings.maxFeatureLevel)).toBe(level);
+    expect(settings.levelCap).toBe(level);
     expect(settings.given(atlasSettings.maxclients)).toBe(7);
   });
 

@@ -12,7 +12,7 @@ import type {
 it.each([
   ['/', '', 'overview', '', {}],
   ['/helios/cluster', '', 'cluster', '', {}],
-  ['/cluster', '#queue=a%2Bb', 'jobs', '', { queue: 'a+b' }],
+  ['/cluster', '#/jobs?queue=a%2Bb', 'jobs', '', { queue: 'a+b' }],
   ['/', '#/jobs?queue=%', 'jobs', '', { queue: '%' }],
   [
     '/',
@@ -48,7 +48,7 @@ function shard(
     broken_links: [],
     resources: { ...idle, ...used },
   };
-  const backup = { age_seconds: 600, overdue: false };
+  const backup = { age_seconds: 600, overdue: false, is_restorable: true };
   return {
     id,
     slots: 1,
@@ -64,7 +64,11 @@ function shard(
 it('shows the worst shard in each figure', () => {
   const shards = [
     shard('a', { memory: 500, memory_limit: 900 }),
-    shard('b', { memory: 95 }, { backup: { age_seconds: 120, overdue: true } }),
+    shard(
+      'b',
+      { memory: 95 },
+      { backup: { age_seconds: 120, overdue: true, is_restorable: true } },
+    ),
     shard('c', { external: 85, external_limit: 100 }, { failure_tolerance: 0 }),
   ];
   expect(headlinesOf(shards).map(({ value, note, tone }) => [value, note, tone])).toEqual([
@@ -95,7 +99,7 @@ it.each([
 ])(
   'shows %i messages, %i deferred, with %i nodes',
   (messages, deferred, active, value, note, tone) => {
-    const queue = { messages, deferred, held: 0, nodes: 2, active_nodes: active };
+    const queue = { messages, deferred, held: 0, old: 0, nodes: 2, active_nodes: active };
     expect(mailHeadline(queue)).toMatchObject({ value, note, tone });
   },
 );
@@ -113,6 +117,7 @@ it('the status is green only if the members are well and all checks pass', () =>
       shard('a', {}),
       shard('b', {}, { findings: levels.map((level) => ({ ...finding, level })) }),
     ],
+    mail: null,
   });
   const well = { tone: 'good', text: 'Well.' } as const;
   expect(withFindings(well, found())).toEqual(well);

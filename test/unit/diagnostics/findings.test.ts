@@ -117,7 +117,7 @@ describe('findingsIn', () => {
 
   it.each([
     [
-      { raft_quarantined: 1, raft_quarantine_reason: 'digest of entry 7' },
+      { raft_conditions: 'quarantined', raft_quarantine_reason: 'digest of entry 7' },
       'problem b: its data differs from the others: digest of entry 7',
     ],
     [
@@ -163,7 +163,7 @@ describe('findingsIn', () => {
     [{ tls_certificate_days_left: 3 }, 'warning b: its certificate expires in 3 days'],
     [{ tls_certificate_days_left: -1 }, 'problem b: its certificate has expired'],
     [{ loading: 1 }, 'problem b: is starting, and refuses clients'],
-    [{ raft_behind: 1 }, 'problem b: is behind, and refuses clients'],
+    [{ raft_conditions: 'behind' }, 'problem b: is behind, and refuses clients'],
     [
       { raft_state: 'Leader', raft_clocks_ahead_ms: -7_200_000 },
       'warning b: the clock for key expiry is 2 h ahead of the system clocks',
@@ -192,8 +192,8 @@ describe('findingsIn', () => {
       'was stopped',
     ]);
     for (const unhealthy of [
-      member('c', { raft_behind: 1 }),
-      member('c', { helios_disk_stalled: 1 }),
+      member('c', { raft_conditions: 'behind' }),
+      member('c', { raft_conditions: 'disk-stalled', helios_disk_stalled: 1 }),
       { ...member('c', {}), info: null, lagSeconds: 5 },
     ]) {
       expect(summaryAndFindings(unhealthy).slice(0, 2)).toEqual([
@@ -352,14 +352,13 @@ it.each([
   ).toContain('cannot reach c');
 });
 
-it.each([{ raft_conditions: 'fenced' }, {}])(
-  'does not promise that a fenced member catches up: %j',
-  (info) => {
-    const fenced = { ...member('b', { ...info, raft_fenced: 1 }), lag: 5000, lagSeconds: 5 };
-    const members = [member('a', {}), fenced, member('c', {})];
-    const lag = findingsIn({ members, leader: 'a', term: 1, at: 0 }).find(
-      (it) => it.member === 'b',
-    );
-    expect(lag?.advice).toMatch(/^It cannot catch up/);
-  },
-);
+it('does not promise that a fenced member catches up', () => {
+  const fenced = {
+    ...member('b', { raft_conditions: 'fenced', raft_fenced: 1 }),
+    lag: 5000,
+    lagSeconds: 5,
+  };
+  const members = [member('a', {}), fenced, member('c', {})];
+  const lag = findingsIn({ members, leader: 'a', term: 1, at: 0 }).find((it) => it.member === 'b');
+  expect(lag?.advice).toMatch(/^It cannot catch up/);
+});

@@ -73,7 +73,7 @@ export async function openForChange(session: CliSession, given: ListFlags) {
   // Any store user can write heartbeats, so they alone must not prevent a revocation.
   if (isUnknown && !(await decryptsAnyRecord(sealed)))
     throw new CliError('no running mail node has this lists.secret; nothing was changed');
-  warnOfNodes(session, 'have an older version or lack this lists.secret', others);
+  warnOfNodes(session, 'lack this lists.secret', others);
   await markList(session, given, 'records');
   return { ...access, sealed, secretId };
 }

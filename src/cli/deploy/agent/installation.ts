@@ -31,7 +31,7 @@ import { unitText } from './systemd.js';
 
 export const RECORDS = '/var/lib/helios-deploy';
 export const ROOT_ONLY: FileAccess = { mode: 0o600, group: 0 };
-const HISTORY_PREFIX = '.installed-';
+export const HISTORY_PREFIX = '.installed-';
 
 type Checksums = Readonly<Record<string, string>>;
 
@@ -78,15 +78,6 @@ export function installedNode(service: ServiceName): InstalledNode | null {
   };
 }
 
-export function olderFiles({ identity, files }: InstalledNode): string[] {
-  const history = readText(`${CONFIG_DIRECTORY}/${HISTORY_PREFIX}${identity}`);
-  return Object.keys(files).filter((path) => {
-    // A change that was rolled back comes after the installed file.
-    const at = history.indexOf(checksumOf(files[path]!));
-    return at >= 0 && at < history.indexOf(checksumOf(readBase64(path) ?? ''));
-  });
-}
-
 export function isConfigFile(path: string): boolean {
   return path.startsWith(`${CONFIG_DIRECTORY}/`);
 }
@@ -97,7 +88,7 @@ export function accessOf(path: string, serviceGroup: number): FileAccess {
 
 export class Installation {
   readonly #node: DesiredNode;
-  /** Lists the checksum of every file that this node has ever installed, as in version 0.5.0. */
+  /** Lists the checksum of every file that this node has ever installed. */
   readonly #historyFile: string;
   #record: InstallRecord;
 

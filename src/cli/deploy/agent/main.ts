@@ -27,7 +27,7 @@ import {
   listBackupOwners,
 } from './deletion.js';
 import { hostState, lock, noteClusters, saveRevision } from './host-state.js';
-import { olderFiles } from './installation.js';
+import { olderFiles } from './migration.js';
 import { NodeAgent } from './node-agent.js';
 import { packRelease } from './releases.js';
 import { findAccount } from './service-user.js';

@@ -21,6 +21,7 @@ import {
 import { ownerOf, prepareBackupDirectory } from './backup-directory.js';
 import { prepareDataDirectory } from './data-access.js';
 import { hasUnfinishedService, Installation, installedNode } from './installation.js';
+import { removeSharedDropIn } from './migration.js';
 import {
   installedVersion,
   linkOtherPrograms,
@@ -33,13 +34,7 @@ import {
 import { asServiceUser, createAccount, findAccount, takenUserIds } from './service-user.js';
 import { Staging } from './staging.js';
 import { outputOf, readBase64, runProgram } from './system.js';
-import {
-  recentLog,
-  removeSharedDropIn,
-  restartService,
-  serviceState,
-  systemdVersion,
-} from './systemd.js';
+import { recentLog, restartService, serviceState, systemdVersion } from './systemd.js';
 
 /** Programs that the agent needs, with the packages that contain them. */
 const REQUIRED_PROGRAMS = { systemctl: 'systemd', setpriv: 'util-linux', useradd: 'passwd' };

@@ -1,13 +1,11 @@
 // Reads and controls the units of a host.
 
-import { rmdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FileSet, SERVICES, type ServiceState, textIn, UNIT_DIRECTORY } from '../protocol.js';
-import { directivesOf, directiveValues, SHARED_DROP_INS } from '../units.js';
+import { type FileSet, type ServiceState, textIn, UNIT_DIRECTORY } from '../protocol.js';
 import { listDirectory, outputOf, readText, runProgram } from './system.js';
 
 const POLL_MS = 250;
-const UNIT_SEARCH_PATH = [
+export const UNIT_SEARCH_PATH = [
   UNIT_DIRECTORY,
   '/run/systemd/system',
   '/usr/local/lib/systemd/system',
@@ -67,33 +65,4 @@ export function unitText(service: string, replacements: FileSet = {}): string {
     path in replacements ? textIn(replacements, path) : readText(path);
   const main = UNIT_SEARCH_PATH.map((folder) => read(`${folder}/${service}.service`)).find(Boolean);
   return [main ?? '', ...[...new Set(dropIns)].sort().map(read)].join('\n');
-}
-
-/** Removes the drop-in of version 0.5.0, unless a unit relies on it. Returns warnings. */
-export async function removeSharedDropIn(): Promise<string[]> {
-  const folder = `${UNIT_DIRECTORY}/${SHARED_DROP_INS}`;
-  const file = `${folder}/common.conf`;
-  const shared = directivesOf(readText(file));
-  if (shared.length === 0) return [];
-  const units = UNIT_SEARCH_PATH.flatMap(listDirectory).flatMap(
-    (name) => /^(helios-.+)\.service$/.exec(name)?.[1] ?? [],
-  );
-  const ownUnits = [...SERVICES, 'helios-proxy', 'helios-policy'];
-  const dependents = [...new Set(units)].filter((service) => {
-    const text = unitText(service);
-    const needed = ownUnits.includes(service)
-      ? shared.map((line) => line.split('=')[0]!)
-      : ['User'];
-    return needed.some((name) => directiveValues(text, name).length === 0);
-  });
-  if (dependents.length > 0) {
-    return [
-      `kept ${file}, which overrides every helios-* unit, because these rely on it and might run ` +
-        `as root: ${dependents.join(', ')}. Copy its settings into them, and deploy again`,
-    ];
-  }
-  rmSync(file);
-  if (listDirectory(folder).length === 0) rmdirSync(folder);
-  await outputOf('systemctl', 'daemon-reload');
-  return [];
 }

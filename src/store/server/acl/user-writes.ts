@@ -25,11 +25,6 @@ export function endLoginCommand(user: number, id: string, expires: number): read
   return deleteUsersCommand([`login ${user} ${id} ${expires}`]);
 }
 
-/** Re-adds an existing password. The command fails if the password was removed meanwhile. */
-export function confirmPasswordCommand(name: string, hash: string): readonly string[] {
-  return setUserCommand(name, [`!${hash}`, `#${hash}`]);
-}
-
 /** Rules that make `hash` the only password, or set `nopass` if it is empty. */
 export function passwordRules(hash: string): readonly string[] {
   return ['resetpass', hash === '' ? 'nopass' : `#${hash}`];

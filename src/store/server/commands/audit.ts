@@ -33,7 +33,7 @@ function openActionsOf(server: Server): Map<Client, string> {
 }
 
 function record(server: Server, { user, remote }: Client, action: string, result: string): void {
-  server.onAction?.({ user, remote: `${remote} (reported)` }, [action], result, AUDIT_NOTE_LEVEL);
+  server.onAction?.({ user, remote: `${remote} (reported)` }, [action], result);
 }
 
 function auditNote(client: Client, args: readonly string[], server: Server): Reply {

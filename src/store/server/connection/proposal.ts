@@ -1,7 +1,6 @@
 // A client's pending write: one command or a transaction. It reserves a slot in the reply queue,
 // and fills the slot on completion.
 
-import { AUDIT_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { ReadObserver } from '../../machine/machine.js';
 import { Undecided } from '../../machine/sharding/slot-guard.js';
 import type { PendingWrite } from '../../replica/group.js';
@@ -137,7 +136,7 @@ function auditTimedOutScripts({ server: { access, executor, onAction } }: Sessio
   if (executor.scriptActions.length === 0) return;
   const unknown = { user: access.users.node, remote: '(timed-out client)' };
   for (const { words, reply } of executor.scriptActions.splice(0)) {
-    onAction?.(unknown, words, reply, AUDIT_LOG_LEVEL);
+    onAction?.(unknown, words, reply);
   }
 }
 
@@ -153,6 +152,6 @@ function auditWrite(
   // The HTTP API runs queue scripts as the node, and records the real caller itself.
   if (session.user === access.users.node) return;
   for (const action of actions.slice(0, ACTIONS_PER_WRITE_MAX)) {
-    onAction?.(session, action.words, action.reply, AUDIT_LOG_LEVEL);
+    onAction?.(session, action.words, action.reply);
   }
 }

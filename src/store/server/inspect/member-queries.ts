@@ -8,7 +8,7 @@ import { nodeClients, nodeLabel, nodeSlowlog } from './node-activity.js';
 import { type NodeProfile, PROFILE_MS_MAX, Profiler } from './profiler.js';
 import { Viewer } from './viewer.js';
 
-/** Starts both the request and the report. Older members reply with a status report instead. */
+/** Starts both the request and the report. */
 export const ACTIVITY_REPORT = 'activity ';
 const REPORT_TIMEOUT_MS = 2000;
 
@@ -53,7 +53,7 @@ export async function askMembers<T extends Topic>(
     const report = reports.get(id) ?? '';
     const node = nodeLabel(server, id);
     if (!report.startsWith(ACTIVITY_REPORT)) {
-      missing.push(`${node} ${report === '' ? 'did not answer' : 'runs an older version'}`);
+      missing.push(`${node} did not answer`);
       continue;
     }
     const answer = JSON.parse(report.slice(ACTIVITY_REPORT.length));

@@ -1,20 +1,9 @@
 // Changes to running nodes: their order, the quorum, rollbacks, settings and upgrades.
 
-import { expect, it, vi } from 'vitest';
-import { KeptMail } from '../../../../src/mail/queue/kept-mail.js';
+import { expect, it } from 'vitest';
 import { sampled } from '../../../harness/scale.js';
 import type { ConfigFault } from '../daemon.js';
-import {
-  NEW,
-  OLD,
-  ONE_HOST,
-  Operator,
-  OUTAGE,
-  RECIPIENT,
-  SINGLE,
-  THREE,
-  WITH_MAIL,
-} from '../operator.js';
+import { NEW, OLD, ONE_HOST, Operator, OUTAGE, SINGLE, THREE, WITH_MAIL } from '../operator.js';
 
 const DROP_IN = 'node-1/systemd/helios-atlasd.service.d/own.conf';
 const CONFIG = '/etc/helios/atlasd.yaml';
@@ -172,8 +161,8 @@ export function testRollouts(): void {
     await op.deploy('', 4, 'the reload failed: it has not reloaded');
     op.stop('A');
     op.site.onEvent = () => Object.assign(host.store!, { version: NEW });
-    await op.deploy('', 3, 'node-1: it runs Helios 0.9.0');
-    await op.deploy('--dry-run', 0, OUTAGE, 'node-1: would restart (Helios 0.8.0)');
+    await op.deploy('', 3, 'node-1: it runs Helios 0.12.0');
+    await op.deploy('--dry-run', 0, OUTAGE, 'node-1: would restart (Helios 0.11.0)');
     host.catchUpMs = Infinity;
     op.site.heartbeats.clear();
     await op.deploy('mail-1', 3, 'the store has no heartbeat of the node ID mail-1');
@@ -226,14 +215,14 @@ export function testUpgrades(): void {
     const op = await Operator.deployed(THREE);
     op.version = NEW;
     op.editForRestart('fails to start');
-    await op.deploy('', 4, 'backing up to /srv/backups/before-0.9.0');
+    await op.deploy('', 4, 'backing up to /srv/backups/before-0.12.0');
     expect(op.host('B').store!.version).toBe(OLD);
     op.editForRestart();
     op.set('tcp_keepalive', '5');
-    await op.deploy('', 0, 'with --rollback to return to 0.8.0');
+    await op.deploy('', 0, 'with --rollback to return to 0.11.0');
     op.site.hosts.delete('b.invalid');
-    await op.deploy('', 0, 'node-2: copying Helios 0.8.0 for a rollback', 'a copy of cluster');
-    expect([levelOf(op), releasesOf(op).length]).toEqual([8, 2]);
+    await op.deploy('', 0, 'node-2: copying Helios 0.11.0 for a rollback', 'a copy of cluster');
+    expect([levelOf(op), releasesOf(op).length]).toEqual([10, 2]);
     await op.deploy(
       '--rollback',
       0,
@@ -242,13 +231,13 @@ export function testUpgrades(): void {
       'To stay on',
     );
     await op.deploy('', 0);
-    op.set('max_feature_level', '8');
+    op.set('max_feature_level', '10');
     await op.deploy('--finalize', 1, 'sets max_feature_level');
     op.set('max_feature_level', '');
     op.version = OLD;
     await op.deploy('--finalize --keep-release', 0, 'The upgrade is final.');
-    expect([levelOf(op), releasesOf(op)]).toEqual([9, ['0.9.0-model']]);
-    await op.deploy('', 1, 'whose data 0.8.0 may not open');
+    expect([levelOf(op), releasesOf(op)]).toEqual([11, ['0.12.0-model']]);
+    await op.deploy('', 1, 'whose data 0.11.0 may not open');
   });
 
   it('goes back only while the feature level allows it', async () => {
@@ -256,48 +245,36 @@ export function testUpgrades(): void {
     const cluster = op.site.clusterOf(op.host('A').store!)!;
     op.version = NEW;
     await op.deploy('node-2 node-3', 0);
-    await op.deploy('--keep-release', 1, 'the hosts run 0.8.0-model and 0.9.0-model');
+    await op.deploy('--keep-release', 1, 'the hosts run 0.11.0-model and 0.12.0-model');
     op.version = OLD;
     op.stop('C');
-    await op.deploy('--dry-run', 0, 'node-3: would start (Helios 0.8.0)', 'lose the quorum');
+    await op.deploy('--dry-run', 0, 'node-3: would start (Helios 0.11.0)', 'lose the quorum');
     op.version = NEW;
     await op.deploy('', 0);
-    cluster.level = 9;
-    await op.deploy('--rollback', 1, 'its feature level has risen to 9');
-    cluster.level = 8;
+    cluster.level = 11;
+    await op.deploy('--rollback', 1, 'its feature level has risen to 11');
+    cluster.level = 10;
     cluster.members.set('outsider', 'replica');
-    await op.deploy('--finalize', 3, 'its feature level is 8, not 9');
+    await op.deploy('--finalize', 3, 'its feature level is 10, not 11');
   });
 
   it('keeps the new program of a failed node if the feature level may have risen', async () => {
     const op = await Operator.deployed(SINGLE);
     const { files } = op.host('A');
-    files.copy('/opt/helios/releases/0.8.0-model', '/usr/npm');
+    files.copy('/opt/helios/releases/0.11.0-model', '/usr/npm');
     files.find('/usr/local/sbin/helios-atlasd', false)!.link = '/usr/npm/bin/helios-atlasd';
     op.version = NEW;
     op.editForRestart('refuses clients');
     await op.deploy('', 4, OUTAGE, 'node-1: rolling back', 'It keeps the new program');
   });
 
-  it('names what an old release cannot do', async () => {
-    const op = await Operator.create(ONE_HOST);
-    vi.spyOn(KeptMail.prototype, 'status').mockResolvedValue({ bytes: 9, unreported: 2 } as never);
-    op.version = '0.6.0';
-    await op.deploy('', 0);
-    op.version = NEW;
-    await op.deploy('', 0, OUTAGE);
-    await op.deploy('--rollback', 0, OUTAGE, 'kept failed mail (undeliverable bounces: 2)');
-    op.set('backup_recipients', RECIPIENT);
-    await op.deploy('', 1, 'no backups until the upgrade is final');
-  });
-
   it('can be undone within one feature level, where it holds nothing back', async () => {
     const op = await Operator.create(SINGLE);
-    op.version = '0.9.0';
+    op.version = '0.12.0';
     await op.deploy('', 0);
-    op.version = '0.10.0';
-    await op.deploy('', 0, OUTAGE, 'before-0.10.0');
+    op.version = '0.12.1';
+    await op.deploy('', 0, OUTAGE, 'before-0.12.1');
     expect(op.host('A').files.text(CONFIG)).not.toContain('max_feature_level');
-    await op.deploy('--rollback', 0, OUTAGE, 'verified Helios 0.9.0');
+    await op.deploy('--rollback', 0, OUTAGE, 'verified Helios 0.12.0');
   });
 }
