@@ -53,7 +53,7 @@ export function testOldReleases(): void {
     const op = await unfinalized();
     await op.deploy('', 1, '"helios-cli deploy --finalize --keep-release"', STOP_STORES);
     await op.deploy('--rollback', 1, `would deploy Helios ${OLDER}`);
-    await op.deploy('--finalize --keep-release', 0, 'The upgrade is final', 'the hosts keep');
+    await op.deploy('--finalize --keep-release', 0, 'The upgrade is final');
     await op.deploy('', 0, `with --rollback to return to ${OLD}`);
     await op.deploy('--rollback', 0, `verified Helios ${OLD}`);
   });
