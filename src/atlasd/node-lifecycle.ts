@@ -71,7 +71,6 @@ import { checkElectionTimeout } from '../store/settings/check.js';
 import { hasPlainPort, httpUrlOf, tlsFilesOf, usesTls } from '../store/settings/client-ports.js';
 import type { Config } from '../store/settings/load.js';
 import type { Reload, ReloadReport } from '../store/settings/reload.js';
-import { removeLegacyData } from '../store/storage/legacy-data.js';
 
 export interface LifecycleOptions {
   readonly config: Config;
@@ -558,24 +557,12 @@ export class NodeLifecycle {
 
   async #startSettingsSync(server: RespServer): Promise<SharedSettings> {
     const { config, logger, platform } = this.#options;
-    const { clock, group } = server;
     const users = new KnownUsers(platform.disk, config.raftDataDir, logger, server);
     await users.recall();
-    let isUpgraded = false;
-    const shared = new SharedSettings(server, config, logger, () => {
-      users.follow();
-      isUpgraded = true;
-    });
+    const shared = new SharedSettings(server, config, logger, () => users.follow());
     this.#sharedSettings = shared;
     const memoryWarnings = new MemoryWarnings(server, logger.child('memory'));
     const tick = (): void => {
-      // Keep the files for a rollback until it is certain which members have data.
-      if (isUpgraded && group.quarantine === null) {
-        isUpgraded = false;
-        void removeLegacyData(platform.disk, config.dataDir).catch((error: unknown) =>
-          logger.warn('Failed to remove legacy data files', { error }),
-        );
-      }
       this.#memoryPolicy!.tick();
       memoryWarnings.tick();
       this.#blockedClients!.tick();
@@ -584,7 +571,7 @@ export class NodeLifecycle {
       this.#configuredUsers.poll(server);
     };
     tick();
-    this.#tickTimer = clock.every(TICK_MS, tick, 'shared');
+    this.#tickTimer = server.clock.every(TICK_MS, tick, 'shared');
     return shared;
   }
 }

@@ -96,11 +96,6 @@ export function isUnknownCommand(error: unknown): boolean {
   return missingSupportOf(error) === 'command';
 }
 
-/** For a GROUPS request: the server is a shard, but one of its members runs an older version. */
-export function isOutdatedShard(error: unknown): boolean {
-  return isUnsupported(error) && !isUnknownCommand(error);
-}
-
 /** One member cannot write to its disk at all. The other members may still work. */
 export function isMemberDiskError(error: unknown): boolean {
   return /^(?:MISCONF The disk of this node|LOADING .* waiting for disk space) /.test(

@@ -85,19 +85,15 @@ export const FUEL_RESERVE_LEVEL = 3;
 export const BULK_WORK_LEVEL = 3;
 /** Scripts may call some server commands, such as INFO, and get deterministic replies. */
 export const SCRIPT_SERVER_COMMANDS_LEVEL = 3;
-/** Members answer clock queries. Older members close the connection instead. */
-export const CLOCK_QUERY_LEVEL = 3;
 /** `redis.acl_check_cmd` and first-argument ACL rules always see the commands up to this level. */
 export const ACL_LOOKUP_LEVEL = 3;
 
 // Level 4: version 0.4.0.
 
-/** A disaster recovery starts a new timeline, and a recovered shard gives up its slots. */
-export const TIMELINES_LEVEL = 4;
 /** Entries carry memory limits. */
 export const MEMORY_LIMITS_LEVEL = 4;
-/** The roster has zones, priorities, spares and a replication factor. Older members drop them. */
-export const ZONES_LEVEL = 4;
+/** Adds RAFT.REPLICATION. */
+export const REPLICATION_FACTOR_LEVEL = 4;
 /** ACL checks in scripts use the selected database instead of database 0. */
 export const SCRIPT_DATABASE_LEVEL = 4;
 /** The scripts of a transaction share one fuel budget, and loading a library costs fuel. */
@@ -106,8 +102,6 @@ export const SHARED_BUDGET_LEVEL = 4;
 export const ARRAY_REPLY_LEVEL = 4;
 /** Scripts start from a compact Lua heap, which changes addresses and the fuel of allocations. */
 export const COMPACT_IMAGE_LEVEL = 4;
-/** Liveness messages say whether a script is running. Older members would close the connection. */
-export const SCRIPT_LIVENESS_LEVEL = 4;
 /**
  * The function index depends only on the list of libraries. Below this level, FUNCTION RESTORE
  * REPLACE can drop a function that moves between libraries from the index, and another library can
@@ -155,12 +149,8 @@ export const AUDIT_NOTE_LEVEL = 5;
  * DBSIZE work in scripts as they do outside.
  */
 export const KEY_LAYOUT_LEVEL = 5;
-/** Entries carry the commit index, so restarts stream the log and its limit can be higher. */
-export const STREAMED_LOG_LEVEL = 5;
 /** Entries carry a disk limit, up to which mail bodies do not count as memory. */
 export const EXTERNAL_STRINGS_LEVEL = 5;
-/** Members report low disk space. Older members would close the connection. */
-export const LOW_DISK_LEVEL = 5;
 /** CL.THROTTLE reads a stored time in seconds. */
 export const THROTTLE_SECONDS_LEVEL = 5;
 /** The script cache evicts scripts of EVAL. Loaded scripts, functions and users have limits. */
@@ -188,8 +178,6 @@ export const FEEDS_LEVEL = 5;
 
 // Level 6: version 0.6.0.
 
-/** Proposals carry a term and a deadline. Older members would close the connection. */
-export const PROPOSAL_EXPIRY_LEVEL = 6;
 /** A transaction that aborts for lack of WATCH history pins its keys, so that a retry succeeds. */
 export const PINNED_WATCHES_LEVEL = 6;
 /** Change feeds drop the pending IDs of trimmed events, and report a disaster recovery. */
@@ -202,14 +190,6 @@ export const SEALED_LISTS_LEVEL = 6;
  * work.
  */
 export const COMPACT_SIZES_LEVEL = 6;
-/** Members report slow, blocked and failed disks, but only to peers that support this level. */
-export const DISK_HEALTH_LEVEL = 6;
-/** A leader sends its term history, but only to peers that support this level. */
-export const TERM_HISTORY_LEVEL = 6;
-/** Clock replies carry the saved clock lag, but only to peers that support this level. */
-export const CLOCK_LAG_LEVEL = 6;
-/** Every member survives a transaction whose replies do not fit into memory. */
-export const BOUNDED_REPLIES_LEVEL = 6;
 
 // Level 7: version 0.7.0.
 
@@ -220,25 +200,13 @@ export const BOUNDED_REPLIES_LEVEL = 6;
 export const WORKING_MEMORY_LEVEL = 7;
 /** Scripts that repeatedly exhaust their budget are suspended. */
 export const SCRIPT_SUSPENSION_LEVEL = 7;
-/** Members report the keys that their clients read to the leader, for eviction. */
-export const SHARED_READS_LEVEL = 7;
-/** The leader announces synced entries to followers. Older members would close the connection. */
-export const FOLLOWER_COMMIT_LEVEL = 7;
 /** The script cache keeps the markers of the mail lists, and slot migrations carry them. */
 export const MARKER_SCRIPTS_LEVEL = 7;
-
-/** Members report their conditions, but only to peers that support this level. */
-export const CONDITIONS_LEVEL = 7;
-/** Members announce a changed `max_feature_level`, but only to peers that support this level. */
-export const LEVEL_OFFER_LEVEL = 7;
 
 // Level 8: version 0.8.0.
 
 /** A command may use the capacity that the data leaves free, and its estimate is more exact. */
 export const SPARE_MEMORY_LEVEL = 8;
-
-/** Scheduled backups may be encrypted. After a rollback, members would write clear text again. */
-export const ENCRYPTED_BACKUPS_LEVEL = 8;
 
 /** Lua hashes every byte of a string, for less fuel. This changes the order of `pairs`. */
 export const FULL_STRING_HASH_LEVEL = 8;
@@ -246,8 +214,6 @@ export const FULL_STRING_HASH_LEVEL = 8;
 export const EARNED_FUEL_LEVEL = 8;
 /** A script is first suspended for one key, and wider suspensions spare keys that completed. */
 export const KEYED_SUSPENSION_LEVEL = 8;
-/** Members answer when they have applied an entry, for WAIT. Older ones send a status report. */
-export const APPLIED_QUERY_LEVEL = 8;
 /** A consumer group's read counter includes the entries that were trimmed or deleted unread. */
 export const EXACT_LAG_LEVEL = 8;
 /** GEOSEARCH ANY counts only the members that it visits, and HRANDFIELD skips expired fields. */
@@ -258,13 +224,6 @@ export const INCREX_LEVEL = 8;
 export const RELIABLE_POPS_LEVEL = 8;
 /** A flush that erases queued mail or rate limit overrides leaves a marker script. */
 export const FLUSHED_MAIL_LEVEL = 8;
-
-// Level 9: version 0.9.0.
-
-/** Members commit through a ring file, which a version that they roll back to could not read. */
-export const COMMIT_RING_LEVEL = 9;
-/** Members report the keys that their clients wait for, so a pop can share its push's commit. */
-export const WAITED_KEYS_LEVEL = 9;
 
 // Level 10: version 0.11.0.
 

@@ -6,13 +6,6 @@ const profile = 'slots';
 
 export const SLOT_MUTANTS: readonly Mutant[] = [
   {
-    name: 'next-migration-overtakes-the-decision',
-    file: 'store/server/sharding/slot-migration.ts',
-    from: 'await this.#deliverDecisions();',
-    to: '',
-    profile,
-  },
-  {
     name: 'complete-arrival-is-discarded',
     file: 'store/machine/sharding/migration-target.ts',
     from: 'if (arriving?.complete !== true) return false;',

@@ -51,10 +51,6 @@ export function spareBytes(hardLimit: number, dataBytes: number): number {
   return Math.max(0, Math.min(hardLimit - dataBytes, Math.floor(hardLimit / 4) + SPARE_BASE_BYTES));
 }
 
-export function isOversizedReply(reply: Reply): boolean {
-  return reply === REPLY_DROPPED || reply === TOO_MANY_ELEMENTS;
-}
-
 export class MemoryBudget {
   /** True for reads outside `apply`, whose limits need no feature level. */
   isLocal = false;

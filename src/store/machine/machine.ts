@@ -455,7 +455,7 @@ export class Machine {
     this.#setLevel(roster.level);
     this.audit.setLevel(roster.level, this.time);
     if (settings !== undefined) this.settings.set(settings);
-    // The first entry after a recovery. Rosters have a timeline only from TIMELINES_LEVEL on.
+    // The first entry after a recovery.
     if (roster.timeline?.fork.lastIndex !== index - 1) return;
     if (this.level >= FEED_UPKEEP_LEVEL) this.feeds.reportRollback(this.time, this.#effectRecorder);
     this.slots.disownAfterRecovery();

@@ -1,7 +1,7 @@
 // Frames for comparing the members' clocks, each with a CRC. A probe carries the sender's monotonic
 // time in microseconds. The reply echoes it and adds the responder's wall clock. A leader also adds
 // the log time and the reference time that the log time follows. These three are Unix times in ms,
-// or -1 if unknown. The responder's saved clock lag may follow; versions before 0.6.0 reject it.
+// or -1 if unknown. The responder's saved clock lag may follow.
 
 import { type ClockLag, NO_CLOCK_LAG } from '../../base/clock-lag.js';
 import { crcFrame, openCrcFrame } from './crc-frame.js';

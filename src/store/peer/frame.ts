@@ -30,16 +30,16 @@ export const FrameKind = {
   /** See liveness-codec.ts. */
   liveness: 18,
   subscribers: 19,
-  /** See clock-codec.ts. Send these only to members that support them; older ones disconnect. */
+  /** See clock-codec.ts. */
   clockProbe: 20,
   clockAnswer: 21,
   /** See block-codec.ts. Only for members that offer compression. */
   deflatedBlock: 22,
   storedBlock: 23,
-  /** See proposal-codec.ts. Only from PROPOSAL_EXPIRY_LEVEL on. */
+  /** See proposal-codec.ts. */
   proposeExpiring: 24,
   proposalExpired: 25,
-  /** See history-codec.ts. Only for members that support TERM_HISTORY_LEVEL. */
+  /** See history-codec.ts. */
   termHistory: 26,
 } as const;
 

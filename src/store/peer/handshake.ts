@@ -34,18 +34,18 @@ export interface MemberProfile {
   readonly program: string;
   /** TLS port for clients. */
   readonly tlsPort: string;
-  /** Bytes of data that fit into its memory. Missing before version 0.4.0. */
+  /** Bytes of data that fit into its memory. */
   readonly capacity?: string;
-  /** Bytes of mail bodies that fit on its disk. Missing before version 0.5.0. */
+  /** Bytes of mail bodies that fit on its disk. */
   readonly diskCapacity?: string;
-  /** The compression that it offers for links between zones. Missing before version 0.4.0. */
+  /** The compression that it offers for links between zones. */
   readonly compression?: string;
-  /** Its placement settings; see declared-placement.ts. Missing before version 0.4.0. */
+  /** Its placement settings; see declared-placement.ts. */
   readonly zone?: string;
   readonly priority?: string;
   readonly role?: string;
   readonly replication?: string;
-  /** Random for each start, to tell a member from its clone. Missing before version 0.6.0. */
+  /** Random for each start, to tell a member from its clone. */
   readonly runId?: string;
   /** Its `max_feature_level`, if it has one; see level-offer.ts. */
   readonly maxLevel?: string | undefined;

@@ -2,7 +2,6 @@
 // that it opens and receives on those that it accepts. Messages to an unreachable member are
 // dropped and reported.
 
-import { TERM_HISTORY_LEVEL } from '../../base/feature-levels.js';
 import type { TermHistory } from '../../base/term-history.js';
 import type { Clock } from '../../platform/clock.js';
 import type { MessageType } from '../raft/messages.js';
@@ -303,15 +302,12 @@ export class PeerLinks {
   }
 
   sendTermHistory(to: string, history: TermHistory): void {
-    const dialer = this.#dialers.get(to);
-    const isSupported = dialer?.up && (dialer.peer?.level ?? 0) >= TERM_HISTORY_LEVEL;
-    if (isSupported) this.#enqueue(to, [encodeTermHistory(history)]);
+    if (this.isUp(to)) this.#enqueue(to, [encodeTermHistory(history)]);
   }
 
   broadcastHealth(report: HealthReport): void {
-    for (const [id, { up, peer }] of this.#dialers) {
-      if (up) this.#enqueue(id, [encodeHealth(report, peer?.level)]);
-    }
+    const frame = encodeHealth(report);
+    for (const [id, { up }] of this.#dialers) if (up) this.#enqueue(id, [frame]);
   }
 
   /** Writes the queued frames, with one system call for each member. */

@@ -1,7 +1,6 @@
 // A liveness message (number term, with a CRC) says that the sender is alive and in this term; see
-// platform/liveness.ts. It uses a dedicated connection, whose key identifies the sender. From
-// feature level 4, an extra byte says that the sender is running a script. From level 6, that byte
-// can instead say that the sender is blocked by its disk.
+// platform/liveness.ts. It uses a dedicated connection, whose key identifies the sender. An
+// extra byte says that the sender is running a script, or is blocked by its disk.
 
 import { crcFrame, openCrcFrame } from './crc-frame.js';
 import { FrameKind } from './frame.js';

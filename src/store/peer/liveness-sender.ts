@@ -2,7 +2,6 @@
 // thread is busy. The leader sends them to all members, and a follower to the leader. The thread
 // starts once the node has a peer.
 
-import { DISK_HEALTH_LEVEL } from '../../base/feature-levels.js';
 import type { LivenessThread } from '../../platform/liveness.js';
 import type { Dialer, PeerAddress } from './dialer.js';
 import { encodeDiskWait, encodeLiveness } from './liveness-codec.js';
@@ -38,7 +37,6 @@ export class LivenessSender {
   /** The term and recipients last passed to the thread. */
   #term = 0;
   #recipients: readonly PeerAddress[] = [];
-  #reportsDisk = false;
   /** Estimated bytes still in transit. */
   #backlogBytes = 0;
   #sentBytes = 0;
@@ -68,16 +66,13 @@ export class LivenessSender {
       .map(({ endpoint }) => endpoint);
     const isSame =
       to.length === this.#recipients.length && to.every((each, i) => each === this.#recipients[i]);
-    // An older member would take the report for a heartbeat.
-    const reportsDisk = dialers.every(({ peer }) => !peer || peer.level >= DISK_HEALTH_LEVEL);
-    if (term === this.#term && isSame && reportsDisk === this.#reportsDisk) return;
-    this.#reportsDisk = reportsDisk;
+    if (term === this.#term && isSame) return;
     this.#term = term;
     this.#recipients = to;
     this.#thread.order({
       frame: encodeLiveness(term),
       scriptFrame: encodeLiveness(term, true),
-      diskFrame: reportsDisk ? encodeDiskWait(term) : undefined,
+      diskFrame: encodeDiskWait(term),
       to,
     });
   }

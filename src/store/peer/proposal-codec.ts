@@ -1,9 +1,11 @@
 // Frames between the node that received writes from its clients and the leader:
 //
-//   propose      u32 incarnation, u32 run count, per run {number firstSeq, u32 count, number
-//   watchIndex, number user}, u32 CRC-32 of all that and the payload, payload
-//   proposeNack  u8 reason, number expectedSeq, with a CRC
-//   proposeExpiring  number term, number deadline, then like propose
+//   proposeExpiring  number term, number deadline, u32 incarnation, u32 run count, per run {number
+//                    firstSeq, u32 count, number watchIndex, number user}, u32 CRC-32 of all that
+//                    and the payload, payload
+//   propose          the same without term and deadline, from a member of 0.11.0 that has not
+//                    applied its cluster's feature level yet
+//   proposeNack      u8 reason, number expectedSeq, with a CRC
 //   proposalExpired  number clusterTime, with a CRC
 //
 // A payload starts and ends in database 0, so payloads can be joined.
@@ -21,7 +23,7 @@ export interface ProposalExpiry {
 }
 
 export interface ForwardedBatch {
-  /** Missing below PROPOSAL_EXPIRY_LEVEL. */
+  /** Missing in a `propose` frame. */
   readonly expiry?: ProposalExpiry | undefined;
   readonly incarnation: number;
   readonly runs: readonly WriteRun[];
@@ -30,14 +32,12 @@ export interface ForwardedBatch {
 
 /** A batch to send. Its payload is the concatenation of `chunks`. */
 export interface OutgoingBatch extends Omit<ForwardedBatch, 'payload'> {
+  readonly expiry: ProposalExpiry;
   readonly chunks: readonly Buffer[];
 }
 
-/**
- * Why a leader refused a proposal: it does not lead, has too many pending writes, or lacks earlier
- * writes of the sender. Only older versions send the first two, which the receiver ignores.
- */
-export const NackReason = { notLeader: 1, busy: 2, gap: 3 } as const;
+/** Why a leader refused a proposal. `gap`: it lacks earlier writes of the sender. */
+export const NackReason = { gap: 3 } as const;
 
 export interface ProposeNack {
   readonly reason: number;
@@ -52,16 +52,12 @@ const TIME_BYTES = 8;
 
 export function encodeProposal(proposal: OutgoingBatch): Buffer[] {
   const { expiry } = proposal;
-  const kind = expiry === undefined ? FrameKind.propose : FrameKind.proposeExpiring;
-  const fixed =
-    (expiry === undefined ? 0 : EXPIRY_BYTES) + 8 + RUN_BYTES * proposal.runs.length + 4;
+  const fixed = EXPIRY_BYTES + 8 + RUN_BYTES * proposal.runs.length + 4;
   const bodyBytes = proposal.chunks.reduce((bytes, chunk) => bytes + chunk.length, fixed);
-  const head = frameHead(kind, bodyBytes, fixed);
+  const head = frameHead(FrameKind.proposeExpiring, bodyBytes, fixed);
   const writer = new FieldWriter(head, BODY_OFFSET);
-  if (expiry !== undefined) {
-    writer.number(expiry.term);
-    writer.number(expiry.deadline);
-  }
+  writer.number(expiry.term);
+  writer.number(expiry.deadline);
   writer.u32(proposal.incarnation);
   writer.u32(proposal.runs.length);
   for (const run of proposal.runs) {

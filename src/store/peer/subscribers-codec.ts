@@ -8,7 +8,7 @@ import { BODY_OFFSET, FrameKind, frameHead } from './frame.js';
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const;
 export type CountedSubscription = (typeof SUBSCRIPTION_KINDS)[number];
-/** `waitedKeys` are hashes of keys with blocked clients. They need WAITED_KEYS_LEVEL. */
+/** `waitedKeys` are hashes of keys with blocked clients. */
 const KINDS = [...SUBSCRIPTION_KINDS, 'waitedKeys'] as const;
 export type CountKind = (typeof KINDS)[number];
 

@@ -8,7 +8,6 @@
 // is therefore never sent or logged as a commit index.
 
 import { assert } from '../../base/assert.js';
-import { FOLLOWER_COMMIT_LEVEL } from '../../base/feature-levels.js';
 import { isVoter } from './membership.js';
 import type { Announcement } from './messages.js';
 import type { Progress } from './progress.js';
@@ -43,7 +42,7 @@ export function announce<B>(state: RaftState<B>): void {
  */
 function mayAnnounce<B>(state: RaftState<B>): boolean {
   if (state.lease.enabled) return false;
-  return state.membershipSettled && state.membership.roster.level >= FOLLOWER_COMMIT_LEVEL;
+  return state.membershipSettled;
 }
 
 /** True if the leader and this peer are a quorum, and the peer's acknowledgements count. */

@@ -1,5 +1,5 @@
 // A member's zone, priority and wanted role in the roster. Default values are left out, so a
-// cluster that uses none of them has the same roster as in version 0.3.0.
+// cluster that uses none of them has none of these fields in its roster.
 
 import { rosterMember } from './roster.js';
 import type { Roster, RosterMember } from './types.js';

@@ -29,10 +29,7 @@ const CLOCK_DRIFT_MAX = 0.1;
  */
 const COMMON_PROMISE_MS = 500;
 
-/**
- * Members before version 0.10.0 derive both times from the election timeout alone. Beside them, a
- * lease must not exceed that timeout either, and a promise must not fall below it.
- */
+/** A short election timeout also shortens the lease, and a long one extends the promise. */
 export function leaseConfigOf(electionMs: number, startedAt: number): LeaseConfig {
   return {
     durationMs: Math.min(electionMs, COMMON_PROMISE_MS) / (1 + CLOCK_DRIFT_MAX),

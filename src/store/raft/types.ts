@@ -46,7 +46,7 @@ export interface RosterMember {
   readonly address: string;
   /** If true, a learner is promoted to voter once it has caught up. */
   readonly promote: boolean;
-  /** `spare`, `zone` and `priority` require feature level ZONES_LEVEL; see placement.ts. */
+  /** For `spare`, `zone` and `priority`, see placement.ts. */
   readonly spare?: true;
   readonly zone?: string;
   readonly priority?: number;
@@ -56,7 +56,7 @@ export interface RosterMember {
 export interface Roster {
   /** Empty until the first leader creates it. */
   readonly clusterId: string;
-  /** Set by the latest disaster recovery, from TIMELINES_LEVEL on. */
+  /** Set by the latest disaster recovery. */
   readonly timeline?: Timeline;
   readonly members: readonly RosterMember[];
   /** UUIDs that can never be members again. */
@@ -67,7 +67,7 @@ export interface Roster {
   readonly level: number;
   /** Vouchers let a member with an outdated log authenticate newer members. Newest first. */
   readonly vouchers: readonly Voucher[];
-  /** The wanted number of voters, from ZONES_LEVEL on. If it is missing, every member votes. */
+  /** The wanted number of voters. If it is missing, every member votes. */
   readonly replication?: number;
 }
 

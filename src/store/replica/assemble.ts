@@ -2,7 +2,6 @@
 // receives the group's infrastructure (group-context.ts), and everything else by name.
 
 import { CONDITION, type ConditionSet } from '../../base/conditions.js';
-import { LOW_DISK_LEVEL, SCRIPT_LIVENESS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Platform } from '../../platform/platform.js';
 import { blockThread } from '../../platform/stop-thread.js';
@@ -160,8 +159,7 @@ export function assemble(options: AssemblyOptions): GroupParts {
     dataPath,
   );
   const { base, copies, ...snapshots } = makeSnapshots(options, context, membership, dataPath);
-  dataPath.diskMonitor.isLow = () =>
-    opened.machine.level >= LOW_DISK_LEVEL && snapshots.own.isCompactionAtRisk;
+  dataPath.diskMonitor.isLow = () => snapshots.own.isCompactionAtRisk;
   const driven: ReplicaParts = {
     ...context,
     ...membership,
@@ -342,9 +340,7 @@ function listenToMachine({ machine, core, links, logger }: GroupContext): void {
     logger.error('Bug in a command', { command, error: String(error) });
   });
   machine.on('sleep', blockThread);
-  machine.on('scriptStart', () => {
-    if (machine.level >= SCRIPT_LIVENESS_LEVEL) links.enterScript();
-  });
+  machine.on('scriptStart', () => links.enterScript());
   const sendCommitNotices = (): void => {
     for (const message of core.commitNotices()) links.send(message);
     links.flush();

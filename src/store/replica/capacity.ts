@@ -2,7 +2,6 @@
 // connect, and the smallest capacity among the voters is the hard limit of the group.
 // The disk capacity, for external strings, sets the group's disk limit in the same way.
 
-import { EXTERNAL_STRINGS_LEVEL } from '../../base/feature-levels.js';
 import type { Disk } from '../../platform/disk.js';
 import type { ProcessInfo } from '../../platform/process.js';
 import type { Config } from '../settings/load.js';
@@ -60,7 +59,7 @@ function reportedDiskCapacity(greeting: CapacityReport): number {
   return Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : Number.POSITIVE_INFINITY;
 }
 
-/** Members before 0.4.0 report no capacity and do not limit the group. */
+/** A member that has not reported its capacity does not limit the group. */
 function reportedCapacity(greeting: CapacityReport): number {
   const bytes = Number(greeting?.capacity);
   return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : Number.POSITIVE_INFINITY;
@@ -134,8 +133,7 @@ export class Capacities {
 
   /** The memory that the data needs on a node with this disk capacity. */
   #memoryNeeded(disk: number): number {
-    const { keyspace, level } = this.#context.machine;
-    return keyspace.total.memoryBytes(level >= EXTERNAL_STRINGS_LEVEL ? disk : 0);
+    return this.#context.machine.keyspace.total.memoryBytes(disk);
   }
 
   #minOfVoters(capacityIn: (report: CapacityReport) => number, except = ''): number {

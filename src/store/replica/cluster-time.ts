@@ -50,7 +50,7 @@ export class ClusterTime {
   /** This node's estimate of the cluster time, in Unix ms. */
   now(): number {
     const time = this.forEntry();
-    // An older leader uses its own clock and does not report the cluster time.
+    // A follower knows the cluster time only once the leader has reported it.
     const isKnown = this.#isLeader || this.goal >= 0;
     return isKnown ? time : Math.max(time, this.#byLocalClock());
   }

@@ -65,9 +65,9 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   /** Client address, `host:port`; empty until the member has connected. */
   readonly respAddress: string;
   readonly connected: boolean;
-  /** Connected, but the leader gets no replies. Missing before version 0.5.0. */
+  /** Connected, but the leader gets no replies. */
   readonly unresponsive?: boolean;
-  /** Missing in the list of a leader before 0.7.0, so read them with `listedStanding`. */
+  /** Read them with `listedStanding`. */
   readonly conditions?: readonly MemberCondition[];
   /** True if clients should not be sent to the member, even if it is connected. */
   readonly withdrawn?: boolean;
@@ -78,7 +78,7 @@ export interface PeerInfo extends Pick<MemberProfile, 'httpUrl' | 'program' | 't
   readonly match: number;
   /** Entries behind the leader's last one; 0 if unknown. */
   readonly lag: number;
-  /** Age of the oldest entry that the member lacks. Only a leader of 0.4.0 or later knows it. */
+  /** Age of the oldest entry that the member lacks. Only the leader knows it. */
   readonly lagMs?: number | undefined;
 }
 
@@ -186,9 +186,8 @@ export interface MemberInfo extends PeerInfo {
   readonly leader: boolean;
   /** If true, a learner is promoted automatically once it has caught up. */
   readonly promote: boolean;
-  /** A read replica that can replace a voter. Missing in the list of a leader before 0.4.0. */
+  /** A read replica that can replace a voter. */
   readonly spare?: boolean;
-  /** Missing in the list of a leader before 0.4.0. */
   readonly priority?: number;
   /** True if the member is disconnected after a graceful shutdown. */
   readonly stopped: boolean;
@@ -259,7 +258,7 @@ export interface Reports {
   ask(what?: string, timeoutMs?: number): Promise<ReadonlyMap<string, string>>;
   /**
    * Returns a member's applied index once it has reached `index`, or after a second. Null if the
-   * member does not answer. Needs APPLIED_QUERY_LEVEL.
+   * member does not answer.
    */
   awaitApplied(id: string, index: number): Promise<number | null>;
 }

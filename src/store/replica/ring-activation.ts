@@ -1,7 +1,7 @@
 // Decides when the log starts to use a commit ring (storage/ring/). Without one, each commit syncs
 // the segment, which is slower but just as safe.
 
-import { COMMIT_RING_LEVEL } from '../../base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import { DiskError } from '../../platform/disk-fault.js';
 import type { GroupContext } from './group-context.js';
 
@@ -26,7 +26,8 @@ export class RingActivation {
   poll(now: number): void {
     const { store, machine, ringBytes, canSpare, fatal } = this.#parts;
     if (store.hasRing || store.fsync !== 'every' || now < this.#nextAttemptAt) return;
-    if (machine.level < COMMIT_RING_LEVEL || !canSpare(ringBytes)) return;
+    // Until older data has risen to the floor, the program that wrote it must be able to start.
+    if (machine.level < FLOOR_LEVEL || !canSpare(ringBytes)) return;
     this.#nextAttemptAt = Number.POSITIVE_INFINITY;
     this.#activate().catch(fatal);
   }

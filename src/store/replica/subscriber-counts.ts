@@ -2,7 +2,6 @@
 // all its counts on a new link, and then only changes. The messages themselves travel through the
 // log. The keys that blocked clients wait for are tracked in the same way.
 
-import { WAITED_KEYS_LEVEL } from '../../base/feature-levels.js';
 import { GlobIndex } from '../../base/glob-index.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { PeerLinks } from '../peer/links.js';
@@ -20,7 +19,7 @@ import type { OwnSubscribers, RemoteSubscribers } from './group.js';
 
 export interface SubscriberCountsParts {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'membership'>;
-  readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame' | 'identityOf'>;
+  readonly links: Pick<PeerLinks, 'isUp' | 'isSending' | 'sendFrame'>;
   /** Asks for a call of `flush`. */
   readonly schedule: () => void;
 }
@@ -130,11 +129,8 @@ export class SubscriberCounts implements RemoteSubscribers {
     }
   }
 
-  #send(to: string, all: readonly SubscriberCount[]): void {
+  #send(to: string, counts: readonly SubscriberCount[]): void {
     const { links } = this.#parts;
-    // An older member would close the connection.
-    const isOlder = (links.identityOf(to)?.level ?? 0) < WAITED_KEYS_LEVEL;
-    const counts = isOlder ? all.filter(({ kind }) => kind !== 'waitedKeys') : all;
     if (counts.length > 0) links.sendFrame(to, encodeSubscribers({ fresh: false, counts }));
   }
 

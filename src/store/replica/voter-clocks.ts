@@ -2,8 +2,6 @@
 // members probe each other continuously, so a new leader already has measurements. Each measurement
 // stays valid until it is replaced.
 
-import { NO_CLOCK_LAG } from '../../base/clock-lag.js';
-import { CLOCK_LAG_LEVEL, CLOCK_QUERY_LEVEL } from '../../base/feature-levels.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
@@ -18,7 +16,7 @@ import type { SavedClockLag } from './saved-clock-lag.js';
 
 export interface VoterClocksParts {
   readonly core: Pick<RaftCore<LoggedRecord>, 'id' | 'role' | 'term' | 'leader' | 'membership'>;
-  readonly links: Pick<PeerLinks, 'isUp' | 'identityOf' | 'sendFrame'>;
+  readonly links: Pick<PeerLinks, 'isUp' | 'sendFrame'>;
   readonly clock: Pick<Clock, 'now' | 'monotonic' | 'slept'>;
   readonly time: ClusterTime;
   readonly savedLag: SavedClockLag;
@@ -124,7 +122,7 @@ export class VoterClocks {
 
   ask(id: string): void {
     const { core, links, clock } = this.#parts;
-    if (id === core.id || !this.#canProbe(id)) return;
+    if (id === core.id || !this.#parts.links.isUp(id)) return;
     links.sendFrame(id, encodeClockProbe(Math.round(clock.monotonic() * 1000)));
   }
 
@@ -134,8 +132,7 @@ export class VoterClocks {
     // Report only an established time: the peer adopts it, and keeps it if it becomes the leader.
     const leads = core.role === 'leader' && time.isCurrent;
     const log = { time: leads ? time.forEntry() : -1, goal: leads ? Math.floor(time.goal) : -1 };
-    const lag = this.#supports(from, CLOCK_LAG_LEVEL) ? savedLag.lag : NO_CLOCK_LAG;
-    const own = { clock: Math.max(0, clock.now()), lag };
+    const own = { clock: Math.max(0, clock.now()), lag: savedLag.lag };
     links.sendFrame(from, encodeClockAnswer({ askedAt, ...own, ...log }));
   }
 
@@ -162,7 +159,7 @@ export class VoterClocks {
   #updateClusterTime(): void {
     const { core, time, savedLag, machine } = this.#parts;
     const { voters } = core.membership;
-    const able = voters.filter((id) => id === core.id || this.#canProbe(id));
+    const able = voters.filter((id) => id === core.id || this.#parts.links.isUp(id));
     this.#canProbeQuorum = able.length >= majority(voters.length);
     if (core.role === 'leader') {
       if (!time.isCurrent) this.#initializeTime(able);
@@ -276,14 +273,5 @@ export class VoterClocks {
     } else if (core.role === 'leader') {
       logger.info('Cluster time matches the system clocks again');
     }
-  }
-
-  /** True if the member is connected and supports clock probes. */
-  #canProbe(id: string): boolean {
-    return this.#parts.links.isUp(id) && this.#supports(id, CLOCK_QUERY_LEVEL);
-  }
-
-  #supports(id: string, level: number): boolean {
-    return (this.#parts.links.identityOf(id)?.level ?? 0) >= level;
   }
 }

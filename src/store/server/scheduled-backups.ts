@@ -6,7 +6,6 @@
 // so each backup can be restored and deleted independently.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
-import { ENCRYPTED_BACKUPS_LEVEL } from '../../base/feature-levels.js';
 import type { Logger } from '../../observe/logger.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import type { Entropy } from '../../platform/entropy.js';
@@ -110,7 +109,6 @@ export class ScheduledBackups {
     unrestored: () => this.#earlier.newest,
   };
   #currentRun: BackupRun | null = null;
-  #awaitsLevel = false;
   #stopped = false;
   readonly #loopDone: Promise<void>;
 
@@ -170,7 +168,6 @@ export class ScheduledBackups {
       this.#watch.standDown();
       return;
     }
-    if (this.#mustAwaitLevel()) return;
     const { nodeId } = group.status();
     const reports = await this.#collectReports();
     const unfit = unfitMembers(reports);
@@ -193,22 +190,6 @@ export class ScheduledBackups {
       }
     }
     await this.#keepRestorable(this.#currentRun);
-  }
-
-  /**
-   * Encrypting below its feature level would let a rollback turn encryption off. The level rises
-   * just after a start, so only the second round fails.
-   */
-  #mustAwaitLevel(): boolean {
-    const { recipients, server } = this.#options;
-    const { level } = server.group.machine;
-    const hasWaited = this.#awaitsLevel;
-    this.#awaitsLevel = recipients.length > 0 && level < ENCRYPTED_BACKUPS_LEVEL;
-    if (!this.#awaitsLevel || !hasWaited) return this.#awaitsLevel;
-    throw new Error(
-      `backup_recipients needs feature level ${ENCRYPTED_BACKUPS_LEVEL}, but the cluster has ` +
-        `level ${level}. Finish the upgrade, or remove the setting`,
-    );
   }
 
   /** Archives the log, and takes a full backup if one is due or the target has lost files. */

@@ -1,7 +1,7 @@
 // Imports the data directory of a Redis or Valkey server: replays its files, and
 // replaces them by a Helios directory. A crash at any point leaves one of the two complete. The old
 // files are kept: the directory as appendonlydir.imported, dump.rdb and appendonly.aof in place. A
-// log of an older format is replaced in the same way (legacy-data.ts).
+// log of an older format is replaced in the same way.
 
 import { OperationalError } from '../../base/errors.js';
 import type { LoggedRecord } from '../../base/log-entry.js';
@@ -16,7 +16,6 @@ import {
   foreignLog,
   startsWithRdb,
 } from './foreign-files.js';
-import { keepLegacyLog } from './legacy-data.js';
 import {
   createSegmentFile,
   type LogStoreOptions,
@@ -32,6 +31,8 @@ import { SnapshotSink } from './snapshot-sink.js';
 
 const STAGING_DIRECTORY = `${AOF_DIRECTORY}.new`;
 const IMPORTED_DIRECTORY = `${AOF_DIRECTORY}.imported`;
+/** A replaced Helios log, until its successor is durably in place. */
+const REPLACED_DIRECTORY = `${AOF_DIRECTORY}.old`;
 
 export interface ImportReport {
   readonly keys: number;
@@ -161,13 +162,18 @@ export class StagedLogDirectory {
 /** Moves a complete staging directory into place. Also runs at startup, in case of a crash. */
 export async function installStagedLog(disk: Disk, directory: string): Promise<void> {
   const staging = `${directory}/${STAGING_DIRECTORY}`;
-  if (!(await disk.exists(`${staging}/${MANIFEST_NAME}`))) return;
+  const replaced = `${directory}/${REPLACED_DIRECTORY}`;
+  if (await disk.exists(`${staging}/${MANIFEST_NAME}`)) await swapLog(disk, directory);
+  if (await disk.exists(replaced)) await disk.removeDirectory(replaced);
+}
+
+async function swapLog(disk: Disk, directory: string): Promise<void> {
   const current = `${directory}/${AOF_DIRECTORY}`;
   if (await disk.exists(current)) {
     const format = await oldestFormatIn(disk, current);
     if (format === null) await disk.rename(current, `${directory}/${IMPORTED_DIRECTORY}`);
-    else await keepLegacyLog(disk, directory, format);
+    else await disk.rename(current, `${directory}/${REPLACED_DIRECTORY}`);
   }
-  await disk.rename(staging, current);
+  await disk.rename(`${directory}/${STAGING_DIRECTORY}`, current);
   await disk.syncDirectory(directory);
 }

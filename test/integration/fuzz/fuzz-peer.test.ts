@@ -27,6 +27,7 @@ import { eventually } from '../../harness/waiting.js';
 import { RandomSource, repeatUntilDeadline } from './fuzzing.js';
 import { findDaemonProblem, residentBytes } from './harm.js';
 
+const NEVER = { term: 1, deadline: Number.MAX_SAFE_INTEGER };
 const GROWTH_MAX = 150 * 2 ** 20;
 
 let cluster: Cluster;
@@ -281,7 +282,7 @@ describe('a connection of a member', () => {
       const runs = [{ firstSeq: 1, count: 1, watchIndex: 0, user: 0 }];
       // From an earlier incarnation, so that the machine ignores payloads that are valid by chance.
       await client.deliver(
-        Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
+        Buffer.concat(encodeProposal({ expiry: NEVER, incarnation: 0, runs, chunks: [payload] })),
       );
     }
     await repeatUntilDeadline(async () => {
@@ -291,7 +292,7 @@ describe('a connection of a member', () => {
         { firstSeq: 1 + random.below(9), count: 1 + random.below(3), watchIndex: 0, user: 0 },
       ];
       await client.deliver(
-        Buffer.concat(encodeProposal({ incarnation: 0, runs, chunks: [payload] })),
+        Buffer.concat(encodeProposal({ expiry: NEVER, incarnation: 0, runs, chunks: [payload] })),
       );
     });
     expect(await findDaemonProblem(leader, residentMax)).toBeNull();
@@ -358,7 +359,10 @@ describe('refused peer input', () => {
     [
       'proposal',
       'raft',
-      () => Buffer.concat(encodeProposal({ ...wrongWrites, chunks: [Buffer.from('*')] })),
+      () =>
+        Buffer.concat(
+          encodeProposal({ expiry: NEVER, ...wrongWrites, chunks: [Buffer.from('*')] }),
+        ),
       /proposal of \S+ refused/,
     ],
     ['snapshot', 'bulk', () => Buffer.concat(encodeChunk(5, Buffer.alloc(9))), /refused/],

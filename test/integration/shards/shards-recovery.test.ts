@@ -225,7 +225,7 @@ it('gossip that is in flight while a shard leaves does not bring it back', async
   await source.answers(1, `GROUPS REMOVE ${gossip.place.id}`, 'OK');
   expect(() => removed.news()).toThrow('removed');
 
-  // Version 0.5.0 would still send this.
+  // Gossip without a join id does not revive the shard either.
   await remaining.learn({ ...gossip, place: removed.place }, '127.0.0.1');
   expect(remaining.slots.shardIds).not.toContain(gossip.place.id);
 });

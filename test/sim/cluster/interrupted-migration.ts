@@ -73,7 +73,6 @@ export abstract class InterruptedMigration extends BaseRun {
   protected async play(): Promise<void> {
     const ignore = (): void => {};
     setMigrationListener({
-      hasLegacyTargets: false,
       onMessage: ignore,
       beforeFreeze: ignore,
       beforeDecision: ignore,

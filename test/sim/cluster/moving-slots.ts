@@ -57,7 +57,6 @@ export class MovingSlotsRun extends BaseRun {
   /** By source: the first piece of its last attempt. */
   readonly #firstPieces = new Map<string, readonly string[]>();
   readonly #stepFaults = new Map<string, StepFault>();
-  readonly #hasLegacyTargets = this.rng.below(2) === 0;
   protected hasFaults = false;
 
   constructor(seed: number, durationMs: number, profile: ProfileName = 'slots') {
@@ -77,7 +76,6 @@ export class MovingSlotsRun extends BaseRun {
       if (actor instanceof SimProcess) this.#observe(actor);
     };
     setMigrationListener({
-      hasLegacyTargets: this.#hasLegacyTargets,
       onMessage: (target, change) => this.#injectLateDuplicates(target, change),
       faultOf: (step) => this.#faultOf(step),
       beforeFreeze: (source) => this.#writeBeforeFreeze(source),
@@ -313,11 +311,11 @@ export class MovingSlotsRun extends BaseRun {
     if (!this.hasFaults || slot === undefined || !target || this.rng.below(2) === 0) return;
     this.count('back-to-back migration');
     if (this.rng.below(2) === 0) this.breakStep('take');
-    // A source of 0.3.0 begins without waiting until the target knows the previous decision.
-    const isLegacySource = !this.#hasLegacyTargets && this.rng.below(2) === 0;
+    // The target must refuse a step that overtakes the previous decision.
+    const beginsEarly = this.rng.below(2) === 0;
     const begin = (number: unknown): void => {
       const command = ['SLOTS', 'begin', String(number), slots.self, String(slot)];
-      if (isLegacySource) this.later(0, () => this.write(target, command, 0));
+      if (beginsEarly) this.later(0, () => this.write(target, command, 0));
     };
     source.write('move', target.id, String(slot)).then(begin, () => {});
   }

@@ -63,7 +63,6 @@ export abstract class PopClusterRun extends BaseRun {
 
   #watchMigrations(): void {
     setMigrationListener({
-      hasLegacyTargets: false,
       onMessage: () => {},
       faultOf: () => null,
       beforeFreeze: () => {},

@@ -20,8 +20,6 @@ export interface StepFault {
 }
 
 export interface MigrationListener {
-  /** Targets accept steps as 0.3.0 does, so only the guards of the source protect the keys. */
-  readonly hasLegacyTargets: boolean;
   /** Called with each message to another shard. `change` begins with the name of the step. */
   onMessage(target: string, change: readonly string[]): void;
   /** Called before a leader freezes the slots, when it has copied their keys once. */
@@ -36,8 +34,6 @@ export interface MigrationListener {
   faultOf(step: string): StepFault | null;
   fail(what: string): void;
 }
-
-const LEGACY_LEVEL = 3;
 
 let listener: MigrationListener | null = null;
 /** By source and number of the migration. */
@@ -90,16 +86,11 @@ Shards.prototype.write = function (this: Shards, step, ...args) {
   });
 };
 
-const { change, refusalToPropose } = Slots.prototype;
-Slots.prototype.refusalToPropose = function (this: Slots, name, args) {
-  return listener?.hasLegacyTargets ? null : refusalToPropose.call(this, name, args);
-};
-
+const { change } = Slots.prototype;
 Slots.prototype.change = function (this: Slots, args, context) {
   const { leaving, arriving } = this;
   const before = { leaving, policy: this.rebalance.policy, ownsSlotZero: this.owns(0) };
-  const isLegacy = args[1] === 'begin' && listener?.hasLegacyTargets;
-  const reply = change.call(this, args, isLegacy ? { ...context, level: LEGACY_LEVEL } : context);
+  const reply = change.call(this, args, context);
   listener?.applied?.(this, args, before);
   if (args[1] === 'give' && leaving !== null && this.leaving === null) {
     keysAtDecision.set(

@@ -2,7 +2,7 @@
 // everything is healed and the group must recover. Everything is drawn from the seed, so two runs
 // of a seed are identical.
 
-import { FOLLOWER_COMMIT_LEVEL } from '../../../src/base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { Heap } from '../../../src/base/heap.js';
 import { Rng } from '../../../src/base/rng.js';
 import { membershipOf } from '../../../src/store/raft/membership.js';
@@ -62,7 +62,7 @@ export class Simulation implements World {
     this.#clientRng = new Rng(rng.uint32());
     const ids: string[] = [];
     for (let i = 1; i <= this.options.voters + this.options.spares; i++) ids.push(`n${i}`);
-    const roster = { ...NO_ROSTER, level: FOLLOWER_COMMIT_LEVEL };
+    const roster = { ...NO_ROSTER, level: FLOOR_LEVEL };
     this.initial = membershipOf(ids.slice(0, this.options.voters), [], roster);
     this.checker = new Checker(this.nodes, this.initial);
     const none = membershipOf([], []);

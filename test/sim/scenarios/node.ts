@@ -2,7 +2,7 @@
 // store/raft/ready.ts). Each step happens only when a verb asks for it. A crash keeps what was
 // flushed and, of the rest, as many records as the scenario says.
 
-import { FOLLOWER_COMMIT_LEVEL } from '../../../src/base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { Rng } from '../../../src/base/rng.js';
 import { RaftCore } from '../../../src/store/raft/core.js';
 import { allMembers } from '../../../src/store/raft/membership.js';
@@ -340,7 +340,7 @@ export function newDisk(uuid: string, membership: Membership, terms: readonly nu
 
 /** The roster of these nodes with the UUIDs of their disks. */
 export function rosterFromDisks(disks: readonly (readonly [id: string, disk: Disk])[]): Roster {
-  let roster = { ...initialRoster([]), level: FOLLOWER_COMMIT_LEVEL };
+  let roster = { ...initialRoster([]), level: FLOOR_LEVEL };
   for (const [id, { uuid }] of disks) {
     roster = withMember(roster, { id, uuid, key: '', address: `${id}:7000`, promote: true });
   }

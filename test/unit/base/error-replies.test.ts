@@ -10,7 +10,6 @@ import {
   isForeignNode,
   isLoginRejected,
   isMemberDiskError,
-  isOutdatedShard,
   isOutOfConnections,
   isOutOfMemory,
   isRemovedMember,
@@ -79,17 +78,17 @@ describe('an error code', () => {
 
 describe('an older server', () => {
   it.each([
-    ["ERR unknown command 'GROUPS', with args beginning with: 'LIST' ", true, false],
-    ['ERR unknown command `GROUPS`, with args beginning with: `unknown subcommand`, ', true, false],
-    ["ERR unknown subcommand 'PLAN'. Try GROUPS HELP.", false, true],
-    ["ERR 'groups|plan' needs feature level 4, and the cluster has 3", false, true],
-  ])('is recognized by "%s"', (text, lacksCommand, isShard) => {
-    const found = [isUnsupported, isUnknownCommand, isOutdatedShard].map((check) => check(text));
-    expect(found).toEqual([true, lacksCommand, isShard]);
+    ["ERR unknown command 'GROUPS', with args beginning with: 'LIST' ", true],
+    ['ERR unknown command `GROUPS`, with args beginning with: `unknown subcommand`, ', true],
+    ["ERR unknown subcommand 'PLAN'. Try GROUPS HELP.", false],
+    ["ERR 'groups|plan' needs feature level 4, and the cluster has 3", false],
+  ])('is recognized by "%s"', (text, lacksCommand) => {
+    const found = [isUnsupported, isUnknownCommand].map((check) => check(text));
+    expect(found).toEqual([true, lacksCommand]);
   });
 
   it('is not assumed after other errors', () => {
-    for (const check of [isUnsupported, isUnknownCommand, isOutdatedShard]) {
+    for (const check of [isUnsupported, isUnknownCommand]) {
       expect(check('UNKNOWN outcome: the cluster did not answer in time')).toBe(false);
       expect(check('NOPERM the user is unknown on this shard')).toBe(false);
     }

@@ -172,23 +172,6 @@ export class FunctionLibraries implements FunctionHost {
     this.#install(libraries);
   }
 
-  /**
-   * The function that restoring `payload` with REPLACE would drop below FUNCTION_INDEX_LEVEL, or
-   * null. Throws if a library is invalid.
-   */
-  droppedByReplace(payload: string): string | null {
-    const codes = restoreLibraries(payload);
-    if (typeof codes === 'string') return null;
-    const restored = new Set<string>();
-    for (const library of this.#compileAll(codes)) {
-      const replaced = this.#libraries.get(library.name)?.functions ?? [];
-      const dropped = replaced.find(({ name }) => restored.has(name.toLowerCase()));
-      if (dropped !== undefined) return dropped.name;
-      for (const { name } of library.functions) restored.add(name.toLowerCase());
-    }
-    return null;
-  }
-
   delete(name: string): boolean {
     const existed = this.#removeLibrary(name);
     if (this.#hasExactIndex && this.#hasDuplicates) this.#rebuildIndex();
@@ -265,26 +248,6 @@ export class FunctionLibraries implements FunctionHost {
     return this.#scriptRun.run(context, engine, runnable, (fuel, handlers) =>
       engine.run(library.program, name, { keys, args, fuel }, handlers),
     );
-  }
-
-  /**
-   * Checks the limits before a proposal. It does not run `codes`, so it counts no new functions.
-   */
-  refusalToGrow(codes: readonly string[], policy: RestorePolicy): ErrorReply | null {
-    try {
-      const added = codes.map((code) => ({ name: parseShebang(code).name, code, functions: [] }));
-      return this.#exceededLimit(added, policy);
-    } catch (error) {
-      // The command itself reports an invalid header.
-      if (error instanceof ErrorReply) return null;
-      throw error;
-    }
-  }
-
-  /** Like `refusalToGrow`, for a FUNCTION DUMP payload. */
-  refusalToRestore(payload: string, policy: RestorePolicy): ErrorReply | null {
-    const codes = restoreLibraries(payload);
-    return typeof codes === 'string' ? null : this.refusalToGrow(codes, policy);
   }
 
   #checkLimits(added: readonly Library[], policy: RestorePolicy): void {

@@ -5,7 +5,6 @@ import {
   BOUNDED_STATE_LEVEL,
   MARKER_SCRIPTS_LEVEL,
 } from '../../../base/feature-levels.js';
-import { isNeverSuspended } from '../../../base/queue-rules.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { LuaInterpreter } from '../../lua/lua-vm.js';
 import { ScriptEngine } from '../../lua/script-engine.js';
@@ -19,7 +18,6 @@ import type { ScriptLimits } from './script-budget.js';
 import { ScriptCache } from './script-cache.js';
 import { checkRights, type Execute, ScriptRun } from './script-run.js';
 import { type CachedScript, parseHeader, type ScriptRights } from './shebang.js';
-import { keyLabel } from './suspensions.js';
 
 const COMPILE_FAILED = 'ERR Error compiling script (new function): ';
 
@@ -124,23 +122,6 @@ export class Scripting implements ScriptHost {
     if (word === 'evalsha') return this.cache.find(script)?.header ?? null;
     const header = word === 'eval' ? parseHeader(script) : '';
     return typeof header === 'string' ? null : header;
-  }
-
-  /**
-   * Below SCRIPT_SUSPENSION_LEVEL `apply` suspends nothing, so a node checks before it proposes.
-   */
-  localRefusal(
-    [command = '', script = '', keyCount, firstKey = '']: readonly string[],
-    db: number,
-    now: number,
-  ): ErrorReply | null {
-    if (isNeverSuspended(firstKey)) return null;
-    const name = /^eval(?:_ro)?$/i.test(command) ? sha1Hex(script) : script.toLowerCase();
-    const identity = /^fcall/i.test(command)
-      ? this.functions.identityOf(script)
-      : { name, version: '', isCached: this.cache.has(name) };
-    const key = keyLabel(db, keyCount === '0' ? '' : firstKey);
-    return identity && this.running.localSuspensions.refusal(identity, key, now);
   }
 
   run(

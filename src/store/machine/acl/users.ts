@@ -183,11 +183,6 @@ export class Users implements UsersHost {
     return OK;
   }
 
-  /** Checks the user limit before a proposal, because `set` has none below BOUNDED_STATE_LEVEL. */
-  refusalToCreate(name: string): ErrorReply | null {
-    return this.#selectorCount >= SELECTORS_MAX && !this.#byName.has(name) ? TOO_MANY_USERS : null;
-  }
-
   #applyRules(rules: UserRules, args: readonly string[]): string | null {
     const joined = joinSelectors(args);
     if (typeof joined === 'string') return joined;

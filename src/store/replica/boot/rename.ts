@@ -9,7 +9,6 @@ import { atlasSettings } from '../../settings/atlas-settings.js';
 import type { Config } from '../../settings/load.js';
 import { findBackup } from '../../storage/backup.js';
 import { installStagedLog } from '../../storage/foreign-data.js';
-import { hasLegacyLog, keepTermAndVote } from '../../storage/legacy-data.js';
 import type { StableState } from '../../storage/stable-state.js';
 import type { StableStore } from '../../storage/stable-store.js';
 import { parseRoster } from '../membership/member-addresses.js';
@@ -62,10 +61,6 @@ export async function renameIfNeeded(options: RenameOptions): Promise<void> {
     const clusterId = entropy.uuid();
     await withValueFile(machine.keyspace, platform, dataDir, async () => {
       await loadOwnData({ platform, skipEntry, logger }, data, machine);
-      // Keep the old files for a rollback, unless a format upgrade has already saved them.
-      if (!(await hasLegacyLog(disk, dataDir))) {
-        await keepTermAndVote(disk, dataDir, config.raftDataDir);
-      }
       await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     });
     await stable.rename(nodeId);

@@ -1,7 +1,7 @@
 // Converts a log and snapshot from an older released format. It preserves every entry, so that
 // members stay identical although each converts its own data. The new files are written beside the
 // old ones and then replace them. Until then, the old version can still start and an interrupted
-// conversion starts over. The old files are kept for a rollback (storage/legacy-data.ts).
+// conversion starts over.
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Platform } from '../../../platform/platform.js';
@@ -10,7 +10,6 @@ import { Machine } from '../../machine/machine.js';
 import type { Config } from '../../settings/load.js';
 import { DATA_FORMAT, oldestFormatIn } from '../../storage/data-format.js';
 import { installStagedLog, StagedLogDirectory } from '../../storage/foreign-data.js';
-import { keepTermAndVote, legacyDirectory } from '../../storage/legacy-data.js';
 import { AOF_DIRECTORY, MANIFEST_NAME, parseManifest } from '../../storage/manifest.js';
 import { loadRdbFile } from '../../storage/rdb/reader.js';
 import { readLog } from '../../storage/read-log.js';
@@ -31,7 +30,7 @@ export interface UpgradeOptions {
 export async function upgradeData(options: UpgradeOptions): Promise<void> {
   const { config, commands, level, platform, logger } = options;
   const { disk, clock } = platform;
-  const { dataDir, raftDataDir } = config;
+  const { dataDir } = config;
   const aof = `${dataDir}/${AOF_DIRECTORY}`;
   if (!(await isOlder())) return;
   const lock = await disk.lock(`${dataDir}/helios.lock`);
@@ -58,12 +57,10 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
       const { meta, state } = parseAux(aux, machine, snapshot.path);
       await writeSnapshot(machine.keyspace, auxOf(meta, state), adoption.sink);
     }
-    await keepTermAndVote(disk, dataDir, raftDataDir);
     await adoption.commit(snapshot, records);
     logger.info('Migrated data from an older version', {
       entries: records.length,
       ms: Math.round(clock.monotonic() - begun),
-      asItWas: legacyDirectory(dataDir),
     });
   } finally {
     await lock.release();

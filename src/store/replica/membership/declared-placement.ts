@@ -24,7 +24,7 @@ export function placementProfile(values: Values<typeof placementSettings>): Plac
   };
 }
 
-/** Missing and invalid fields get their defaults. Nodes before 0.4.0 send none. */
+/** Missing and invalid fields get their defaults. */
 export function declaredPlacement(profile: PlacementProfile): DeclaredPlacement {
   const { availabilityZone, raftPriority, raftReplication } = placementSettings;
   return {

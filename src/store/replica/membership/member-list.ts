@@ -1,7 +1,6 @@
 // The members as an operator sees them (RAFT.LISTPEERS, INFO, metrics).
 
 import { conditionNames } from '../../../base/conditions.js';
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import type { LoggedRecord } from '../../../base/log-entry.js';
 import type { MemberProfile } from '../../peer/handshake.js';
 import type { PeerLinks } from '../../peer/links.js';
@@ -51,7 +50,6 @@ export function listMembers(
       httpUrl = '',
       program = '',
       tlsPort = '',
-      zone = '',
     } = (own ? profile : links.identityOf(id)) ?? {};
     const conditions = conditionNames(health.standingOf(id, progress?.alive).conditions);
     const match = own ? status.durableIndex : (progress?.match ?? 0);
@@ -68,7 +66,7 @@ export function listMembers(
       leader: id === status.leader,
       promote: row?.promote ?? true,
       spare: row?.spare ?? false,
-      zone: membership.roster.level >= ZONES_LEVEL ? (row?.zone ?? '') : zone,
+      zone: row?.zone ?? '',
       priority: priorityOf(membership.roster, id),
       connected,
       unresponsive: conditions.includes('unresponsive'),

@@ -3,7 +3,6 @@
 
 import { CONDITION, conditionNames, standingOf } from '../../../base/conditions.js';
 import { REPLY_PHRASES } from '../../../base/error-replies.js';
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import { FIELD_LENGTH_MAX } from '../../peer/handshake.js';
 import { allMembers } from '../../raft/membership.js';
 import {
@@ -36,15 +35,9 @@ export type Plan = PlannedChange | string;
 
 const MEMBERS_MAX = 32;
 
-export function needsUpgrade(what: string): string {
-  return `${what} needs version 0.4.0 or later on all members: finish the upgrade first`;
-}
-
 /** Why the cluster cannot give a new member this role; null if it can. */
-export function validateRole({ level, replication }: Roster, role: WantedRole): string | null {
-  if (role === 'voter') return null;
-  if (level < ZONES_LEVEL) return needsUpgrade(`the role ${role}`);
-  if (role === 'replica' || replication !== undefined) return null;
+export function validateRole({ replication }: Roster, role: WantedRole): string | null {
+  if (role !== 'spare' || replication !== undefined) return null;
   return 'a spare replica needs a replication factor: set one with RAFT.REPLICATION';
 }
 
@@ -56,8 +49,7 @@ export function joiningRole({ declared }: Newcomer, asked: WantedRole = 'voter')
 function withNewcomer(roster: Roster, newcomer: Newcomer, role: WantedRole): Roster {
   const { declared, ...identity } = newcomer;
   const row = withRole({ ...identity, promote: true }, role);
-  const isPlaced = declared !== undefined && roster.level >= ZONES_LEVEL;
-  return withMember(roster, isPlaced ? withPlacement(row, declared) : row);
+  return withMember(roster, declared === undefined ? row : withPlacement(row, declared));
 }
 
 export function planAdd(membership: Membership, newcomer: Newcomer, asked?: WantedRole): Plan {
@@ -92,10 +84,7 @@ export function planAddAll(
   const member = newcomers.map(({ id }) => id).join(', ');
   const factors = newcomers.map(({ declared }) => declared?.replication ?? 0);
   const factor = next.roster.replication ?? Math.max(configured, ...factors);
-  const roster =
-    next.roster.level < ZONES_LEVEL
-      ? next.roster
-      : withFirstSpares(withReplication(next.roster, factor), membership.voters);
+  const roster = withFirstSpares(withReplication(next.roster, factor), membership.voters);
   return { ...next, roster, what: 'Members added as learners', member };
 }
 
@@ -225,7 +214,6 @@ function validateSpare(roster: Roster, { id, promote }: RosterMember): string | 
 /** Sets the replication factor; 0 unsets it. No voter is demoted. */
 export function planReplication(membership: Membership, text: string): Plan {
   const { voters, learners, roster } = membership;
-  if (roster.level < ZONES_LEVEL) return needsUpgrade('a replication factor');
   if (!/^\d+$/.test(text) || Number(text) > MEMBERS_MAX) {
     return `the replication factor is a number from 1 to ${MEMBERS_MAX}, or 0 to unset it`;
   }
@@ -236,7 +224,6 @@ export function planReplication(membership: Membership, text: string): Plan {
 export function planPlacement(membership: Membership, id: string, to: MemberPlacement): Plan {
   const row = rosterMember(membership.roster, id);
   if (row === null) return notAMember(membership, id);
-  if (membership.roster.level < ZONES_LEVEL) return needsUpgrade('a zone or priority');
   return { ...same(membership, withPlacement(row, to)), what: 'Member has a new zone or priority' };
 }
 

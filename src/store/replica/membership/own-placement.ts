@@ -2,10 +2,9 @@
 // health while it is a candidate for leadership or promotion, and warns about settings that the
 // cluster does not follow.
 
-import { ZONES_LEVEL } from '../../../base/feature-levels.js';
 import type { LogFields } from '../../../observe/logger.js';
 import type { MemberProfile } from '../../peer/handshake.js';
-import { DEFAULT_PRIORITY, priorityOf, wantedRole, zoneOf } from '../../raft/placement.js';
+import { priorityOf, wantedRole, zoneOf } from '../../raft/placement.js';
 import { rosterMember } from '../../raft/roster.js';
 import type { GroupContext } from '../group-context.js';
 import type { GroupHealth } from '../health/group-health.js';
@@ -48,10 +47,9 @@ export class OwnPlacement {
     this.#nextRosterCheckAt = now + ROSTER_CHECK_INTERVAL_MS;
     const declared = declaredPlacement(profile);
     if (!core.isAlone) this.#warnIfIgnored(declared);
-    if (roster.level >= ZONES_LEVEL) void this.#requestPlacement(declared);
+    void this.#requestPlacement(declared);
   }
 
-  /** Below ZONES_LEVEL no member is a candidate, so older leaders get no reports. */
   #reportHealth(now: number): void {
     const { core, nodeId, links, health, notify } = this.#parts;
     const { roster, voters } = core.membership;
@@ -78,7 +76,7 @@ export class OwnPlacement {
     this.#isRequestPending = false;
   }
 
-  #warnIfIgnored({ priority, isReplica, replication }: DeclaredPlacement): void {
+  #warnIfIgnored({ isReplica, replication }: DeclaredPlacement): void {
     const { core, nodeId } = this.#parts;
     const { roster } = core.membership;
     const role = wantedRole(rosterMember(roster, nodeId)!);
@@ -88,12 +86,7 @@ export class OwnPlacement {
         next: `helios-cli demote ${nodeId}, or remove the setting`,
       });
     }
-    if (roster.level < ZONES_LEVEL) {
-      if (priority === DEFAULT_PRIORITY && replication === 0) return;
-      this.#warnOnce('raft.priority and raft.replication need version 0.4.0 on all members', {
-        next: 'upgrade the older members, and start or remove any that have never connected',
-      });
-    } else if (replication !== 0 && replication !== roster.replication) {
+    if (replication !== 0 && replication !== roster.replication) {
       this.#warnOnce('Ignoring raft.replication: it applies only to a new cluster', {
         cluster: roster.replication ?? 'unset',
         next: `helios-cli replication ${replication}, or remove the setting`,

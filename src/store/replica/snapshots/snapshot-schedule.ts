@@ -1,7 +1,6 @@
 // Decides when a snapshot is due. A snapshot rewrites all data, so it must be justified: by the
 // growth of the log, the cost of replaying it, a large deletion, or the daily digest comparison.
 
-import { STREAMED_LOG_LEVEL } from '../../../base/feature-levels.js';
 import type { Clock } from '../../../platform/clock.js';
 import { WORK_PER_MS } from '../../keyspace/work.js';
 import type { Machine } from '../../machine/machine.js';
@@ -23,10 +22,7 @@ const LOG_SHARE_MIN = 0.5;
 const SMALL_SNAPSHOT_BYTES = 4 * 2 ** 20;
 /** Members compare digests at checkpoints, so writes lead to a checkpoint within a day. */
 const CHECKPOINT_MS_MAX = 86_400_000;
-/**
- * The log's limit while the snapshot is small. Below STREAMED_LOG_LEVEL it is the only limit, and a
- * restart reads the whole log into memory, so it is a share of the memory within these bounds.
- */
+/** The log's limit while the snapshot is small: a share of the memory, within these bounds. */
 const LOG_SHARE_OF_MEMORY = 0.5;
 const LOG_BYTES_MIN = 32 * 2 ** 20;
 const LOG_BYTES_MAX = 512 * 2 ** 20;
@@ -39,7 +35,7 @@ const LOAD_BYTES_PER_MS = 50_000;
 /** A failed snapshot is tried again after this time, ms. */
 const RETRY_MS = 30_000;
 
-interface ScheduledMachine extends Pick<Machine, 'writes' | 'work' | 'level' | 'time'> {
+interface ScheduledMachine extends Pick<Machine, 'writes' | 'work' | 'time'> {
   readonly keyspace: { readonly totalBytes: number };
 }
 
@@ -107,11 +103,7 @@ export class SnapshotSchedule {
   }
 
   get #proportionalLogBytes(): number {
-    return this.#isLogStreamed ? LOG_SHARE_MIN * this.#snapshotBytes : 0;
-  }
-
-  get #isLogStreamed(): boolean {
-    return this.#machine.level >= STREAMED_LOG_LEVEL;
+    return LOG_SHARE_MIN * this.#snapshotBytes;
   }
 
   get lastAt(): number {
@@ -161,8 +153,7 @@ export class SnapshotSchedule {
     if (this.#isReplaySlow) return true;
     const isWorthwhile = logBytes >= LOG_SHARE_MIN * this.#snapshotBytes;
     if (intervalMs > 0 && age >= intervalMs) {
-      // Without streaming, hours of small entries could exhaust the memory of a restart.
-      return isWorthwhile || this.#snapshotBytes <= SMALL_SNAPSHOT_BYTES || !this.#isLogStreamed;
+      return isWorthwhile || this.#snapshotBytes <= SMALL_SNAPSHOT_BYTES;
     }
     return intervalWrites > 0 && writes >= intervalWrites && isWorthwhile;
   }

@@ -2,7 +2,6 @@
 // order, so a pop can follow such a push at once, and share its commit. That is only a hint: the
 // push may fail. An early pop would always beat the waiters of other nodes, so their keys get none.
 
-import { WAITED_KEYS_LEVEL } from '../../../base/feature-levels.js';
 import type { Machine } from '../../machine/machine.js';
 import type { Client } from '../client.js';
 import type { PushEnd, PushListener } from '../server.js';
@@ -22,7 +21,6 @@ export class PendingPushes implements PushListener {
   /** The queues that may have gained a push or a waiter. */
   readonly due = new Set<WaitQueue>();
   readonly serve: () => void;
-  readonly #machine: Machine;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
   readonly #returns: PopReturns;
@@ -36,7 +34,6 @@ export class PendingPushes implements PushListener {
     serve: () => void,
   ) {
     this.serve = serve;
-    this.#machine = machine;
     this.#queues = queues;
     this.#waited = waited;
     this.#returns = returns;
@@ -44,7 +41,7 @@ export class PendingPushes implements PushListener {
   }
 
   get isListening(): boolean {
-    return !this.#waited.isEmpty && this.#machine.level >= WAITED_KEYS_LEVEL;
+    return !this.#waited.isEmpty;
   }
 
   add(pusher: Client, db: number, key: string, queue: string, count: number): PushEnd | null {

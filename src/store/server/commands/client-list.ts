@@ -9,7 +9,7 @@ import type { Server } from '../server.js';
 import { filtered, readFilter } from './client-filter.js';
 import { refusal } from './row.js';
 
-/** Starts both the request and the report. Older members reply with a status report instead. */
+/** Starts both the request and the report. */
 export const CLIENTS_REPORT = 'clients ';
 /** A member closes its link on a longer request (peer/admin-codec.ts). */
 const REQUEST_LENGTH_MAX = 1024;

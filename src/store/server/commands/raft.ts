@@ -1,7 +1,11 @@
 // RAFT.*: membership commands, which work on any node. The leader makes each change and commits it
 // before the reply. A refusal means that nothing has changed.
 
-import { PRIMARY_CHECK_LEVEL, UNFENCE_LEVEL, ZONES_LEVEL } from '../../../base/feature-levels.js';
+import {
+  PRIMARY_CHECK_LEVEL,
+  REPLICATION_FACTOR_LEVEL,
+  UNFENCE_LEVEL,
+} from '../../../base/feature-levels.js';
 import { formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { NOT_IN_MULTI } from '../../commands/errors.js';
@@ -150,7 +154,7 @@ export const raftCommands: readonly ServerCommand[] = [
     return names.map((name) => row(name, arity, ADMIN, serve, { docs, audited }));
   }),
   row('raft.replication', 2, ADMIN, administer, {
-    level: ZONES_LEVEL,
+    level: REPLICATION_FACTOR_LEVEL,
     audited: true,
     docs: ['7.2.0', 'O(N) for N members', 'Sets the wanted number of voters; 0 unsets it.'],
   }),

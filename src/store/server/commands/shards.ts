@@ -1,17 +1,11 @@
 // GROUPS: the sharding commands. Operators add and remove shards and migrate slots through any node
 // of the shard concerned. Shards use the remaining subcommands to talk to each other.
 
-import {
-  isOutdatedShard,
-  isUnknownCommand,
-  needsForce,
-  REPLY_PHRASES,
-} from '../../../base/error-replies.js';
+import { isUnknownCommand, needsForce, REPLY_PHRASES } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import {
   FORWARDING_LEVEL,
   SEALED_SECRETS_LEVEL,
-  SHARD_REMOVAL_LEVEL,
   SHARDING_LEVEL,
 } from '../../../base/feature-levels.js';
 import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
@@ -44,7 +38,7 @@ import {
 } from '../sharding/invitation.js';
 import { proofOf, RefusedError, type ShardLink, sanitizeErrorMessage } from '../sharding/link.js';
 import { awaitCommonState, reconnectShards } from '../sharding/reconnect.js';
-import { removeShard, TOO_OLD_TO_LEAVE } from '../sharding/removal.js';
+import { removeShard } from '../sharding/removal.js';
 import { Shards } from '../sharding/shards.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
@@ -177,8 +171,6 @@ async function rotateSecret(shards: Shards, args: Args): Promise<Reply> {
   if (login === null) return SYNTAX;
   if (shards.slots.map === null) return UNSHARDED;
   const answers = await reconnectShards(shards, login, null);
-  const older = answers.find(({ sections }) => sections === undefined);
-  if (older !== undefined) return refusal(`upgrade all members of shard ${older.place.id} first`);
   const latest = Math.max(0, ...answers.map(({ secretGeneration = 0 }) => secretGeneration));
   return (await shards.keyring.create(latest)).generation;
 }
@@ -258,7 +250,6 @@ async function inviteShard(
   ask: (invitation: string) => Promise<string>,
 ): Promise<Reply> {
   const { slots, place } = shards;
-  const canSeal = await supportsSealing(link);
   const wasAlone = slots.map === null;
   const needsReplicas = wasAlone && !force;
   if (needsReplicas) await awaitReadReplicas(shards.server);
@@ -266,7 +257,7 @@ async function inviteShard(
   try {
     // The replicas must also have the entry that makes this cluster a shard.
     if (needsReplicas) await awaitReadReplicas(shards.server);
-    const secrets = await secretsForInvitation(shards, canSeal);
+    const secrets = await secretsForInvitation(shards);
     const known = [place, ...slots.map!.shards.values()];
     const invitation = {
       secret: slots.secret,
@@ -279,7 +270,7 @@ async function inviteShard(
     await shards.recordAdded(resolveLoopback(added, at.host));
     // A rotation may have completed before the new shard was recorded here.
     const { newest } = shards.keyring;
-    if (canSeal && newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
+    if (newest !== null && newest.text !== secrets?.valid.at(-1)?.text) {
       await link.ask('GROUPS', 'SECRET', String(newest.generation), newest.text);
     }
     await shards.rebalancer.readmit(added.id);
@@ -287,17 +278,6 @@ async function inviteShard(
     return added.id;
   } catch (error) {
     if (wasAlone) await shards.write('leave');
-    throw error;
-  }
-}
-
-/** GROUPS STATUS has the same feature level as sealed secrets. */
-async function supportsSealing(link: ShardLink): Promise<boolean> {
-  try {
-    await link.ask('GROUPS', 'STATUS');
-    return true;
-  } catch (error) {
-    if (isOutdatedShard(error)) return false;
     throw error;
   }
 }
@@ -416,7 +396,6 @@ function beginHandshake(client: Client, [, , shard, theirs]: Args, server: Serve
   handshakes.set(client, { shard: shard!, nonces: [theirs!, ours] });
   const { founding, accepted } = shards.keyring.forLinks;
   const answerFor = (secret: string): string => proofOf(secret, 'answer', id, theirs!, ours);
-  // A node of 0.3.0 reads the first three words.
   return [ours, answerFor(founding), id, secrets.generation, ...accepted.map(answerFor)].join(' ');
 }
 
@@ -479,7 +458,6 @@ const REMOTE_CHANGES: ReadonlySet<string> = new Set([
   'take',
   'drop',
   'leave',
-  'adopt',
   'common',
   'publish',
 ]);
@@ -487,9 +465,6 @@ const REMOTE_CHANGES: ReadonlySet<string> = new Set([
 async function applyRemoteChange(shards: Shards, [change, ...args]: Args): Promise<Reply> {
   // The check before `begin` is proposed must see whether the previous migration is complete.
   if (change === 'begin') await readBarrier(shards);
-  if (change === 'leave' && shards.server.group.machine.level < SHARD_REMOVAL_LEVEL) {
-    throw new RefusedError(TOO_OLD_TO_LEAVE);
-  }
   return REMOTE_CHANGES.has(change!) ? shards.write(change!, ...args) : SYNTAX;
 }
 

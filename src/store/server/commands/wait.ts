@@ -4,7 +4,6 @@
 // This node's Redis replicas count too, but only once all connected members do. A client that waits
 // for the number of members can therefore rely on all of them.
 
-import { APPLIED_QUERY_LEVEL } from '../../../base/feature-levels.js';
 import type { Timer } from '../../../platform/clock.js';
 import { integer, milliseconds } from '../../commands/arguments.js';
 import { NOT_INTEGER, NOT_POSITIVE } from '../../commands/errors.js';
@@ -98,7 +97,7 @@ function wait(client: Client, args: readonly string[], server: Server): ServerRe
   const wanted = integer(args[1]!, NOT_INTEGER);
   return awaitReplicas(client, server, {
     timeout: milliseconds(args[2]!),
-    needsApply: server.group.machine.level >= APPLIED_QUERY_LEVEL,
+    needsApply: true,
     replicaStage: 'applied',
     isEnough: (holders) => holders >= wanted,
     reply: (holders) => holders,

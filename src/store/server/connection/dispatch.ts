@@ -31,7 +31,6 @@ import type { Session, SessionServer } from './session.js';
 import { checkSlotRouting, recordCrossSlotUse } from './slot-routing.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from './time-slices.js';
 import type { Transaction } from './transaction.js';
-import { refusalDuringUpgrade, UNGUARDED_LEVEL } from './upgrade-guards.js';
 
 const NO_AUTH = new ErrorReply('NOAUTH Authentication required.');
 /** The memory needed to index a blocked command under one of its keys. */
@@ -216,10 +215,6 @@ function refusalOf(
   const { machine, quarantine, entries } = group;
   // Without a leader this node may not know the level yet.
   if (entry.level > machine.level) return group.refusal() ?? levelTooLow(entry, machine.level);
-  if (machine.level < UNGUARDED_LEVEL) {
-    const unsafe = refusalDuringUpgrade(group, session, entry, request, session.multi.transaction);
-    if (unsafe !== null) return unsafe;
-  }
   if (quarantine !== null && entry.usesData) return quarantine;
   if (entries.outOfMemory && deniedWithoutMemory(session, entry)) return OUT_OF_MEMORY;
   const noSpace = refusalForDiskSpace(group, session.multi.transaction, entry, request);

@@ -4,7 +4,6 @@
 // Each member counts its reads by key slot, which is equal on all members, and the leader collects
 // the counts. They are hints: a batch may be lost, and a slot may have been reused meanwhile.
 
-import { SHARED_READS_LEVEL } from '../../../base/feature-levels.js';
 import { DATABASE_COUNT } from '../../keyspace/keyspace.js';
 import type { Server } from '../server.js';
 import type { AccessStamps } from './access-stamps.js';
@@ -40,10 +39,7 @@ export class SharedReads {
     if (now < this.#nextCollectionAt) return;
     this.#nextCollectionAt = now + COLLECT_INTERVAL_MS;
     const { maxmemory, maxmemoryPolicy } = settings.values;
-    const isNeeded =
-      maxmemory > 0 &&
-      /-l[rf]u$/.test(maxmemoryPolicy) &&
-      group.machine.level >= SHARED_READS_LEVEL;
+    const isNeeded = maxmemory > 0 && /-l[rf]u$/.test(maxmemoryPolicy);
     const counts = isNeeded && !group.leads;
     group.machine.keyspace.onRead = counts ? this.#countRead : null;
     if (!counts) this.#counts.clear();

@@ -37,13 +37,13 @@ export interface MemberReport {
   readonly latency_us: Latencies;
   /** Why its last scheduled backup failed; empty if it did not, or if it makes none. */
   readonly backup_problem: string;
-  /** Null without `backup_to`. Missing before version 0.5.0. */
+  /** Null without `backup_to`. */
   readonly backup?: LatestBackup | null;
-  /** True with `backup_recipients`. Missing before version 0.8.0. */
+  /** True with `backup_recipients`. */
   readonly backup_encrypted?: boolean;
   /** Replication lag in entries, by member. Only the leader reports it. */
   readonly lags: Readonly<Record<string, number>>;
-  /** The same lags as times. Missing before version 0.4.0. */
+  /** The same lags as times. */
   readonly lag_seconds?: Readonly<Record<string, number>>;
 }
 

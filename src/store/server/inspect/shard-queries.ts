@@ -1,10 +1,8 @@
 // Runs a query on one shard. Another shard receives it as GROUPS INSPECT with the user's name, and
 // applies that user's ACL itself.
 
-import { isOutdatedShard } from '../../../base/error-replies.js';
 import type { Server } from '../server.js';
 import { RefusedError, sanitizeErrorMessage } from '../sharding/link.js';
-import { OUTDATED_REASON } from '../sharding/rebalance/survey.js';
 import { Shards } from '../sharding/shards.js';
 import { utf8Bytes } from './byte-text.js';
 import { changeKey, readValue } from './key-details.js';
@@ -64,10 +62,8 @@ export async function askShard<T extends ShardTopic>(
 }
 
 function refusalFor(error: unknown): RefusedError {
-  if (!(error instanceof RefusedError)) {
-    return new RefusedError(`UNKNOWN the shard did not answer: ${sanitizeErrorMessage(error)}`);
-  }
-  return isOutdatedShard(error) ? new RefusedError(`CLUSTERDOWN ${OUTDATED_REASON}`) : error;
+  if (error instanceof RefusedError) return error;
+  return new RefusedError(`UNKNOWN the shard did not answer: ${sanitizeErrorMessage(error)}`);
 }
 
 /** Answers GROUPS INSPECT. */

@@ -3,7 +3,7 @@
 
 import type { Reports } from '../../replica/group.js';
 
-/** Starts both the request and the report. Older members reply with a status report instead. */
+/** Starts both the request and the report. */
 export const MASTER_NAMES_REPORT = 'master-names ';
 /** Each name costs every subscriber one message per failover. */
 export const MASTER_NAMES_MAX = 64;

@@ -16,7 +16,7 @@ import { PubSub } from './pubsub.js';
 
 export const SWITCH_MASTER = '+switch-master';
 export const NEW_REPLICA = '+slave';
-/** Starts both the request and the report. Older members reply with a status report instead. */
+/** Starts both the request and the report. */
 export const LEAVERS_REPORT = 'leaving-libraries ';
 
 export type LibraryFilter = (client: Pick<Client, 'name' | 'libName'>) => boolean;

@@ -1,7 +1,6 @@
 // GROUPS CLAIM: assigns unserved slots to this shard, after a restore or the permanent loss of
 // another shard. It first collects the slot maps of all reachable shards.
 
-import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import { pause } from '../../../platform/deadline.js';
@@ -62,8 +61,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   const latest = latestSlotOwners(slots.map!, answers.values());
   const { held, lacking } = formerSlots(host, latest);
   const wanted = claim.slots ?? held;
-  const recordsLoss = host.server.group.machine.level >= SHARD_RECOVERY_LEVEL;
-  if (wanted.length === 0 && !(recordsLoss && slots.self === '')) {
+  if (wanted.length === 0 && slots.self !== '') {
     const reason =
       lacking.size > 0 ? lostSlotsMessage(lacking) : 'all slots have an owner: see GROUPS LIST';
     throw new RefusedError(`ERR ${reason}`);
@@ -80,7 +78,7 @@ export async function claimSlots(host: ShardsHost, claim: Claim): Promise<ClaimR
   const abandoned = wanted.filter((slot) => lacking.has(slot));
   if (abandoned.length > 0 && !claim.force)
     throw new RefusedError(`ERR ${lostSlotsMessage(abandoned)}`);
-  if (recordsLoss) await host.write('lost', place.id, formatSlots(lacking));
+  await host.write('lost', place.id, formatSlots(lacking));
   if (wanted.length > 0) {
     await host.write('claim', place.id, String(latest.lastEpoch + EPOCH_JUMP), formatSlots(wanted));
     host.logger.info('Slots claimed', { slots: wanted.length });

@@ -2,7 +2,6 @@
 // The owner of slot 0 sends each change at once. Any other shard steps in if a shard stays behind
 // it, because the owner may be unreachable or lost.
 
-import { COMMON_SECTIONS_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import { SECTIONS, type Section } from '../../machine/sharding/common-state.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
@@ -15,10 +14,6 @@ const CHUNK_BYTES = 256 * 1024;
 const RELAY_AFTER_MS = 1000;
 /** A shard that lags behind the owner for this long reports a problem. */
 const CHECK_AFTER_MS = 3000;
-
-export function sectionVersion({ sections, common }: Gossip, section: Section): number {
-  return sections?.versions[section] ?? common[0];
-}
 
 export class CommonSync {
   readonly #host: ShardsHost;
@@ -68,20 +63,17 @@ export class CommonSync {
   /** True if this shard has everything that the sender of `news` had. */
   hasReached(news: Gossip): boolean {
     const { versions } = this.#host.slots.common;
-    return SECTIONS.every((section) => versions[section] >= sectionVersion(news, section));
+    return SECTIONS.every((section) => versions[section] >= news.sections.versions[section]);
   }
 
   #syncIfBehind(shard: string, now: number): void {
     const { slots } = this.#host;
     const isOwner = slots.owns(COMMON_SLOT);
     const news = this.#latestGossip.get(shard);
-    if (isOwner && news?.sections !== undefined && !this.hasReached(news))
-      this.#raiseVersionAbove(news);
-    // A shard of 0.3.0 gets everything in one message, and fetches it itself if the owner is lost.
-    const legacy: readonly Section[] = isOwner ? ['users'] : [];
-    const outdated = (news?.sections === undefined ? legacy : SECTIONS).filter(
+    if (isOwner && news !== undefined && !this.hasReached(news)) this.#raiseVersionAbove(news);
+    const outdated = SECTIONS.filter(
       (section) =>
-        news === undefined || sectionVersion(news, section) < slots.common.versions[section],
+        news === undefined || news.sections.versions[section] < slots.common.versions[section],
     );
     if (outdated.length === 0) {
       this.#behindSince.delete(shard);
@@ -99,14 +91,9 @@ export class CommonSync {
     const host = this.#host;
     const { common } = host.slots;
     const news = await host.exchangeGossip(shard);
-    if (sectionVersion(news, section) >= common.versions[section]) return;
+    if (news.sections.versions[section] >= common.versions[section]) return;
     const version = String(common.versions[section]);
-    if (news.sections === undefined) {
-      await host.tell(shard, 'adopt', String(common.version), common.dump());
-    } else if (
-      section === 'functions' &&
-      news.sections.functionsDigest === common.functionsDigest
-    ) {
+    if (section === 'functions' && news.sections.functionsDigest === common.functionsDigest) {
       await host.tell(shard, 'common', 'same-functions', version, common.functionsDigest);
     } else {
       const text = common.dump(section);
@@ -127,8 +114,8 @@ export class CommonSync {
     const isRecognised = news.map.some(
       ([from, , id]) => from === COMMON_SLOT && id === host.slots.self,
     );
-    if (!isRecognised || host.server.group.machine.level < COMMON_SECTIONS_LEVEL) return;
-    const version = Math.max(...SECTIONS.map((section) => sectionVersion(news, section)));
+    if (!isRecognised) return;
+    const version = Math.max(...SECTIONS.map((section) => news.sections.versions[section]));
     this.#tasks.attempt('users', news.place.id, async () => {
       await host.write('common', 'overtake', String(version));
       host.logger.warn('Replacing newer users and functions of another shard after a restore', {

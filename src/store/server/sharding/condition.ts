@@ -2,7 +2,6 @@
 // migration, or the first GROUPS ADD, lacks more than recent writes when it is promoted.
 
 import { REPLY_PHRASES } from '../../../base/error-replies.js';
-import { SHARD_CONDITION_LEVEL } from '../../../base/feature-levels.js';
 import { pause } from '../../../platform/deadline.js';
 import type { MemberInfo } from '../../replica/group.js';
 import type { Server } from '../server.js';
@@ -59,7 +58,7 @@ export class ConditionRecorder {
   async update(now: number): Promise<void> {
     const { server, slots } = this.#host;
     const { group } = server;
-    if (now - this.#checkedAt < CHECK_MS || group.machine.level < SHARD_CONDITION_LEVEL) return;
+    if (now - this.#checkedAt < CHECK_MS) return;
     this.#checkedAt = now;
     const stall = this.#stallReason(now);
     const lagging = readReplicas(group.membership().members)

@@ -3,7 +3,6 @@
 // propagated back to this node. Nodes of the owner take the same path without a link.
 
 import { classifyReply, hasErrorCode, type NotExecutedCode } from '../../../base/error-replies.js';
-import { FORWARDING_LEVEL } from '../../../base/feature-levels.js';
 import { pause, settledWithin, within } from '../../../platform/deadline.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import { SYNTAX } from '../../commands/errors.js';
@@ -42,13 +41,11 @@ const NOT_PROPAGATED = new ErrorReply(
   'UNKNOWN outcome: the shard that owns slot 0 applied the change, but it has not reached this node',
 );
 
-/** True if the cluster has several shards, and all of them support forwarding. */
+/** True if the cluster has several shards, and one of them owns slot 0. */
 export function forwardsChanges(server: Server): boolean {
-  const { slots, level } = server.group.machine;
-  const { map, self } = slots;
-  if (map === null || level < FORWARDING_LEVEL || Shards.of(server) === null) return false;
-  if (self === '' || map.shards.size === 0 || map.ownerOf(COMMON_SLOT) === '') return false;
-  return [...map.shards.values()].every((shard) => (shard.level ?? 0) >= FORWARDING_LEVEL);
+  const { map, self } = server.group.machine.slots;
+  if (map === null || Shards.of(server) === null) return false;
+  return self !== '' && map.shards.size > 0 && map.ownerOf(COMMON_SLOT) !== '';
 }
 
 /** The caller has checked the client's permissions and `forwardsChanges`. */

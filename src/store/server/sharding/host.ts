@@ -1,5 +1,6 @@
 // The interface through which the files of this folder use shards.ts.
 
+import { FLOOR_LEVEL } from '../../../base/feature-levels.js';
 import type { Endpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { SectionVersions } from '../../machine/sharding/common-state.js';
@@ -8,31 +9,31 @@ import type { PastDecision } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
 import type { Reply } from '../../resp/reply.js';
 import type { Server } from '../server.js';
+import { RefusedError } from './link.js';
 
 /** The state that shards exchange regularly with GROUPS NEWS. */
 export interface Gossip {
   readonly place: ShardLocation;
   /** True if the sender is the leader, whose member list is authoritative. */
   readonly isSure: boolean;
-  /** The shard from whose backup it was restored; empty if none. 0.3.0 does not send this. */
+  /** The shard from whose backup it was restored; empty if none. */
   readonly former?: string;
-  /** Bytes that the sender can accept in a migration. 0.3.0 does not send this. */
+  /** Bytes that the sender can accept in a migration. */
   readonly room?: number;
-  /** Bytes of external strings that it can accept besides. Since 0.5.0. */
+  /** Bytes of external strings that it can accept besides. */
   readonly diskRoom?: number;
   /** The sender's slot map. It is authoritative only for the sender's own slots. */
   readonly map: readonly OwnedRange[];
   /** The other shards that the sender knows. */
   readonly others: readonly ShardLocation[];
-  /** The version of users, functions and settings, with a dump if the receiver is behind. */
-  readonly common: readonly [version: number, dump?: string];
-  /** Missing below feature level 4. Shards that both send it exchange no dump in `common`. */
-  readonly sections?: { readonly versions: SectionVersions; readonly functionsDigest: string };
+  /** Only 0.11.0 reads this: the lowest version among the sections. */
+  readonly common: readonly [version: number];
+  /** The versions of users, settings and functions. */
+  readonly sections: { readonly versions: SectionVersions; readonly functionsDigest: string };
   /** The generation of its newest shard secret. */
   readonly secretGeneration?: number;
   /** The sender's cluster time, by which its keys expire, as Unix time in ms. */
   readonly now: number;
-  // Since 0.5.0.
   readonly laggingReplicas?: readonly string[];
   /** The incoming migration whose decision the sender lacks. */
   readonly awaits?: readonly [source: string, migration: number] | undefined;
@@ -40,6 +41,12 @@ export interface Gossip {
   readonly decision?: PastDecision | undefined;
   /** In a reply: the join id under which the requesting shard was removed. */
   readonly removedJoin?: string | undefined;
+}
+
+/** Shards are upgraded one after the other. Until then, an older one keeps its slots. */
+export function requireFloor({ id, level = 0 }: ShardLocation): void {
+  if (level >= FLOOR_LEVEL) return;
+  throw new RefusedError(`ERR shard ${id} is below feature level ${FLOOR_LEVEL}: upgrade it first`);
 }
 
 /** The earlier attempts of the migration that has restarted as `number`. */

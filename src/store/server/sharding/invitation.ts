@@ -1,6 +1,5 @@
 // Hands the shard secrets to a shard that is being added (GROUPS ADD, GROUPS JOIN).
 
-import { SHARD_RECOVERY_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import { isShard } from '../../machine/sharding/slot-arguments.js';
@@ -16,19 +15,15 @@ export interface InvitationSecrets {
   readonly valid: readonly ShardSecret[];
 }
 
-/** `canSeal`: the new shard supports sealed secrets. Undefined if the founding secret suffices. */
-export async function secretsForInvitation(
-  shards: Shards,
-  canSeal: boolean,
-): Promise<InvitationSecrets | undefined> {
+/** Undefined if the founding secret suffices. */
+export async function secretsForInvitation(shards: Shards): Promise<InvitationSecrets | undefined> {
   const { keyring } = shards;
   const { secrets, map } = shards.slots;
-  if (canSeal && keyring.isSupported && map!.shards.size === 0 && keyring.newest === null) {
+  if (map!.shards.size === 0 && keyring.newest === null) {
     await shards.write('secret', 'retire-founding');
     await keyring.create();
   }
   if (secrets.acceptsFounding && secrets.valid.length === 0) return undefined;
-  if (!canSeal) throw new RefusedError('ERR the new shard runs an older version: upgrade it first');
   if (keyring.newest === null) {
     throw new RefusedError('ERR this node does not have the shard secret: see helios-cli doctor');
   }
@@ -53,7 +48,7 @@ export async function acceptInvitation(
   host: string,
 ): Promise<void> {
   const { secrets, force, ...facts } = JSON.parse(invitation) as Record<string, unknown>;
-  if (secrets !== undefined && !(isInvitationSecrets(secrets) && shards.keyring.isSupported)) {
+  if (secrets !== undefined && !isInvitationSecrets(secrets)) {
     throw new RefusedError('ERR this shard cannot use the secrets of the invitation');
   }
   if (Array.isArray(facts.groups) && facts.groups.every(isShard)) {
@@ -83,12 +78,7 @@ export async function acceptInvitation(
 /** True for a recovered cluster without a shard id. It may have been a shard without knowing it. */
 export function mayRejoin({ server: { group }, slots }: Shards): boolean {
   const isRecovered = Boolean(group.membership().timeline?.id);
-  return (
-    isRecovered &&
-    slots.self === '' &&
-    !slots.isRemoved &&
-    group.machine.level >= SHARD_RECOVERY_LEVEL
-  );
+  return isRecovered && slots.self === '' && !slots.isRemoved;
 }
 
 /** The id under which the inviting cluster knew this shard before its recovery. */

@@ -2,7 +2,6 @@
 // publishes a public key through the log, and any member that can open a secret seals it for those
 // that cannot.
 
-import { SEALED_SECRETS_LEVEL } from '../../../base/feature-levels.js';
 import { sha256 } from '../../../platform/checksum.js';
 import type { Entropy } from '../../../platform/entropy.js';
 import { SealingKey } from '../../../platform/sealed-box.js';
@@ -33,10 +32,6 @@ export class Keyring {
     this.#state = host.slots.secrets;
     this.#entropy = entropy;
     this.#loadKey = loadKey;
-  }
-
-  get isSupported(): boolean {
-    return this.#host.server.group.machine.level >= SEALED_SECRETS_LEVEL;
   }
 
   /** The valid secrets that this node can open, oldest first. */

@@ -130,11 +130,9 @@ export class ShardLink {
       throw new Error('it does not know the secret of these groups');
     }
     if (other !== null && id !== other) throw new Error('it is a node of another group');
-    // A node of 0.3.0 knows the founding secret only.
-    const offered = generation === undefined ? [proof] : proofs;
     const secret = secrets.accepted.find((each) => {
       const expected = answerFor(each);
-      return offered.some((answer) => constantTimeEqual(answer, expected));
+      return proofs.some((answer) => constantTimeEqual(answer, expected));
     });
     if (secret === undefined) throw new NoSharedSecretError(id, Number(generation ?? 0));
     await this.ask('GROUPS', 'PROVE', proofOf(secret, 'question', self, theirs, nonce));

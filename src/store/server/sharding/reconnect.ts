@@ -112,7 +112,6 @@ async function shareSecret(
   login: Login,
 ): Promise<void> {
   const { keyring, slots } = shards;
-  if (!keyring.isSupported) throw new Error('upgrade all members of this shard first');
   if (login.length > 0) await logIn(link, login);
   // Fails without a valid login, before anything changes here.
   await link.ask('GROUPS', 'STATUS');

@@ -1,15 +1,10 @@
 // GROUPS REMOVE, on both sides. A removed shard redirects clients until it is added again. A shard
 // that was unreachable learns of its removal from the reply to its next gossip.
 
-import { SHARD_REMOVAL_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { latestSlotOwners } from './claim.js';
-import { collectGossip, type Gossip, type ShardsHost } from './host.js';
+import { collectGossip, type Gossip, requireFloor, type ShardsHost } from './host.js';
 import { RefusedError } from './link.js';
-
-export const TOO_OLD_TO_LEAVE =
-  'ERR the shard would keep accepting writes after its removal: stop it first, or upgrade all of ' +
-  'its members';
 
 export async function removeShard(host: ShardsHost, shard: string): Promise<void> {
   const { slots } = host;
@@ -24,7 +19,7 @@ export async function removeShard(host: ShardsHost, shard: string): Promise<void
     throw new RefusedError(`ERR the group owns ${owned.length} slots: ${remedy}`);
   }
   if (running !== undefined) {
-    if ((running.place.level ?? 0) < SHARD_REMOVAL_LEVEL) throw new RefusedError(TOO_OLD_TO_LEAVE);
+    requireFloor(running.place);
     await host.tell(shard, 'leave', running.place.joinId ?? '');
   }
   await host.write('forget', shard);
@@ -33,8 +28,8 @@ export async function removeShard(host: ShardsHost, shard: string): Promise<void
 
 /** Acts on a reply which says that this shard was removed. */
 export async function acceptRemoval(host: ShardsHost, news: Gossip): Promise<void> {
-  const { slots, server } = host;
-  if (news.removedJoin !== slots.joinId || server.group.machine.level < SHARD_REMOVAL_LEVEL) return;
+  const { slots } = host;
+  if (news.removedJoin !== slots.joinId) return;
   // The shard that claimed this shard's slots may be unknown here, and no longer gossips with it.
   for (const other of news.others) {
     if (!slots.map!.shards.has(other.id)) await host.write('group', JSON.stringify(other));

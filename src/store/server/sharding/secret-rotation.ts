@@ -28,9 +28,9 @@ export class SecretRotation {
     if (slots.secrets.isRotating) {
       this.#continueRotation(shards);
     } else if (slots.secrets.acceptsFounding && slots.owns(COMMON_SLOT) && shards.length > 0) {
-      // The founding secret is in every backup, so it is replaced as soon as all are upgraded.
-      const areUpgraded = shards.every((shard) => heard.get(shard)?.sections !== undefined);
-      if (areUpgraded) this.#tasks.attempt('rotation', slots.self, () => this.#keyring.create());
+      // The founding secret is in every backup, so it is replaced as soon as all shards answer.
+      const allAnswer = shards.every((shard) => heard.has(shard));
+      if (allAnswer) this.#tasks.attempt('rotation', slots.self, () => this.#keyring.create());
     }
   }
 

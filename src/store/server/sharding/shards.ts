@@ -3,7 +3,6 @@
 // this runs in an unsharded cluster.
 
 import { hasErrorCode } from '../../../base/error-replies.js';
-import { COMMON_SECTIONS_LEVEL, SHARD_HEALTH_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
@@ -13,7 +12,7 @@ import type { Entropy } from '../../../platform/entropy.js';
 import type { SealingKey } from '../../../platform/sealed-box.js';
 import { NODE } from '../../machine/acl/users.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { COMMON_SLOT, type IncomingMigration, REMOVED } from '../../machine/sharding/slot-state.js';
+import { type IncomingMigration, REMOVED } from '../../machine/sharding/slot-state.js';
 import { SLOTS_COMMAND, type Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
@@ -23,7 +22,7 @@ import { settleArrival } from './arrival-outcome.js';
 import { CommonSync } from './common-sync.js';
 import { ConditionRecorder } from './condition.js';
 import { ShardFailureDetector } from './failure-detector.js';
-import { type Gossip, ownedRanges, type ShardsHost } from './host.js';
+import { type Gossip, ownedRanges, requireFloor, type ShardsHost } from './host.js';
 import { InboundLinks } from './inbound-links.js';
 import { Keyring } from './keyring.js';
 import { type Connector, RefusedError, ShardLink, sanitizeErrorMessage } from './link.js';
@@ -160,7 +159,7 @@ export class Shards implements ShardsHost {
 
   #tick(): void {
     const now = this.server.clock.monotonic();
-    if (this.keyring.isSupported && now >= this.#keyringDueAt) this.#maintainKeyring(now);
+    if (now >= this.#keyringDueAt) this.#maintainKeyring(now);
     if (this.leads && this.server.group.refusal() === null) this.#runLeaderTasks(now);
     else this.#failureDetector.retain(() => false);
     this.tasks.dropObsolete();
@@ -189,7 +188,7 @@ export class Shards implements ShardsHost {
       });
     }
     this.commonSync.tick(now);
-    if (this.keyring.isSupported) this.#rotation.tick(this.#latestGossip);
+    this.#rotation.tick(this.#latestGossip);
     this.#startOnce('condition', () => this.#conditionRecorder.update(now));
     this.rebalancer.tick();
     this.sendDecisions();
@@ -220,16 +219,12 @@ export class Shards implements ShardsHost {
   #recordHealth(shard: string, now: number): void {
     const isReachable = this.#failureDetector.isReachable(shard, now);
     const wasReachable = !this.slots.map!.shards.get(shard)!.isUnreachable;
-    if (isReachable === null || isReachable === wasReachable || !this.#recordsHealth) return;
+    if (isReachable === null || isReachable === wasReachable) return;
     this.#startOnce(`health of ${shard}`, async () => {
       await this.write('reachable', shard, isReachable ? 'yes' : 'no');
       if (isReachable) this.logger.info('Another shard is reachable again', { shard });
       else this.logger.warn('Another shard is unreachable', { shard });
     });
-  }
-
-  get #recordsHealth(): boolean {
-    return this.server.group.machine.level >= SHARD_HEALTH_LEVEL;
   }
 
   sendSharedState(shard: string): Promise<void> {
@@ -303,10 +298,6 @@ export class Shards implements ShardsHost {
     const { map, common, arriving, decisions, condition } = this.slots;
     const { place, server } = this;
     const { versions, functionsDigest, completeVersion: version } = common;
-    const hasSections = server.group.machine.level >= COMMON_SECTIONS_LEVEL;
-    // A restored shard of 0.3.0 relies on this answer to catch up before it claims slot 0.
-    const isLegacy = asked !== undefined && asked.sections === undefined;
-    const isLacking = isLegacy && asked.common[0] < version && version === common.version;
     const wasRemoved = asked !== undefined && this.slots.hasTombstone(asked.place);
     const awaited = asked?.awaits;
     return {
@@ -317,8 +308,8 @@ export class Shards implements ShardsHost {
       diskRoom: diskRoomForMigration(server),
       map: map?.dump() ?? [],
       others: [...(map?.shards.values() ?? [])],
-      common: isLacking ? [version, common.dump()] : [version],
-      ...(hasSections ? { sections: { versions, functionsDigest } } : {}),
+      common: [version],
+      sections: { versions, functionsDigest },
       secretGeneration: this.slots.secrets.generation,
       now: server.group.now(),
       laggingReplicas: condition.laggingReplicas,
@@ -410,8 +401,10 @@ export class Shards implements ShardsHost {
     this.messages.received += 1;
     const { place, isSure } = news;
     if (place.id === this.place.id) throw new Error('that node belongs to this shard');
-    const { sections } = news;
-    if (sections !== undefined && !sections?.versions) throw new Error('malformed gossip message');
+    if (!news.sections?.versions) {
+      requireFloor(place);
+      throw new Error('malformed gossip message');
+    }
     const owned = ownedRanges(news);
     const map = this.slots.map!;
     const isNew = owned.some(([from, to, , epoch]) => {
@@ -425,7 +418,7 @@ export class Shards implements ShardsHost {
     const known = isIntroduction ? undefined : map.shards.get(place.id);
     const location = JSON.stringify({
       ...resolveLoopback(place, recordedHost(known) ?? host),
-      isUnreachable: this.#recordsHealth ? map.shards.get(place.id)?.isUnreachable : undefined,
+      isUnreachable: map.shards.get(place.id)?.isUnreachable,
     });
     const differs = known === undefined || (isSure && JSON.stringify(known) !== location);
     if (differs && !this.#shardsBeingAdded.has(place.id)) {
@@ -433,13 +426,10 @@ export class Shards implements ShardsHost {
     }
     for (const reported of [place, ...news.others]) this.#tryReportedAddresses(reported, host);
     if (isNew) await this.write('learn', JSON.stringify(owned));
-    const [version, dump] = news.common;
-    this.#latestGossip.set(place.id, { ...news, common: [version] });
-    if (dump === undefined || this.slots.owns(COMMON_SLOT)) return;
-    await this.write('adopt', String(version), dump);
+    this.#latestGossip.set(place.id, news);
   }
 
-  /** A shard of 0.5.0 can still gossip just after it has left, and then has no join id. */
+  /** A shard that joined before join ids were recorded has none. */
   #wasRemoved(place: ShardLocation): boolean {
     if (place.joinId !== undefined) return this.slots.hasTombstone(place);
     return this.slots.tombstones.some(([shard]) => shard === place.id);

@@ -5,7 +5,6 @@
 
 import { assert } from '../../../base/assert.js';
 import { type ErrorCode, hasErrorCode } from '../../../base/error-replies.js';
-import { FEEDS_LEVEL, MARKER_SCRIPTS_LEVEL } from '../../../base/feature-levels.js';
 import { formatSlots, keySlot } from '../../../base/key-slot.js';
 import { STRING_BYTES_MAX } from '../../../base/latin1.js';
 import { keyOfMarker } from '../../../base/marker-scripts.js';
@@ -19,7 +18,7 @@ import { VALUE_CONTINUES } from '../../machine/sharding/slot-arguments.js';
 import { COMMON_SLOT } from '../../machine/sharding/slot-state.js';
 import { migrationParts } from '../../storage/rdb/migrated-value.js';
 import { ClockOffset, type ClockSample } from './clock-offset.js';
-import type { FailedAttempts, ShardsHost } from './host.js';
+import { type FailedAttempts, requireFloor, type ShardsHost } from './host.js';
 import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from './link.js';
 import { TargetFullError } from './target-memory.js';
 
@@ -52,7 +51,6 @@ const RETRY_CODES: readonly ErrorCode[] = [
   'MISCONF',
 ];
 
-const TARGET_TOO_OLD = 'slot 0 carries the rebalancing policy: upgrade the target shard first';
 const POPS_UNSETTLED =
   'a pop in these slots is unconfirmed: a member is down, or a client does not read its replies';
 
@@ -81,7 +79,6 @@ export class SlotMigration {
   /** The target's read replicas that were unreachable or behind in its last gossip. */
   #laggingReplicas: readonly string[] = [];
   /** The target's feature level in its last gossip. */
-  #targetLevel = 0;
   readonly #sentMarkers = new Set<string>();
 
   constructor(host: ShardsHost) {
@@ -191,10 +188,6 @@ export class SlotMigration {
   async #attempt(): Promise<void> {
     const host = this.#host;
     const number = String(this.#migrationId);
-    if (this.#slots.has(COMMON_SLOT) && host.slots.rebalance.policy.version > 0) {
-      const { sections } = await this.#retry(() => host.exchangeGossip(this.#target));
-      if (sections === undefined) return this.#cancel(TARGET_TOO_OLD);
-    }
     await this.#deliverDecisions();
     await this.#compareClocks();
     await this.#tell('begin', formatSlots(this.#slots));
@@ -251,7 +244,6 @@ export class SlotMigration {
   /** Resolves with false if the migration was cancelled because the target cannot take the feeds. */
   async #sendFeeds(feeds: readonly FeedDefinition[]): Promise<boolean> {
     try {
-      if (this.#targetLevel < FEEDS_LEVEL) throw new RefusedError('ERR upgrade it first');
       await this.#tell('feeds', JSON.stringify(feeds));
       return true;
     } catch (error) {
@@ -268,7 +260,6 @@ export class SlotMigration {
 
   /** Sends the new markers of the mail lists in these slots. Other scripts do not migrate. */
   async #sendMarkers(): Promise<void> {
-    if (this.#targetLevel < MARKER_SCRIPTS_LEVEL) return;
     for (const { body } of this.#host.server.group.machine.scripting?.cache.markers() ?? []) {
       if (this.#sentMarkers.has(body) || !this.#slots.has(keySlot(keyOfMarker(body)!))) continue;
       await this.#tell('marker', body);
@@ -302,10 +293,7 @@ export class SlotMigration {
     await this.#retry(() => host.ask(this.#target, 'BALANCER', 'adopt', JSON.stringify(policy)));
   }
 
-  /**
-   * A target of 0.3.0 discards the keys of the previous migration when the next one begins, unless
-   * it knows the decision by then.
-   */
+  /** The target refuses a migration while it lacks the decision on the previous one. */
   async #deliverDecisions(): Promise<void> {
     const { given, self } = this.#host.slots;
     for (const { number, group: shard, epoch, slots } of given) {
@@ -330,7 +318,7 @@ export class SlotMigration {
         laggingReplicas = [],
       } = await this.#host.exchangeGossip(this.#target);
       this.#laggingReplicas = laggingReplicas;
-      this.#targetLevel = place.level ?? 0;
+      requireFloor(place);
       return { sentAt, receivedAt: group.now(), remote };
     };
     return this.#offset.measure(() => this.#retry(sample));

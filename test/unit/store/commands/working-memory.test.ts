@@ -3,13 +3,11 @@
 import { expect, test, vi } from 'vitest';
 import { SPARE_MEMORY_LEVEL, WORKING_MEMORY_LEVEL } from '../../../../src/base/feature-levels.js';
 import { Rng } from '../../../../src/base/rng.js';
-import { dataCommands } from '../../../../src/store/commands/registry.js';
 import type { FieldTable } from '../../../../src/store/keyspace/field-table.js';
 import { HashValue } from '../../../../src/store/keyspace/hash.js';
 import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
 import { encodeReply } from '../../../../src/store/resp/encoder.js';
 import type { Reply } from '../../../../src/store/resp/reply.js';
-import { overloadsOlderMembers } from '../../../../src/store/server/connection/heap-forecast.js';
 import { LoneMachine } from '../../../harness/lone-machine.js';
 import { plain } from '../../../harness/plain-reply.js';
 import { IS_SAMPLING } from '../../../harness/scale.js';
@@ -35,11 +33,6 @@ function longTexts(count: number, bytes: number, from = 0): string[] {
   return range(count, from).map((text) => text.padEnd(bytes, 'x'));
 }
 
-function overloads({ machine: { keyspace } }: LoneMachine, args: string[]): boolean {
-  const memory = { hardLimit: MB, dataBytes: keyspace.bytes };
-  return overloadsOlderMembers(dataCommands.find(args)!, args, keyspace.database(0), memory);
-}
-
 test('the memory sweep covers every command that can touch many elements', () => {
   expect(uncoveredCommands()).toEqual([]);
 });
@@ -61,30 +54,18 @@ test('replies add up over a transaction, and a pop that does not fit removes not
   expect(member.transaction(commands)).toMatchObject([{ count: 20 }, REFUSED, 20]);
 });
 
-test.skipIf(IS_SAMPLING)(
-  'a union of packed sets counts its result, and is not proposed to older members',
-  () => {
-    const member = smallMember();
-    const keys = range(4000);
-    for (const key of keys) member.write('SADD', key, ...longTexts(100, 64, 100 * Number(key)));
-    for (const [count, reply] of [
-      [10, 1000],
-      [4000, REFUSED],
-    ] as const) {
-      const args = ['ZUNIONSTORE', 'all', String(count), ...keys.slice(0, count)];
-      expect([member.write(...args)]).toMatchObject([reply]);
-      expect(overloads(member, args)).toBe(reply === REFUSED);
-    }
-    expect(member.read('ZCARD', 'all')).toBe(1000);
-  },
-);
-
-test('a union of many overlapping sets with a small result is proposed to older members', () => {
+test.skipIf(IS_SAMPLING)('a union of packed sets counts its result', () => {
   const member = smallMember();
   const keys = range(4000);
-  member.write('SADD', '0', ...longTexts(100, 64));
-  for (const key of keys.slice(1)) member.write('COPY', '0', key);
-  expect(overloads(member, ['ZUNIONSTORE', 'all', '4000', ...keys])).toBe(false);
+  for (const key of keys) member.write('SADD', key, ...longTexts(100, 64, 100 * Number(key)));
+  for (const [count, reply] of [
+    [10, 1000],
+    [4000, REFUSED],
+  ] as const) {
+    const args = ['ZUNIONSTORE', 'all', String(count), ...keys.slice(0, count)];
+    expect([member.write(...args)]).toMatchObject([reply]);
+  }
+  expect(member.read('ZCARD', 'all')).toBe(1000);
 });
 
 /** A member with a hard limit of 16 MB. Counting 48 copies of `large` in a script takes 72 MB. */

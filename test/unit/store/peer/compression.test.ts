@@ -66,7 +66,7 @@ test.each([
   ['no zone', { zone: '', compression: DEFLATE }, false],
   ['compression off', { zone: 'b', compression: '' }, false],
   ['an unknown method', { zone: 'b', compression: 'zstd' }, false],
-  ['version 0.3.0', {}, false],
+  ['no offer', {}, false],
 ])('both sides agree on compression when the peer has %s', (_name, other, expected) => {
   const self = { zone: 'a', compression: DEFLATE };
   expect([isCompressed(self, other), isCompressed(other, self)]).toEqual([expected, expected]);

@@ -1,6 +1,7 @@
 // Encoding of proposals. Damage to a client's write is detected.
 
 import { describe, expect, it } from 'vitest';
+import { crc32 } from '../../../../src/platform/checksum.js';
 import {
   decodeProposal,
   encodeProposal,
@@ -16,9 +17,16 @@ const PROPOSAL: ForwardedBatch = {
   payload: Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n'),
 };
 
-function bodyOf(proposal: ForwardedBatch): Buffer {
-  const chunks = [proposal.payload.subarray(0, 3), proposal.payload.subarray(3)];
-  return Buffer.concat(encodeProposal({ ...proposal, chunks })).subarray(5);
+/** Without an expiry, this builds the `propose` frame of 0.11.0. */
+function bodyOf({ expiry, ...proposal }: ForwardedBatch): Buffer {
+  const { payload } = proposal;
+  const chunks = [payload.subarray(0, 3), payload.subarray(3)];
+  const frame = encodeProposal({ ...proposal, expiry: expiry ?? { term: 0, deadline: 0 }, chunks });
+  const body = Buffer.concat(frame).subarray(expiry === undefined ? 21 : 5);
+  const crcAt = body.length - payload.length - 4;
+  if (expiry === undefined)
+    body.writeUInt32LE(crc32(payload, crc32(body.subarray(0, crcAt))), crcAt);
+  return body;
 }
 
 describe.each([undefined, { term: 3, deadline: 1_700_000_000_000 }])(

@@ -1,15 +1,13 @@
 // A follower commits what it and the leader have synced, and reads cover what was announced.
 
 import { describe, expect, it } from 'vitest';
-import { FOLLOWER_COMMIT_LEVEL } from '../../../../src/base/feature-levels.js';
 import { membershipOf } from '../../../../src/store/raft/membership.js';
 import type { Announcement } from '../../../../src/store/raft/messages.js';
-import { NO_ROSTER } from '../../../../src/store/raft/roster.js';
 import { entries, Group, Member } from './group.js';
 
 /** A group that `a` leads, and whose acknowledgements are lost from now on. */
-function groupOf(voters: string, level = FOLLOWER_COMMIT_LEVEL): Group {
-  const membership = membershipOf([...voters], [], { ...NO_ROSTER, level });
+function groupOf(voters: string): Group {
+  const membership = membershipOf([...voters], []);
   const group = new Group(...[...voters].map((id) => new Member(id, membership)));
   group.elect('a');
   group.tick();
@@ -72,11 +70,8 @@ describe('a follower with a write in the log', () => {
     expect(group.sentOf('announcement')).toEqual([]);
   });
 
-  it.each([
-    ['abcd', FOLLOWER_COMMIT_LEVEL],
-    ['abc', FOLLOWER_COMMIT_LEVEL - 1],
-  ])('gets no announcement with the voters %s at level %i', (voters, level) => {
-    const group = groupOf(voters, level);
+  it('gets no announcement with four voters', () => {
+    const group = groupOf('abcd');
     writeAt(group, 'b');
     expect(group.sentOf('announcement')).toEqual([]);
   });

@@ -1,7 +1,6 @@
 // Members know how many subscribers the others have: from a new link on, and after each change.
 
 import { expect, test } from 'vitest';
-import { WAITED_KEYS_LEVEL } from '../../../../src/base/feature-levels.js';
 import { BODY_OFFSET } from '../../../../src/store/peer/frame.js';
 import {
   decodeSubscribers,
@@ -17,13 +16,12 @@ interface TestMember {
 }
 
 /** A member whose frames arrive at `peer()` at once. */
-function member(id: string, peer: () => SubscriberCounts, level = WAITED_KEYS_LEVEL): TestMember {
+function member(id: string, peer: () => SubscriberCounts): TestMember {
   const channels = new Map<string, { size: number }>();
   const counts = new SubscriberCounts({
     core: { id, membership: membershipOf(['a', 'b'], []) },
     links: {
       isUp: () => true,
-      identityOf: () => ({ level }) as never,
       isSending: () => false,
       sendFrame: (_to, frame) =>
         peer().onPeer(id, decodeSubscribers(frame.subarray(BODY_OFFSET)) as SubscriberUpdate),
@@ -80,14 +78,11 @@ test('the subscriber count of a channel includes matching patterns and excludes 
   expect(b.counts.countMatching('news')).toBe(0);
 });
 
-test.each([
-  [WAITED_KEYS_LEVEL, 1],
-  [WAITED_KEYS_LEVEL - 1, 0],
-])('a member of level %i gets waited keys only if it knows them', (level, expected) => {
-  const { counts } = member('a', () => b.counts, level);
+test('a member learns the keys that clients of another member wait for', () => {
+  const { counts } = member('a', () => b.counts);
   counts.ownWaitedKeys = () => ['old'];
   counts.onLinkUp('b');
   counts.changed('waitedKeys', 'new', 1);
   counts.flush();
-  for (const name of ['old', 'new']) expect(b.counts.countOf('waitedKeys', name)).toBe(expected);
+  for (const name of ['old', 'new']) expect(b.counts.countOf('waitedKeys', name)).toBe(1);
 });

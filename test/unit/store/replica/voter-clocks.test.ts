@@ -38,17 +38,15 @@ class Leader {
   readonly clocks: VoterClocks;
   readonly savedLags: number[] = [];
 
-  /** `levels` holds the feature levels of the other voters. */
   constructor(
-    levels: Readonly<Record<string, number>>,
+    otherVoters: string,
     learners: readonly string[] = [],
     logTime = NOW - HOUR,
     stored = NO_CLOCK_LAG,
   ) {
-    const membership = membershipOf(['a', ...Object.keys(levels)], learners);
+    const membership = membershipOf(['a', ...otherVoters], learners);
     const links = {
       isUp: () => true,
-      identityOf: (id: string) => ({ level: levels[id] ?? 3 }),
       sendFrame: (to: string, frame: Buffer) => {
         if (frame[BODY_OFFSET - 1] === FrameKind.clockAnswer) {
           this.replyBytes[to] = frame.length - BODY_OFFSET;
@@ -100,7 +98,7 @@ class Leader {
 }
 
 it('a leader does not report cluster time before it has established it', () => {
-  const leader = new Leader({ b: 3, c: 3 });
+  const leader = new Leader('bc');
   leader.clocks.onQuestion('b', 1000);
   leader.answer('b', 0);
   leader.answer('c', 0);
@@ -112,7 +110,7 @@ describe('the lag behind the clocks', () => {
   const measured = (ms: number, hoursAgo: number) => ({ ms, measuredAt: NOW - hoursAgo * HOUR });
 
   function established(storedMs = 0): Leader {
-    const leader = new Leader({ b: 3, c: 3 }, [], NOW - HOUR, measured(storedMs, 1));
+    const leader = new Leader('bc', [], NOW - HOUR, measured(storedMs, 1));
     leader.answer('b', 0);
     leader.answer('c', 0);
     return leader;
@@ -126,18 +124,11 @@ describe('the lag behind the clocks', () => {
   it.each([0, HOUR / 4])('is taken from the member with the newest measurement: %d ms', (ms) => {
     const lags = [measured(ms, 1), measured(HOUR / 2, 2), measured(0, 3)];
     for (const first of [0, 1, 2]) {
-      const leader = new Leader({ b: 6, c: 6 }, [], NOW - HOUR, lags[first]);
+      const leader = new Leader('bc', [], NOW - HOUR, lags[first]);
       leader.answer('b', 0, lags[(first + 1) % 3]);
       leader.answer('c', 0, lags[(first + 2) % 3]);
       expect(leader.time.forEntry()).toBe(NOW - ms);
     }
-  });
-
-  it('is not sent to older members, which accept only replies of 36 bytes', () => {
-    const leader = new Leader({ b: 5, c: 6 }, [], NOW - HOUR, measured(HOUR, 1));
-    leader.clocks.onQuestion('b', 1000);
-    leader.clocks.onQuestion('c', 1000);
-    expect(leader.replyBytes).toEqual({ b: 36, c: 52 });
   });
 
   it('is not saved by a member that has no leader', () => {
@@ -175,7 +166,7 @@ describe('the lag behind the clocks', () => {
 
 describe('cluster time', () => {
   it('follows the clocks of a quorum, and writes wait for them after startup', () => {
-    const leader = new Leader({ b: 3, c: 3 });
+    const leader = new Leader('bc');
     expect([leader.followed, leader.clocks.awaited]).toEqual([null, true]);
     leader.answer('b', HOUR);
     // The clock that is ahead may be the wrong one.
@@ -191,7 +182,7 @@ describe('cluster time', () => {
   });
 
   it('ignores a minority of clocks that respond first', () => {
-    const leader = new Leader({ b: 3, c: 3, d: 3, e: 3 });
+    const leader = new Leader('bcde');
     leader.answer('b', HOUR);
     leader.answer('c', HOUR);
     expect(leader.followed).toBe(0);
@@ -201,7 +192,7 @@ describe('cluster time', () => {
   });
 
   it('is established without an unresponsive member', () => {
-    const leader = new Leader({ b: 3, c: 3 });
+    const leader = new Leader('bc');
     // This clock is behind the log, so it must be wrong and does not prevent the step.
     leader.answer('b', -3 * HOUR);
     expect(leader.clocks.awaited).toBe(true);
@@ -215,13 +206,13 @@ describe('cluster time', () => {
     { b: -3 * HOUR, c: HOUR, d: HOUR, e: 0 },
     { b: -3 * HOUR, c: -3 * HOUR, d: HOUR, e: 0 },
   ])('does not step to a minority that is ahead while another clock is behind: %o', (clocks) => {
-    const leader = new Leader(Object.fromEntries(Object.keys(clocks).map((id) => [id, 3])));
+    const leader = new Leader(Object.keys(clocks).join(''));
     for (const [id, ahead] of Object.entries(clocks)) leader.answer(id, ahead);
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW]);
   });
 
   it('still trusts a clock that is only slightly behind the log', () => {
-    const leader = new Leader({ b: 3, c: 3 });
+    const leader = new Leader('bc');
     leader.time.note(NOW + 2);
     leader.answer('b', HOUR);
     leader.answer('c', 5);
@@ -229,7 +220,7 @@ describe('cluster time', () => {
   });
 
   it('uses the lower median of an even number of voters, and ignores learners', () => {
-    const leader = new Leader({ b: 3, c: 3, d: 3 }, ['l']);
+    const leader = new Leader('bcd', ['l']);
     leader.answer('l', -HOUR);
     leader.answer('b', 100);
     leader.answer('c', 200);
@@ -238,7 +229,7 @@ describe('cluster time', () => {
   });
 
   it('uses the latest sample from each clock', () => {
-    const leader = new Leader({ b: 3, c: 3 });
+    const leader = new Leader('bc');
     leader.answer('b', 500);
     leader.answer('c', 700);
     expect(leader.followed).toBe(500);
@@ -251,7 +242,7 @@ describe('cluster time', () => {
 
 describe('a new log', () => {
   it('waits for a late voter instead of starting from a slow clock', () => {
-    const leader = new Leader({ b: 3, c: 3 }, [], 0);
+    const leader = new Leader('bc', [], 0);
     leader.answer('b', -HOUR);
     leader.run(900);
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([true, 0]);
@@ -260,7 +251,7 @@ describe('a new log', () => {
   });
 
   it.each([-HOUR, HOUR])('outvotes a clock that is off by %i ms without the last voter', (ms) => {
-    const leader = new Leader({ b: 3, c: 3, d: 3 }, [], 0);
+    const leader = new Leader('bcd', [], 0);
     leader.answer('b', ms);
     leader.answer('c', 0);
     leader.run(4000);
@@ -268,7 +259,7 @@ describe('a new log', () => {
   });
 
   it('does not wait longer for a missing voter if the known clocks agree', () => {
-    const leader = new Leader({ b: 3, c: 3 }, [], 0);
+    const leader = new Leader('bc', [], 0);
     leader.answer('b', 0);
     leader.run(600);
     expect([leader.clocks.awaited, leader.time.forEntry()]).toEqual([false, NOW + 600]);
@@ -278,7 +269,7 @@ describe('a new log', () => {
 describe('while a voter is missing', () => {
   /** A new leader that knows cluster time from its predecessor and never hears from `c`. */
   function leaderWith(ownAheadMs: number, otherAheadMs: number): Leader {
-    const leader = new Leader({ b: 3, c: 3 });
+    const leader = new Leader('bc');
     leader.time.syncWithLeader(NOW, NOW, 0);
     leader.clock.wall += ownAheadMs;
     leader.answer('b', otherAheadMs);
@@ -303,18 +294,8 @@ describe('while a voter is missing', () => {
   });
 });
 
-it('sends no clock probes to members of an older version', () => {
-  const leader = new Leader({ b: 2, c: 3 });
-  expect(leader.questions).toEqual(['c']);
-  const old = new Leader({ b: 2, c: 2 });
-  expect(old.questions).toEqual([]);
-  // No response will ever come, so writes do not wait and cluster time continues from the log.
-  expect([old.clocks.awaited, old.followed]).toEqual([false, null]);
-  expect(old.time.forEntry()).toBe(NOW - HOUR);
-});
-
 it('counts a system suspend as elapsed time, but not a clock step', () => {
-  const { clock, clocks, time, machine } = new Leader({});
+  const { clock, clocks, time, machine } = new Leader('');
   clock.wall += 8 * HOUR;
   clock.sleep += 8 * HOUR;
   clocks.poll();
@@ -325,7 +306,7 @@ it('counts a system suspend as elapsed time, but not a clock step', () => {
 });
 
 it('a single node follows its own clock immediately', () => {
-  const alone = new Leader({});
+  const alone = new Leader('');
   expect([alone.clocks.awaited, alone.followed]).toEqual([false, 0]);
   expect(alone.time.forEntry()).toBe(NOW);
 });

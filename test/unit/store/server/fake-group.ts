@@ -160,7 +160,6 @@ export class FakeGroup implements Group {
       isUp: () => false,
       isSending: () => false,
       sendFrame: () => {},
-      identityOf: () => null,
     },
     schedule: () => {},
   });

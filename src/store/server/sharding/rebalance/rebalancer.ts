@@ -13,7 +13,7 @@ import { ANSWER_MS_MAX, RefusedError, sanitizeErrorMessage } from '../link.js';
 import type { ShardTasks } from '../tasks.js';
 import { nextStep, unavailableReason } from './next-step.js';
 import { ShardReporter } from './shard-report.js';
-import { OUTDATED_REASON, type Survey, surveyShards } from './survey.js';
+import { type Survey, surveyShards } from './survey.js';
 
 /** The delay between two surveys while a migration is in progress. */
 const POLL_MS = 200;
@@ -64,13 +64,8 @@ export class Rebalancer {
       return;
     }
     const { shards } = await this.survey();
-    const obstacle = shards.find(({ slots, report, problem }) => {
-      return problem === OUTDATED_REASON || (slots[0] === COMMON_SLOT && report === null);
-    });
-    if (obstacle !== undefined) {
-      const code = obstacle.problem === OUTDATED_REASON ? 'ERR' : 'CLUSTERDOWN';
-      throw new RefusedError(`${code} ${unavailableReason(obstacle)}`);
-    }
+    const owner = shards.find(({ slots }) => slots[0] === COMMON_SLOT);
+    if (owner?.report === null) throw new RefusedError(`CLUSTERDOWN ${unavailableReason(owner)}`);
     const policy = await this.#changeAtOwner(change);
     const available = shards.filter(({ report }) => report !== null);
     const sent = Promise.allSettled(available.map(({ id }) => this.#send(id, 'adopt', policy)));

@@ -42,7 +42,6 @@ export interface BalanceReport {
   readonly fullTargets: readonly FullTarget[];
   readonly nodes: readonly ShardNode[];
   readonly usage: ShardResources;
-  // Since 0.5.0.
   readonly laggingReplicas?: readonly string[];
   readonly isImporting?: boolean;
 }

@@ -1,6 +1,5 @@
 // Collects the reports of all shards.
 
-import { isOutdatedShard } from '../../../../base/error-replies.js';
 import { parseSlots } from '../../../../base/key-slot.js';
 import type { ShardNode } from '../../../../base/rebalance-status.js';
 import { formatEndpoint } from '../../../../config/endpoint.js';
@@ -10,8 +9,6 @@ import type { MemberLocation } from '../../../machine/sharding/slot-map.js';
 import type { ShardsHost } from '../host.js';
 import { ANSWER_MS_MAX, sanitizeErrorMessage } from '../link.js';
 import type { BalanceReport, ShardReporter } from './shard-report.js';
-
-export const OUTDATED_REASON = 'it runs an older version; upgrade all of its members';
 
 export interface SurveyedShard {
   readonly id: string;
@@ -66,6 +63,5 @@ function withRecordedAddress(node: ShardNode, members: readonly MemberLocation[]
 }
 
 function problemOf(error: unknown): string {
-  const reason = sanitizeErrorMessage(error).replace(/^ERR /, '');
-  return isOutdatedShard(reason) ? OUTDATED_REASON : reason;
+  return sanitizeErrorMessage(error).replace(/^ERR /, '');
 }

@@ -26,7 +26,6 @@ import {
   openMember,
 } from '../../../../../src/store/replica/boot/open-member.js';
 import { DATA_FORMAT } from '../../../../../src/store/storage/data-format.js';
-import { legacyDirectory } from '../../../../../src/store/storage/legacy-data.js';
 import { Crc64 } from '../../../../../src/store/storage/rdb/crc64.js';
 import { REPOSITORY } from '../../../../harness/repository.js';
 import { memberConfig } from '../../../../harness/settings.js';
@@ -216,8 +215,10 @@ describe.each([1, 3, 5])('a single version number that is damaged to %i', (forma
 
   it('does not affect the start in a history segment', async () => {
     for (const copy of damagedCopies('h')) {
+      const names = readdirSync(join(copy, 'appendonlydir'));
       await startIn(copy, true);
-      expect(existsSync(legacyDirectory(copy)), 'migrated as an older format').toBe(false);
+      // A migration from an older format would replace the files.
+      expect(readdirSync(join(copy, 'appendonlydir'))).toEqual(expect.arrayContaining(names));
     }
   });
 });

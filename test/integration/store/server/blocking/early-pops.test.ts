@@ -1,7 +1,6 @@
 // Pops that are proposed behind a pending push, and share its commit.
 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { WAITED_KEYS_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { luaOf } from '../../../../../src/store/replica/boot/own-data.js';
 import { CLUSTER_DOWN, UNKNOWN_OUTCOME } from '../../../../../src/store/replica/errors.js';
@@ -194,13 +193,6 @@ test('only the keys that other members wait for get no early pop', async () => {
   await worker.expect(resp('own', 'b'));
 });
 
-test('there is no early pop while older members may have waiters', async () => {
-  await wait('BLPOP k 0');
-  node.group.machine.level = WAITED_KEYS_LEVEL - 1;
-  await push('RPUSH k a');
-  expect(node.group.writes).toHaveLength(1);
-});
-
 test('a key is reported once while its worker keeps returning, and then withdrawn', async () => {
   const changed = vi.spyOn(node.group.subscribers, 'changed');
   for (let i = 0; i < 3; i++) {
@@ -211,7 +203,7 @@ test('a key is reported once while its worker keeps returning, and then withdraw
   expect(changed.mock.calls.map(([, , count]) => count)).toEqual([1, 0]);
 });
 
-test('a key is reported under the hash that members of version 0.9.0 compute', async () => {
+test('a key is reported under the hash that members of the previous release compute', async () => {
   const changed = vi.spyOn(node.group.subscribers, 'changed');
   await wait(`BLPOP ${'queue:'.repeat(12)} 0`);
   expect(Buffer.from(changed.mock.calls[0]![1], 'latin1').toString('hex')).toBe('d6e0');

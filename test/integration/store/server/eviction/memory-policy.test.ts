@@ -97,41 +97,6 @@ describe('at the hard limit', () => {
   });
 });
 
-describe('while the cluster has members of version 0.5.0', () => {
-  const REPEATS = 4000;
-  const REFUSAL =
-    'OOM the replies of the request do not fit into memory; read fewer values at a time';
-  const value = 'x'.repeat(16_000);
-
-  beforeEach(async () => {
-    node.group.machine.level = 5;
-    node.group.capacities.hardLimit = KIB * KIB;
-    policy.check();
-    client.lines(`SET k ${value}`, `RPUSH list${' k'.repeat(REPEATS)}`);
-    await client.expect(`+OK\r\n:${REPEATS}\r\n`);
-  });
-
-  async function execRepeated(read: string, reply: string): Promise<void> {
-    client.lines('MULTI', `SET new ${value}`, ...new Array(REPEATS).fill(read), 'EXEC');
-    await client.expect(`+OK\r\n${'+QUEUED\r\n'.repeat(REPEATS + 1)}${reply}`);
-  }
-
-  test.each(['GET k', 'GETEX k', 'GET new'])('too many %s stay out of the log', async (read) => {
-    const entries = node.group.log.length;
-    await execRepeated(read, `-EXECABORT Transaction discarded because of: ${REFUSAL}\r\n`);
-    expect(node.group.log.length).toBe(entries);
-  });
-
-  test('short replies about large values are allowed', async () => {
-    await execRepeated('STRLEN k', `*${REPEATS + 1}\r\n+OK\r\n${':16000\r\n'.repeat(REPEATS)}`);
-  });
-
-  test('SORT is refused only if its patterns read too much', async () => {
-    client.lines('SORT list ALPHA STORE d GET *', 'SORT list ALPHA STORE d GET * LIMIT 0 2');
-    await client.expect(`-${REFUSAL}\r\n:2\r\n`);
-  });
-});
-
 test('a disk limit that drops far below the mail queue does not empty the cache', async () => {
   setMaxmemory(1000 * KIB, 'allkeys-lru');
   await client.lines(...setCommands(5, 'k')).expect('+OK\r\n'.repeat(5));

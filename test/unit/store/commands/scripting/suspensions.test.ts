@@ -124,13 +124,9 @@ test('read-only calls are suspended on their node, without affecting `apply`', (
   expect(countRuns(member)).toBe(2);
 });
 
-test('at an earlier level every logged call runs, and the node refuses to propose more', () => {
+test('at an earlier level every logged call runs', () => {
   const member = withTinyBudget(SCRIPT_SUSPENSION_LEVEL - 1);
   expect(countRuns(member)).toBe(10);
-  const refusals = [ENDLESS, HARMLESS].map((args) =>
-    member.machine.scripting!.localRefusal(args, 0, member.time),
-  );
-  expect(refusals.map(outcomeOf)).toEqual(['suspended', null]);
 });
 
 test('a library that loops while it loads runs only once', () => {

@@ -2,7 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
-import { FEEDS_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { keySlot } from '../../../../../src/base/key-slot.js';
 import { FEEDS_MAX } from '../../../../../src/store/commands/feeds/definition.js';
 import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
@@ -39,7 +39,7 @@ function take(target: LoneMachine): void {
 it.each(['begin', 'feeds', 'piece', 'freeze', 'complete', 'give'])(
   'reports each key once that expires or is evicted before the step %s',
   async (chosen) => {
-    const [source, target] = twoShards(FEEDS_LEVEL);
+    const [source, target] = twoShards(FLOOR_LEVEL);
     runAll(source, CREATE, 'HSETEX {a}hash PX 5 FIELDS 1 f v', 'SET {a}victim v');
     // More keys than the entries of the migration reclaim.
     source.pipeline(Array.from({ length: 900 }, (_, at) => ['SET', `{a}${at}`, 'v', 'PX', '5']));
@@ -65,7 +65,7 @@ it.each(['begin', 'feeds', 'piece', 'freeze', 'complete', 'give'])(
 it('gives the same state on members that load a snapshot during a migration', async () => {
   const states: unknown[] = [];
   for (const reloads of [false, true]) {
-    const [source, target] = twoShards(FEEDS_LEVEL);
+    const [source, target] = twoShards(FLOOR_LEVEL);
     runAll(source, CREATE, 'SET {a}k v PX 5');
     await migrate(source, target);
     target.time += 10;
@@ -81,7 +81,7 @@ it('gives the same state on members that load a snapshot during a migration', as
 });
 
 it('postpones only watched keys during a freeze, and resumes after a cancellation', () => {
-  const [source] = twoShards(FEEDS_LEVEL);
+  const [source] = twoShards(FLOOR_LEVEL);
   runAll(source, CREATE, 'SET {a}k v PX 5', 'SET other v PX 6');
   source.writeOwn(0, 'SLOTS', 'move', 'B', SLOT);
   expect(run(source, `FEED DELETE ${STREAM}`)).toContain('slot is migrating');
@@ -96,7 +96,7 @@ it('postpones only watched keys during a freeze, and resumes after a cancellatio
 });
 
 it('forgets the feeds of a discarded incoming migration', async () => {
-  const [source, target] = twoShards(FEEDS_LEVEL);
+  const [source, target] = twoShards(FLOOR_LEVEL);
   runAll(source, CREATE);
   await migrate(source, target, (step) => {
     if (step === 'freeze') source.writeOwn(0, 'SLOTS', 'cancel', '1');
@@ -104,16 +104,8 @@ it('forgets the feeds of a discarded incoming migration', async () => {
   expect([source, target].map(({ machine }) => machine.feeds.definitions.length)).toEqual([1, 0]);
 });
 
-it('cancels a migration to a shard below the feature level', async () => {
-  const [source, target] = twoShards(FEEDS_LEVEL - 1);
-  source.raise(FEEDS_LEVEL);
-  runAll(source, CREATE);
-  expect(await migrate(source, target)).toMatch(/change feeds.*upgrade it first/);
-  expect([source.machine.slots.leaving, target.machine.slots.arriving]).toEqual([null, null]);
-});
-
 it('cancels a migration to a shard that has too many feeds', async () => {
-  const [source, target] = twoShards(FEEDS_LEVEL);
+  const [source, target] = twoShards(FLOOR_LEVEL);
   target.writeOwn(0, 'SLOTS', 'claim', 'B', '9', String(keySlot('b')));
   for (let at = 0; at < FEEDS_MAX; at++) runAll(target, `FEED CREATE {b}${at} PREFIX {b}`);
   runAll(source, CREATE);
@@ -123,7 +115,7 @@ it('cancels a migration to a shard that has too many feeds', async () => {
 it.each(['a PREFIX a', '{a}f PREFIX {b}', '{a}f PREFIX a', '{}{a} PREFIX {}{a}'])(
   'does not combine shards with the feed %s',
   (words) => {
-    expect(run(twoShards(FEEDS_LEVEL)[0], `FEED CREATE ${words}`)).toContain('share a hash tag');
+    expect(run(twoShards(FLOOR_LEVEL)[0], `FEED CREATE ${words}`)).toContain('share a hash tag');
     const lone = machineWith(CREATE, `FEED CREATE ${words}`);
     const found = () => plain(lone.writeOwn(0, 'SLOTS', 'found', 'A', 'secret'));
     const [name] = words.split(' ');

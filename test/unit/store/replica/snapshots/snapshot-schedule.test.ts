@@ -10,7 +10,7 @@ const DAY = 86_400_000;
 
 /** A member whose last snapshot is `bytes` large and `ageMs` old, with one write since. */
 function memberWith(bytes: number, policy = POLICY, ageMs = 0) {
-  const machine = { writes: 0, work: 0, level: 5, time: -ageMs, keyspace: { totalBytes: bytes } };
+  const machine = { writes: 0, work: 0, time: -ageMs, keyspace: { totalBytes: bytes } };
   const time = { ms: 0 };
   const clock = { now: () => time.ms, monotonic: () => time.ms };
   const store = { logBytes: 100, snapshot: { bytes, index: 1, term: 1, path: '' } };
@@ -76,24 +76,14 @@ describe('a snapshot', () => {
     expect(due.indexOf(true)).toBe(6);
   });
 
-  it('of large data is due at each interval while restarts cannot stream the log', () => {
-    const { machine, dueAt } = memberWith(1000 * MB);
-    machine.level = 4;
-    expect([POLICY.intervalMs - 1, POLICY.intervalMs].map(dueAt)).toEqual([false, true]);
-  });
-
-  it.each([
-    [4, 192, 96],
-    [5, 1500, 1500],
-  ])('of 3 GB at feature level %d is due after %d MB of log', (level, limit, growth) => {
-    const { machine, store, memory, schedule } = memberWith(3000 * MB);
-    machine.level = level;
+  it('of 3 GB is due after 1500 MB of log', () => {
+    const { store, memory, schedule } = memberWith(3000 * MB);
     memory.hardLimit = 384 * MB;
-    store.logBytes = limit * MB;
+    store.logBytes = 1500 * MB;
     expect([schedule.due, schedule.overdue]).toEqual([false, false]);
     store.logBytes++;
     expect(schedule.due).toBe(true);
-    expect(schedule.logGrowthMax).toBe(growth * MB);
+    expect(schedule.logGrowthMax).toBe(1500 * MB);
   });
 
   it('rewrites a growing mail backlog at most six times in total', () => {

@@ -129,7 +129,7 @@ test.each([
       isSending: () => isSending,
       sendProposal: () => sent++,
     },
-    time: { note: () => {} },
+    time: { note: () => {}, forEntry: () => 0 },
     clock: systemClock,
     schedule: () => {},
   });
@@ -169,6 +169,7 @@ test.each([
       isSending: () => false,
       sendProposal: () => sentAt.push(now),
     },
+    time: { forEntry: () => 0 },
     clock: systemClock,
     schedule: () => {},
   });

@@ -1,8 +1,6 @@
-// WAIT and WAITAOF against a fake Raft group with scripted responses. Below
-// APPLIED_QUERY_LEVEL, WAIT counts the members that have stored the write, as WAITAOF always does.
+// WAIT and WAITAOF against a fake Raft group with scripted responses.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { APPLIED_QUERY_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { DEFERRED } from '../../../../../src/store/server/command.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { MEMBERSHIP } from '../fake-group.js';
@@ -14,7 +12,6 @@ let caller: FakeClient;
 beforeEach(() => {
   server = new FakeServer();
   server.group.leads = false;
-  server.group.machine.level = APPLIED_QUERY_LEVEL - 1;
   caller = server.connect();
   caller.lastWriteIndex = 40;
 });
@@ -31,36 +28,38 @@ function setMatchIndexes(...matches: number[]): void {
 /** Lets the leader answer. */
 const leaderResponse = () => new Promise(setImmediate);
 
-it("WAIT on a follower uses the leader's replication progress", async () => {
+it("WAITAOF on a follower uses the leader's replication progress", async () => {
   setMatchIndexes(40, 39);
-  expect(run('wait', '1', '0')).toBe(DEFERRED);
   expect(run('waitaof', '1', '1', '0')).toBe(DEFERRED);
   await leaderResponse();
-  expect(caller.resolved).toEqual([1, [1, 1]]);
+  expect(caller.resolved).toEqual([[1, 1]]);
   expect(server.clock.timers.size).toBe(0);
 });
 
-it('WAIT at the leader replies at once if enough members have the write', () => {
+it('WAITAOF at the leader replies at once if enough members have the write', () => {
   server.group.leads = true;
   caller.lastWriteIndex = 7;
-  expect(run('wait', '1', '0')).toBe(1);
+  expect(run('waitaof', '0', '1', '0')).toEqual([1, 1]);
   expect(server.group.asked).toEqual([]);
 });
 
-it('WAIT waits for more members until the timeout, and returns their number', async () => {
+it('WAITAOF waits for more members until the timeout, and returns their number', async () => {
   setMatchIndexes(40, 39);
-  run('wait', '2', '100');
+  run('waitaof', '0', '2', '100');
   await leaderResponse();
   expect(caller.resolved).toEqual([]);
   setMatchIndexes(40, 40);
   server.clock.advance(50);
   await leaderResponse();
-  expect(caller.resolved).toEqual([2]);
+  expect(caller.resolved).toEqual([[1, 2]]);
   setMatchIndexes(41, 0);
-  run('wait', '2', '100');
+  run('waitaof', '0', '2', '100');
   await leaderResponse();
   server.clock.advance(101);
-  expect(caller.resolved).toEqual([2, 1]);
+  expect(caller.resolved).toEqual([
+    [1, 2],
+    [1, 1],
+  ]);
 });
 
 it("WAITAOF waits for the fsync of the connection's own write, not of later ones", async () => {
@@ -77,26 +76,26 @@ it("WAITAOF waits for the fsync of the connection's own write, not of later ones
   expect(run('waitaof', '1', '0', '0')).toEqual([1, 0]);
 });
 
-it('concurrent WAITs share one request to the leader', async () => {
+it('concurrent WAITAOFs share one request to the leader', async () => {
   setMatchIndexes(0, 0);
-  for (let i = 0; i < 100; i++) run('wait', '2', '0');
+  for (let i = 0; i < 100; i++) run('waitaof', '0', '2', '0');
   await leaderResponse();
   expect(server.group.asked).toHaveLength(1);
 });
 
-it('WAIT ends with the connection or by CLIENT UNBLOCK, and does not wait inside MULTI', async () => {
+it('a wait ends with the connection or by CLIENT UNBLOCK, and does not begin inside MULTI', async () => {
   setMatchIndexes(40, 0);
-  run('wait', '2', '0');
+  run('waitaof', '0', '2', '0');
   await leaderResponse();
   const other = server.connect();
   expect(server.run(other, 'client', 'unblock', '1')).toBe(1);
-  expect(caller.resolved).toEqual([1]);
-  run('wait', '2', '1000');
+  expect(caller.resolved).toEqual([[1, 1]]);
+  run('waitaof', '0', '2', '1000');
   server.run(other, 'client', 'unblock', '1', 'error');
   expect(plain(caller.resolved[1]!)).toEqual({
     error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK',
   });
-  run('wait', '2', '1000');
+  run('waitaof', '0', '2', '1000');
   server.clients.delete(caller.id);
   server.clock.advance(200);
   await leaderResponse();
@@ -106,11 +105,11 @@ it('WAIT ends with the connection or by CLIENT UNBLOCK, and does not wait inside
   expect(run('wait', '2', '0')).toBe(0);
 });
 
-it('WAIT falls back to the commit quorum if the leader does not respond', async () => {
+it('WAITAOF falls back to the commit quorum if the leader does not respond', async () => {
   server.group.outcome = { outcome: 'refused', text: 'no leader' };
-  run('wait', '0', '0');
+  run('waitaof', '0', '0', '0');
   await leaderResponse();
-  expect(caller.resolved).toEqual([0]);
+  expect(caller.resolved).toEqual([[1, 0]]);
 });
 
 describe('WAIT counts the members that have applied the write', () => {
@@ -127,7 +126,6 @@ describe('WAIT counts the members that have applied the write', () => {
     }));
     queries = [];
     server.group.leads = true;
-    server.group.machine.level = APPLIED_QUERY_LEVEL;
     server.group.membership = () => ({ ...MEMBERSHIP, members: [own!, ...others] });
     server.group.reports.awaitApplied = (_id, index) =>
       new Promise((answer) => queries.push({ index, answer }));

@@ -1,6 +1,7 @@
 // Requests wait for the decision about a migration, but not forever.
 
 import { expect, it } from 'vitest';
+import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { Undecided } from '../../../../../src/store/machine/sharding/slot-guard.js';
 import { UndecidedSlots } from '../../../../../src/store/server/connection/undecided-slots.js';
 import type { Server } from '../../../../../src/store/server/server.js';
@@ -18,7 +19,7 @@ class EarlyClock extends FakeClock {
 it.each(['source', 'target'] as const)(
   'ends the wait on a %s that starts with an undecided migration, even if the timer is early',
   async (role) => {
-    const [source, target] = twoShards(3);
+    const [source, target] = twoShards(FEATURE_LEVEL);
     const { machine } = { source, target }[role];
     const seen: unknown[] = [];
     const host = hostOf(source, target, () => {

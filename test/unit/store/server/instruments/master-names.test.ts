@@ -24,7 +24,7 @@ it('keeps the most recently used names', () => {
   expect(names.all).toEqual(expect.arrayContaining(['orders', 'name-999']));
 });
 
-it('ignores names that would corrupt the message, and the reports of older members', async () => {
+it('ignores names that would corrupt the message, and other reports', async () => {
   const names = namesBeside({
     old: '{"id":"old"}',
     empty: 'master-names ',

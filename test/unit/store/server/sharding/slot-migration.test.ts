@@ -2,10 +2,12 @@
 // steps.
 
 import { beforeEach, expect, it } from 'vitest';
+import { FLOOR_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { keySlot, SLOTS } from '../../../../../src/base/key-slot.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { type Clock, systemClock } from '../../../../../src/platform/clock.js';
 import { pause } from '../../../../../src/platform/deadline.js';
+import { FEATURE_LEVEL } from '../../../../../src/store/commands/spec.js';
 import { SLOTS_COMMAND } from '../../../../../src/store/machine/sharding/slots.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import type { ShardsHost } from '../../../../../src/store/server/sharding/host.js';
@@ -24,7 +26,7 @@ let source: LoneMachine;
 let target: LoneMachine;
 
 beforeEach(() => {
-  [source, target] = twoShards(3);
+  [source, target] = twoShards(FEATURE_LEVEL);
 });
 
 it('migrates every key despite concurrent writes', async () => {
@@ -138,7 +140,7 @@ it("restarts the migration if the target's clock steps", async () => {
   expect(source.machine.slots.leaving).toMatchObject({ number: 2, frozen: false });
 });
 
-it('completes the previous handover before a level 3 target begins the next migration', async () => {
+it('completes the previous handover before it begins the next migration', async () => {
   const host = hostOf(source, target, () => {});
   for (const key of ['first', 'second']) {
     source.write('SET', key, 'precious');
@@ -146,6 +148,18 @@ it('completes the previous handover before a level 3 target begins the next migr
     await new SlotMigration(host).run();
   }
   expect(target.read('GET', 'first')).toBe('precious');
+});
+
+it('sends nothing to a shard below the floor, and reports why', async () => {
+  [source, target] = twoShards(FLOOR_LEVEL - 1);
+  source.raise(FLOOR_LEVEL);
+  source.write('SET', 'key', 'value');
+  const host = hostOf(source, target, () => {});
+  await host.write('move', 'B', String(keySlot('key')));
+  await new SlotMigration(host).run();
+  expect(host.problem).toContain('upgrade it first');
+  expect(target.machine.slots.arriving).toBeNull();
+  expect(source.read('GET', 'key')).toBe('value');
 });
 
 it('cancels the migration if the target runs out of memory during the copy', async () => {
@@ -197,7 +211,6 @@ it('gives a slow target more time after a failed handover', async () => {
 });
 
 it('cancels a planned migration if a read replica of the target falls behind', async () => {
-  [source, target] = twoShards(4);
   const host = hostOf(source, target, () => {});
   const { exchangeGossip } = host;
   host.exchangeGossip = async (shard) => ({
