@@ -84,7 +84,6 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/store/server/connection/intake.': ['ci'],
   'integration/store/server/connection/limits.': ['ci'],
   'integration/store/server/connection/time-slices.': ['ci'],
-  'integration/store/server/upgrade-limits.': ['ci'],
 
   'compat/': ['standard'],
   'compat/migration.': ['ci'],
@@ -132,6 +131,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'releases/upgrade/counted-work.': ['ci', 'computes'],
   'releases/upgrade/data.': ['standard'],
   'releases/upgrade/fast-paths.': ['ci', 'computes'],
+  'releases/upgrade/floor.': ['ci'],
   'releases/upgrade/rolling.': ['ci', 'first'],
   'releases/upgrade/server-commands.': ['ci', 'computes'],
 

@@ -35,6 +35,8 @@ const PENDING_BYTES_MAX = 256 * 2 ** 20;
 export interface DialerEvents {
   onUp(member: AuthenticatedPeer): void;
   onDown(): void;
+  /** A connection ended before its handshake was complete. */
+  onClosed?(): void;
   /** The handshake failed. `key`: fingerprint of the key of the node that answered. */
   onRefused(refusal: HandshakeRefusal, key: string): void;
   /** The member's host name did not resolve. */
@@ -269,6 +271,7 @@ export class Dialer {
     this.#blockWriter?.stop();
     this.#blockWriter = null;
     if (wasUp) this.#events.onDown();
+    else this.#events.onClosed?.();
     if (this.#closed) return;
     this.#retryTimer = this.#clock.after(this.#retryMs, () => this.#dial());
     this.#retryMs = nextBackoffMs(this.#retryMs, RETRY_MS_MIN, RETRY_MS_MAX);

@@ -2,6 +2,7 @@
 // members, runs the group, and shuts it down. assemble.ts constructs the components.
 
 import { OperationalError } from '../../base/errors.js';
+import { FLOOR_LEVEL } from '../../base/feature-levels.js';
 import { MissingValueError } from '../../base/value-storage.js';
 import type { Logger } from '../../observe/logger.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
@@ -21,6 +22,11 @@ import { assemble, type GroupParts } from './assemble.js';
 import { Contact } from './boot/contact.js';
 import { forgetKey, type MemberSecurity, readSecurity, replaceKey } from './boot/member-key.js';
 import { newestMembership, type OpenedMember, openMember } from './boot/open-member.js';
+import {
+  type OutdatedMembersParts,
+  refuseFirstRelease,
+  refuseOutdatedMembers,
+} from './boot/outdated-members.js';
 import { asksSeeds, SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { SpaceWait } from './boot/space-wait.js';
@@ -184,6 +190,7 @@ export class GroupMember {
    */
   async start(): Promise<Group | null> {
     const { config, logger, platform, profile } = this.#options;
+    await refuseFirstRelease(this.#upgradeCheck);
     const opened = await this.spaceWait.retry(
       () => this.#openWhenQueueFits(),
       () => this.#stopping,
@@ -196,6 +203,8 @@ export class GroupMember {
     await opened.space.start();
     await this.#options.checkPorts();
     const links = await this.#openLinks(opened);
+    await this.#refuseOutdatedMembers(opened);
+    if (this.#stopping) return null;
     if (config.raftEnabled) {
       await listenOrExplain(config.raftAddr, '-raft-addr', (at) => links.listen(at));
     }
@@ -211,6 +220,19 @@ export class GroupMember {
     parts.members.updateLinks();
     parts.replica.start();
     return this.#group;
+  }
+
+  get #upgradeCheck(): OutdatedMembersParts {
+    const { config, platform, logger } = this.#options;
+    return { config, platform, logger: logger.child('raft'), isCancelled: () => this.#stopping };
+  }
+
+  async #refuseOutdatedMembers(opened: OpenedMember): Promise<void> {
+    const level = newestMembership(opened)?.roster.level ?? FLOOR_LEVEL;
+    if (level >= FLOOR_LEVEL) return;
+    // A higher level in the greeting could make an older leader raise the cluster's level.
+    const self = { ...this.#identity(), level };
+    await refuseOutdatedMembers(this.#upgradeCheck, opened.members, self, this.#net!);
   }
 
   /** Retries while replay needs a mail body that does not fit. Null if the node stops first. */
