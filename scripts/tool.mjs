@@ -143,8 +143,13 @@ const SECTIONS = {
   ],
   'Releases and documentation': [
     ['release-check', 'runs the checks that a release needs', program('tools/release-check/main')],
-    ['releases', 'builds the released versions', program('releases/upgrade/build-releases')],
-    ['upgrade', 'upgrades a cluster of each release', program('releases/upgrade/main')],
+    ['releases', 'builds the previous release', program('releases/upgrade/build-releases')],
+    ['upgrade', 'upgrades a cluster of the previous release', program('releases/upgrade/main')],
+    [
+      'record',
+      "writes a release's data and results as fixtures",
+      program('releases/upgrade/record'),
+    ],
     ['guides', "checks the claims of other systems' guides", program('docs/guides/main')],
     [
       'package',

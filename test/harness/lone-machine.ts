@@ -35,8 +35,9 @@ export class LoneMachine {
   }
 
   /** Several writes in one entry; returns their replies. */
-  pipeline(commands: readonly (readonly string[])[]): Reply[] {
-    return this.#applyEntry('apply', Buffer.concat(commands.map(encodeCommand)), commands.length);
+  pipeline(commands: readonly (readonly string[])[], user = 0): Reply[] {
+    const payload = Buffer.concat(commands.map(encodeCommand));
+    return this.#applyEntry('apply', payload, commands.length, user);
   }
 
   transaction(commands: readonly (readonly string[])[]): Reply {

@@ -1,6 +1,6 @@
-// Builds of released versions, for tests that mix them with this one. `npm run tool -- releases`
-// builds them from the git history into the user's cache directory. Tests never build one, since
-// that needs the registry: they use `skipIf(!hasRelease(release))`.
+// Builds of released versions, which are made from the git history in the user's cache directory.
+// Tests need only the previous release, and `npm run tool -- releases` builds it. Tests never do,
+// since that needs the registry: they use `skipIf(!hasRelease(PREVIOUS_RELEASE))`.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -43,12 +43,8 @@ export function hasRelease(release: Release): boolean {
   return existsSync(join(releaseDirectory(release), COMPLETION_MARKER));
 }
 
-export function releasesSince(first: Release): Release[] {
-  return RELEASES.slice(RELEASES.indexOf(first));
-}
-
 export function supportsShards(release: Release): boolean {
-  return releasesSince('0.3.0').includes(release);
+  return RELEASES.indexOf(release) >= RELEASES.indexOf('0.3.0');
 }
 
 /** Options for `startAlone`, `Cluster.start` and `Daemon.restartAs` that select a version. */

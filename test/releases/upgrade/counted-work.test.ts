@@ -1,23 +1,16 @@
-// Members of different versions must stop a script at the same step. These tests run the same
-// scripts on the state machine of a release and on this one, and compare replies and counted work.
+// A replay must stop a script at the step at which the release that logged it did. These tests
+// compare replies and counted work with the recordings of each release.
 
-import { describe, expect, test } from 'vitest';
-import { featureLevelOf, TERM_HISTORY_LEVEL } from '../../../src/base/feature-levels.js';
+import { describe, expect, it } from 'vitest';
+import { featureLevelOf } from '../../../src/base/feature-levels.js';
 import { Rng } from '../../../src/base/rng.js';
 import { dataRows } from '../../../src/store/commands/registry.js';
 import { fixtureFor, randomCall } from '../../harness/every-write.js';
-import { LoneMachine } from '../../harness/lone-machine.js';
-import { hasRelease, releasesSince } from '../../harness/releases.js';
-import {
-  CALL_AND_FLUSH_WORK,
-  createComparer,
-  FLUSH_WORK,
-  releasedMember,
-  releasedModule,
-} from './released-member.js';
+import { FLUSH_WORK, RecordedMember } from './recorded-member.js';
+import { recordedReleases } from './recording.js';
 
 /** The last of `levels` is the highest feature level that the release supports. */
-const RELEASES = releasesSince('0.3.0').map((release) => ({
+const RELEASES = recordedReleases('0.3.0').map((release) => ({
   release,
   levels: release === '0.3.0' ? [2, 3] : [featureLevelOf(release)!],
 }));
@@ -78,40 +71,41 @@ const JSON_PIECES = [
   'a'.repeat(31),
 ];
 
+/** For each data command of a level, some random calls and the commands that create their keys. */
+function drawRounds(level: number): { setup: string[][]; call: string[] }[] {
+  const rng = new Rng(1);
+  const commands = dataRows.filter((row) => row.level <= level && !row.flags.includes('noscript'));
+  const rounds = commands.flatMap((command) =>
+    Array.from({ length: CALLS_PER_COMMAND }, (_, round) => {
+      const setup = fixtureFor(command, 't');
+      const grow = ADD_ELEMENT[command.group];
+      if (round % 4 === 0 && grow !== undefined) {
+        const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
+        setup.push(['EVAL', script, '1', setup[0]![1]!]);
+      }
+      return { setup, call: randomCall(command, 't', rng) };
+    }),
+  );
+  return rounds.filter(({ call }) => level >= 4 || !call.some((word) => LEVEL_4_OPTION.test(word)));
+}
+
 describe.each(RELEASES)(
   'replies and counted work equal those of $release',
   ({ release, levels }) => {
-    const it = test.skipIf(!hasRelease(release));
-    const releasedLevel = levels.at(-1)!;
-    const bothVersions = (level: number) => createComparer(release, level);
-
     it('for every data command that a script can call, on small and large values', () => {
-      const run = bothVersions(releasedLevel);
-      const rng = new Rng(1);
-      const commands = dataRows.filter(
-        ({ flags, level }) => level <= releasedLevel && !flags.includes('noscript'),
-      );
-      expect(commands.length).toBeGreaterThan(180);
-      for (const command of commands) {
-        for (let round = 0; round < CALLS_PER_COMMAND; round++) {
-          run('FLUSHDB');
-          const fixture = fixtureFor(command, 't');
-          for (const args of fixture) run(...args);
-          const grow = ADD_ELEMENT[command.group];
-          if (round % 4 === 0 && grow !== undefined) {
-            const script = `local key = KEYS[1]; for i = 1, 150 do redis.call(${grow}) end`;
-            run('EVAL', script, '1', fixture[0]![1]!);
-          }
-          const call = randomCall(command, 't', rng);
-          if (releasedLevel >= 4 || !call.some((word) => LEVEL_4_OPTION.test(word)))
-            run('EVAL', CALL_AND_FLUSH_WORK, '0', ...call);
-          if (releasedLevel >= 4) run('EVAL', CALL_AND_FLUSH_WORK, '0', 'INFO');
-        }
+      const { run, runInScript, recording, level } = new RecordedMember(release, 'commands');
+      const rounds = recording.value('rounds', () => drawRounds(level));
+      expect(rounds.length).toBeGreaterThan(180 * (CALLS_PER_COMMAND - 1));
+      for (const { setup, call } of rounds) {
+        run('FLUSHDB');
+        for (const args of setup) run(...args);
+        runInScript(...call);
+        if (level >= 4) runInScript('INFO');
       }
     });
 
     it.each(levels)('for the interpreter and its libraries at level %i', (level) => {
-      const run = bothVersions(level);
+      const { run } = new RecordedMember(release, `interpreter at ${level}`, level);
       for (const program of PROGRAMS) {
         const script = `local result = (function() ${program} end)(); ${FLUSH_WORK}; return result`;
         const first = run('EVAL', script, '0');
@@ -123,53 +117,53 @@ describe.each(RELEASES)(
     it.each(['', "redis.call('INCR', 'n')", 'pcall(error)', 'cjson.encode({{}})'])(
       'for an endless loop with the body "%s"',
       (body) => {
-        const run = bothVersions(2);
+        const { run } = new RecordedMember(release, `loop of ${body}`, 2);
         run('CONFIG', 'SET', 'busy-reply-threshold', '1');
         const { reply } = run('EVAL', `while true do ${body} end`, '0');
-        expect(JSON.stringify(reply)).toContain('was stopped');
+        expect(reply).toContain('was stopped');
         run('GET', 'n');
       },
     );
 
     // Lua's collector also marks what a library function has left above the top of the stack.
     it.each(levels)('when garbage is collected after library calls at level %i', (level) => {
-      const run = bothVersions(level);
+      const { run } = new RecordedMember(release, `garbage at ${level}`, level);
       for (const call of CALLS_WITH_GARBAGE) {
         for (const count of [100, 300, 1000]) {
           const script = `
           for i = 1, ${count} do local result = ${call}; local garbage = {} end
           local largeFrame = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
           ${FLUSH_WORK}; return tostring({}) .. collectgarbage('count')`;
-          expect(run('EVAL', script, '0').reply).toMatch(/^table/);
+          expect(run('EVAL', script, '0').reply).toContain('table');
         }
       }
     });
 
     it.each([600, 5000])('for searches in a list of %i elements', (length) => {
-      const run = bothVersions(releasedLevel);
+      const { run, runInScript } = new RecordedMember(release, `searches in ${length}`);
       const rng = new Rng(3);
       const number = (below: number): string => String(rng.below(below));
       run('EVAL', `for i = 1, ${length} do redis.call('RPUSH', 'list', i % 290) end`, '0');
       for (let round = 0; round < 100; round++) {
         const rank = String(rng.below(7) - 3);
         const options = ['RANK', rank, 'COUNT', number(3), 'MAXLEN', number(2 * length)];
-        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LPOS', 'list', number(320), ...options);
-        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LINSERT', 'list', 'AFTER', number(320), '');
-        run('EVAL', CALL_AND_FLUSH_WORK, '0', 'LREM', 'list', rank, number(320));
+        runInScript('LPOS', 'list', number(320), ...options);
+        runInScript('LINSERT', 'list', 'AFTER', number(320), '');
+        runInScript('LREM', 'list', rank, number(320));
       }
     });
 
     it('for functions', () => {
-      const run = bothVersions(releasedLevel);
+      const { run } = new RecordedMember(release, 'functions');
       for (const program of PROGRAMS) {
         const code = `#!lua name=lib\nredis.register_function('f', function() ${program} end)`;
-        expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toBe('lib');
+        expect(run('FUNCTION', 'LOAD', 'REPLACE', code).reply).toContain('lib');
         run('FCALL', 'f', '1', 'key', 'argument');
       }
     });
 
     it('for valid and invalid JSON', () => {
-      const run = bothVersions(releasedLevel);
+      const { run } = new RecordedMember(release, 'JSON');
       const rng = new Rng(2);
       const script = `local ok, value = pcall(cjson.decode, ARGV[1]); ${FLUSH_WORK}
       return {cjson.encode(value), ok and value}`;
@@ -182,33 +176,12 @@ describe.each(RELEASES)(
   },
 );
 
-for (const { release, levels } of RELEASES.slice(1)) {
-  test.skipIf(!hasRelease(release))(`snapshots and digests equal those of ${release}`, () => {
-    const released = releasedMember(release);
-    const current = new LoneMachine();
-    for (const member of [released, current]) {
-      member.raise(levels[0]!);
-      for (const program of PROGRAMS) member.write('SCRIPT', 'LOAD', program);
-      member.write('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
-      member.write('EVAL', PROGRAMS[0]!, '0');
-      member.write(
-        'FUNCTION',
-        'LOAD',
-        "#!lua name=l\nredis.register_function('f', function() end)",
-      );
-      member.write('DEL', '1');
-    }
-    const code = {
-      ...releasedModule(release, 'replica/snapshots/snapshot-aux.js'),
-      ...releasedModule(release, 'storage/rdb/snapshot-writer.js'),
-    };
-    const aux = code.auxOf(released.snapshotMeta, released.machine.dumpState());
-    const writer = new code.SnapshotWriter(released.machine.keyspace, aux);
-    while (!writer.step(1000));
-    // Versions before 0.6.0 do not record the history of terms.
-    const omitted = levels[0]! >= TERM_HISTORY_LEVEL ? undefined : 'helios-terms';
-    const { file, digest } = current.beginSnapshot(omitted)();
-    expect(file.latin1Slice()).toBe(Buffer.concat(writer.drain()).latin1Slice());
-    expect(digest).toBe(code.withState(release === '0.4.0' ? writer.digest : writer, aux));
-  });
-}
+it.each(recordedReleases('0.4.0'))('snapshots and digests equal those of %s', (release) => {
+  const member = new RecordedMember(release, 'snapshot of scripts');
+  for (const program of PROGRAMS) member.run('SCRIPT', 'LOAD', program);
+  member.run('EVAL', `redis.call('MSET', 1, 1, 2, 2) --${'"\xff'.repeat(20_000)}`, '0');
+  member.run('EVAL', PROGRAMS[0]!, '0');
+  member.run('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)");
+  member.run('DEL', '1');
+  member.snapshot();
+});

@@ -1,6 +1,5 @@
-// `npm run tool -- upgrade`: builds the released versions from the history of the repository and
-// upgrades clusters of them to this one, with data, users, jobs and mail. --from VERSION picks one
-// release, --only-shards the sharded scenario, and --make-data writes the fixtures instead.
+// `npm run tool -- upgrade`: rolling upgrades of clusters of the previous release to this version,
+// under load, with data, users, jobs and mail. --only-shards runs just the sharded scenario.
 
 import type { ChildProcess } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -16,14 +15,13 @@ import { allocateNodes } from '../../harness/cluster.js';
 import { type Daemon, type Place, unexpectedErrors } from '../../harness/daemon.js';
 import { digestsOfOneIndex } from '../../harness/digests.js';
 import { freePorts } from '../../harness/ports.js';
-import { builtRelease, RELEASES, type Release, supportsShards } from '../../harness/releases.js';
+import { builtRelease, PREVIOUS_RELEASE, type Release } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { JobLoad } from './jobs.js';
 import { WriteLoad } from './load.js';
-import { makeData } from './make-data.js';
 import { createMember, startMailNode } from './released-nodes.js';
 import { upgradeShards } from './sharded.js';
 import { hasScript, readSampleData, writeSampleData } from './stored-data.js';
@@ -111,23 +109,6 @@ class UpgradeDeployment {
 function assertEqual(found: unknown, wanted: unknown, what: string): void {
   if (JSON.stringify(found) === JSON.stringify(wanted)) return;
   throw new Error(`${what}: ${JSON.stringify(found)} instead of ${JSON.stringify(wanted)}`);
-}
-
-/** Upgrades with a full restart, because 0.1.0 cannot share a cluster with this version. */
-async function upgradeWithFullRestart(release: Release): Promise<void> {
-  const deployment = await UpgradeDeployment.start(release);
-  const redis = new Redis({ port: deployment.ports[0]!, protocol: 2 });
-  await writeSampleData(redis, true);
-  const expectedData = await readSampleData(redis);
-  redis.disconnect();
-  for (let n = 0; n < 10; n++) await deployment.mail();
-  for (const at of [0, 1]) await deployment.replaceMail(at, REPOSITORY);
-  await Promise.all(deployment.members.map((member) => member.end('SIGTERM')));
-  await Promise.all([0, 1, 2].map((at) => deployment.run(at, REPOSITORY)));
-  await checkData(deployment, expectedData);
-  for (let n = 0; n < 10; n++) await deployment.mail();
-  await deployment.allMailArrived();
-  await deployment.stop();
 }
 
 /** Performs a rolling upgrade under load, and rolls one member back along the way. */
@@ -225,29 +206,12 @@ async function checkRollbackIsRefused(deployment: UpgradeDeployment, old: string
   await deployment.run(0, REPOSITORY);
 }
 
-const { values } = parseArgs({
-  options: {
-    from: { type: 'string' },
-    'only-shards': { type: 'boolean', default: false },
-    'make-data': { type: 'boolean', default: false },
-  },
-});
-const releases = RELEASES.filter((release) => release === (values.from ?? release));
-if (releases.length === 0) throw new Error(`--from takes one of ${RELEASES.join(', ')}`);
-for (const release of releases) {
-  if (values['make-data']) {
-    console.log(`Data of ${release}`);
-    await makeData(release);
-    continue;
-  }
-  if (!values['only-shards']) {
-    console.log(`Upgrade from ${release}`);
-    await (release === '0.1.0' ? upgradeWithFullRestart(release) : rollingUpgrade(release));
-  }
-  if (supportsShards(release)) {
-    console.log(`Upgrade of two shards from ${release}`);
-    await upgradeShards(release);
-  }
+const { values } = parseArgs({ options: { 'only-shards': { type: 'boolean', default: false } } });
+if (!values['only-shards']) {
+  console.log(`Upgrade from ${PREVIOUS_RELEASE}`);
+  await rollingUpgrade(PREVIOUS_RELEASE);
 }
+console.log(`Upgrade of two shards from ${PREVIOUS_RELEASE}`);
+await upgradeShards(PREVIOUS_RELEASE);
 console.log('Done');
 process.exit(0);

@@ -1,8 +1,7 @@
-// `npm run tool -- upgrade --make-data` writes a release's data to test/releases/fixtures:
-// VERSION-one.tgz (a stopped node with queued mail), VERSION-three.tgz (three killed members), and
-// VERSION.json (their expected contents).
+// Writes a release's data to test/releases/fixtures: VERSION-one.tgz (a stopped node with queued
+// mail), VERSION-three.tgz (three killed members), VERSION-replay.tgz (a killed node with the log of
+// replay-data.ts), and their expected contents.
 
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,14 +9,20 @@ import { Redis } from 'ioredis';
 import { SmtpClient } from '../../e2e/smtp/client.js';
 import { endProcess } from '../../e2e/smtp/node.js';
 import { allocateNodes } from '../../harness/cluster.js';
-import { Daemon } from '../../harness/daemon.js';
+import { Daemon, startAlone } from '../../harness/daemon.js';
 import { freePorts } from '../../harness/ports.js';
-import { builtRelease, type Release, supportsShards } from '../../harness/releases.js';
-import { REPOSITORY } from '../../harness/repository.js';
+import {
+  builtRelease,
+  type Release,
+  supportsShards,
+  versionOptions,
+} from '../../harness/releases.js';
 import { ask } from '../../harness/resp-client.js';
 import { eventually } from '../../harness/waiting.js';
+import { fixturePath, packFixture } from './fixtures.js';
 import { makeMoreData } from './make-more-data.js';
 import { createMember, startMailNode } from './released-nodes.js';
+import { summarizeReplayData, writeReplayData } from './replay-data.js';
 import { readSampleData, writeSampleData } from './stored-data.js';
 
 const MESSAGES = 3;
@@ -26,22 +31,35 @@ const CLOSED_PORT = 1;
 export async function makeData(release: Release): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'helios-make-data-'));
   try {
-    const target = join(REPOSITORY, 'test/releases/fixtures', release);
     const contents = {
       one: await makeSingleNodeData(release, directory),
       three: await makeClusterData(release, directory),
     };
-    writeFileSync(`${target}.json`, `${JSON.stringify(contents, null, 2)}\n`);
-    const tarFlags = ['--exclude=helios.reserve', '--exclude=*.lock', '--owner=0', '--group=0'];
-    if (supportsShards(release)) await makeMoreData(release, join(directory, 'more'));
-    for (const name of supportsShards(release) ? ['one', 'three', 'more'] : ['one', 'three']) {
-      const files = ['-C', directory, '-cf', '-', name];
-      const tar = execFileSync('tar', [...tarFlags, ...files], { maxBuffer: 2 ** 28 });
-      writeFileSync(`${target}-${name}.tgz`, execFileSync('gzip', ['-9n'], { input: tar }));
-    }
+    writeJsonFixture(`${release}.json`, contents);
+    for (const name of ['one', 'three']) packFixture(release, name, directory);
+    if (!supportsShards(release)) return;
+    await makeMoreData(release, join(directory, 'more'));
+    packFixture(release, 'more', directory);
   } finally {
     rmSync(directory, { recursive: true });
   }
+}
+
+export async function makeReplayData(release: Release): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'helios-make-data-'));
+  const flags = ['-metrics-enabled=false'];
+  const node = await startAlone(join(directory, 'replay'), flags, versionOptions(release));
+  const redis = new Redis({ port: node.port, protocol: 2 });
+  await writeReplayData(redis, release);
+  writeJsonFixture(`${release}-replay.json`, await summarizeReplayData(redis, release));
+  redis.disconnect();
+  await node.kill();
+  packFixture(release, 'replay', directory);
+  rmSync(directory, { recursive: true });
+}
+
+function writeJsonFixture(name: string, value: unknown): void {
+  writeFileSync(fixturePath(name), `${JSON.stringify(value, null, 2)}\n`);
 }
 
 async function populate(port: number, release: Release): Promise<string[]> {

@@ -93,8 +93,8 @@ async function makeShards(release: Release, directory: string): Promise<void> {
   const second = await start('second', 2);
   for (const key of SHARDED_KEYS) await ask(first.port, `SET ${key} ${key}`);
   await ask(first.port, 'ACL SETUSER reader on >secret ~* +get');
-  runCli(release, first, 'groups', 'add', `127.0.0.1:${second.port}`);
-  runCli(release, first, 'groups', 'even');
+  runCli(release, first, 'shards', 'add', `127.0.0.1:${second.port}`);
+  runCli(release, first, 'shards', 'rebalance');
   await second.endWithSnapshot();
   await first.kill();
 }

@@ -1,7 +1,6 @@
 // Checks that data directories written by released versions load without loss. `npm run tool --
-// upgrade --make-data` generates them.
+// record` generates them.
 
-import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -16,6 +15,7 @@ import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { cli } from '../../integration/cli/run-cli.js';
+import { fixturePath, unpackFixture } from './fixtures.js';
 import { createMember } from './released-nodes.js';
 import { hasScript, readSampleData } from './stored-data.js';
 
@@ -27,15 +27,6 @@ interface ExpectedContents {
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** Unpacks the data into a new directory. */
-function unpack(release: string, name: 'one' | 'three' | 'ring'): string {
-  const target = join(directory, `${release}-${name}-${Math.random()}`);
-  execFileSync('mkdir', [target]);
-  const file = join(REPOSITORY, `test/releases/fixtures/${release}-${name}.tgz`);
-  execFileSync('tar', ['-xzf', file, '-C', target]);
-  return join(target, name);
-}
-
 async function contentsAt(port: number): Promise<string[]> {
   const redis = new Redis({ port, protocol: 2 });
   expect(await hasScript(redis)).toBe(true);
@@ -45,11 +36,11 @@ async function contentsAt(port: number): Promise<string[]> {
 }
 
 describe.each(RELEASES)('data of version %s', (release) => {
-  const file = join(REPOSITORY, `test/releases/fixtures/${release}.json`);
+  const file = fixturePath(`${release}.json`);
   const expected = JSON.parse(readFileSync(file, 'utf8')) as ExpectedContents;
 
   it('loads on a single node, and its mail is delivered once', async () => {
-    const node = await startAlone(unpack(release, 'one'));
+    const node = await startAlone(unpackFixture(release, 'one', directory));
     expect(await contentsAt(node.port)).toEqual(expected.one);
     const sink = await startSink();
     const storeUrl = `valkey://127.0.0.1:${node.port}`;
@@ -65,7 +56,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
   });
 
   it('loads on a three-node cluster that was killed', async () => {
-    const data = unpack(release, 'three');
+    const data = unpackFixture(release, 'three', directory);
     const places = await allocateNodes(data, 3);
     // In 0.1.0, operators set the memory limit on each node.
     const limit = '-maxmemory=500mb';
@@ -85,7 +76,13 @@ describe.each(RELEASES)('data of version %s', (release) => {
 
   it('can be restored', async () => {
     const target = join(directory, `restored-${release}`);
-    const restore = ['restore', '--from', unpack(release, 'one'), '--data-dir', target];
+    const restore = [
+      'restore',
+      '--from',
+      unpackFixture(release, 'one', directory),
+      '--data-dir',
+      target,
+    ];
     const { code, out } = await cli(restore);
     expect([code, out]).toEqual([0, expect.stringContaining('keys')]);
     const node = await startAlone(target);
@@ -97,7 +94,7 @@ describe.each(RELEASES)('data of version %s', (release) => {
 // The segment ends in a torn record, as after a power cut. The ring has wrapped, and holds the last
 // 150 increments, a value of several blocks, a transaction and a write to database 3.
 it('keeps the commits that only the ring of 0.9.0 holds, in two starts and a restore', async () => {
-  const data = unpack('0.9.0', 'ring');
+  const data = unpackFixture('0.9.0', 'ring', directory);
   const restored = `${data}-restored`;
   expect(await cli(['restore', '--from', data, '--data-dir', restored])).toMatchObject({ code: 0 });
   const numbers = Array.from({ length: 5000 }, (_, at) => `${at + 1}\n`).join('');
@@ -115,7 +112,7 @@ it('keeps the commits that only the ring of 0.9.0 holds, in two starts and a res
 });
 
 it('loads the latest users from 0.2.0 data, even without a leader', async () => {
-  const data = unpack('0.2.0', 'three');
+  const data = unpackFixture('0.2.0', 'three', directory);
   const places = await allocateNodes(data, 3);
   const member = createMember(REPOSITORY, places[0]!, places, '-write-timeout=500ms');
   member.launch();
@@ -130,7 +127,7 @@ it('loads the latest users from 0.2.0 data, even without a leader', async () => 
 
 describe('an interrupted upgrade from 0.1.0', () => {
   it('keeps the old files if the upgrade also renames the node and adds peers', async () => {
-    const dataDir = unpack('0.1.0', 'one');
+    const dataDir = unpackFixture('0.1.0', 'one', directory);
     const log = 'appendonlydir/appendonly.aof.1.incr.aof';
     const before = readFileSync(join(dataDir, log));
     const places = await allocateNodes(directory, 2);
@@ -143,7 +140,7 @@ describe('an interrupted upgrade from 0.1.0', () => {
   });
 
   it('keeps the old files until the member has received the cluster state', async () => {
-    const data = unpack('0.1.0', 'three');
+    const data = unpackFixture('0.1.0', 'three', directory);
     const places = await allocateNodes(data, 3);
     const [first] = places.map((place) => createMember(REPOSITORY, place, places)) as [Daemon];
     const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));

@@ -1,10 +1,7 @@
-// Runs the state machine of a released build in this process, and compares this build with it.
+// Runs the state machine of a released build in this process.
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
-import { expect } from 'vitest';
-import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import { type Release, releaseDirectory } from '../../harness/releases.js';
 
@@ -26,27 +23,16 @@ export function releasedMember(release: Release): LoneMachine {
   return member;
 }
 
-/** The VM subtracts charges in batches. Hashing a long text completes the current batch. */
-export const FLUSH_WORK = `redis.sha1hex('${'x'.repeat(2048)}')`;
-export const CALL_AND_FLUSH_WORK = `local reply = redis.pcall(unpack(ARGV)); ${FLUSH_WORK}; return reply`;
-
-/** Returns a function that runs a command on both versions, compares them and returns the reply. */
-export function createComparer(release: Release, level: number) {
-  const members = [releasedMember(release), new LoneMachine()];
-  for (const member of members) member.raise(level);
-  const encoders = [releasedModule(release, 'resp/encoder.js').encodeReply, encodeReply];
-  return (...args: string[]) => {
-    const [expected, actual] = members.map((member, i) => {
-      const before = member.machine.work;
-      const reply = member.write(...args);
-      const texts = [2, 3].map((protocol) => encoders[i](reply, protocol));
-      return { reply, texts, work: member.machine.work - before };
-    });
-    // `expect` costs more than most commands, so it only describes a difference.
-    if (actual!.work === expected!.work && isDeepStrictEqual(actual!.texts, expected!.texts))
-      return actual!;
-    const command = args.join(' ').replace(FLUSH_WORK, '');
-    expect([actual!.texts, actual!.work], command).toEqual([expected!.texts, expected!.work]);
-    return actual!;
-  };
+/** Writes a snapshot with the code of the release. */
+export function releasedSnapshot(
+  release: Release,
+  { machine, snapshotMeta }: LoneMachine,
+): { file: Buffer; digest: string } {
+  const { auxOf, withState } = releasedModule(release, 'replica/snapshots/snapshot-aux.js');
+  const { SnapshotWriter } = releasedModule(release, 'storage/rdb/snapshot-writer.js');
+  const aux = auxOf(snapshotMeta, machine.dumpState());
+  const writer = new SnapshotWriter(machine.keyspace, aux);
+  while (!writer.step(1000));
+  const file = Buffer.concat(writer.drain());
+  return { file, digest: withState(release === '0.4.0' ? writer.digest : writer, aux) };
 }

@@ -19,7 +19,7 @@ import { run } from '../../harness/programs.js';
 import {
   hasRelease,
   jobsLibraryOf,
-  RELEASES,
+  PREVIOUS_RELEASE,
   releaseDirectory,
   versionOptions,
 } from '../../harness/releases.js';
@@ -31,9 +31,8 @@ import { eventually } from '../../harness/waiting.js';
 import { startMailNode } from './released-nodes.js';
 import { readSampleData, writeSampleData } from './stored-data.js';
 
-const PREVIOUS = RELEASES.findLast((release) => featureLevelOf(release)! < FEATURE_LEVEL)!;
-const OLD = releaseDirectory(PREVIOUS);
-const CAP = `max_feature_level: ${featureLevelOf(PREVIOUS)}`;
+const OLD = releaseDirectory(PREVIOUS_RELEASE);
+const CAP = `max_feature_level: ${featureLevelOf(PREVIOUS_RELEASE)}`;
 const LISTS_SECRET = 'ab'.repeat(32);
 const TEST_MS_MAX = 300_000;
 
@@ -50,7 +49,7 @@ function configure(settings: string): void {
 async function startShard(size: number): Promise<Cluster> {
   configure('');
   const flags = [`-config=${STORE_CONFIG}`, '-raft-election-timeout=1s'];
-  const shard = await Cluster.start(size, flags, versionOptions(PREVIOUS));
+  const shard = await Cluster.start(size, flags, versionOptions(PREVIOUS_RELEASE));
   onTestFinished(() => shard.stop());
   await shard.ready();
   return shard;
@@ -60,7 +59,7 @@ async function switchTo(version: 'capped' | 'previous', ...shards: Cluster[]): P
   configure(version === 'capped' ? CAP : '');
   for (const shard of shards) {
     for (const member of shard.daemons) {
-      await member.restartAs(versionOptions(version === 'capped' ? 'current' : PREVIOUS));
+      await member.restartAs(versionOptions(version === 'capped' ? 'current' : PREVIOUS_RELEASE));
       await shard.ready();
     }
   }
@@ -140,8 +139,8 @@ async function writeMail(shard: Cluster, sink: Sink, tried: Set<string>) {
   return { password: /[0-9a-f]{40}/.exec(added)![0] };
 }
 
-describe.skipIf(!hasRelease(PREVIOUS))(
-  `a rollback to ${PREVIOUS}`,
+describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+  `a rollback to ${PREVIOUS_RELEASE}`,
   { timeout: TEST_MS_MAX },
   () => {
     it('loses no data, backup, mail or job', async () => {
@@ -178,10 +177,10 @@ describe.skipIf(!hasRelease(PREVIOUS))(
       // The third member also goes back without a clean shutdown.
       await shard.daemons[2]!.kill();
       configure('');
-      await shard.daemons[2]!.restartAs(versionOptions(PREVIOUS));
+      await shard.daemons[2]!.restartAs(versionOptions(PREVIOUS_RELEASE));
       await shard.ready();
       for (const member of shard.daemons.slice(0, 2)) {
-        await member.restartAs(versionOptions(PREVIOUS));
+        await member.restartAs(versionOptions(PREVIOUS_RELEASE));
         await shard.ready();
       }
       for (const each of shard.ports) expect(await readSampleData(connect(each))).toEqual(expected);
@@ -208,7 +207,7 @@ describe.skipIf(!hasRelease(PREVIOUS))(
 
       const restored = join(directory, 'restored');
       await cli(OLD, shard, 'restore', '--from', BACKUPS, '--data-dir', restored);
-      const alone = await startAlone(restored, [], versionOptions(PREVIOUS));
+      const alone = await startAlone(restored, [], versionOptions(PREVIOUS_RELEASE));
       onTestFinished(async () => void (await alone.kill()));
       expect(await readSampleData(connect(alone.port))).toEqual(backedUp);
     });
@@ -217,10 +216,10 @@ describe.skipIf(!hasRelease(PREVIOUS))(
       const first = await startShard(1);
       const second = await startShard(1);
       const key = keyIn(100, 199);
-      await cli(OLD, first, 'groups', 'add', addressOf(second.daemons[0]!));
+      await cli(OLD, first, 'shards', 'add', addressOf(second.daemons[0]!));
       await switchTo('capped', first, second);
       expect(await ask(first.ports[0]!, `SET ${key} moved`)).toBe('OK');
-      await cli(REPOSITORY, first, 'groups', 'move', '100-199', addressOf(second.daemons[0]!));
+      await cli(REPOSITORY, first, 'shards', 'move', '100-199', addressOf(second.daemons[0]!));
       for (const { ports } of [first, second]) expect(await ask(ports[0]!, 'SAVE')).toBe('OK');
 
       await switchTo('previous', first, second);
@@ -231,7 +230,7 @@ describe.skipIf(!hasRelease(PREVIOUS))(
       configure('');
       for (const { daemons, ports } of [first, second]) {
         const level = async () => Number((await raftInfo(ports[0]!)).raft_feature_level);
-        expect(await level()).toBe(featureLevelOf(PREVIOUS));
+        expect(await level()).toBe(featureLevelOf(PREVIOUS_RELEASE));
         process.kill(daemons[0]!.pid, 'SIGHUP');
         await eventually('the level rises', async () => (await level()) === FEATURE_LEVEL);
       }

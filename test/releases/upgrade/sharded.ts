@@ -35,15 +35,15 @@ async function waitForProgress(loads: readonly Workload[]): Promise<void> {
   await Promise.all(waits);
 }
 
-/** Runs `helios-cli groups ...` of a checkout, with a shard's address as the last argument. */
-async function runGroupsCommand(
+/** Runs `helios-cli shards ...` of a checkout, with a shard's address as the last argument. */
+async function runShardsCommand(
   checkout: string,
   at: Cluster,
   line: string,
   shard?: Cluster,
 ): Promise<void> {
   const address = shard === undefined ? [] : [`127.0.0.1:${shard.ports[0]}`];
-  const args = ['-p', String(at.ports[0]), 'groups', ...line.split(' '), ...address];
+  const args = ['-p', String(at.ports[0]), 'shards', ...line.split(' '), ...address];
   const { code, output } = await run(join(checkout, 'bin/helios-cli'), args);
   assert.equal(code, 0, output);
 }
@@ -74,8 +74,8 @@ async function upgradeMembers(
   await replace(second, second.daemons[0]!, 'current');
   await replace(second, second.daemons[0]!, release);
   for (const member of first.daemons) await replace(first, member, 'current');
-  await runGroupsCommand(REPOSITORY, first, 'move 4096-8191', second);
-  await runGroupsCommand(builtRelease(release), first, 'move 8192-12287', first);
+  await runShardsCommand(REPOSITORY, first, 'move 4096-8191', second);
+  await runShardsCommand(builtRelease(release), first, 'move 8192-12287', first);
   for (const member of second.daemons) await replace(second, member, 'current');
 }
 
@@ -86,8 +86,8 @@ export async function upgradeShards(release: Release): Promise<void> {
   const shards = await Promise.all([start(), start()]);
   const [first, second] = shards;
   await Promise.all(shards.map((shard) => shard.ready()));
-  await runGroupsCommand(old, first, 'add', second);
-  await runGroupsCommand(old, first, 'even');
+  await runShardsCommand(old, first, 'add', second);
+  await runShardsCommand(old, first, 'rebalance');
 
   const ports = [...first.ports, ...second.ports];
   const sink = await startSink();

@@ -16,10 +16,10 @@ import {
   type Run,
 } from '../../commands/spec.js';
 import { footprintAt } from '../../machine/replay/footprints.js';
+import { RELEASED_DOCS } from '../../machine/replay/released-docs.js';
 import { MapReply, type Reply } from '../../resp/reply.js';
 import type { ServerCommand } from '../command.js';
 import { type CommandTexts, currentTexts, docsItems, infoReply, words } from './command-reply.js';
-import { RELEASED_DOCS } from './released-docs.js';
 import { ALWAYS, inScripts, refusal, rowsOf } from './row.js';
 
 function describeAll(_args: readonly string[], commands: CommandLookup): Reply {
