@@ -1,4 +1,4 @@
-// Flows with real workers, at their size limits, and beside a released library.
+// Flows with real workers, and at their size limits.
 // unit/client/jobs/random-flows.test.ts checks the transitions against a model.
 
 import { Redis } from 'ioredis';
