@@ -1,6 +1,6 @@
 // Writes a release's data to test/releases/fixtures: VERSION-one.tgz (a stopped node with queued
-// mail), VERSION-three.tgz (three killed members), VERSION-replay.tgz (a killed node with the log of
-// replay-data.ts), and their expected contents.
+// mail), VERSION-three.tgz (three killed members), VERSION-replay.tgz (a killed node with the log
+// of replay-data.ts), and their expected contents.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

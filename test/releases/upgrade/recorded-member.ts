@@ -1,10 +1,6 @@
 // A state machine whose every reply, counted work and data size must equal those of a release.
 
-import {
-  COMPACT_SIZES_LEVEL,
-  featureLevelOf,
-  MEMORY_LIMITS_LEVEL,
-} from '../../../src/base/feature-levels.js';
+import { COMPACT_SIZES_LEVEL, featureLevelOf } from '../../../src/base/feature-levels.js';
 import type { MemoryLimits } from '../../../src/base/log-entry.js';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
@@ -54,8 +50,8 @@ export class RecordedMember {
       replies.map((reply) => this.#encode(reply, protocol)).join(''),
     );
     const work = machine.work - workBefore;
-    // Below this level the leader decides what to refuse, so no result depends on the size.
-    const bytes = this.level < MEMORY_LIMITS_LEVEL ? 0 : machine.keyspace.bytes;
+    // In 0.3.0 the leader decides what to refuse, so no result depends on its size estimates.
+    const bytes = this.#release === '0.3.0' ? 0 : machine.keyspace.bytes;
     const action = commands.map((args) => args.slice(0, 30).join(' ')).join('; ');
     this.recording.step(
       action.replace(FLUSH_WORK, ''),

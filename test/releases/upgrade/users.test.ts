@@ -1,6 +1,6 @@
 // Users that a released version created keep their rights: every command line and HTTP request that
-// succeeded with the release also succeeds after an upgrade. Each fixture has a node with the users,
-// a key, a job and a queued message, and lists what its release allowed.
+// succeeded with the release also succeeds after an upgrade. Each fixture has a node with the
+// users, a key, a job and a queued message, and lists what its release allowed.
 
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -45,7 +45,7 @@ export const XFSPROGS: Requirement = {
 export const REDIS = programs('redis-server');
 export const VALKEY = conda('valkey-9', 'valkey-server=9.1', 'redis-server');
 export const OLD_BUILDS: Requirement = {
-  what: 'builds of the releases',
+  what: 'a build of the previous release',
   command: 'npm run -s tool -- releases',
 };
 export const DEBS = `${CACHE}/mail-packages`;

@@ -59,7 +59,7 @@ export function requiredSteps(seed: number): Step[] {
     },
     { name: 'test-types', command: 'npm run -s check:tests', minutes: 2 },
     tool('package', 6),
-    { ...tool('upgrade', 10), repeatAfter: STORE },
+    { ...tool('upgrade', 3), repeatAfter: STORE },
     { ...simulatorSweep('sim-1', seed, 200), repeatAfter: STORE },
     simulatorSweep('sim-2', seed + 200, 300),
     tool('fuzz-disk', 5, { env: `HELIOS_FUZZ_SEED=${seed}` }),
