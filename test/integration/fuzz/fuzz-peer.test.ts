@@ -4,7 +4,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import { FrameKind, type FrameKindCode, frameHead } from '../../../src/store/peer/frame.js';
 import {
   encodeHello,
@@ -75,7 +75,7 @@ function identity(nodeId: string): Greeting {
     uuid: 'fuzz',
     clusterId: '',
     standing: 'new',
-    level: FLOOR_LEVEL,
+    level: FEATURE_LEVEL,
     respAddress: '127.0.0.1:1',
     raftAddress: '127.0.0.1:2',
     members: '',
@@ -91,7 +91,7 @@ function identityOf(node: Daemon): Greeting {
     uuid: /owner=(\S+)/.exec(text)![1]!,
     clusterId: /"clusterId":"([^"]+)"/.exec(text)![1]!,
     standing: 'admitted',
-    level: FLOOR_LEVEL,
+    level: FEATURE_LEVEL,
     respAddress: `127.0.0.1:${node.port}`,
     raftAddress: `127.0.0.1:${node.raftPort}`,
     members: '',

@@ -3,7 +3,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
+import { FEATURE_LEVEL } from '../../../src/store/commands/spec.js';
 import {
   encodeHello,
   encodeRefusal,
@@ -46,7 +46,7 @@ async function greetAs(member: Daemon, to: Daemon, kind: LinkKind, holder?: Daem
         nodeId: member.id,
         uuid,
         clusterId: info.raft_cluster_id!,
-        level: FLOOR_LEVEL,
+        level: FEATURE_LEVEL,
         members: '',
         ...({
           standing: 'admitted',

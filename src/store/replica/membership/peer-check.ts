@@ -158,13 +158,13 @@ export class PeerCheck {
     return refusal;
   }
 
-  /** A peer that is too old learns that instead of a refusal that invites it to retry. */
+  /** A listed peer that is too old must not be told that the leader will add it. */
   #withLevelRefusal(
     member: AuthenticatedPeer,
     byRoster: HandshakeRefusal | null,
   ): HandshakeRefusal | null {
-    if (byRoster !== null && (byRoster.code !== 'again' || byRoster.cause === 'key'))
-      return byRoster;
+    const awaitsLeader = byRoster?.code === 'again' && byRoster.cause === 'identity';
+    if (byRoster !== null && !awaitsLeader) return byRoster;
     return levelRefusal(member, this.#rosterOrStored(this.#parts.membership()).level) ?? byRoster;
   }
 
