@@ -231,3 +231,9 @@ export const FLUSHED_MAIL_LEVEL = 8;
 export const EXACT_DESTINATIONS_LEVEL = 10;
 
 // Level 11: version 0.12.0.
+
+/**
+ * A script or transaction that is stopped for work or memory is rolled back, and scripts get a
+ * larger budget.
+ */
+export const ATOMIC_SCRIPTS_LEVEL = 11;

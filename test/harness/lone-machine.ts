@@ -66,12 +66,12 @@ export class LoneMachine {
     return { index, term, membership: membershipOf(['a'], []) };
   }
 
-  /** Starts a snapshot. The returned function completes it. */
-  beginSnapshot(omittedField = ''): () => { file: Buffer; digest: string } {
+  /** Starts a snapshot, and writes its first `steps` items. The returned function completes it. */
+  beginSnapshot(omittedField = '', steps = 80): () => { file: Buffer; digest: string } {
     const aux = new Map(auxOf(this.snapshotMeta, this.machine.dumpState()));
     aux.delete(omittedField);
     const writer = new SnapshotWriter(this.machine.keyspace, aux);
-    writer.step(80);
+    writer.step(steps);
     return () => {
       while (!writer.step(1000));
       return { file: Buffer.concat(writer.drain()), digest: withState(writer, aux) };

@@ -164,6 +164,6 @@ export function store(
   const size = sizeOf(result);
   if (size > 0) db.set(destination, result, event);
   else if (db.hasForWrite(destination, now)) db.delete(destination);
-  context.keyspace.keptPops?.dropKey(db.index, destination);
+  context.keyspace.dropPops(db.index, destination);
   return size;
 }

@@ -2,6 +2,12 @@
 
 import { ErrorReply } from '../resp/reply.js';
 
+/**
+ * Helios has stopped or refused a command for its work or its memory. The script or transaction
+ * that ends with such a reply is rolled back (machine/atomic-writes.ts).
+ */
+export class StopReply extends ErrorReply {}
+
 export const WRONG_TYPE = new ErrorReply(
   'WRONGTYPE Operation against a key holding the wrong kind of value',
 );
@@ -31,14 +37,14 @@ export const SAME_OBJECT = new ErrorReply('ERR source and destination objects ar
 export const IMPORT_IN_PROGRESS = new ErrorReply(
   'READONLY this database takes over the data of another server: see helios-cli import',
 );
-export const OUT_OF_MEMORY = new ErrorReply(
+export const OUT_OF_MEMORY = new StopReply(
   "OOM command not allowed when used memory > 'maxmemory'.",
 );
 
 /** What EXEC answers when `error` keeps the whole transaction from running. */
 export function execAbort(error: ErrorReply): ErrorReply {
   const text = error.text.replace(/^ERR /, '');
-  return new ErrorReply(`EXECABORT Transaction discarded because of: ${text}`);
+  return new StopReply(`EXECABORT Transaction discarded because of: ${text}`);
 }
 
 /** Makes client text safe for an error reply: cuts it at a NUL, and replaces line breaks. */

@@ -8,7 +8,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { KEY_BYTES } from '../keyspace/memory.js';
 import { countBytes } from '../keyspace/work.js';
 import { EncodedList, ErrorReply, ItemsReply, type Reply } from '../resp/reply.js';
-import { OUT_OF_MEMORY } from './errors.js';
+import { OUT_OF_MEMORY, StopReply } from './errors.js';
 
 /**
  * How far one script or transaction may grow the data past the limit, besides an allowance for its
@@ -28,13 +28,13 @@ const REPLY_ITEM_BYTES = 24;
 /** `onPressure` is called each time that commands have asked for this much more memory. */
 const PRESSURE_STEP_BYTES = 16 * 2 ** 20;
 const UNLIMITED = Number.POSITIVE_INFINITY;
-const READ_TOO_LARGE = new ErrorReply(
+const READ_TOO_LARGE = new StopReply(
   'OOM the request reads more values from disk than fit into memory; read fewer keys at a time',
 );
 const REPLY_DROPPED = new ErrorReply(
   'ERR the command was executed, but the replies of its transaction do not fit into memory',
 );
-const TOO_MANY_ELEMENTS = new ErrorReply(
+const TOO_MANY_ELEMENTS = new StopReply(
   'OOM the request reads more elements than fit into memory; read fewer at a time',
 );
 
@@ -213,6 +213,18 @@ export class MemoryBudget {
   get isSpent(): boolean {
     if (this.limits === null) return false;
     return this.#keyspace.bytes > this.#limitWithReserve(this.dataBytesMax);
+  }
+
+  /**
+   * Whether the data and what is kept for undoing the current write exceed the hard limit by more
+   * than a snapshot's old values may. Deleting data never gets there, since it only moves bytes.
+   */
+  get isUndoTooLarge(): boolean {
+    const undoBytes = this.#keyspace.savepoint.bytes;
+    if (undoBytes <= RESERVE_BYTES || this.limits === null) return false;
+    const { hard } = this.limits;
+    const bytesMax = this.#limitWithReserve(hard) + OVERDRAFT_BYTES + Math.floor(hard / 4);
+    return this.#keyspace.bytes + undoBytes > bytesMax;
   }
 
   get dataBytesMax(): number {

@@ -70,6 +70,21 @@ export type CommandGroup =
   | 'cluster'
   | 'pubsub';
 
+/** The commands of these groups change nothing but keys. */
+const KEY_GROUPS: ReadonlySet<CommandGroup> = new Set([
+  'bitmap',
+  'generic',
+  'geo',
+  'hash',
+  'hyperloglog',
+  'list',
+  'pubsub',
+  'set',
+  'sorted-set',
+  'stream',
+  'string',
+]);
+
 /** ACL categories, in the order of ACL CAT. */
 export const CATEGORIES = [
   'keyspace',
@@ -194,6 +209,10 @@ export interface Command extends OptionalMetadata {
   readonly isWrite: boolean;
   readonly isDenyOom: boolean;
   readonly isNoScript: boolean;
+  /** True for EVAL, FCALL and their variants. */
+  readonly runsScript: boolean;
+  /** False if the command may change replicated state besides keys, which a rollback must restore. */
+  readonly changesOnlyKeys: boolean;
   /** Neither O(1) nor flagged `fast`. */
   readonly mayBeSlow: boolean;
   readonly group: CommandGroup;
@@ -251,6 +270,8 @@ export function rowsOf(group: CommandGroup): CommandFactory {
       isWrite: flags.includes('write'),
       isDenyOom: flags.includes('denyoom'),
       isNoScript: flags.includes('noscript'),
+      runsScript: group === 'scripting' && flags.includes('skip_monitor'),
+      changesOnlyKeys: KEY_GROUPS.has(group),
       mayBeSlow: complexity !== 'O(1)' && !flags.includes('fast'),
       group,
       onlyKeyAt: onlyKeyOf(facts.keys ?? []),

@@ -2,32 +2,20 @@
 // copy-on-write, one small write to each block would double the memory of a collection.
 
 import { type CopyMeter, unshare } from './copy-on-write.js';
-import { type EditObserver, NAME, type RowBlock, VALUE } from './row-block.js';
+import { type EditLog, editBytes, withEdit, withoutEdits } from './edit-log.js';
+import type { EditObserver, RowBlock } from './row-block.js';
 
 /**
  * A copy of the block replaces the log when the log reaches a share of the block's size. Blocks
  * take turns among these shares, so that evenly spread writes do not copy all of them at once.
  */
 const LOG_PERCENTAGES = [30, 35, 40, 45, 50, 55, 60];
-/** The heap that an undo record takes, besides the characters of its cells. */
-const RECORD_BYTES = 112;
-
-interface UndoRecord {
-  readonly earlier: UndoRecord | null;
-  readonly row: number;
-  /** The number of rows that the edit has put at `row`. */
-  readonly added: number;
-  /** The row that was there before. The name is null if the edit removed none. */
-  readonly name: string | null;
-  readonly value: string;
-  readonly number: number;
-}
 
 export class BlockHistory implements EditObserver {
   readonly #meter: CopyMeter;
   readonly #logPercentage: number;
   #block: RowBlock;
-  #latest: UndoRecord | null = null;
+  #latest: EditLog | null = null;
   #logBytes = 0;
 
   /** Takes over one holder's share of the block. `turn` selects one of LOG_PERCENTAGES. */
@@ -43,32 +31,19 @@ export class BlockHistory implements EditObserver {
 
   beforeEdit(row: number, removed: number, added: number): void {
     const block = this.#block;
-    let bytes = Math.max(1, removed) * RECORD_BYTES;
-    for (let at = row; at < row + removed; at++) bytes += block.rowLength(at);
+    const bytes = editBytes(block, row, removed);
     if (this.#logBytes + bytes > (this.#logPercentage * block.length) / 100) {
       this.detach();
       return;
     }
     this.#logBytes += bytes;
     this.#meter.count(bytes);
-    if (removed === 0) {
-      this.#latest = { earlier: this.#latest, row, added, name: null, value: '', number: 0 };
-    }
-    for (let at = row + removed - 1; at >= row; at--) {
-      this.#latest = {
-        earlier: this.#latest,
-        row: at,
-        added: at === row ? added : 0,
-        name: block.text(at, NAME),
-        value: block.width === 2 ? block.text(at, VALUE) : '',
-        number: block.number(at),
-      };
-    }
+    this.#latest = withEdit(this.#latest, block, row, removed, added);
   }
 
   detach(): void {
     this.#block.observer = null;
-    this.#block = this.#restore();
+    this.#block = withoutEdits(this.#block, this.#latest);
     this.#block.seal();
     this.#latest = null;
     this.#meter.count(this.#block.length - this.#logBytes);
@@ -76,7 +51,7 @@ export class BlockHistory implements EditObserver {
 
   /** Returns a block with the original rows, but without their tags. The caller unshares it. */
   open(): RowBlock {
-    if (this.#latest !== null) return this.#restore();
+    if (this.#latest !== null) return withoutEdits(this.#block, this.#latest);
     this.#block.sharers++;
     return this.#block;
   }
@@ -90,21 +65,5 @@ export class BlockHistory implements EditObserver {
   release(): void {
     if (this.#block.observer === this) this.#block.observer = null;
     else unshare([this.#block]);
-  }
-
-  #restore(): RowBlock {
-    const block = this.#block.clone();
-    for (let undo = this.#latest; undo !== null; undo = undo.earlier) {
-      const { row, added, name, value, number } = undo;
-      if (added === 1 && name !== null) {
-        block.replace(row, NAME, name);
-        if (block.width === 2) block.replace(row, VALUE, value);
-        block.setNumber(row, number);
-        continue;
-      }
-      if (added > 0) block.remove(row, row + added);
-      if (name !== null) block.insert(row, name, value, number);
-    }
-    return block;
   }
 }

@@ -34,6 +34,8 @@ export class ChunkedList extends RowStore {
     return this.textBytes <= INLINE_BYTES_MAX;
   }
 
+  protected reindex(): void {}
+
   /** The element at a position; undefined outside [0, size). */
   get(at: number): string | undefined {
     if (at < 0 || at >= this.size) return undefined;
@@ -101,7 +103,7 @@ export class ChunkedList extends RowStore {
       read += this.#removeFromBlock(number, value, limit - (size - this.size), fromTail);
     }
     countReads(read, value);
-    if (this.size < size) this.#mergeAll();
+    if (this.size < size) this.compactBlocks(areMergeable);
     return size - this.size;
   }
 
@@ -206,18 +208,6 @@ export class ChunkedList extends RowStore {
     for (let first = last; first >= Math.max(0, number - 1); first--) {
       if (areMergeable(blocks[first]!, blocks[first + 1]!)) this.mergeWithNext(first);
     }
-  }
-
-  /** Drops the empty blocks and merges the small ones, in one pass. */
-  #mergeAll(): void {
-    const old = this.blocks;
-    this.blocks = [];
-    for (const block of old) {
-      if (block.rows === 0) continue;
-      const last = this.blocks.push(block) - 1;
-      if (last > 0 && areMergeable(this.blocks[last - 1]!, block)) this.mergeWithNext(last - 1);
-    }
-    if (this.blocks.length === 0) this.blocks.push(old[0]!);
   }
 }
 

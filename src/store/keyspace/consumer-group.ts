@@ -4,6 +4,7 @@
 import { ID_WORDS, IdTable } from './id-table.js';
 import { NameMap } from './name-map.js';
 import { isBefore, type StreamId } from './stream-id.js';
+import type { UndoLog } from './undo/undo-log.js';
 
 /** Column offsets of a pending entry. The first two columns take two words each. */
 const DELIVERED_AT_COLUMN = 0;
@@ -35,6 +36,7 @@ export class Consumer {
   seenAt: number;
   /** Time of the last delivery to the consumer; -1 if there was none. */
   activeAt: number;
+  savedIn = 0;
 
   constructor(
     name: string,
@@ -49,6 +51,15 @@ export class Consumer {
     this.activeAt = activeAt;
     this.pending = pending;
   }
+
+  saveTo(undo: UndoLog): void {
+    const { seenAt, activeAt } = this;
+    this.pending.saveTo(undo);
+    undo.onRollBack(() => {
+      this.seenAt = seenAt;
+      this.activeAt = activeAt;
+    });
+  }
 }
 
 export class ConsumerGroup {
@@ -57,11 +68,12 @@ export class ConsumerGroup {
   lastId: StreamId;
   /** Entries of the stream that were read, deleted ones included; null if that is not known. */
   entriesRead: number | null;
+  savedIn = 0;
   readonly #streamSize: SizeEstimate;
   readonly #pending: IdTable;
   readonly #consumers = new NameMap<Consumer>();
   #consumersByNumber: (Consumer | null)[] = [];
-  readonly #freeConsumerNumbers: number[] = [];
+  #freeConsumerNumbers: number[] = [];
 
   constructor(
     name: string,
@@ -113,7 +125,9 @@ export class ConsumerGroup {
   }
 
   ownerAt(position: number): Consumer {
-    return this.#consumersByNumber[this.#pending.get(position, OWNER_COLUMN)]!;
+    const owner = this.#consumersByNumber[this.#pending.get(position, OWNER_COLUMN)]!;
+    this.#consumers.touch(owner);
+    return owner;
   }
 
   deliveredAt(position: number): number {
@@ -189,6 +203,24 @@ export class ConsumerGroup {
       this.#streamSize.bytes -= CONSUMER_BYTES + name.length;
     }
     this.#streamSize.bytes -= GROUP_BYTES + this.name.length + this.#pending.size * PENDING_BYTES;
+  }
+
+  /** The stream restores its own size. */
+  saveTo(undo: UndoLog): void {
+    const { lastId, entriesRead } = this;
+    this.#pending.saveTo(undo);
+    this.#consumers.saveTo(undo, () => {
+      this.lastId = lastId;
+      this.entriesRead = entriesRead;
+      this.#indexConsumers();
+    });
+  }
+
+  #indexConsumers(): void {
+    const byNumber = this.#consumersByNumber.fill(null);
+    for (const consumer of this.consumers) byNumber[consumer.number] = consumer;
+    while (byNumber.at(-1) === null) byNumber.pop();
+    this.#freeConsumerNumbers = [...byNumber.keys()].filter((number) => !byNumber[number]);
   }
 
   copy(tally: SizeEstimate): ConsumerGroup {

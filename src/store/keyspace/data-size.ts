@@ -3,7 +3,7 @@
 import { blocksFor, VALUE_BLOCK_BYTES } from '../../base/value-storage.js';
 
 /** Estimated memory of an external string whose content is on disk. */
-const HANDLE_BYTES = 192;
+export const HANDLE_BYTES = 192;
 
 export class DataSize {
   /** The estimate for all keys and values (memory.ts), including external strings. */

@@ -1,14 +1,14 @@
 // A numbered database: its keys with their values and expiries, and their memory usage. A key whose
 // expiry is at or before `now` does not exist for any lookup, even before it is deleted; `now` is
 // always the replicated time. Every change goes through lookupWrite, set, update, delete or a
-// method for expiries, so that a running snapshot can save the old value (ChangeObserver) and
-// listeners are notified.
+// method for expiries, so that a running snapshot (ChangeObserver) and an open savepoint can save
+// the old value, and listeners are notified.
 
 import { assert } from '../../base/assert.js';
 import type { ByteSpan } from '../../base/latin1.js';
 import type { Rng } from '../../base/rng.js';
 import { newSpan } from './cell.js';
-import { DataSize } from './data-size.js';
+import type { DataSize } from './data-size.js';
 import { DeadlineQueue } from './deadline-queue.js';
 import type { EventName, FeedObserver } from './events.js';
 import { ExpiringHashes } from './expiring-hashes.js';
@@ -16,6 +16,7 @@ import type { ExternalValues } from './external-values.js';
 import type { HashValue } from './hash.js';
 import { type ByteKind, KeyTable, type Renumbering } from './key-table.js';
 import type { PackingLimits } from './packing-limits.js';
+import type { Savepoint } from './undo/savepoint.js';
 import type { SurplusEstimate, Value } from './value.js';
 import { countReads } from './work.js';
 
@@ -42,9 +43,11 @@ export interface DatabaseOwner {
   readonly onFieldExpired: ((db: number, key: string, field: string) => void) | null;
   readonly isElsewhere: ((key: string) => boolean) | null;
   readonly observer: ChangeObserver | null;
+  readonly savepoint: Savepoint;
   readonly feeds: FeedObserver | null;
   readonly limits: Readonly<PackingLimits>;
   noteAccess(table: KeyTable, slot: number): void;
+  notifyMiss(db: number, key: string): void;
   /** Records a change and notifies the listeners. */
   changed(db: number, key: string, event: EventName): void;
   /** Sends listeners an additional event for a change that is already recorded. */
@@ -138,7 +141,7 @@ export class Database {
 
   #recordMiss(key: string): void {
     this.#keyspace.stats.misses++;
-    this.#keyspace.onMiss?.(this.index, key);
+    if (this.#keyspace.onMiss !== null) this.#keyspace.notifyMiss(this.index, key);
   }
 
   /**
@@ -163,7 +166,9 @@ export class Database {
     if (slot < 0) {
       slot = this.#insert(key, value);
     } else {
-      this.#keyspace.observer?.beforeChange(this.#table, slot);
+      this.#beforeChange(slot);
+      const { savepoint } = this.#keyspace;
+      if (savepoint.isOpen) savepoint.size.countReplacement(this.#table, slot);
       this.#table.setValue(slot, value);
       this.#keyspace.noteAccess(this.#table, slot);
       this.#trackFieldExpiry(slot, value);
@@ -228,7 +233,7 @@ export class Database {
   setExpireAt(key: string, at: number): void {
     const slot = this.#table.find(key);
     assert(slot >= 0 && at > 0, 'expiry needs an existing key and a positive time');
-    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#beforeChange(slot);
     this.#changeExpiry(slot, at);
     this.#keyspace.changed(this.index, key, 'expire');
   }
@@ -237,7 +242,7 @@ export class Database {
   persist(key: string): boolean {
     const slot = this.#table.find(key);
     if (slot < 0 || this.#table.expireAt(slot) === 0) return false;
-    this.#keyspace.observer?.beforeChange(this.#table, slot);
+    this.#beforeChange(slot);
     this.#changeExpiry(slot, 0);
     this.#keyspace.changed(this.index, key, 'persist');
     return true;
@@ -278,7 +283,7 @@ export class Database {
         this.#expiringHashes.postpone(slot);
         continue;
       }
-      this.#keyspace.observer?.beforeChange(this.#table, slot);
+      this.#beforeChange(slot);
       const hash = this.#table.valueAt(slot) as HashValue;
       removed += this.expireFields(key, hash, now, budget - removed);
     }
@@ -354,8 +359,9 @@ export class Database {
 
   /** Deletes all keys. A running snapshot keeps the old table. */
   flush(): void {
-    this.#table.countIn(new DataSize());
-    this.#table.release();
+    const { savepoint } = this.#keyspace;
+    if (savepoint.isOpen) savepoint.beforeFlush(this);
+    this.#table.discard();
     this.#table = new KeyTable(this.#keyspace.limits, this.#keyspace.externalValues);
     this.#table.countIn(this.#keyspace.total);
     this.#table.useSurplus(this.#keyspace.surplusOf);
@@ -372,6 +378,8 @@ export class Database {
 
   /** Swaps the contents of two databases (SWAPDB). */
   swapWith(other: Database): void {
+    const { savepoint } = this.#keyspace;
+    if (savepoint.isOpen) savepoint.beforeSwap();
     [this.#table, other.#table] = [other.#table, this.#table];
     this.#table.countIn(this.#keyspace.total);
     other.#table.countIn(other.#keyspace.total);
@@ -379,6 +387,27 @@ export class Database {
     const hashes = this.#expiringHashes;
     this.#expiringHashes = other.#expiringHashes;
     other.#expiringHashes = hashes;
+  }
+
+  /** Returns a function that gives this database its present table again. */
+  saveTable(): () => void {
+    const table = this.#table;
+    const expiryQueue = this.#expiryQueue;
+    const expiringHashes = this.#expiringHashes;
+    return () => {
+      this.#table = table;
+      this.#expiryQueue = expiryQueue;
+      this.#expiringHashes = expiringHashes;
+      table.countIn(this.#keyspace.total);
+    };
+  }
+
+  /** Removes the key in a slot, if there is one, without recording a change. */
+  unload(slot: number): void {
+    if (!this.#table.isUsed(slot)) return;
+    if (this.#table.expireAt(slot) !== 0) this.#expiryQueue.remove(slot);
+    if (this.#expiringHashes.size > 0) this.#expiringHashes.note(slot, 0);
+    this.#table.remove(slot);
   }
 
   /** Adds a key from a snapshot without recording a change. Returns false for a duplicate. */
@@ -409,8 +438,8 @@ export class Database {
       this.#expireSlot(slot);
       return -1;
     }
+    this.#beforeChange(slot);
     this.#keyspace.noteAccess(this.#table, slot);
-    this.#keyspace.observer?.beforeChange(this.#table, slot);
     this.#keyspace.onDirty?.(this.index, key);
     return slot;
   }
@@ -438,7 +467,10 @@ export class Database {
   }
 
   #insert(key: string, value: Value): number {
+    const { slotCount } = this.#table;
     const slot = this.#table.insert(key, value);
+    const { savepoint } = this.#keyspace;
+    if (savepoint.isOpen) savepoint.afterInsert(this, slot, slot === slotCount);
     this.#keyspace.noteAccess(this.#table, slot);
     this.#keyspace.observer?.afterInsert(this.#table, slot);
     this.#keyspace.notify(this.index, key, 'new');
@@ -462,10 +494,14 @@ export class Database {
 
   #removeSlot(slot: number, key: string): void {
     this.#keyspace.feeds?.beforeRemove(this.index, key, slot);
-    this.#keyspace.observer?.beforeChange(this.#table, slot);
-    if (this.#table.expireAt(slot) !== 0) this.#expiryQueue.remove(slot);
-    if (this.#expiringHashes.size > 0) this.#expiringHashes.note(slot, 0);
-    this.#table.remove(slot);
+    this.#beforeChange(slot);
+    this.unload(slot);
+  }
+
+  #beforeChange(slot: number): void {
+    const { observer, savepoint } = this.#keyspace;
+    observer?.beforeChange(this.#table, slot);
+    if (savepoint.isOpen) savepoint.beforeChange(this, slot);
   }
 
   /** An `at` of 0 removes the expiry. */

@@ -1,5 +1,6 @@
 // Keyspace events, with the names of Redis 7.2's keyspace notifications. Listeners get every change
-// in order, while its entry is applied.
+// in order, while its entry is applied. They get the changes of a script or transaction when it has
+// completed, and none if it is stopped (undo/savepoint.ts).
 
 /** The events by class: the letter that selects them in `notify-keyspace-events`. */
 export const EVENTS = {
@@ -66,7 +67,16 @@ export function eventsOfClasses(letters: string): ReadonlySet<EventName> {
   return new Set(classes.flatMap((letter) => EVENTS_BY_CLASS.get(letter) ?? []));
 }
 
+/**
+ * - change: the key has changed, for WATCH too
+ * - notice: only listeners get it
+ * - pops: a missing key was deleted, which concerns only its kept pops
+ */
+export type EventKind = 'change' | 'notice' | 'pops';
+
 export interface KeyspaceListener {
+  /** Gets each event at once, and must itself discard what a rollback undoes. */
+  readonly seesUncommitted?: true;
   /** Called after the change, once for each event. */
   keyChanged(db: number, key: string, event: EventName): void;
   /** Any key of the database may have changed. `event` is null if no command caused that. */

@@ -24,8 +24,21 @@ export class FieldTable extends RowTable implements DeadlineOwner {
 
   constructor(block = RowBlock.empty(ROW_LAYOUT.pairs)) {
     super(block);
+    this.#countExpiring(block);
+  }
+
+  #countExpiring(block: RowBlock): void {
     if (!block.hasNumbers) return;
     for (let row = 0; row < block.rows; row++) if (block.number(row) !== 0) this.volatileSize++;
+  }
+
+  protected override reindex(): void {
+    super.reindex();
+    this.volatileSize = 0;
+    this.#expiryQueue = null;
+    this.#expired = null;
+    for (const block of this.blocks) this.#countExpiring(block);
+    if (this.volatileSize > 0) this.#queueAllExpiries();
   }
 
   get(field: RowCell): string | undefined {

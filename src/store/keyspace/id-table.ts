@@ -6,6 +6,8 @@
 
 import { copyOnWrite, share } from './copy-on-write.js';
 import { joinHalves, lowerHalf, type StreamId, type Uint64, upperHalf } from './stream-id.js';
+import { type OldChunk, OldChunks } from './undo/old-chunks.js';
+import type { UndoLog } from './undo/undo-log.js';
 
 const CHUNK_BITS = 7;
 const CHUNK_ROWS = 2 ** CHUNK_BITS;
@@ -17,6 +19,9 @@ class Chunk {
   words: Uint32Array;
   rows: number;
   sharers = 0;
+  /** See undo/old-chunks.ts. */
+  old: OldChunk<Chunk> | null = null;
+  savedIn = 0;
 
   constructor(words: Uint32Array, rows: number) {
     this.words = words;
@@ -26,6 +31,14 @@ class Chunk {
   clone(): Chunk {
     return new Chunk(this.words.slice(), this.rows);
   }
+}
+
+function saveChunk({ words, rows }: Chunk, { arena }: UndoLog): OldChunk<Chunk> {
+  const start = arena.reserve(words.byteLength) / words.BYTES_PER_ELEMENT;
+  const end = start + words.length;
+  const copy = arena.page.words;
+  copy.set(words, start);
+  return { open: () => new Chunk(copy.slice(start, end), rows) };
 }
 
 /** Scratch space for the id being searched. */
@@ -49,6 +62,8 @@ function compareWithSearchId(words: Uint32Array, at: number): number {
 export class IdTable {
   readonly #rowWords: number;
   #chunks: Chunk[] = [];
+  /** Set from `saveTo` until the savepoint ends. */
+  #oldChunks: OldChunks<Chunk> | null = null;
   #size = 0;
 
   /** `columns` is the number of words per row after the id. */
@@ -148,7 +163,7 @@ export class IdTable {
     if (used > 0 && isSparse) chunk.words = chunk.words.slice(0, used);
     if (chunk.rows > CHUNK_ROWS / 4) return;
     if (chunk.rows === 0) {
-      this.#chunks.splice(number, 1);
+      this.#dropChunk(number);
     } else {
       this.#mergeWithNext(number);
       if (number > 0) this.#mergeWithNext(number - 1);
@@ -174,6 +189,22 @@ export class IdTable {
     return this.#withChunks(share(this.#chunks));
   }
 
+  /** Makes the savepoint's rollback restore the present rows. */
+  saveTo(undo: UndoLog): void {
+    const oldChunks = new OldChunks(undo, saveChunk);
+    const size = this.#size;
+    this.#oldChunks = oldChunks;
+    undo.add({
+      rollBack: () => {
+        this.#chunks = oldChunks.restore(this.#chunks);
+        this.#size = size;
+      },
+      release: () => {
+        this.#oldChunks = null;
+      },
+    });
+  }
+
   #withChunks(chunks: Chunk[]): IdTable {
     const table = new IdTable(this.#rowWords - ID_WORDS);
     table.#chunks = chunks;
@@ -182,7 +213,12 @@ export class IdTable {
   }
 
   #writableChunk(number: number): Chunk {
-    return copyOnWrite(this.#chunks, number);
+    return this.#oldChunks?.writable(this.#chunks, number) ?? copyOnWrite(this.#chunks, number);
+  }
+
+  #dropChunk(number: number): void {
+    this.#oldChunks?.beforeSplice(this.#chunks);
+    this.#chunks.splice(number, 1);
   }
 
   /** Returns the last chunk that starts at or before the searched id, or else the first chunk. */
@@ -237,8 +273,12 @@ export class IdTable {
     return joinHalves(words[at]!, words[at + 1]!);
   }
 
+  /** The caller adds the chunk to the table. */
   #newChunk(): Chunk {
-    return new Chunk(new Uint32Array(this.#rowWords), 0);
+    const chunk = new Chunk(new Uint32Array(this.#rowWords), 0);
+    this.#oldChunks?.beforeSplice(this.#chunks);
+    this.#oldChunks?.noteNew(chunk);
+    return chunk;
   }
 
   /** Moves the rows from `kept` on into a new chunk. */
@@ -255,7 +295,7 @@ export class IdTable {
     const next = this.#chunks[number + 1];
     if (next === undefined || chunk.rows + next.rows > CHUNK_ROWS / 2) return;
     this.#append(this.#writableChunk(number), next.words, next.rows);
-    this.#chunks.splice(number + 1, 1);
+    this.#dropChunk(number + 1);
   }
 
   #append(chunk: Chunk, words: Uint32Array, rows: number): void {

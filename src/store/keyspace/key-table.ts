@@ -38,6 +38,7 @@ import {
 import { isRowBlock, storedSurplus, storeSurplus } from './row-block.js';
 import { SlotIndex } from './slot-index.js';
 import { LookupKey } from './sought-key.js';
+import { SlotBits } from './undo/slot-bits.js';
 import {
   isString,
   kindOf,
@@ -50,7 +51,7 @@ import {
 } from './value.js';
 
 /** Longer strings are kept as JavaScript strings. */
-const INLINE_TEXT_BYTES_MAX = 16_384;
+export const INLINE_TEXT_BYTES_MAX = 16_384;
 /** A larger collection gets a separate buffer, so that an edit does not copy it twice. */
 const INLINE_PACKED_BYTES_MAX = 2048;
 const INLINE_ROWS_BYTES_MAX = 4096;
@@ -92,6 +93,8 @@ const prefetched = new Int32Array(PREFETCHED_KEYS_MAX);
 const touched = new Int32Array(PREFETCHED_KEYS_MAX);
 
 export class KeyTable implements RecordOwner {
+  /** The slots whose old state the open savepoint has saved. */
+  readonly savedSlots = new SlotBits();
   readonly #limits: Readonly<PackingLimits>;
   readonly #records = new RecordPages();
   readonly #index = new SlotIndex();
@@ -142,6 +145,11 @@ export class KeyTable implements RecordOwner {
     return this.#dataSize.bytes;
   }
 
+  /** Like `bytes`, if all external strings are on disk. */
+  get memoryBytes(): number {
+    return this.#dataSize.memoryBytes(Number.POSITIVE_INFINITY);
+  }
+
   get hasExternalStrings(): boolean {
     return this.#dataSize.externalCount > 0;
   }
@@ -155,6 +163,12 @@ export class KeyTable implements RecordOwner {
   release(): void {
     if (--this.#references > 0 || !this.hasExternalStrings) return;
     for (const value of this.externalStrings()) this.#externalValues!.release(value);
+  }
+
+  /** Call when a database gives up this table. */
+  discard(): void {
+    this.countIn(new DataSize());
+    this.release();
   }
 
   externalStrings(): ExternalString[] {
@@ -318,11 +332,14 @@ export class KeyTable implements RecordOwner {
     const size = words[word + 2]!;
     const start = 4 * keyWordOf(position) + (head >>> 3);
     const kind = (head & 7) as RecordKind;
-    if (kind === KIND.text) return latin1(bytes, start, start + size);
     if (kind === KIND.reference) return this.#heapValues[size];
-    if (kind === KIND.number) return integerAt(bytes, start, start + size);
-    if (kind === KIND.raw) return RawString.copyOf(bytes, start, start + size);
-    return openPacked(kind, this.#limits, bytes, start, size >>> 16);
+    return inlineValue(
+      kind,
+      this.#limits,
+      bytes,
+      start,
+      kind < KIND.reference ? size : size >>> 16,
+    );
   }
 
   /** Null if the slot is free or holds another kind of value. */
@@ -480,6 +497,17 @@ export class KeyTable implements RecordOwner {
     for (let slot = slotCount - 1; slot >= 0; slot--)
       if (isFree[slot] === 0) this.#pushFreeSlot(slot);
     this.#slotCount = slotCount;
+  }
+
+  /**
+   * For a rollback. The slots freed last must be `next` and the table's last `added` slots. The
+   * table shrinks by those, and the next keys inserted get the slots of `next` in that order.
+   */
+  reorderFreeSlots(next: readonly number[], added: number): void {
+    this.#freeCount -= next.length + added;
+    assert(this.#freeCount >= 0, 'the slots to reorder are free');
+    this.#slotCount -= added;
+    for (let at = next.length - 1; at >= 0; at--) this.#pushFreeSlot(next[at]!);
   }
 
   /** Makes room in the index of an empty table for keys that will be loaded. */
@@ -682,6 +710,20 @@ export class KeyTable implements RecordOwner {
     this.#heapValues[number] = undefined;
     this.#freeHeapIndexes.push(number);
   }
+}
+
+/** The value in a record, or in a copy of it. `room` is the record's capacity for the value. */
+export function inlineValue(
+  kind: Exclude<RecordKind, typeof KIND.reference>,
+  limits: Readonly<PackingLimits>,
+  bytes: Buffer,
+  start: number,
+  room: number,
+): Value {
+  if (kind === KIND.text) return latin1(bytes, start, start + room);
+  if (kind === KIND.number) return integerAt(bytes, start, start + room);
+  if (kind === KIND.raw) return RawString.copyOf(bytes, start, start + room);
+  return openPacked(kind, limits, bytes, start, room);
 }
 
 function mayBeExternal(value: Value): boolean {

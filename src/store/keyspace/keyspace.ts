@@ -5,12 +5,13 @@
 import { assert } from '../../base/assert.js';
 import { DataSize } from './data-size.js';
 import { type ChangeObserver, Database, type DatabaseOwner } from './database.js';
-import type { EventName, KeptPopsObserver, KeyspaceListener } from './events.js';
+import type { EventKind, EventName, KeptPopsObserver, KeyspaceListener } from './events.js';
 import { ExternalValues } from './external-values.js';
 import type { KeyTable } from './key-table.js';
 import { MassDeletions } from './mass-deletions.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { RecentTouches } from './recent-touches.js';
+import { Savepoint } from './undo/savepoint.js';
 import { isString, type SurplusEstimate, type Value, valueBytes } from './value.js';
 
 export const DATABASE_COUNT = 16;
@@ -27,6 +28,9 @@ export type AccessMarker = (stamp: number) => number;
  * to every possible key.
  */
 const PER_KEY_EVENTS_MAX = 512;
+
+/** The estimated memory of the announcement that a whole database has changed. */
+const BULK_EVENT_BYTES = 128;
 
 /** A decoded access stamp: idle time in seconds, or an LFU counter. */
 export type AccessReading =
@@ -47,6 +51,7 @@ export class Keyspace implements DatabaseOwner {
    * entry's limit while it applies writes, and otherwise to the group's current limit.
    */
   diskLimit = 0;
+  readonly savepoint = new Savepoint(this);
   readonly touches = new RecentTouches();
   readonly massDeletions = new MassDeletions(this.total);
   /** Counters of this node for INFO, not replicated. */
@@ -86,6 +91,8 @@ export class Keyspace implements DatabaseOwner {
 
   /** Replaced instead of changed, so that a listener can remove itself during a call. */
   #listeners: readonly KeyspaceListener[] = [];
+  /** The listeners with `seesUncommitted`. */
+  #recorders: readonly KeyspaceListener[] = [];
   /** Index of the entry being applied. */
   #applyingIndex = 0;
 
@@ -160,32 +167,64 @@ export class Keyspace implements DatabaseOwner {
   }
 
   addListener(listener: KeyspaceListener): void {
-    this.#listeners = [...this.#listeners, listener];
+    if (listener.seesUncommitted) this.#recorders = [...this.#recorders, listener];
+    else this.#listeners = [...this.#listeners, listener];
   }
 
   removeListener(listener: KeyspaceListener): void {
     this.#listeners = this.#listeners.filter((other) => other !== listener);
+    this.#recorders = this.#recorders.filter((other) => other !== listener);
   }
 
   changed(db: number, key: string, event: EventName): void {
     this.dirty++;
-    this.touches.record(db, key, this.#applyingIndex);
     this.onDirty?.(db, key);
-    this.keptPops?.keyChanged(db, key, event);
-    // On the hot path: calling `notify` without listeners would cost 4 % of a SET.
-    if (this.#listeners.length > 0) this.notify(db, key, event);
+    this.#emit(db, key, event, 'change');
   }
 
   notify(db: number, key: string, event: EventName): void {
-    for (const listener of this.#listeners) listener.keyChanged(db, key, event);
+    this.#emit(db, key, event, 'notice');
+  }
+
+  /** Call when a missing key is deleted, because pops may have emptied its list. */
+  dropPops(db: number, key: string): void {
+    if (this.savepoint.isOpen) this.savepoint.deferEvent(db, key, 'del', 'pops');
+    else this.announce(db, key, 'del', 'pops');
+  }
+
+  notifyMiss(db: number, key: string): void {
+    this.savepoint.deferLocally(() => this.onMiss?.(db, key));
+  }
+
+  #emit(db: number, key: string, event: EventName, kind: EventKind): void {
+    // On the hot path: a loop over no listeners would cost 4 % of a SET.
+    if (this.#recorders.length > 0) tell(this.#recorders, db, key, event);
+    if (this.savepoint.isOpen) this.savepoint.deferEvent(db, key, event, kind);
+    else this.announce(db, key, event, kind);
+  }
+
+  /** Reports an event that can no longer be undone. */
+  announce(db: number, key: string, event: EventName, kind: EventKind): void {
+    if (kind === 'pops') {
+      this.keptPops?.dropKey(db, key);
+      return;
+    }
+    if (kind === 'change') {
+      this.touches.record(db, key, this.#applyingIndex);
+      this.keptPops?.keyChanged(db, key, event);
+    }
+    if (this.#listeners.length > 0) tell(this.#listeners, db, key, event);
   }
 
   /** Deletes all keys of the databases. */
   flush(databases: readonly Database[]): void {
-    for (const listener of this.#listeners) listener.flushing?.();
+    this.savepoint.defer(() => {
+      for (const listener of this.#listeners) listener.flushing?.();
+    }, BULK_EVENT_BYTES);
+    this.savepoint.protect(this.massDeletions);
     const bytesBefore = this.totalBytes;
     for (const database of databases) {
-      this.keptPops?.dropDatabase(database.index);
+      this.savepoint.defer(() => this.keptPops?.dropDatabase(database.index), BULK_EVENT_BYTES);
       if (database.table.slotCount === 0) continue;
       const keys = sortedKeysIfFew([database]);
       if (keys === null) this.dirty += database.size;
@@ -199,7 +238,7 @@ export class Keyspace implements DatabaseOwner {
   swap(a: Database, b: Database, changesAll = false): void {
     const keys = changesAll ? null : sortedKeysIfFew([a, b]);
     a.swapWith(b);
-    this.keptPops?.swapDatabases(a.index, b.index);
+    this.savepoint.defer(() => this.keptPops?.swapDatabases(a.index, b.index), BULK_EVENT_BYTES);
     this.dirty++;
     this.#recordBulkChange([a, b], keys, 'swapdb');
   }
@@ -271,7 +310,8 @@ export class Keyspace implements DatabaseOwner {
   ): void {
     for (const { index } of databases) {
       if (keys === null) {
-        this.touches.recordAll(this.#applyingIndex, index);
+        const touchAll = (): void => this.touches.recordAll(this.#applyingIndex, index);
+        this.savepoint.defer(touchAll, BULK_EVENT_BYTES);
         this.#notifyAll(index, event);
       } else {
         for (const key of keys) this.changed(index, key, event);
@@ -280,8 +320,20 @@ export class Keyspace implements DatabaseOwner {
   }
 
   #notifyAll(db: number, event: 'flushdb' | 'swapdb' | null): void {
-    for (const listener of this.#listeners) listener.databaseChanged(db, event);
+    for (const recorder of this.#recorders) recorder.databaseChanged(db, event);
+    this.savepoint.defer(() => {
+      for (const listener of this.#listeners) listener.databaseChanged(db, event);
+    }, BULK_EVENT_BYTES);
   }
+}
+
+function tell(
+  listeners: readonly KeyspaceListener[],
+  db: number,
+  key: string,
+  event: EventName,
+): void {
+  for (const listener of listeners) listener.keyChanged(db, key, event);
 }
 
 /** Null if there are too many keys. Sorted, because slot order differs between members. */

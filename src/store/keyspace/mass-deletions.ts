@@ -6,9 +6,9 @@ const BYTES_MIN = 2 ** 20;
 
 export class MassDeletions {
   /** When a command last flushed keys from each database, in Unix ms. Snapshots do not keep it. */
-  readonly flushedAt = new Map<number, number>();
+  flushedAt = new Map<number, number>();
   /** The fingerprints of flushed mail lists, by marker script. Snapshots do not keep them either. */
-  readonly flushedLists = new Map<string, string>();
+  flushedLists = new Map<string, string>();
   readonly #size: { readonly bytes: number };
   #peakBytes = 0;
   #largestBytes = 0;
@@ -23,6 +23,17 @@ export class MassDeletions {
     const lost = this.#peakBytes - bytes;
     if (lost < 0) this.#peakBytes = bytes;
     else if (lost >= BYTES_MIN && lost >= SHARE_MIN * this.#peakBytes) this.record(lost);
+  }
+
+  save(): () => void {
+    const flushedAt = new Map(this.flushedAt);
+    const flushedLists = new Map(this.flushedLists);
+    const largestBytes = this.#largestBytes;
+    return () => {
+      this.flushedAt = flushedAt;
+      this.flushedLists = flushedLists;
+      this.#largestBytes = largestBytes;
+    };
   }
 
   record(bytes: number): void {

@@ -74,6 +74,21 @@ export class RankedSet extends RowStore {
     return this.#index === null;
   }
 
+  /** The blocks keep their ids, by which a copy of the set may know them too. */
+  protected reindex(): void {
+    const { blocks } = this;
+    this.#ranks = null;
+    this.#firstScores = blocks.map((block) => block.number(0));
+    this.#index = null;
+    if (blocks[0]!.layout !== ROW_LAYOUT.taggedNames) return;
+    this.#index = new MemberIndex(this.size);
+    for (const block of blocks) {
+      tagRows(block);
+      this.#index.setBlock(block);
+      this.#index.addRows(block, 0, block.rows);
+    }
+  }
+
   /** Sizes the index of an empty set for members that will be loaded. */
   expect(members: number): void {
     if (members > UNINDEXED_ROWS_MAX) this.#addIndex(members);
@@ -309,21 +324,23 @@ export class RankedSet extends RowStore {
 
   #addIndex(expected: number): void {
     const block = this.#rebuildAsOneBlock(ROW_LAYOUT.taggedNames);
-    for (let row = 0; row < block.rows; row++) {
-      block.setTag(row, memberHash(block.cell(row, NAME, memberSpan)));
-    }
+    tagRows(block);
     this.#index = new MemberIndex(expected);
     this.#index.addBlock(block);
     this.#index.addRows(block, 0, block.rows);
   }
 
   #rebuildAsOneBlock(layout: RowLayout): RowBlock {
-    const block = RowBlock.empty(layout, this.blocks[0]!.length);
-    for (const old of this.blocks) block.append(old, 0, old.rows);
-    this.blocks = [block];
+    const block = this.joinBlocks(layout);
     this.#firstScores.length = 1;
     this.#ranks = null;
     return block;
+  }
+}
+
+function tagRows(block: RowBlock): void {
+  for (let row = 0; row < block.rows; row++) {
+    block.setTag(row, memberHash(block.cell(row, NAME, memberSpan)));
   }
 }
 

@@ -4,6 +4,8 @@
 
 import { copyBytes } from '../../base/latin1.js';
 import { MutableValue } from './memory.js';
+import { OldBytes } from './undo/old-bytes.js';
+import type { UndoLog } from './undo/undo-log.js';
 import { countCopy } from './work.js';
 
 export class RawString extends MutableValue {
@@ -11,6 +13,8 @@ export class RawString extends MutableValue {
   readonly packed = null;
   #buffer: Buffer;
   #length: number;
+  /** Set from `saveTo` until the savepoint ends. */
+  #old: OldBytes | null = null;
 
   /** Uses a buffer without copying it, so the caller must not use it any more. */
   constructor(text: string | Buffer) {
@@ -50,12 +54,14 @@ export class RawString extends MutableValue {
   /** Sets one byte. Extends the string with zeros if necessary. */
   setByte(offset: number, byte: number): void {
     this.#reserve(offset + 1);
+    this.#old?.save(this.#buffer, offset, offset + 1);
     this.#buffer[offset] = byte;
   }
 
   /** Writes text at an offset. Extends the string with zeros if necessary. */
   write(offset: number, text: string): void {
     this.#reserve(offset + text.length);
+    this.#old?.save(this.#buffer, offset, offset + text.length);
     this.#buffer.latin1Write(text, offset);
   }
 
@@ -70,10 +76,33 @@ export class RawString extends MutableValue {
     return true;
   }
 
-  /** The bytes without a copy. Valid until the next edit; may be changed in place. */
+  /** The bytes without a copy. Valid until the next edit. To change them, call `edit`. */
   view(): Buffer {
     const buffer = this.#buffer;
     return buffer.length === this.#length ? buffer : buffer.subarray(0, this.#length);
+  }
+
+  /** Like `view`, but the caller may change the bytes [start, end). */
+  edit(start = 0, end = this.#length): Buffer {
+    this.#old?.save(this.#buffer, start, end);
+    return this.view();
+  }
+
+  /** Makes the savepoint's rollback restore the present bytes. */
+  saveTo(undo: UndoLog): void {
+    const old = new OldBytes(this.#length, undo.arena);
+    this.#old = old;
+    undo.add({
+      rollBack: () => {
+        old.restore(this.#buffer);
+        if (this.#length === old.length) return;
+        this.#length = old.length;
+        this.#moveTo(Buffer.alloc(old.length));
+      },
+      release: () => {
+        this.#old = null;
+      },
+    });
   }
 
   copyTo(target: Buffer, at: number): void {

@@ -23,6 +23,7 @@ import {
 } from './cell.js';
 import { int32At } from './packed-bytes.js';
 import { returnScratchBuffer, SCRATCH_BUFFER_BYTES, takeScratchBuffer } from './scratch-buffers.js';
+import type { OldChunk } from './undo/old-chunks.js';
 
 export const NAME = 0;
 export const VALUE = 1;
@@ -80,7 +81,11 @@ export interface EditObserver {
 
 export class RowBlock {
   sharers = 0;
+  /** A snapshot's history of this block. */
   observer: EditObserver | null = null;
+  /** An open savepoint's history of this block (undo/old-chunks.ts). */
+  old: (EditObserver & OldChunk<RowBlock>) | null = null;
+  savedIn = 0;
   /** Identifies the block and its clones in the index of a sorted set. */
   id = 0;
   /** Cells per row. */
@@ -258,7 +263,7 @@ export class RowBlock {
 
   /** Inserts a row before `row`. The cells must not be spans of this block. */
   insert(row: number, name: RowCell, value: RowCell = '', number = 0): void {
-    this.observer?.beforeEdit(row, 0, 1);
+    this.#beforeEdit(row, 0, 1);
     const dataBytes = this.#dataBytes;
     const nameBytes = storedLength(name, dataBytes);
     const valueBytes = storedLength(value, dataBytes + nameBytes);
@@ -304,14 +309,14 @@ export class RowBlock {
 
   /** The cell must not be a span of this block. */
   replace(row: number, column: RowColumn, cell: RowCell): void {
-    this.observer?.beforeEdit(row, 1, 1);
+    this.#beforeEdit(row, 1, 1);
     this.#replaceCell(row, column, cell);
     if (this.#outside !== null) this.#reviewOutside(this.#outside);
     this.#writeHeader();
   }
 
   setNumber(row: number, number: number): void {
-    this.observer?.beforeEdit(row, 1, 1);
+    this.#beforeEdit(row, 1, 1);
     this.#writeNumber(row, number);
   }
 
@@ -329,7 +334,7 @@ export class RowBlock {
 
   /** Removes the rows [from, to). */
   remove(from: number, to: number): void {
-    this.observer?.beforeEdit(from, to - from, 0);
+    this.#beforeEdit(from, to - from, 0);
     this.#countRows(from, to, -1);
     const end = this.#rowStart(to);
     if (from === 0) putUint16(this.#bytes, this.#top, end);
@@ -347,6 +352,7 @@ export class RowBlock {
   store(target: Buffer, at: number, room: number): void {
     if (target === this.#bytes && at === this.#start && room === this.#capacity) return;
     this.observer?.detach();
+    this.old?.detach();
     this.#moveTo(target, at, room, 0);
     this.#storage = 'borrowed';
   }
@@ -373,6 +379,11 @@ export class RowBlock {
     copy.#outside = this.#outside?.slice() ?? null;
     copy.#reallocate(this.length + (this.length >> 6));
     return copy;
+  }
+
+  #beforeEdit(row: number, removed: number, added: number): void {
+    this.observer?.beforeEdit(row, removed, added);
+    this.old?.beforeEdit(row, removed, added);
   }
 
   get #capacity(): number {
@@ -434,7 +445,7 @@ export class RowBlock {
   /** The fast path of `append`, which copies cells and entries as they are. */
   #appendBytes(source: RowBlock, from: number, to: number): void {
     const first = this.rows;
-    this.observer?.beforeEdit(first, 0, to - from);
+    this.#beforeEdit(first, 0, to - from);
     const offset = this.#rowStart(first);
     const oldOffset = source.#rowStart(from);
     const dataBytes = source.#rowStart(to) - oldOffset;

@@ -4,7 +4,10 @@
 
 import { BlockHistory } from './block-history.js';
 import { type CopyMeter, copyOnWrite, share, unshare } from './copy-on-write.js';
-import { NAME, RowBlock } from './row-block.js';
+import { NAME, RowBlock, type RowLayout } from './row-block.js';
+import { OldBlock } from './undo/old-block.js';
+import { OldChunks } from './undo/old-chunks.js';
+import type { UndoLog } from './undo/undo-log.js';
 
 /** Receives the rows [from, to) of a block. It must not change the collection. */
 export type RowVisitor = (block: RowBlock, from: number, to: number) => void;
@@ -20,15 +23,24 @@ export abstract class RowStore {
   /** The totals of the blocks' fields with the same names. */
   textBytes = 0;
   padding = 0;
-  /** In row order. Only subclasses may change the blocks, between `beginEdit` and `endEdit`. */
-  blocks: RowBlock[];
+  #blocks: RowBlock[];
+  /** Set from `saveTo` until the savepoint ends. */
+  #oldBlocks: OldChunks<RowBlock> | null = null;
   /** They replace the blocks in a snapshot's view. */
   #histories: BlockHistory[] | null = null;
 
   constructor(block: RowBlock) {
-    this.blocks = [block];
+    this.#blocks = [block];
     this.#count(block);
   }
+
+  /** In row order. Only subclasses may change a block, between `beginEdit` and `endEdit`. */
+  get blocks(): readonly RowBlock[] {
+    return this.#blocks;
+  }
+
+  /** Derives everything else in this object from the blocks again. */
+  protected abstract reindex(): void;
 
   /** Whether everything else in this object is cheap to derive from its only block. */
   protected abstract get isSmall(): boolean;
@@ -39,7 +51,7 @@ export abstract class RowStore {
   /** The block that a record can hold in place of this object, or null. */
   inlineBlock(): RowBlock | null {
     if (this.blocks.length > 1 || !this.isSmall || !this.blocks[0]!.isSelfContained) return null;
-    return copyOnWrite(this.blocks, 0);
+    return this.#writableBlock(0);
   }
 
   /** Makes the rows independent of any record, and frees excess capacity at both ends. */
@@ -52,9 +64,31 @@ export abstract class RowStore {
 
   /** Ends the use of a copy, which saves the original from cloning its blocks. */
   release(): void {
-    unshare(this.blocks);
+    unshare(this.#blocks);
     for (const history of this.#histories ?? []) history.release();
     this.#histories = null;
+  }
+
+  /** Makes the savepoint's rollback restore the present rows. */
+  saveTo(undo: UndoLog): void {
+    const oldBlocks = new OldChunks(undo, saveBlock);
+    this.#oldBlocks = oldBlocks;
+    undo.add({
+      rollBack: () => this.#restore(oldBlocks),
+      release: () => {
+        this.#oldBlocks = null;
+      },
+    });
+  }
+
+  #restore(oldBlocks: OldChunks<RowBlock>): void {
+    this.#oldBlocks = null;
+    this.#blocks = oldBlocks.restore(this.#blocks);
+    this.size = 0;
+    this.textBytes = 0;
+    this.padding = 0;
+    for (const block of this.#blocks) this.#count(block);
+    this.reindex();
   }
 
   /** For a frozen view: the original logs its edits from now on, instead of cloning its blocks. */
@@ -62,7 +96,7 @@ export abstract class RowStore {
     this.#histories = this.blocks.map(
       (block, at) => new BlockHistory(block, meter, firstTurn + at),
     );
-    this.blocks = [];
+    this.#blocks = [];
   }
 
   /** The blocks in order, also of a view with undo logs. Each is valid until the next is read. */
@@ -85,7 +119,7 @@ export abstract class RowStore {
   /** Gives `copy` the same rows, and returns it. */
   protected shareWith<T extends RowStore>(copy: T): T {
     const first = this.blocks[0]!;
-    copy.blocks = first.ownsBuffer ? share(this.blocks) : [first.clone()];
+    copy.#blocks = first.ownsBuffer ? share(this.blocks) : [first.clone()];
     copy.size = this.size;
     copy.textBytes = this.textBytes;
     copy.padding = this.padding;
@@ -94,7 +128,7 @@ export abstract class RowStore {
 
   /** Returns a writable block. The totals exclude it until `endEdit`. */
   protected beginEdit(number: number): RowBlock {
-    const block = copyOnWrite(this.blocks, number);
+    const block = this.#writableBlock(number);
     this.#discount(block);
     return block;
   }
@@ -112,7 +146,7 @@ export abstract class RowStore {
     full.seal();
     const capacity = Math.min(full.length + (full.length >> 5), this.#endSlack);
     const number = end === 'head' ? 0 : blocks.length;
-    blocks.splice(number, 0, RowBlock.empty(full.layout, capacity));
+    this.#insertBlock(number, RowBlock.empty(full.layout, capacity));
     return number;
   }
 
@@ -123,7 +157,7 @@ export abstract class RowStore {
     next.append(block, block.rows >> 1, block.rows);
     block.remove(block.rows >> 1, block.rows);
     block.keep();
-    this.blocks.splice(number + 1, 0, next);
+    this.#insertBlock(number + 1, next);
     this.endEdit(number);
     this.endEdit(number + 1);
   }
@@ -137,7 +171,42 @@ export abstract class RowStore {
 
   /** Removes blocks with their rows. At least one block must remain. */
   protected dropBlocks(number: number, count: number): void {
-    for (const block of this.blocks.splice(number, count)) this.#discount(block);
+    this.#oldBlocks?.beforeSplice(this.#blocks);
+    for (const block of this.#blocks.splice(number, count)) this.#discount(block);
+  }
+
+  /** Moves all rows into one new block, and returns it. */
+  protected joinBlocks(layout: RowLayout): RowBlock {
+    const block = RowBlock.empty(layout, this.#blocks[0]!.length);
+    for (const old of this.#blocks) block.append(old, 0, old.rows);
+    this.#oldBlocks?.beforeSplice(this.#blocks);
+    this.#oldBlocks?.noteNew(block);
+    this.#blocks = [block];
+    return block;
+  }
+
+  /** Drops the empty blocks and merges neighbours, in one pass. */
+  protected compactBlocks(mayMerge: (block: RowBlock, next: RowBlock) => boolean): void {
+    const old = this.#blocks;
+    this.#oldBlocks?.beforeSplice(old);
+    const blocks: RowBlock[] = [];
+    this.#blocks = blocks;
+    for (const block of old) {
+      if (block.rows === 0) continue;
+      const last = blocks.push(block) - 1;
+      if (last > 0 && mayMerge(blocks[last - 1]!, block)) this.mergeWithNext(last - 1);
+    }
+    if (blocks.length === 0) blocks.push(old[0]!);
+  }
+
+  #insertBlock(number: number, block: RowBlock): void {
+    this.#oldBlocks?.beforeSplice(this.#blocks);
+    this.#oldBlocks?.noteNew(block);
+    this.#blocks.splice(number, 0, block);
+  }
+
+  #writableBlock(number: number): RowBlock {
+    return this.#oldBlocks?.writable(this.#blocks, number) ?? copyOnWrite(this.#blocks, number);
   }
 
   /** Removes `count` rows, starting in a block at `row`. */
@@ -186,6 +255,10 @@ export abstract class RowStore {
     this.textBytes -= block.textBytes;
     this.padding -= block.padding;
   }
+}
+
+function saveBlock(block: RowBlock): OldBlock {
+  return new OldBlock(block);
 }
 
 function* openEach(histories: readonly BlockHistory[]): IterableIterator<RowBlock> {

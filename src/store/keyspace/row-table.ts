@@ -29,6 +29,11 @@ export class RowTable extends RowStore implements KeyHolder {
     return this.#index === null;
   }
 
+  protected reindex(): void {
+    this.#index = null;
+    if (this.size > UNINDEXED_ROWS_MAX) this.#buildIndex();
+  }
+
   /** Sizes the index of an empty table for rows that will be loaded. */
   expect(rows: number): void {
     if (rows > UNINDEXED_ROWS_MAX) this.#index = SlotIndex.forElements(rows);

@@ -10,6 +10,8 @@ import type { ByteSpan } from '../../base/latin1.js';
 import { cellText, newSpan } from './cell.js';
 import { Listpack } from './listpack.js';
 import { addUint64, differenceTo, type StreamId, type Uint64 } from './stream-id.js';
+import type { OldChunk } from './undo/old-chunks.js';
+import type { UndoLog } from './undo/undo-log.js';
 
 /** Flags of an entry. */
 export const DELETED = 1;
@@ -35,6 +37,9 @@ export class StreamNode {
   readonly id: StreamId;
   readonly pack: Listpack;
   sharers = 0;
+  /** See undo/old-chunks.ts. */
+  old: OldChunk<StreamNode> | null = null;
+  savedIn = 0;
   readonly #fieldCount: number;
   #firstEntryOffset: number;
 
@@ -191,9 +196,7 @@ export class StreamNode {
   }
 
   clone(): StreamNode {
-    const pack = new Listpack(this.pack.view(), 0, this.pack.length);
-    pack.seal();
-    return new StreamNode(this.id, pack);
+    return copyOfNode(this.id, this.pack.view());
   }
 
   #adjustCounts(live: number, deleted: number): void {
@@ -232,4 +235,15 @@ export class StreamNode {
   #idSeqAt(at: number): Uint64 {
     return addUint64(this.id.seq, this.pack.integer(at));
   }
+}
+
+export function saveNode({ id, pack }: StreamNode, undo: UndoLog): OldChunk<StreamNode> {
+  const { bytes, start, end } = undo.arena.copy(pack);
+  return { open: () => copyOfNode(id, bytes.subarray(start, end)) };
+}
+
+function copyOfNode(id: StreamId, bytes: Buffer): StreamNode {
+  const pack = new Listpack(bytes, 0, bytes.length);
+  pack.seal();
+  return new StreamNode(id, pack);
 }

@@ -8,7 +8,9 @@ import { MutableValue } from './memory.js';
 import { NameMap } from './name-map.js';
 import { DEFAULT_LIMITS, type PackingLimits } from './packing-limits.js';
 import { ID_MAX, ID_MIN, idAfter, isBefore, isSameId, type StreamId } from './stream-id.js';
-import { StreamNode } from './stream-node.js';
+import { StreamNode, saveNode } from './stream-node.js';
+import { OldChunks } from './undo/old-chunks.js';
+import type { UndoLog } from './undo/undo-log.js';
 import { countCopy, countReads } from './work.js';
 
 /** Estimated overhead of a stream and of each node. */
@@ -51,6 +53,8 @@ export interface Trimming {
   readonly limit: number;
 }
 
+type StreamCounters = Pick<StreamValue, 'firstId' | 'lastId' | 'maxDeletedId' | 'added'>;
+
 export class StreamValue extends MutableValue {
   readonly type = 'stream';
   readonly encoding = 'stream';
@@ -71,6 +75,8 @@ export class StreamValue extends MutableValue {
   readonly #memory: SizeEstimate = { bytes: BASE_BYTES };
   readonly #groups = new NameMap<ConsumerGroup>();
   #nodes: StreamNode[] = [];
+  /** Set from `saveTo` until the savepoint ends. */
+  #oldNodes: OldChunks<StreamNode> | null = null;
   #size = 0;
   #entryBytes = 0;
 
@@ -135,6 +141,8 @@ export class StreamValue extends MutableValue {
   }
 
   addNode(node: StreamNode): void {
+    this.#oldNodes?.beforeSplice(this.#nodes);
+    this.#oldNodes?.noteNew(node);
     // A literal allocates one element, but the first push allocates 17.
     if (this.#nodes.length === 0) this.#nodes = [node];
     else this.#nodes.push(node);
@@ -232,7 +240,7 @@ export class StreamValue extends MutableValue {
       this.#entryBytes -= NODE_BYTES + node.pack.length;
       nodes++;
     }
-    if (nodes > 0) this.#nodes.splice(0, nodes);
+    if (nodes > 0) this.#dropNodes(0, nodes);
     countReads(nodes);
     if (this.#size < before) this.findFirst();
     return before - this.#size;
@@ -247,7 +255,7 @@ export class StreamValue extends MutableValue {
       this.#size -= live;
       this.#entryBytes -= NODE_BYTES + pack.length;
     }
-    this.#nodes.splice(0, nodes);
+    this.#dropNodes(0, nodes);
     this.findFirst();
   }
 
@@ -259,6 +267,7 @@ export class StreamValue extends MutableValue {
   trimSelected(trimming: Trimming, last: StreamId, mayRemove: (id: StreamId) => boolean): number {
     const { length, first, limit } = trimming;
     const before = this.#size;
+    this.#oldNodes?.beforeSplice(this.#nodes);
     let visited = 0;
     let kept = 0;
     for (let isWhole = true; isWhole && visited < this.#nodes.length; visited++) {
@@ -272,7 +281,7 @@ export class StreamValue extends MutableValue {
       if (isWhole && node.live === 0) this.#entryBytes -= NODE_BYTES + node.pack.length;
       else this.#nodes[kept++] = node;
     }
-    this.#nodes.splice(kept, visited - kept);
+    this.#dropNodes(kept, visited - kept);
     if (this.#size < before) this.findFirst();
     return before - this.#size;
   }
@@ -305,7 +314,29 @@ export class StreamValue extends MutableValue {
     return copy;
   }
 
-  #copyCounters({ firstId, lastId, maxDeletedId, added }: StreamValue): void {
+  /** Makes the savepoint's rollback restore the present entries and groups. */
+  saveTo(undo: UndoLog): void {
+    const oldNodes = new OldChunks(undo, saveNode);
+    const { firstId, lastId, maxDeletedId, added, reservedBytes, size, entryBytes } = this;
+    const { bytes } = this.#memory;
+    this.#oldNodes = oldNodes;
+    this.#groups.saveTo(undo);
+    undo.add({
+      rollBack: () => {
+        this.#nodes = oldNodes.restore(this.#nodes);
+        this.#copyCounters({ firstId, lastId, maxDeletedId, added });
+        this.reservedBytes = reservedBytes;
+        this.#size = size;
+        this.#entryBytes = entryBytes;
+        this.#memory.bytes = bytes;
+      },
+      release: () => {
+        this.#oldNodes = null;
+      },
+    });
+  }
+
+  #copyCounters({ firstId, lastId, maxDeletedId, added }: StreamCounters): void {
     this.firstId = firstId;
     this.lastId = lastId;
     this.maxDeletedId = maxDeletedId;
@@ -315,7 +346,12 @@ export class StreamValue extends MutableValue {
   #writableNode(number: number): StreamNode {
     const { sharers, pack } = this.#nodes[number]!;
     if (sharers > 0) this.copyMeter?.count(pack.length);
-    return copyOnWrite(this.#nodes, number);
+    return this.#oldNodes?.writable(this.#nodes, number) ?? copyOnWrite(this.#nodes, number);
+  }
+
+  #dropNodes(number: number, count: number): void {
+    this.#oldNodes?.beforeSplice(this.#nodes);
+    this.#nodes.splice(number, count);
   }
 
   /** Like Redis, ignores the new entry's encoding overhead. */
@@ -381,7 +417,7 @@ export class StreamValue extends MutableValue {
     this.#size--;
     if (node.live === 1) {
       this.#entryBytes -= NODE_BYTES + node.pack.length;
-      this.#nodes.splice(number, 1);
+      this.#dropNodes(number, 1);
     } else {
       const writableNode = this.#writableNode(number);
       writableNode.mark(at);

@@ -129,6 +129,16 @@ function openRows(
   }
 }
 
+/** The collection that has these rows. */
+export function withRows(
+  limits: Readonly<PackingLimits>,
+  rows: NonNullable<PackableValue['rows']>,
+): CollectionValue {
+  if (rows instanceof ChunkedList) return new ListValue(limits, rows);
+  if (rows instanceof RankedSet) return new SortedSetValue(limits, rows);
+  return rows instanceof FieldTable ? new HashValue(limits, rows) : new SetValue(limits, rows);
+}
+
 /** The bytes from which `openPacked` can restore the collection; null if it has no such form. */
 export function recordForm(value: PackableValue): Listpack | Intset | RowBlock | null {
   if (value.type === 'hash' && value.hasUnexpiredCopy) return null;

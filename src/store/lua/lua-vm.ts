@@ -178,6 +178,7 @@ export class LuaVm {
     wasm.stackRestore(this.#stackTop);
     this.#instance.fuel.set(fuel);
     this.#instance.depth.set(0);
+    this.#instance.wasOutOfMemory = false;
     this.#pendingFuel = 0;
     this.#pendingBytes = 0;
     this.#copyBytesMax = copyBytesMax;
@@ -196,6 +197,11 @@ export class LuaVm {
 
   addFuel(units: number): void {
     this.#instance.fuel.set(this.fuel + units);
+  }
+
+  /** Whether the run has reached MEMORY_MAX, which raises a Lua error. */
+  get wasOutOfMemory(): boolean {
+    return this.#instance.wasOutOfMemory;
   }
 
   /** Whether a trap was caused by the depth limit. */

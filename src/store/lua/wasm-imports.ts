@@ -19,6 +19,8 @@ export interface LuaInstance {
   readonly memory: LuaMemory;
   readonly fuel: Meter;
   readonly depth: Meter;
+  /** Set when the heap was refused more memory. */
+  wasOutOfMemory: boolean;
 }
 
 type ProtectedFunction = (state: number, data: number) => void;
@@ -79,7 +81,11 @@ export function instantiate(
       fuel.set(fuel.get() - Math.ceil(count / BYTES_PER_FUEL));
       memory.bytes.copyWithin(to, from, from + count);
     },
-    emscripten_resize_heap: (bytes: number) => growTo(memory, bytes >>> 0, memoryMax),
+    emscripten_resize_heap: (bytes: number) => {
+      const grown = growTo(memory, bytes >>> 0, memoryMax);
+      if (grown === 0) lua.wasOutOfMemory = true;
+      return grown;
+    },
   };
   const wasi = {
     ...enosysStubs(UNUSED_WASI_IMPORTS),
@@ -98,7 +104,8 @@ export function instantiate(
   const depth = meterOf(wasm[DEPTH_EXPORT]);
   fuel.set(2 ** 31 - 1);
   wasm.emscripten_stack_init();
-  return { wasm, memory, fuel, depth };
+  const lua: LuaInstance = { wasm, memory, fuel, depth, wasOutOfMemory: false };
+  return lua;
 }
 
 /**

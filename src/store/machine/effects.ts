@@ -29,6 +29,7 @@ export interface EffectsListener {
 }
 
 export class EffectRecorder implements KeyspaceListener {
+  readonly seesUncommitted = true;
   readonly #keyspace: Keyspace;
   readonly #listener: EffectsListener;
   #pendingCommands: PropagatedCommand[] = [];
@@ -129,6 +130,12 @@ export class EffectRecorder implements KeyspaceListener {
     }
     if (this.#pendingCommands.length === 0) return;
     this.#listener.changed(this.#pendingCommands);
+    this.#pendingCommands = [];
+  }
+
+  /** Forgets the effects of a write that was rolled back. */
+  discardWrite(): void {
+    this.#changedKeys = [];
     this.#pendingCommands = [];
   }
 

@@ -25,7 +25,13 @@ import {
 import type { LogRecord, MemoryLimits, OriginRun } from '../../base/log-entry.js';
 import { type TermHistory, withTerm } from '../../base/term-history.js';
 import { arityMatches, type Catalogue } from '../commands/catalogue.js';
-import { execAbort, IMPORT_IN_PROGRESS, OUT_OF_MEMORY, wrongArity } from '../commands/errors.js';
+import {
+  execAbort,
+  IMPORT_IN_PROGRESS,
+  OUT_OF_MEMORY,
+  StopReply,
+  wrongArity,
+} from '../commands/errors.js';
 import { EVICT, evict } from '../commands/eviction.js';
 import { importRefusal } from '../commands/import.js';
 import { noPermission, noPermissionInExec } from '../commands/permissions.js';
@@ -44,6 +50,7 @@ import { work } from '../keyspace/work.js';
 import type { LuaInterpreter } from '../lua/lua-vm.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../resp/reply.js';
 import { type User, Users } from './acl/users.js';
+import { AtomicWrites } from './atomic-writes.js';
 import { AuditLog } from './audit-log.js';
 import { ClusterSettings } from './cluster-settings.js';
 import { EffectRecorder, type EffectsListener } from './effects.js';
@@ -86,6 +93,9 @@ const DISCARD_RESULTS: ResultSink = { beforeApply: () => {}, applied: () => {} }
 const NO_USER = new ErrorReply('NOPERM The user of this connection no longer exists');
 const ENTRY_SKIPPED = new ErrorReply(
   'ERR The operator skipped the log entry of this command; it was not executed',
+);
+const UNDO_TOO_LARGE = new StopReply(
+  'OOM the transaction replaces more data than can be kept for undoing it; split it',
 );
 const EXEC_OUT_OF_MEMORY = execAbort(OUT_OF_MEMORY);
 /** The scripts and functions of a machine without an interpreter. */
@@ -165,6 +175,7 @@ export class Machine {
   readonly #levelMax: number;
   readonly #origins = new Origins();
   readonly #forwardedChanges: ForwardedChanges;
+  readonly #atomicWrites: AtomicWrites;
   readonly #popSettlement: PopSettlement;
   readonly #parts: readonly StatePart[];
   readonly #reader = new PayloadReader();
@@ -217,6 +228,7 @@ export class Machine {
       new CommonState(settings, users, scripting?.functions ?? null),
     );
     this.feeds = this.slots.feeds;
+    this.#atomicWrites = this.#makeAtomicWrites();
     this.#connectContexts();
     this.#forwardedChanges = new ForwardedChanges({
       slots: this.slots,
@@ -255,10 +267,13 @@ export class Machine {
   #connectContexts(): void {
     this.#readContext.memory.isLocal = true;
     this.#writeContext.publish = (channel, message, toShard) => {
-      let receivers = 0;
-      for (const listener of this.#listeners.publish)
-        receivers += listener(channel, message, toShard);
-      return receivers;
+      if (!this.keyspace.savepoint.isOpen) return this.#publish(channel, message, toShard);
+      this.#atomicWrites.deferMessage(
+        () => this.#publish(channel, message, toShard),
+        channel.length + message.length,
+        this.#writeContext.inScript,
+      );
+      return 0;
     };
     for (const context of [this.#writeContext, this.#readContext]) {
       context.feeds = this.feeds;
@@ -269,6 +284,13 @@ export class Machine {
         if (!this.appliesForeign) for (const listener of this.#listeners.sleep) listener(ms);
       };
     }
+  }
+
+  #publish(channel: string, message: string, toShard: boolean): number {
+    let receivers = 0;
+    for (const listener of this.#listeners.publish)
+      receivers += listener(channel, message, toShard);
+    return receivers;
   }
 
   /** Applies the first entry of a new single-node cluster. */
@@ -467,6 +489,7 @@ export class Machine {
     this.#useDiskLimit(this.#diskLimit);
     this.keyspace.useSurplus(level < COMPACT_SIZES_LEVEL ? legacySurplus : null);
     this.#writeContext.legacyAccounting = legacyAccountingAt(level);
+    this.#atomicWrites.level = level;
     this.settings.level = level;
     this.users.level = level;
     this.imports.level = level;
@@ -493,6 +516,23 @@ export class Machine {
     };
     scripting.running.onDenied = (...denied) => this.#reportDenial(...denied, 'lua');
     return scripting;
+  }
+
+  #makeAtomicWrites(): AtomicWrites {
+    const { scripting } = this;
+    return new AtomicWrites({
+      savepoint: this.keyspace.savepoint,
+      parts: [
+        ...(scripting === null ? [] : [scripting.cache.withGroups, scripting.functions]),
+        this.slots,
+        this.feeds,
+      ],
+      onRollBack: () => {
+        this.#effectRecorder?.discardWrite();
+        // Restored libraries must load, whatever they cost.
+        scripting?.running.budget.end();
+      },
+    });
   }
 
   #makePopSettlement(): PopSettlement {
@@ -567,9 +607,9 @@ export class Machine {
     if (command !== null) return runs ? this.#applyCommand(command) : null;
     // A transaction is refused as a whole, as when EXEC is refused before it enters the log.
     const refused = runs ? this.#transactionError() : null;
-    const replies = this.#applyTransaction(runs && refused === null);
-    if (refused !== null) return refused;
-    return untouched ? replies : NULL_ARRAY;
+    if (runs && refused === null) return this.#atomicWrites.run(this.#applyTransaction);
+    this.#skipTransaction();
+    return refused ?? NULL_ARRAY;
   }
 
   /** True if none of the current write's watched keys has changed since `watchIndex`. */
@@ -578,14 +618,23 @@ export class Machine {
     return this.keyspace.touches.admit(db, watch.slice(1), watchIndex, this.appliedIndex);
   }
 
-  #applyTransaction(runs: boolean): Reply {
+  readonly #applyTransaction = (): Reply => {
     const replies: Reply[] = [];
     const reader = this.#reader;
+    this.#atomicWrites.replies = replies;
+    let stop: StopReply | null = null;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
-      if (isSelect(args)) replies.push(OK);
-      else if (runs) replies.push(this.#holdReply(this.#applyCommand(args, true)));
+      if (stop !== null) continue;
+      const reply = isSelect(args) ? OK : this.#applyCommand(args, true);
+      if (reply instanceof StopReply && this.#atomicWrites.isEnabled) stop = reply;
+      else replies.push(isSelect(args) ? reply : this.#holdReply(reply));
     }
-    return replies;
+    this.#atomicWrites.replies = null;
+    return stop === null ? replies : execAbort(stop);
+  };
+
+  #skipTransaction(): void {
+    while (this.#reader.nextInTransaction() !== null);
   }
 
   /** Only the origin of a transaction needs its replies. */
@@ -641,6 +690,7 @@ export class Machine {
       if (refusal !== null) return refusal;
     }
     if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
+    if (inExec && command.isWrite && context.memory.isUndoTooLarge) return UNDO_TOO_LARGE;
     if (inExec && command.flags.includes('denyoom')) {
       if (context.memory.isSpent) return OUT_OF_MEMORY;
       context.memory.allowFor(args);
@@ -649,8 +699,17 @@ export class Machine {
     if (this.keepsPops && command.group === 'list' && !inExec && this.#user !== null) {
       return this.#runKeepingPops(command, args);
     }
+    if (command.runsScript && !inExec) return this.#runScript(command, args);
+    return this.#runWrite(command, args, inExec);
+  }
+
+  #runScript(command: Command, args: readonly string[]): Reply {
+    return this.#atomicWrites.run(() => this.#runWrite(command, args, false));
+  }
+
+  #runWrite(command: Command, args: readonly string[], inExec: boolean): Reply {
     if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
-    return this.#execute(command, context, args);
+    return this.#execute(command, this.#writeContext, args);
   }
 
   #runKeepingPops(command: Command, args: readonly string[]): Reply {
@@ -697,6 +756,16 @@ export class Machine {
   }
 
   #execute(command: Command, context: CommandContext, args: readonly string[]): Reply {
+    const { savepoint, total } = this.keyspace;
+    if (!savepoint.isOpen) return this.#executeChecked(command, context, args);
+    this.#atomicWrites.beforeCommand(command);
+    const before = total.bytes;
+    const reply = this.#executeChecked(command, context, args);
+    savepoint.size.endCommand(args, total.bytes - before);
+    return reply;
+  }
+
+  #executeChecked(command: Command, context: CommandContext, args: readonly string[]): Reply {
     const onRead = this.#readObserver;
     if (this.slots.map !== null) {
       const refused = this.#refusalOfSlot(command, context, args);

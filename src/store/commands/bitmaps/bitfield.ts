@@ -193,7 +193,8 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
     }
     const next = nextValue(step, old);
     if (next !== null && next !== old) {
-      writeField(bytes, step, next);
+      const { offset, bits } = step;
+      writeField(raw.edit(Math.floor(offset / 8), Math.ceil((offset + bits) / 8)), step, next);
       changed = true;
     }
     replies.push(next !== null && step.action === 'set' ? old : next);

@@ -140,7 +140,7 @@ function resultBuffer({ db, now }: CommandContext, args: Args, length: number): 
   if (!(old instanceof RawString) || old.length !== length) return Buffer.allocUnsafeSlow(length);
   // A running snapshot saves the old bytes now.
   db.lookupWrite(key, now);
-  return old.view();
+  return old.edit();
 }
 
 const row = rowsOf('bitmap');

@@ -35,6 +35,7 @@ function checkFlushMode(args: Args): void {
 
 function flush(context: CommandContext, databases: readonly Database[]): void {
   const { keyspace, now } = context;
+  keyspace.savepoint.protect(keyspace.massDeletions);
   context.feeds?.beforeFlush(databases);
   markFlushedMail(context, databases);
   noteFlushedLists(context, databases);

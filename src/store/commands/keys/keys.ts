@@ -25,7 +25,7 @@ function del(context: CommandContext, args: Args): Reply {
   for (let i = 1; i < args.length; i++) {
     const key = args[i]!;
     if (db.hasForWrite(key, now) && db.delete(key)) removed++;
-    else context.keyspace.keptPops?.dropKey(db.index, key);
+    else context.keyspace.dropPops(db.index, key);
   }
   return removed;
 }

@@ -7,7 +7,7 @@ import {
   SHARED_BUDGET_LEVEL,
 } from '../../../base/feature-levels.js';
 import { WORK_PER_MS, work } from '../../keyspace/work.js';
-import { ErrorReply } from '../../resp/reply.js';
+import { StopReply } from '../errors.js';
 
 export interface ScriptLimits {
   /** `busy-reply-threshold`: the work allowed without a write, in equivalent milliseconds. */
@@ -22,7 +22,7 @@ export const BUDGET_MS_MAX = Math.floor(FUEL_MAX / WORK_PER_MS);
 /** The most work of one transaction, in budgets, with the reserve and all earned fuel. */
 const BUDGETS_MAX = 4;
 
-const BUDGET_EXHAUSTED = new ErrorReply(
+const BUDGET_EXHAUSTED = new StopReply(
   'ERR Lua code in this request has already done more than busy-reply-threshold allows; ' +
     'the command was not executed',
 );

@@ -85,6 +85,16 @@ export class ScriptCache {
     },
   };
 
+  /** The scripts and their groups as one part, for a rollback. */
+  readonly withGroups = {
+    name: 'script-cache',
+    dump: () => [this.dump(), this.groupSizes.dump()],
+    load: ([bodies, sizes]: readonly [readonly string[], readonly number[]]): void => {
+      this.load(bodies);
+      this.groupSizes.load(sizes);
+    },
+  };
+
   get size(): number {
     return this.#bySha.size;
   }

@@ -1,9 +1,11 @@
 // Runs one script or function, checking and metering the commands that it calls. As in Redis,
-// earlier writes remain if it fails or is stopped. Every member stops it at the same step.
+// earlier writes remain if it fails by its own error. If a limit of Helios ends it, which happens
+// at the same step on every member, it returns a StopReply and the state machine rolls it back.
 
 import { assert } from '../../../base/assert.js';
 import {
   ACL_LOOKUP_LEVEL,
+  ATOMIC_SCRIPTS_LEVEL,
   KEYED_SUSPENSION_LEVEL,
   SAFE_FINALIZERS_LEVEL,
   SCRIPT_SUSPENSION_LEVEL,
@@ -14,7 +16,7 @@ import type { LuaEngine, RunHandlers, StopReason } from '../../lua/lua-engine.js
 import { type LuaVm, OutOfFuel, OutOfMemory } from '../../lua/lua-vm.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { arityMatches, type Catalogue } from '../catalogue.js';
-import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY } from '../errors.js';
+import { NOT_FROM_SCRIPTS, OUT_OF_MEMORY, StopReply } from '../errors.js';
 import { denialInScript, noPermissionInScript } from '../permissions.js';
 import type { Command, CommandContext, DeniedCall } from '../spec.js';
 import { ScriptCompletions } from './completions.js';
@@ -47,11 +49,10 @@ export function wouldWrite(reply: Reply): boolean {
 }
 
 const STOP_MESSAGES: Readonly<Record<StopReason, string>> = {
-  fuel: 'ERR script did more than busy-reply-threshold allows and was stopped; what it wrote before stays',
-  depth:
-    'ERR script matched a pattern with too many parts and was stopped; what it wrote before stays',
-  memory: 'OOM script exceeded its memory reserve and was stopped; what it wrote before stays',
-  fault: 'ERR script was stopped by a fault of the interpreter; what it wrote before stays',
+  fuel: 'ERR script did more than busy-reply-threshold allows and was stopped',
+  depth: 'ERR script matched a pattern with too many parts and was stopped',
+  memory: 'OOM script exceeded its memory reserve and was stopped',
+  fault: 'ERR script was stopped by a fault of the interpreter',
 };
 
 /** A script or function call. */
@@ -95,6 +96,8 @@ export class ScriptRun implements ScriptCalls {
   #isLongRunning = false;
   /** Whether the script has written since its last refuelling. */
   #hasWritten = false;
+  /** Whether one of the script's commands was refused for its memory. */
+  #wasRefused = false;
 
   constructor(commands: Catalogue, execute: Execute, limits: ScriptLimits) {
     this.#commands = commands;
@@ -177,6 +180,7 @@ export class ScriptRun implements ScriptCalls {
     const before = work.units;
     this.#longRunningFuelThreshold = budget.full - LONG_SCRIPT_MS * WORK_PER_MS;
     this.#hasWritten = false;
+    this.#wasRefused = false;
     memory.allowFor(keys);
     memory.allowFor(args);
     engine.copyBytesMax = memory.scriptCopyBytesMax;
@@ -191,19 +195,22 @@ export class ScriptRun implements ScriptCalls {
     engine.random.startFrom(() => context.rng.uint32());
     context.inScript = true;
     try {
-      return start(fuel, {
+      const stop = (reason: StopReason): Reply =>
+        this.#stop(context, script, db.index, reason, fuel);
+      const result = start(fuel, {
         value: (state) => {
           const reply = replyOf(vm, state, this.resp, context.level);
           this.#noteCompletion(context, script, db.index);
           return reply;
         },
         failure: (state) => errorReplyOf(vm, state, name),
-        stopped: (reason) => {
-          if (reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * budget.full)
-            this.#strike(context, script, db.index);
-          return new ErrorReply(`${STOP_MESSAGES[reason]}. script: ${name}`);
-        },
+        stopped: stop,
       });
+      if (!(result instanceof ErrorReply && context.keyspace.savepoint.isOpen)) return result;
+      // Lua code can catch these errors. If it fails after one, it is not the script's own fault.
+      if (result instanceof StopReply) return result;
+      if (vm.wasOutOfMemory) return stop('memory');
+      return this.#wasRefused ? new StopReply(result.text) : result;
     } finally {
       if (vm.fuel < this.#longRunningFuelThreshold) this.#noteLongRun();
       budget.fuel = vm.fuel;
@@ -213,6 +220,26 @@ export class ScriptRun implements ScriptCalls {
       this.#context = null;
       if (vm.isOversized) memory.noteAllocation(engine.shrink());
     }
+  }
+
+  /** `fuel` is what the script started with. */
+  #stop(
+    context: CommandContext,
+    script: Runnable,
+    db: number,
+    reason: StopReason,
+    fuel: number,
+  ): Reply {
+    const isExhausted = reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * this.budget.full;
+    // A rollback frees the memory again, so a client could repeat such a script forever.
+    const isWasteful =
+      reason !== 'fuel' &&
+      context.keyspace.savepoint.isOpen &&
+      (this.#isLongRunning || this.#vm!.fuel < this.#longRunningFuelThreshold);
+    if (isExhausted || isWasteful) this.#strike(context, script, db);
+    const outcome =
+      context.level >= ATOMIC_SCRIPTS_LEVEL ? 'it changed nothing' : 'what it wrote before stays';
+    return new StopReply(`${STOP_MESSAGES[reason]}; ${outcome}. script: ${script.name}`);
   }
 
   /** redis.call: checks the command against what this script may do, and runs it. */
@@ -234,7 +261,10 @@ export class ScriptRun implements ScriptCalls {
       this.onDenied(context.permissions!, command, args, denial);
       return noPermissionInScript(context.permissions!, command, denial);
     }
-    if (this.#readOnly && (command.isWrite || command.logged)) return READ_ONLY;
+    if (command.isWrite || command.logged) {
+      if (this.#readOnly) return READ_ONLY;
+      if (context.memory.isUndoTooLarge) throw new OutOfMemory();
+    }
     if (command.isWrite) {
       if (this.#deniesAllWrites) return OUT_OF_MEMORY;
       if (command.isDenyOom) {
@@ -248,6 +278,7 @@ export class ScriptRun implements ScriptCalls {
     context.memory.beginCall();
     const before = work.units;
     const reply = this.#execute(command, context, args);
+    if (reply instanceof StopReply) this.#wasRefused = true;
     if (optimistic === null) this.onReply(command, reply, args, context.db.index);
     else optimistic.noteReply(command, reply);
     const vm = this.#vm!;

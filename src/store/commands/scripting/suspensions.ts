@@ -9,7 +9,8 @@
 
 import { SCRIPT_SUSPENSION_LEVEL } from '../../../base/feature-levels.js';
 import { sha1Hex } from '../../../base/sha1.js';
-import { ErrorReply } from '../../resp/reply.js';
+import type { ErrorReply } from '../../resp/reply.js';
+import { StopReply } from '../errors.js';
 import type { ScriptCompletions } from './completions.js';
 import { BUDGET_MS_MAX } from './script-budget.js';
 
@@ -125,7 +126,7 @@ export class ScriptSuspensions {
     );
     if (record === undefined) return null;
     const subject = SUBJECTS[record.scope === 'key' && key === '' ? 'script' : record.scope];
-    return new ErrorReply(
+    return new StopReply(
       `ERR ${subject} repeatedly did more than busy-reply-threshold allows; the ` +
         `command was not executed. Retry in ${Math.ceil((record.until - now) / 1000)} s, or ` +
         `raise the threshold. script: ${record.name}`,

@@ -28,6 +28,8 @@ interface DetachedStream {
 }
 
 export class EventRecorder implements FeedObserver {
+  /** Scripts can read a feed, and a rollback restores its stream like any other key. */
+  readonly seesUncommitted = true;
   /** The replicated time, in ms. */
   now = 0;
   /** True from FEED_UPKEEP_LEVEL on. */

@@ -21,16 +21,26 @@ function apply(group: FakeGroup, command: string[] | Buffer) {
   return replies[0] as Reply[];
 }
 
-test.each([
-  ['SET k', 'GET k'],
-  ['HSET k f', 'HMGET k f'],
-  ['RPUSH k', 'LINDEX k 0'],
-])('after %s, a transaction drops the replies of %s that do not fit', (write, read) => {
+function prepare(write: string, read: string) {
   const group = new FakeGroup(false);
   group.memoryLimits = { refuseAbove: MB, hard: MB };
   apply(group, [...write.split(' '), VALUE]);
   const reads = new Array(REPEATS).fill(encodeCommand(read.split(' ')));
   const transaction = encodeTransaction(null, null, [...reads, encodeCommand(['INCR', 'n'])]);
+  return { group, transaction };
+}
+
+test.each([
+  ['SET k', 'GET k'],
+  ['HSET k f', 'HMGET k f'],
+])('after %s, a transaction is discarded if the replies of %s do not fit', (write, read) => {
+  const { group, transaction } = prepare(write, read);
+  expect(apply(group, transaction)).toEqual({ text: expect.stringMatching(/^EXECABORT .*OOM/) });
+  expect(apply(group, ['INCR', 'n'])).toBe(1);
+});
+
+test('a transaction drops the replies that do not fit and have no estimate', () => {
+  const { group, transaction } = prepare('RPUSH k', 'LINDEX k 0');
   for (const round of [1, 2]) {
     const replies = apply(group, transaction);
     expect([String(replies[0]), replies.at(-1)]).toEqual([VALUE, round]);
