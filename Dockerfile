@@ -13,9 +13,9 @@ ARG COMMIT
 RUN HELIOS_COMMIT=$COMMIT npm run build && npm run warm-up && npm prune --omit=dev
 
 FROM node:24-slim
-# As in the image of Redis, other containers may connect, to atlasd without a password. Publish ports
-# only where that is wanted, or set HELIOS_REQUIREPASS_FILE.
-ENV NODE_ENV=production HELIOS_PROTECTED_MODE=no SMTP_HOST=0.0.0.0 METRICS_HOST=0.0.0.0
+# The store accepts other containers once it has a password (HELIOS_REQUIREPASS_FILE), or with
+# HELIOS_PROTECTED_MODE=no.
+ENV NODE_ENV=production SMTP_HOST=0.0.0.0 METRICS_HOST=0.0.0.0
 # Operators expect redis-cli, or valkey-cli, in the container of their store. docker-compose.yml runs openssl.
 RUN apt-get update && apt-get install -y --no-install-recommends redis-tools openssl && rm -rf /var/lib/apt/lists/* \
   && ln -s redis-cli /usr/bin/valkey-cli

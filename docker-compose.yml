@@ -19,6 +19,8 @@ x-atlas: &atlas
   restart: unless-stopped
   stop_grace_period: 15s
   environment:
+    # The mail nodes connect without a password. Remove this line when you set one.
+    HELIOS_PROTECTED_MODE: "no"
     HELIOS_RAFT_PEERS: "node-1:helios-node1:7000,node-2:helios-node2:7000,node-3:helios-node3:7000"
 
 x-smtp-environment: &smtp-environment

@@ -7,6 +7,8 @@ x-store: &store
   restart: unless-stopped
   stop_grace_period: 15s
   environment:
+    # The web nodes connect without a password, and no port of the store is published.
+    HELIOS_PROTECTED_MODE: "no"
     HELIOS_RAFT_PEERS: store1:store1:7000,store2:store2:7000,store3:store3:7000
 
 x-web-environment: &web-environment

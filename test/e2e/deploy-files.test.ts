@@ -97,6 +97,12 @@ interface Service {
   readonly stop_grace_period?: string;
 }
 
+it('the image keeps protected mode on', () => {
+  const [, line] = /^ENV (NODE_ENV.*)/m.exec(readFileSync('Dockerfile', 'utf8'))!;
+  const env = Object.fromEntries(line!.split(' ').map((pair) => pair.split('=')));
+  expect(loadConfig({ argv: [], env })).toMatchObject({ config: { protectedMode: true } });
+});
+
 describe('docker-compose.yml', () => {
   const source = readFileSync('docker-compose.yml', 'utf8').replace('/secrets/', `${directory}/`);
   const { services } = parse(source, { merge: true }) as { services: Record<string, Service> };
@@ -123,6 +129,7 @@ describe('docker-compose.yml', () => {
     expect(loaded.config.raftAdvertiseAddr).toEqual({ host: `helios-node${n}`, port: 7000 });
     expect(loaded.config.advertiseAddr.host).toBe(`helios-node${n}`);
     expect(loaded.config.raftMembers).toHaveLength(3);
+    expect(loaded.config.protectedMode).toBe(false);
     expect(loaded.config.gatewayListen).toEqual({ host: '', port: 8443 });
     const ours = [`${6378 + n}:6379`, `${6999 + n}:7000`];
     const published = [...ours, `${8442 + n}:8443`, `${9089 + n}:9090`];
