@@ -24,6 +24,7 @@ const STANDARD_INPUT = '-';
 export const IDENTITY_OPTION: SubcommandOption = {
   flags: '--identity <file>',
   help: `private keys of encrypted backups; - reads standard input (or ${IDENTITY_VARIABLE})`,
+  isRepeatable: true,
   read: (file, previous: readonly string[] = []) => [...previous, file],
 };
 

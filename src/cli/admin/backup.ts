@@ -38,6 +38,7 @@ export const BACKUP_SUBCOMMANDS: readonly Subcommand[] = [
       {
         flags: '--recipient <key>',
         help: "public key to encrypt to; may be repeated (default: the members' backup_recipients)",
+        isRepeatable: true,
         read: parseRecipients,
       },
     ],

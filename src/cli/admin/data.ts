@@ -27,7 +27,7 @@ export const DATA_SUBCOMMANDS: readonly Subcommand[] = [
     args: '<command...>',
     help: 'send any command; put -- first if an argument starts with a dash',
     // It shows the named node's own reply, even a redirect.
-    run: async (session, words) => formatReply(await session.ask(words)),
+    run: printReply,
   },
 ];
 
@@ -56,6 +56,17 @@ async function printValue(
     return formatReply(value === null ? null : value.toString());
   session.terminal.write(value);
   session.terminal.write(Buffer.from('\n'));
+  return undefined;
+}
+
+/** Like printValue(), for the reply to any command. */
+async function printReply(
+  session: CliSession,
+  words: readonly string[],
+): Promise<Answer | undefined> {
+  const answer = formatReply(await session.ask(words));
+  if (session.isJson) return answer;
+  for (const line of answer.lines) session.terminal.write(Buffer.from(`${line}\n`));
   return undefined;
 }
 

@@ -65,6 +65,7 @@ export const INIT_SUBCOMMANDS: readonly Subcommand[] = [
       {
         flags: '--backup-recipient <key>',
         help: 'encrypt the backups to this public key (age1...); may be repeated',
+        isRepeatable: true,
         read: parseRecipients,
       },
     ],

@@ -1,7 +1,6 @@
 // Formats the mail destinations for the terminal.
 
 import { countText, formatDuration, pluralize } from '../../base/quantities.js';
-import { escapeControls } from '../../base/visible-text.js';
 import type {
   DestinationOverview,
   DestinationReport,
@@ -72,7 +71,7 @@ export function restrictionLines(found: readonly DestinationStatus[], now: numbe
     name,
     state + probeText(until, now),
     String(connections),
-    escapeControls(reason),
+    reason,
   ]);
   return table(['DESTINATION', 'STATE', ' CONNECTIONS', 'REASON'], rows);
 }

@@ -181,12 +181,21 @@ function declare(program: Command, subcommand: Subcommand, heading: string, acti
   const command = parent.command(`${last} ${subcommand.args}`.trim(), { isDefault });
   if (parent === program) command.helpGroup(heading);
   command.description(subcommand.help).action(async () => action(command.args, command.opts()));
-  for (const { flags, help, read, isNeeded = false } of subcommand.options ?? []) {
+  for (const { flags, help, read, isNeeded = false, isRepeatable } of subcommand.options ?? []) {
     const option = new Option(flags, help).makeOptionMandatory(isNeeded);
     command.addOption(
       read === undefined ? option : option.argParser(read as (text: string) => unknown),
     );
+    if (option.required && !option.variadic && !isRepeatable) refuseRepetition(command, option);
   }
+}
+
+/** The parser would keep only the last value, and drop a filter without a word. */
+function refuseRepetition(command: Command, option: Option): void {
+  let count = 0;
+  command.on(`option:${option.name()}`, () => {
+    if (++count > 1) command.error(`error: ${option.long} is given twice`);
+  });
 }
 
 const PARENT_HELP: Readonly<Record<string, string>> = {

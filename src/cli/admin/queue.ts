@@ -2,7 +2,6 @@
 
 import { actionText } from '../../base/audit-text.js';
 import { bytesText, countText, formatDuration, pluralize } from '../../base/quantities.js';
-import { escapeControls } from '../../base/visible-text.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { describeReach } from '../../mail/history/reader.js';
 import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
@@ -126,6 +125,9 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
       const isChosen = ['state', 'from', 'to', 'login', 'older', 'unreported', 'all'].some(
         (name) => name in given,
       );
+      // An unset shell variable must not select mail: the empty sender is that of all bounces.
+      const empty = ['from', 'to', 'login'].find((name) => given[name] === '');
+      if (empty !== undefined) throw new CliError(`--${empty} is empty; nothing was changed`);
       if (ids.length > 0 && isChosen)
         throw new CliError('expected queue IDs or filter options, not both');
       if (ids.length > 0) return changeByIds(session, what, done, ids, given);
@@ -195,7 +197,7 @@ function entryLines(entry: MailEntry, now: number): string[] {
     `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
   const notes = [reason, keptText(entry)].filter(Boolean).map((text) => `    ${text}`);
-  return [...lines, ...notes].map(escapeControls);
+  return [...lines, ...notes];
 }
 
 function keptText({ kept }: MailEntry): string {
@@ -295,7 +297,7 @@ function detailLines(found: MailDetails, now: number): string[] {
     ...failures.map((one, at) => [at === 0 ? 'Returned' : '', `<${one.to}>: ${one.reason}`]),
     ...(found.kept === undefined ? [] : [['Kept', keptText(found)]]),
   ];
-  return table(['', ''], rows).slice(1).map(escapeControls);
+  return table(['', ''], rows).slice(1);
 }
 
 async function printRawMessage(

@@ -15,6 +15,8 @@ export interface SubcommandOption {
   readonly flags: string;
   readonly help: string;
   readonly isNeeded?: boolean;
+  /** Other options with a value are refused if they are given twice. */
+  readonly isRepeatable?: boolean;
   /** Reads the value. A repeated option also gets the result so far. Throws InvalidArgumentError. */
   readonly read?: (text: string, previous: never) => unknown;
 }

@@ -1,4 +1,5 @@
-// CLI output. Control characters are escaped on a terminal, but pipes and files get raw bytes.
+// CLI output. Text may come from other servers, so every line is printed with its control
+// characters escaped, also to pipes and files, which may reach a terminal later.
 
 import { StringDecoder } from 'node:string_decoder';
 import { escapeControls } from '../../base/visible-text.js';
@@ -7,7 +8,10 @@ export interface Terminal {
   /** Prints a line. */
   out(line: string): void;
   error(line: string): void;
-  /** Prints a chunk of bytes, which may end in the middle of a character. */
+  /**
+   * Prints a chunk of a stored value or message, which may end in the middle of a character. Pipes
+   * and files get the exact bytes.
+   */
   write(bytes: Buffer): void;
   clear(): void;
   /** True if standard output is a TTY. */
@@ -51,5 +55,5 @@ export function terminalOn(
 }
 
 function printLine(to: OutputStream, line: string): void {
-  to.write(`${to.isTTY === true ? escapeControls(line) : line}\n`);
+  to.write(`${escapeControls(line)}\n`);
 }

@@ -84,15 +84,16 @@ export async function deploy(
     return { lines: [], data: { problem }, status: STATUS.usage };
   }
   const warnings = new Set<string>();
+  // Progress goes to standard error: helios-cli exits at once if its output is closed.
+  const say = (text: string): void => text.split('\n').forEach(terminal.error);
   const context: DeployContext = {
     options,
     folders,
     origin: `${userName()}@${hostname()}:${directory.path}`,
     cluster: new ClusterProbe(terminal, profile, folders),
-    // Progress goes to standard error: helios-cli exits at once if its output is closed.
-    say: terminal.error,
+    say,
     warn(line) {
-      if (!warnings.has(line)) terminal.error(`Warning: ${line.replace(/\.$/, '')}.`);
+      if (!warnings.has(line)) say(`Warning: ${line.replace(/\.$/, '')}.`);
       warnings.add(line);
     },
   };

@@ -3,7 +3,6 @@
 
 import pLimit from 'p-limit';
 import { pluralize } from '../../base/quantities.js';
-import { escapeControls } from '../../base/visible-text.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../../mail/list-keys.js';
@@ -113,7 +112,7 @@ export class MailListRestore {
       (kind === 'login' ? logins : domains).push(...names);
       lines.push(
         `  ${pluralize(names.length, `mail ${kind}`)} from the backup`,
-        ...names.map((name) => `    ${escapeControls(name)}`),
+        ...names.map((name) => `    ${name}`),
       );
     }
     if (logins.length > 0)

@@ -4,7 +4,6 @@
 
 import { createHash } from 'node:crypto';
 import { pluralize } from '../../base/quantities.js';
-import { escapeControls } from '../../base/visible-text.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { decodeSuppression } from '../../mail/address/suppression-entry.js';
 import { mailKeys } from '../../mail/keys.js';
@@ -76,9 +75,7 @@ export class OutdatedLists {
     for (const kind of LIST_KINDS) lines.push(...(await this.#correctRecords(kind, notes)));
     if (!wasLost('overrides')) lines.push(...(await this.#correctOverrides(notes)));
     if (!wasLost('suppressions')) lines.push(...(await this.#nameRemovedSuppressions()));
-    return lines.length === 0
-      ? []
-      : ['Outdated entries of an earlier recovery:', ...lines.map(escapeControls)];
+    return lines.length === 0 ? [] : ['Outdated entries of an earlier recovery:', ...lines];
   }
 
   async #correctRecords(kind: ListKind, notes: ReadonlySet<string>): Promise<string[]> {

@@ -2,7 +2,6 @@
 // wrap one or more lists, as the AWS CLI and other providers' APIs print them.
 
 import { reasonOf } from '../../../base/errors.js';
-import { escapeControls } from '../../../base/visible-text.js';
 import { CliError } from '../errors.js';
 
 export interface JsonSuppressions {
@@ -143,5 +142,5 @@ function nextPagePointer(page: object): string | undefined {
 }
 
 function namesOf(names: ReadonlySet<string>): string {
-  return escapeControls([...names].join(', '));
+  return [...names].join(', ');
 }

@@ -26,7 +26,7 @@ const EXPECTED_ESCAPES = new Map([
   ...UNICODE_CONTROLS.map((code) => [code, `\\u${code.toString(16).padStart(4, '0')}`] as const),
 ]);
 
-it('escapes control characters on a terminal but not in a pipe', () => {
+it('escapes control characters in every line, and leaves stored bytes intact in a pipe', () => {
   const embedInText = (text: string): string => `a${text}b\tGrüße 👩‍👩‍👧 שלום\n`;
   for (const [code, shown] of EXPECTED_ESCAPES) {
     const text = embedInText(String.fromCharCode(code));
@@ -36,7 +36,9 @@ it('escapes control characters on a terminal but not in a pipe', () => {
     expect(captureOutput(true, ({ write }) => write(Buffer.from(text))).toString()).toBe(
       embedInText(shown),
     );
-    expect(captureOutput(false, ({ out }) => out(line)).toString()).toBe(text);
+    expect(captureOutput(false, ({ out }) => out(line)).toString()).toBe(embedInText(shown));
+    expect(captureOutput(false, ({ error }) => error(line)).toString()).toBe(embedInText(shown));
+    expect(captureOutput(false, ({ write }) => write(Buffer.from(text))).toString()).toBe(text);
   }
 });
 
