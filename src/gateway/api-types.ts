@@ -216,6 +216,13 @@ export interface MailNode {
   readonly silent_since?: number;
 }
 
+/** A part of the IDs of jobs or messages. An ID can occur in several parts. */
+export interface IdPage {
+  readonly ids: readonly string[];
+  /** The cursor of the next part. Missing in the last one. */
+  readonly next?: string;
+}
+
 export interface AuditAction {
   /** A stream ID, so later actions have higher IDs. */
   readonly id: string;

@@ -12,7 +12,7 @@ export interface Input {
   readonly input: unknown;
   /** The body; empty for GET. */
   readonly text: string;
-  /** The unknown fields, formatted as a header value; empty if there are none. */
+  /** The unknown fields of a GET request, formatted as a header value; empty if there are none. */
   readonly ignored: string;
 }
 
@@ -22,17 +22,33 @@ export async function readInput(
   spec: RouteSpec,
   fields: Readonly<Record<string, string>>,
 ): Promise<Input> {
-  const isInBody = spec.method === 'POST' || spec.method === 'PUT';
   const text = spec.method === 'GET' ? '' : await bodyText(request, bodyMaxOf(spec));
   let given = parseObject(text);
   let unused: string[] = [];
   if (request.query.size > 0) {
-    const query = Object.fromEntries(request.query);
-    if (isInBody) unused = Object.keys(query).map((name) => `${name} (not in the body)`);
-    else given = { ...query, ...given };
+    const isInBody = spec.method === 'POST' || spec.method === 'PUT';
+    if (isInBody) unused = [...request.query.keys()].map((name) => `${name} (not in the body)`);
+    else given = withQuery(spec, given, request.query);
   }
   const ignored = ignoredHeader([...unused, ...ignoredFields(spec, given)]);
+  if (spec.method !== 'GET') {
+    // A filter that is ignored widens a deletion, and an ignored option reports a false success.
+    if (ignored !== '') throw new HttpError(400, `unknown fields: ${ignored}; nothing was changed`);
+    for (const name in fields) refuseConflict(given, name, fields[name]!);
+  }
   return validInput(spec, Object.assign(given, fields), text, ignored);
+}
+
+function withQuery({ method }: RouteSpec, body: object, query: URLSearchParams): object {
+  const all = { ...Object.fromEntries(query), ...body };
+  if (method !== 'GET') for (const [name, value] of query) refuseConflict(all, name, value);
+  return all;
+}
+
+/** The path, the query and the body may name a field more than once only if they agree. */
+function refuseConflict(given: object, name: string, value: string): void {
+  if (!Object.hasOwn(given, name) || Reflect.get(given, name) === value) return;
+  throw new HttpError(400, `${name}: has two different values; nothing was changed`);
 }
 
 export function bodyMaxOf(spec: RouteSpec): number {

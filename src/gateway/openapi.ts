@@ -73,7 +73,10 @@ function describeOperation(route: Route): Json {
       : { description: `For users who may run ${permission.toUpperCase()}.` }),
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(hasBody && others.length > 0 ? { requestBody: describeBody(others, required) } : {}),
-    responses: { [success]: { description: 'Done', headers: HEADERS }, default: ERROR_RESPONSE },
+    responses: {
+      [success]: { description: 'Done', ...(route.method === 'GET' && { headers: HEADERS }) },
+      default: ERROR_RESPONSE,
+    },
   };
 }
 
@@ -85,6 +88,7 @@ function describeBody(
   const schema = {
     type: 'object',
     properties: Object.fromEntries(fields),
+    additionalProperties: false,
     ...(names.length === 0 ? {} : { required: names }),
   };
   return { required: names.length > 0, content: { 'application/json': { schema } } };

@@ -1,5 +1,5 @@
-// Finds unknown request fields. They are ignored, but a response header lists them because they may
-// be typos.
+// Finds unknown request fields. A request that changes something is refused for them. A GET ignores
+// them, and a response header lists them because they may be typos.
 
 import { z } from 'zod';
 import { didYouMean } from '../base/suggest.js';

@@ -11,7 +11,12 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
-import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
+import {
+  loadSync,
+  type MethodDefinition,
+  type PackageDefinition,
+  type ServiceDefinition,
+} from '@grpc/proto-loader';
 import { reasonOf } from '../base/errors.js';
 import { limitClients } from './descriptors.js';
 import {
@@ -26,12 +31,16 @@ import {
   SILENCE_MS_MAX,
 } from './http.js';
 import { listenOn } from './net.js';
+import { findUnknownField, type MessageDescriptor } from './protobuf-fields.js';
 
 export interface GrpcCall {
   /** The call as an HTTP request, with its metadata as headers. */
   readonly request: HttpRequest;
-  /** Receives and decodes the message. Rejects with an HttpError if it exceeds `max` bytes. */
-  message(max: number): Promise<object>;
+  /**
+   * Receives and decodes the message. Rejects with an HttpError if it exceeds `max` bytes, or with
+   * `isStrict`, if it has a field that the .proto file lacks.
+   */
+  message(max: number, isStrict?: boolean): Promise<object>;
   /** Sends a message of a streaming response. */
   send(message: object): void;
   /** False once the client has cancelled the call or the server is shutting down. */
@@ -123,12 +132,14 @@ function createGrpcServer(
     'grpc.max_receive_message_length': Math.max(...services.map(({ messageMax }) => messageMax)),
   });
   for (const service of services) {
-    for (const [name, rpc] of Object.entries(loadDefinition(service))) {
+    const types = loadTypes(service);
+    for (const [name, rpc] of Object.entries(types[service.name] as ServiceDefinition)) {
       const serve = async (stream: Stream): Promise<void> => {
         try {
           const connection = byPeer.get(stream.getPeer());
           if (connection === undefined) throw new HttpError(503, 'the connection is closed');
-          stream.write(await service.handle(name, wrapCall(stream, rpc, connection, closing)));
+          const call = wrapCall(stream, { rpc, types }, connection, closing);
+          stream.write(await service.handle(name, call));
           stream.end();
         } catch (error) {
           if (!(error instanceof HttpError)) onError?.(error);
@@ -143,15 +154,14 @@ function createGrpcServer(
   return server;
 }
 
-function loadDefinition({ file, name }: GrpcService): ServiceDefinition {
+function loadTypes({ file }: GrpcService): PackageDefinition {
   const path = fileURLToPath(new URL(`../${file}`, import.meta.url));
-  const definitions = loadSync(path, { keepCase: true, longs: Number, defaults: true });
-  return definitions[name] as ServiceDefinition;
+  return loadSync(path, { keepCase: true, longs: Number, defaults: true });
 }
 
 function wrapCall(
   stream: Stream,
-  rpc: RpcDefinition,
+  { rpc, types }: { rpc: RpcDefinition; types: PackageDefinition },
   connection: HttpConnection,
   closing: AbortSignal,
 ): GrpcCall {
@@ -176,18 +186,26 @@ function wrapCall(
     request,
     send: (message) => void stream.write(message),
     isOpen: () => !stream.cancelled && !closing.aborted,
-    async message(max) {
+    async message(max, isStrict = false) {
       const bytes = await firstMessage(stream);
       if (bytes.length > max) {
         throw new HttpError(413, `the message is too large; expected at most ${max} bytes`);
       }
-      try {
-        return rpc.requestDeserialize(bytes);
-      } catch (error) {
-        throw new HttpError(400, `the message is not valid protobuf: ${reasonOf(error)}`);
-      }
+      const message = decode(rpc, bytes);
+      const type = rpc.requestType.type as MessageDescriptor;
+      const unknown = isStrict ? findUnknownField(bytes, type, types) : null;
+      if (unknown !== null) throw new HttpError(400, `${unknown} is unknown; nothing was changed`);
+      return message;
     },
   };
+}
+
+function decode(rpc: RpcDefinition, bytes: Buffer): object {
+  try {
+    return rpc.requestDeserialize(bytes);
+  } catch (error) {
+    throw new HttpError(400, `the message is not valid protobuf: ${reasonOf(error)}`);
+  }
 }
 
 function firstMessage(stream: Stream): Promise<Buffer> {

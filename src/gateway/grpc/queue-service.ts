@@ -83,7 +83,8 @@ function findRoute(method: Method, path: string): Route {
 }
 
 async function readRpcInput(call: GrpcCall, rpc: Rpc): Promise<Input> {
-  const message: { queue_name?: string } = await call.message(bodyMaxOf(rpc.route));
+  const isChange = rpc.route.method !== 'GET';
+  const message: { queue_name?: string } = await call.message(bodyMaxOf(rpc.route), isChange);
   const { fields, text = '' } = rpc.request?.(message) ?? { fields: message };
   return validInput(rpc.route, { ...fields, queue: message.queue_name }, text);
 }

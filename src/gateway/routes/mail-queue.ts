@@ -13,7 +13,10 @@ import {
   summaryByField,
 } from '../../mail/queue/queue-api.js';
 import { MAIL_CHANGES, MAIL_STATES, type MailChange } from '../../mail/queue/queue-control.js';
+import { QueueScan } from '../../mail/queue/queue-scan.js';
 import { HttpError } from '../../platform/http.js';
+import type { IdPage } from '../api-types.js';
+import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';
 import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
@@ -25,11 +28,7 @@ const scanShape = {
     .min(1)
     .optional()
     .describe('Examines about this many messages instead of the whole queue'),
-  cursor: z
-    .string()
-    .regex(/^\d{1,19}$/)
-    .optional()
-    .describe('The value of next in the previous response'),
+  cursor: cursorSchema,
 };
 const QUEUE_PATH = '/v1/mail/queue';
 const readSpec = { method: 'GET', permission: 'hget' } as const;
@@ -57,6 +56,19 @@ const readRoutes: readonly Route[] = [
       }),
     },
     (call) => call.services.mail.list(call, filterOf(call.input), call.input.limit),
+  ),
+  route(
+    {
+      ...readSpec,
+      path: '/v1/mail/ids',
+      summary: 'Lists the IDs of queued mail, in parts',
+      input: z.object({ ...filterShape, cursor: cursorSchema }),
+    },
+    async (call): Promise<IdPage> => {
+      const scan = new QueueScan(IDS_PER_REQUEST_MAX, call.input.cursor);
+      const ids = await (await call.services.mail.read(call)).ids(filterOf(call.input), scan);
+      return { ids, ...scan.continuation };
+    },
   ),
   route(
     {
@@ -102,28 +114,26 @@ function changeRoute(action: MailChange): Route {
       path: `${QUEUE_PATH}/${action}`,
       permission: 'evalsha',
       summary: SUMMARIES[action],
+      bodyMax: IDS_BODY_MAX,
       audit: ({ ids, ...filter }) => actionText(`${action} mail`, filter, ids),
       input: z.object({
         ...filterShape,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
         unreported: z.literal(true).optional().describe(filterFields.unreported.description!),
-        ids: z.array(z.string()).min(1).max(1000).optional(),
-        all: z
-          .boolean()
-          .default(false)
-          .describe('Selects all eligible messages, instead of ids or a filter'),
+        ids: idListSchema.describe('With a filter or all, only those that also match it'),
+        all: z.boolean().default(false).describe('Selects all eligible messages'),
       }),
     },
     async (call) => {
       const { ids, all } = call.input;
       const wanted = bulkFilterOf(call.input, all);
       const { mail } = call.services;
-      if (ids !== undefined && wanted === null)
-        return changeMessages(mail.change(call), action, ids);
-      if (ids === undefined && wanted !== null) {
-        return { changed: await mail.change(call).changeAll(action, wanted) };
+      if (wanted !== null) {
+        const filter = ids === undefined ? wanted : { ...wanted, ids };
+        return { changed: await mail.change(call).changeAll(action, filter) };
       }
-      throw new HttpError(400, 'expected either ids or a filter (from, to, state, older or all)');
+      if (ids !== undefined) return changeMessages(mail.change(call), action, ids);
+      throw new HttpError(400, 'expected ids or a filter (from, to, state, older or all)');
     },
   );
 }

@@ -4,9 +4,11 @@ import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
 import type { JobInfo, JobQueue, QueueStats } from '../../client/jobs/jobs.js';
 import { moveJobs } from '../../client/jobs/move.js';
+import type { JobState } from '../../client/jobs/queue-view.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
-import type { ApiJob, ApiJobBrief, Queue, QueueList, Worker } from '../api-types.js';
+import type { ApiJob, ApiJobBrief, IdPage, Queue, QueueList, Worker } from '../api-types.js';
+import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';
 import { jobsResponse, jobText } from '../job-text.js';
 import { type Call, type Route, route } from '../route.js';
 
@@ -20,6 +22,7 @@ const pagingFields = {
 const jobStateSchema = z.enum(['ready', 'delayed', 'held', 'leased', 'dead']);
 const booleanParam = z.enum(['true', 'false']).default('false');
 const LISTED_QUEUES_MAX = 1000;
+const IDS_PER_READ = 1000;
 
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 const writeSpec = { method: 'POST', permission: 'evalsha' } as const;
@@ -43,6 +46,29 @@ function toApiCounts({ leased, dead, ...more }: QueueStats): Omit<Queue, 'name' 
 function listedJobText(job: JobInfo): string {
   const { attempts, enqueuedAt, parts: _, payload: __, payloadText: ___, ...more } = job;
   return jobText({ ...more, max_retries: attempts, enqueued_at: enqueuedAt } satisfies ApiJob, job);
+}
+
+/** Starts at the far end, where workers that take jobs meanwhile do not shift the offsets. */
+async function idsInState({ admin }: JobQueue, place: JobState, offset: number): Promise<IdPage> {
+  const ids: string[] = [];
+  while (ids.length < IDS_PER_REQUEST_MAX) {
+    const range = { offset: offset + ids.length, limit: IDS_PER_READ, newestFirst: true };
+    const page = await admin.ids(place, range);
+    ids.push(...page);
+    if (page.length < IDS_PER_READ) return { ids };
+  }
+  return { ids, next: String(offset + ids.length) };
+}
+
+async function idsInAnyState({ admin }: JobQueue, cursor: string): Promise<IdPage> {
+  const ids: string[] = [];
+  for (let next = cursor; ; ) {
+    const page = await admin.scan(next);
+    ids.push(...page.jobs.map(({ id }) => id));
+    next = page.next;
+    if (next === '0') return { ids };
+    if (ids.length >= IDS_PER_REQUEST_MAX) return { ids, next };
+  }
 }
 
 const readRoutes: readonly Route[] = [
@@ -135,6 +161,24 @@ const readRoutes: readonly Route[] = [
           }),
         ),
       };
+    },
+  ),
+  route(
+    {
+      ...readSpec,
+      path: '/v1/queues/{queue}/ids',
+      summary: 'Lists the IDs of the jobs, in parts',
+      input: z.object({
+        queue: queueSchema,
+        place: jobStateSchema.optional().describe('Only jobs in this state, newest first'),
+        cursor: cursorSchema,
+      }),
+    },
+    (call) => {
+      const { place, cursor = '0' } = call.input;
+      const queue = readableQueue(call);
+      if (place === undefined) return idsInAnyState(queue, cursor);
+      return idsInState(queue, place, Number(cursor));
     },
   ),
   route(
@@ -290,23 +334,41 @@ const writeRoutes: readonly Route[] = [
   ),
 ];
 
-/** Selects jobs by ID or by state. */
+/** Selects jobs by ID, by state, or by both. */
 const selection = z.object({
   queue: queueSchema,
-  job_ids: jobIdsSchema.describe('Selects jobs by ID, instead of place'),
-  place: jobStateSchema.optional().describe('Selects all jobs in this state'),
+  job_ids: idListSchema.describe('Selects jobs by ID'),
+  place: jobStateSchema
+    .optional()
+    .describe('Selects the jobs in this state; with job_ids, only among those'),
 });
 
 type Change = (ids: readonly string[]) => Promise<readonly boolean[]>;
 
 async function changeJobs(call: Call<z.output<typeof selection>>, change: Change): Promise<object> {
   const { job_ids: named, place: from } = call.input;
-  if ((named === undefined) === (from === undefined)) {
-    throw new HttpError(400, 'expected either job_ids or place');
+  const queue = writableQueue(call);
+  if (named === undefined) {
+    if (from === undefined) throw new HttpError(400, 'expected job_ids or place');
+    return { count: await queue.admin.eachIn(from, change) };
   }
-  if (from !== undefined) return { count: await writableQueue(call).admin.eachIn(from, change) };
-  const done = await change(named!);
-  return { count: countChanged(done), unchanged: named!.filter((_, at) => done[at] !== true) };
+  const chosen = from === undefined ? named : await stillIn(queue, from, named);
+  const done = await change(chosen);
+  const changed = new Set(chosen.filter((_, at) => done[at]));
+  return { count: countChanged(done), unchanged: named.filter((id) => !changed.has(id)) };
+}
+
+async function stillIn(
+  { admin }: JobQueue,
+  state: JobState,
+  ids: readonly string[],
+): Promise<string[]> {
+  const found: string[] = [];
+  for (let at = 0; at < ids.length; at += IDS_PER_READ) {
+    const jobs = await admin.outlines(ids.slice(at, at + IDS_PER_READ));
+    found.push(...jobs.filter(({ place }) => place === state).map(({ id }) => id));
+  }
+  return found;
 }
 
 const JOB_CHANGES = {
@@ -323,6 +385,7 @@ const bulkJobRoutes: readonly Route[] = [
         ...writeSpec,
         path: `/v1/queues/{queue}/${word}`,
         summary,
+        bodyMax: IDS_BODY_MAX,
         input: selection,
         audit: ({ queue, place: state, job_ids: ids }) =>
           actionText(`${word} jobs ${queue}`, { state }, ids),
@@ -337,6 +400,7 @@ const bulkJobRoutes: readonly Route[] = [
       summary: 'Moves unleased jobs to another queue, where they start over',
       audit: ({ queue, to, place: state, job_ids: ids }) =>
         actionText(`move jobs ${queue}`, { to, state }, ids),
+      bodyMax: IDS_BODY_MAX,
       input: selection.extend({ to: z.string().describe('Name of the target queue') }),
     },
     (call) => {

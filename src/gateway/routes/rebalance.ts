@@ -67,17 +67,13 @@ export const rebalanceRoutes: readonly Route[] = [
       path: PATH,
       summary: 'Starts or previews a rebalance; `drain` also marks a shard for removal',
       success: 202,
-      // Strict, because a misspelt `preview` would start a rebalance.
-      input: z.strictObject({
+      input: z.object({
         drain: shardSchema.optional(),
         preview: z.boolean().default(false).describe('Returns the plan and changes nothing'),
       }),
     },
     async (call) => {
       const { drain, preview } = call.input;
-      if (call.request.query.size > 0) {
-        throw new HttpError(400, 'send the options as JSON in the body, not in the query');
-      }
       if (preview) return rebalanceStatus(call.server, drain);
       const action = drain === undefined ? ['START'] : ['DRAIN', drain];
       return json(202, await runAction(call, ...action));

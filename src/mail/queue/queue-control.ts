@@ -60,6 +60,8 @@ export interface MailFilter {
   readonly login?: string;
   /** Only kept mail whose bounce has failed, by default in any state. */
   readonly unreported?: boolean;
+  /** Only these messages. */
+  readonly ids?: readonly string[];
 }
 
 /** Upper bounds of the buckets in DomainSummary.ages. */
@@ -84,6 +86,7 @@ const TIMEOUT_MS = 10_000;
 const CHANGES_PER_STEP = 100;
 /** The latest pauses, which include those that are still running. */
 const PAUSES_READ_MAX = 1_000;
+const IDS_PER_PAGE = 500;
 const CONCURRENT_RESENDS = 8;
 const EVENT_OF_CHANGE = { hold: 'held', release: 'released', remove: 'deleted' } as const;
 
@@ -136,6 +139,13 @@ export class QueueControl {
     }
     const messages = await this.#withNextAttempts([...oldestOf(kept, limit).values()]);
     return { total: Math.max(total, messages.length), messages };
+  }
+
+  async ids(filter: MailFilter, scan: QueueScan): Promise<string[]> {
+    const ids: string[] = [];
+    for await (const entries of this.#scanPages(filter, scan))
+      ids.push(...entries.map(({ id }) => id));
+    return ids;
   }
 
   /** Counts messages by state. A message counts once per destination. */
@@ -338,15 +348,27 @@ export class QueueControl {
   async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? (filter.unreported ? MAIL_STATES : PENDING_STATES);
     const now = this.#clock.now();
-    for (let hasMore = true; hasMore; ) {
-      const page = await this.#jobs.admin.scan(scan.cursor);
-      const wanted = page.jobs.filter((job) => states.includes(stateOf(job, now)));
+    for await (const page of this.#jobPages(filter, scan)) {
+      const wanted = page.filter((job) => states.includes(stateOf(job, now)));
       const { jobs, contents } = await this.#withPayloads(wanted);
       const entries = await this.#entriesOf(jobs, contents, now);
       yield entries.filter(
         (entry, at) => matchesFilter(entry, filter, now) && matchesLogin(contents[at], filter),
       );
-      hasMore = scan.advance(page.next, page.jobs.length);
+    }
+  }
+
+  async *#jobPages({ ids }: MailFilter, scan: QueueScan): AsyncGenerator<readonly JobSummary[]> {
+    const { admin } = this.#jobs;
+    if (ids !== undefined) {
+      for (let at = 0; at < ids.length; at += IDS_PER_PAGE)
+        yield await admin.outlines(ids.slice(at, at + IDS_PER_PAGE));
+      return;
+    }
+    for (let hasMore = true; hasMore; ) {
+      const { jobs, next } = await admin.scan(scan.cursor);
+      yield jobs;
+      hasMore = scan.advance(next, jobs.length);
     }
   }
 

@@ -114,19 +114,6 @@ describe('with a password', () => {
     expect(await statusOf(second)).toBe(200);
   });
 
-  it('revokes all tokens of the user on logout at feature level 1', async () => {
-    const { users } = gateway.group.machine;
-    users.level = 1;
-    gateway.user('bob', ...EVERYTHING);
-    const first = await logIn('ann');
-    const second = await logIn('ann');
-    const other = await logIn('bob');
-    expect((await gateway.call('POST', '/api/v1/auth/logout', undefined, first)).status).toBe(200);
-    expect([await statusOf(first), await statusOf(second)]).toEqual([401, 401]);
-    expect(await statusOf(other)).toBe(200);
-    expect(await statusOf(await logIn('ann'))).toBe(200);
-  });
-
   it.each([
     [
       'gets a new password',

@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { AUDIT_LOG_LEVEL } from '../../../src/base/feature-levels.js';
+import { FLOOR_LEVEL } from '../../../src/base/feature-levels.js';
 import { Audit } from '../../../src/gateway/audit.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { readLuaBinary } from '../../../src/platform/lua-binary.js';
@@ -30,16 +30,13 @@ afterEach(async () => {
 /** Resolves when the audit entries of earlier commands have been applied. */
 const barrier = (): Promise<number> => redis.del('absent');
 
-it.each([
-  [AUDIT_LOG_LEVEL - 1, 0],
-  [AUDIT_LOG_LEVEL, 1],
-])('leaves no key after FLUSHALL at feature level %i', async (level, entries) => {
-  node.group.machine.level = level;
-  node.group.machine.audit.setLevel(level, Date.now());
+it('leaves no key after FLUSHALL', async () => {
+  node.group.machine.level = FLOOR_LEVEL;
+  node.group.machine.audit.setLevel(FLOOR_LEVEL, Date.now());
   await redis.flushall();
   await barrier();
   expect(await redis.dbsize()).toBe(0);
-  expect(await audit.list(10, null)).toHaveLength(entries);
+  expect(await audit.list(10, null)).toHaveLength(1);
 });
 
 it('the audit log attributes a script that ran after its timeout to the timed-out client, not the next one', async () => {

@@ -1,4 +1,4 @@
-// JSON handling: exact payloads, character encodings and unknown fields.
+// JSON handling: exact payloads and character encodings.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
@@ -16,15 +16,14 @@ async function send(
   body: string | Buffer,
   type = 'application/json',
   method = 'POST',
-): Promise<{ status: number; text: string; ignored: string | null }> {
+): Promise<{ status: number; text: string }> {
   const headers = { 'content-type': type };
   const response = await fetch(gateway.url + path, {
     method,
     headers,
     body: new Uint8Array(Buffer.from(body)),
   });
-  const ignored = response.headers.get('helios-ignored');
-  return { status: response.status, text: await response.text(), ignored };
+  return { status: response.status, text: await response.text() };
 }
 
 const read = async (path: string): Promise<string> => (await fetch(gateway.url + path)).text();
@@ -51,7 +50,7 @@ describe('a payload', () => {
     const at = '/v1/queues/exact';
     const job = `{"priority":1,"payl\\u006fad": ${payload} ,"headers":{"headers":",{\\"headers\\":{"}}`;
     expect((await send(`${at}/enqueue`, job)).status).toBe(200);
-    const batch = `{"payload":0,"jobs":[{"payload":1}, ${job} ]}`;
+    const batch = `{"jobs":[{"payload":1}, ${job} ]}`;
     expect((await send(`${at}/enqueue_batch`, batch)).status).toBe(200);
     expect(await read(`${at}/jobs`)).toContain(`"payload":${payload}}`);
     const { text } = await send(`${at}/lease`, '{"max_jobs":3}');
@@ -135,37 +134,5 @@ describe('a body', () => {
   ])('is refused if decoding would lose data: %s %s', async (body, type, status, message) => {
     const answer = await send('/api/v1/kv/zoe', body, type, 'PUT');
     expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(message)]);
-  });
-});
-
-describe('an unknown field', () => {
-  it('is ignored and listed in a response header, with a suggestion', async () => {
-    const job = { payload: 1, priorty: 9, headers: { any: 'x' }, other: { tll: 1 } };
-    const one = await send('/v1/queues/typo/enqueue', JSON.stringify(job));
-    expect(one).toMatchObject({
-      status: 200,
-      ignored: 'priorty (did you mean "priority"?), other',
-    });
-    const two = await send(
-      '/v1/queues/typo/enqueue_batch',
-      JSON.stringify({ jobs: [{ payload: 1 }, job] }),
-    );
-    expect(two.ignored).toBe('jobs[1].priorty (did you mean "priority"?), jobs[1].other');
-    const kv = await send(
-      '/api/v1/kv/a?ttl=5',
-      '{"value":"x","tll":5,"é\\r\\n":1}',
-      undefined,
-      'PUT',
-    );
-    expect(kv.ignored).toBe('ttl (not in the body), tll (did you mean "ttl"?), ???');
-    expect((await send('/v1/queues/typo/enqueue', '{"payload":{"priorty":1}}')).ignored).toBeNull();
-  });
-
-  it('is listed in the error for a missing required field', async () => {
-    const { status, text } = await send('/v1/queues/typo/enqueue', '{"paylod":1}');
-    expect(status).toBe(400);
-    expect(text).toContain(
-      'payload: is missing; unknown fields: paylod (did you mean \\"payload\\"?)',
-    );
   });
 });

@@ -141,6 +141,8 @@ describe('/openapi.json', () => {
       requestBody: {
         content: { 'application/json': { schema: { properties: { ttl: { type: 'integer' } } } } },
       },
+    });
+    expect(paths['/api/v1/kv/{key}']?.get).toMatchObject({
       responses: { 200: { headers: { 'helios-ignored': { schema: { type: 'string' } } } } },
     });
   });
