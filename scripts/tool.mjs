@@ -58,7 +58,10 @@ const SECTIONS = {
     [
       'dashboard',
       'uses the dashboard while nodes fail',
-      tests('HELIOS_TEST_DASHBOARD=all', 'dashboard-faults --reporter=verbose'),
+      tests(
+        'HELIOS_TEST_DASHBOARD=all',
+        'dashboard-faults dashboard-confirmations --reporter=verbose',
+      ),
     ],
     [
       'fuzz-disk',

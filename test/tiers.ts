@@ -103,6 +103,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'sim/scenarios/': ['quick'],
 
   'e2e/dashboard.': ['long', 'first'],
+  'e2e/dashboard-confirmations.': ['long', 'first'],
   'e2e/dashboard-tasks.': ['long', 'first'],
   'e2e/disk-backlog.': ['long'],
   'e2e/doctor-failures.': ['long'],

@@ -20,7 +20,6 @@ export const ACTIONS = {
   addJob: 'POST v1/queues/{queue}/enqueue',
   leaseJobs: 'POST v1/queues/{queue}/lease',
   endJob: 'POST v1/ack',
-  retryJobs: 'POST v1/queues/{queue}/dlq/replay',
   runJobs: 'POST v1/queues/{queue}/run',
   holdJobs: 'POST v1/queues/{queue}/hold',
   releaseJobs: 'POST v1/queues/{queue}/release',

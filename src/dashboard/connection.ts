@@ -27,6 +27,8 @@ class ApiConnection {
   /** Base URLs with a trailing slash, starting with the current node. */
   #nodeUrls = [new URL('.', location.href).href];
   readonly #pageOriginUrl = this.#nodeUrls[0]!;
+  /** The reads that wait for a response, with the node that each has asked. */
+  readonly #pendingReads = new Map<AbortController, string>();
 
   /** Updates the list of failover targets. */
   know(urls: readonly string[]): void {
@@ -51,14 +53,19 @@ class ApiConnection {
   async #getWithFailover(path: string, msMax: number): Promise<Response> {
     let failure: unknown;
     for (const node of this.#nodeUrls) {
+      const read = new AbortController();
+      this.#pendingReads.set(read, node);
       try {
-        const answer = await this.#request(node, { path }, AbortSignal.timeout(msMax));
+        const signal = AbortSignal.any([read.signal, AbortSignal.timeout(msMax)]);
+        const answer = await this.#request(node, { path }, signal);
         this.#preferNode(node);
         return answer;
       } catch (error) {
         // Fail over on 503, which a node returns while it is starting.
         if (error instanceof ApiError && error.status !== HTTP_UNAVAILABLE) throw error;
         failure ??= error;
+      } finally {
+        this.#pendingReads.delete(read);
       }
     }
     throw failure;
@@ -118,8 +125,12 @@ class ApiConnection {
     }
   }
 
+  /** Reads that still wait for the previous node fail over too, however long their timeout is. */
   #preferNode(node: string): void {
-    if (node !== this.#nodeUrls[0]) this.#nodeUrls = [...new Set([node, ...this.#nodeUrls])];
+    const [previous] = this.#nodeUrls;
+    if (node === previous) return;
+    this.#nodeUrls = [...new Set([node, ...this.#nodeUrls])];
+    for (const [read, asked] of this.#pendingReads) if (asked === previous) read.abort();
   }
 
   async #request(

@@ -350,7 +350,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByRole('button', { name: 'Next' }).click();
     await page.getByRole('button', { name: /^Waiting (1,000|\d{3})$/ }).waitFor();
     await page.getByRole('button', { name: 'Delete all' }).click();
-    await page.getByRole('heading', { name: 'Delete every message to bulk.test' }).waitFor();
+    await page.getByRole('heading', { name: 'Delete 6,000 messages to bulk.test' }).waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
     await navigate(page, 'Destinations');
     await page.getByText('Partial result: each page counts').waitFor();

@@ -48,7 +48,7 @@ interface LoadedProps<Data> {
 }
 
 /** Renders its children once the data has arrived, and reports errors. */
-export function Loaded<Data>({ from: { data, error }, children }: LoadedProps<Data>) {
+export function Loaded<Data>({ from: { data, error, isStale }, children }: LoadedProps<Data>) {
   if (hasStatus(error, 403))
     return (
       <Empty icon="lock" title="Access denied">
@@ -63,10 +63,10 @@ export function Loaded<Data>({ from: { data, error }, children }: LoadedProps<Da
     );
   return (
     <>
-      {error && (
-        <p class="problem" role="status">
-          {data !== undefined && 'Not up to date: '}
-          {error.message}
+      {(error || isStale) && (
+        <p class={isStale ? 'problem stale-note' : 'problem'} role="status">
+          {isStale && 'Not up to date: '}
+          {error?.message ?? 'waiting for an answer.'}
         </p>
       )}
       {data !== undefined && children(data)}

@@ -15,9 +15,20 @@ interface ButtonProps {
   readonly children: ComponentChildren;
 }
 
+/** Ignores further clicks until `onClick` has finished, which may take long to open its dialog. */
 export function Button({ onClick, disabled, about, children }: ButtonProps) {
+  const isBusy = useRef(false);
+  const click = async (): Promise<void> => {
+    if (isBusy.current) return;
+    isBusy.current = true;
+    try {
+      await onClick();
+    } finally {
+      isBusy.current = false;
+    }
+  };
   return (
-    <button type="button" disabled={disabled} aria-description={about} onClick={() => onClick()}>
+    <button type="button" disabled={disabled} aria-description={about} onClick={click}>
       {children}
     </button>
   );

@@ -3,6 +3,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { type BulkChangeResult, changeInBatches, countOrReport } from '../counted.js';
 import { count, pluralize } from '../format.js';
 import { setParams, useUrl } from '../shell/navigation.js';
 import { notify } from '../shell/notification.js';
@@ -16,16 +17,16 @@ import { Table, type TableColumn } from './table.js';
 /** A search filter, such as `{ to: 'example.net' }`. */
 export type SearchFilter = Readonly<Record<string, string>>;
 
-/** The items that an action applies to. `total` is null if their number is unknown. */
-export type ActionTarget =
-  | { readonly ids: readonly string[] }
-  | { readonly state: string; readonly filter: SearchFilter; readonly total: number | null };
-
-export interface BulkChangeResult {
-  readonly changed: number;
-  /** Ids of the selected items that were not changed. */
-  readonly unchanged?: readonly string[];
+/** The tab and the search that an item must still match when the action reaches it. */
+export interface ListedTab {
+  readonly state: string;
+  readonly filter: SearchFilter;
 }
+
+/** Selected items, or a tab, whose items are counted before the confirmation. */
+type ActionTarget =
+  | { readonly ids: readonly string[] }
+  | { readonly tab: ListedTab; readonly listIds: () => Promise<readonly string[]> };
 
 export interface Action {
   /** The button label, such as `Retry`. */
@@ -38,7 +39,8 @@ export interface Action {
   readonly done: string;
   readonly fields?: () => Promise<readonly Field[]>;
   readonly run: (
-    chosen: ActionTarget,
+    ids: readonly string[],
+    tab: ListedTab | null,
     values: Readonly<Record<string, string>>,
   ) => Promise<BulkChangeResult>;
 }
@@ -54,8 +56,8 @@ interface WorkListProps<Item> extends ActionsProps {
   readonly id: string;
   readonly tabs: Choices;
   readonly counts: Readonly<Record<string, number>>;
-  /** True if more items may match than `counts` says. */
-  readonly isCountPartial?: boolean;
+  /** Lists the IDs of all items that match the tab and the filter. */
+  readonly listIds: () => Promise<readonly string[]>;
   readonly items: Polled<readonly Item[]>;
   readonly filter?: SearchFilter;
   readonly columns: readonly TableColumn<Item>[];
@@ -80,7 +82,9 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
   const [checked, setChecked] = useState<readonly string[]>([]);
   const ids = checked.filter((key) => items.data?.some((item) => item.id === key));
   const total = counts[state] ?? 0;
-  const wholeTab = { state, filter, total: props.isCountPartial ? null : total };
+  const wholeTab = { tab: { state, filter }, listIds: props.listIds };
+  // A selection whose rows have left the list must not turn into the whole tab.
+  const hasSelection = checked.length > 0;
   const switchTab = (next: string): void => {
     setChecked([]);
     setParams({ state: next, limit: '' });
@@ -89,13 +93,13 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
     <div id={id} class="stack">
       <div class="toolbar">
         <Tabs choices={tabs} value={state} counts={counts} onChange={switchTab} />
-        {total > 0 && (
+        {(total > 0 || hasSelection) && (
           <ActionButtons
             noun={props.noun}
             actions={props.actions}
             state={state}
-            target={ids.length > 0 ? { ids } : wholeTab}
-            suffix={ids.length > 0 ? count(ids.length) : 'all'}
+            target={hasSelection ? { ids } : wholeTab}
+            suffix={hasSelection ? count(ids.length) : 'all'}
             onDone={() => setChecked([])}
           />
         )}
@@ -112,6 +116,12 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
           />
         )}
       </Loaded>
+      {hasSelection && ids.length === 0 && (
+        <div class="toolbar">
+          <span class="quiet">The selected rows have left this list.</span>
+          <Button onClick={() => setChecked([])}>Clear the selection</Button>
+        </div>
+      )}
       {limit < Math.min(total, SHOWN_MAX) && (
         <div class="toolbar">
           <Button onClick={() => setParams({ limit: String(limit * LIMIT_FACTOR) })}>
@@ -130,20 +140,22 @@ export function ActionButtons(
   const { noun, actions, state, target, suffix, onDone } = props;
   if (!useSession().mayWrite) return null;
   const start = async ({ verb, text, fields, run, done }: Action): Promise<void> => {
-    const subject =
-      'ids' in target
-        ? [pluralize(target.ids.length, noun)]
-        : [
-            target.total === null ? `every ${noun}` : pluralize(target.total, noun),
-            ...Object.entries(target.filter).flat(),
-          ];
+    const tab = 'tab' in target ? target.tab : null;
+    const ids = 'ids' in target ? target.ids : await countOrReport(target.listIds());
+    if (ids === null) return;
+    if (ids.length === 0) return notify(`No ${noun} is left in this list.`);
     const isDone = await confirmAction({
-      title: [verb, ...subject].join(' '),
+      title: [verb, pluralize(ids.length, noun), ...Object.entries(tab?.filter ?? {}).flat()].join(
+        ' ',
+      ),
       text,
       verb,
       isDestructive: verb === 'Delete',
       fields: (await fields?.()) ?? [],
-      run: async (values) => notify(resultText(await run(target, values), noun, done)),
+      async run(values) {
+        const result = await changeInBatches(ids, (batch) => run(batch, tab, values));
+        notify(resultText(result, noun, done));
+      },
     });
     if (isDone) onDone?.();
   };
@@ -152,7 +164,11 @@ export function ActionButtons(
       {actions
         .filter(({ states }) => states.includes(state))
         .map((action) => (
-          <Button key={action.verb} onClick={() => start(action)}>
+          <Button
+            key={action.verb}
+            disabled={'ids' in target && target.ids.length === 0}
+            onClick={() => start(action)}
+          >
             {action.verb} {suffix}
           </Button>
         ))}

@@ -4,8 +4,7 @@ import type { ApiJobState } from '../../gateway/api-types.js';
 import type { ActionName } from '../actions.js';
 import type { Field } from '../components/dialog.js';
 import type { Action } from '../components/work-list.js';
-import { api } from '../connection.js';
-import { listQueues, RETRY_TEXT } from './queue-actions.js';
+import { changeJobs, listQueues, RETRY_TEXT } from './queue-actions.js';
 
 const SUGGESTED_QUEUES = 20;
 
@@ -18,12 +17,8 @@ export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
 ];
 
 function change(queue: string, name: ActionName): Action['run'] {
-  return async (chosen, values) => {
-    const jobs = 'ids' in chosen ? { job_ids: chosen.ids } : { place: chosen.state };
-    const input = { queue, ...jobs, ...values };
-    const result = await api.change<{ count: number; unchanged?: string[] }>(name, input);
-    return { changed: result.count, unchanged: result.unchanged ?? [] };
-  };
+  return (ids, tab, values) =>
+    changeJobs(name, { queue, job_ids: ids, place: tab?.state, ...values });
 }
 
 async function moveFields(): Promise<Field[]> {
@@ -74,7 +69,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Delete',
       states: STATE_TABS.map(([state]) => state),
       run: change(queue, 'deleteJobs'),
-      text: 'They are deleted permanently. Running jobs are not interrupted.',
+      text: 'They are deleted permanently, with the child jobs that only they need. Running jobs are not interrupted.',
       done: 'deleted',
     },
   ];

@@ -1,8 +1,10 @@
 // Actions on whole job queues.
 
-import type { ApiJob, Queue, QueueList } from '../../gateway/api-types.js';
+import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-types.js';
+import type { ActionName } from '../actions.js';
 import { confirmAction } from '../components/dialog.js';
-import { api } from '../connection.js';
+import { api, hasStatus } from '../connection.js';
+import { type BulkChangeResult, changeInBatches, countOrReport, listIds } from '../counted.js';
 import { pluralize } from '../format.js';
 import { RawPayload } from '../payload.js';
 import { notify } from '../shell/notification.js';
@@ -24,28 +26,63 @@ export async function listQueues(limit: number): Promise<readonly Queue[]> {
   return (await api.get<QueueList>(`v1/queues/?stats=true&limit=${limit}`, LIST_TIMEOUT_MS)).queues;
 }
 
-export async function retryDeadJobs({ name, dlq }: Queue): Promise<boolean> {
+/** Without `place`, lists the jobs of all states. */
+export function listJobIds(queue: string, place?: ApiJobState): Promise<string[]> {
+  return listIds(`${queuePath(queue)}/ids`, { place });
+}
+
+export async function changeJobs(
+  name: ActionName,
+  input: Readonly<Record<string, unknown>>,
+): Promise<BulkChangeResult> {
+  const { count, unchanged } = await api.change<{ count: number; unchanged: string[] }>(
+    name,
+    input,
+  );
+  return { changed: count, unchanged };
+}
+
+function retryJobs(queue: string, ids: readonly string[]): Promise<BulkChangeResult> {
+  return changeInBatches(ids, (batch) =>
+    changeJobs('runJobs', { queue, job_ids: batch, place: 'dead' }),
+  );
+}
+
+export async function retryDeadJobs({ name }: Queue): Promise<boolean> {
+  const ids = await countOrReport(listJobIds(name, 'dead'));
+  if (ids === null) return false;
   const path = `${queuePath(name)}/jobs?place=dead&brief=true&newest=true&limit=1`;
   const latest = await api.get<{ jobs: readonly ApiJob[] }>(path).catch(() => null);
   const reason = latest?.jobs[0]?.reason;
   return confirmAction({
-    title: `Retry ${pluralize(dlq, 'dead job')} of ${name}`,
+    title: `Retry ${pluralize(ids.length, 'dead job')} of ${name}`,
     text: reason ? `The last one failed with "${reason}". ${RETRY_TEXT}` : RETRY_TEXT,
     verb: 'Retry',
-    run: () => api.change('retryJobs', { queue: name }),
+    run: () => retryJobs(name, ids),
     done: `The dead jobs of ${name} run again.`,
   });
 }
 
-export function retryAllQueues({ queues, jobs }: QueueList['failed']): Promise<boolean> {
+/** The IDs of the dead jobs, by queue. */
+async function listAllDeadJobs(): Promise<Map<string, string[]>> {
+  const dead = new Map<string, string[]>();
+  for (const { name, dlq } of await listQueues(RETRY_QUEUES_MAX)) {
+    if (dlq > 0) dead.set(name, await listJobIds(name, 'dead'));
+  }
+  return dead;
+}
+
+export async function retryAllQueues(): Promise<boolean> {
+  const dead = await countOrReport(listAllDeadJobs());
+  if (dead === null) return false;
+  const queues = dead.size;
+  const jobs = [...dead.values()].reduce((sum, ids) => sum + ids.length, 0);
   return confirmAction({
     title: `Retry ${pluralize(jobs, 'dead job')} of ${pluralize(queues, 'queue')}`,
     text: RETRY_TEXT,
     verb: 'Retry',
     run: async () => {
-      for (const { name, dlq } of await listQueues(RETRY_QUEUES_MAX)) {
-        if (dlq > 0) await api.change('retryJobs', { queue: name });
-      }
+      for (const [name, ids] of dead) await retryJobs(name, ids);
     },
     done: `The dead jobs of ${pluralize(queues, 'queue')} run again.`,
   });
@@ -64,18 +101,29 @@ export function togglePause({ name, paused }: Queue): Promise<boolean> {
   });
 }
 
-export function deleteQueue(queue: Queue): Promise<boolean> {
-  const { name, problem, ready, delayed, held, inflight, dlq } = queue;
-  const jobs = pluralize(ready + delayed + held + inflight + dlq, 'job');
+async function deleteWithJobs(queue: string, ids: readonly string[]): Promise<void> {
+  await changeInBatches(ids, (batch) => changeJobs('deleteJobs', { queue, job_ids: batch }));
+  await api.change('deleteQueue', { queue, only_empty: 'true' }).catch((error: unknown) => {
+    if (!hasStatus(error, 409)) throw error;
+    throw new Error(
+      'The counted jobs were deleted. The queue stays, because it has other jobs now.',
+    );
+  });
+}
+
+export async function deleteQueue({ name, problem }: Queue): Promise<boolean> {
+  const isUsable = problem === undefined;
+  const ids = isUsable ? await countOrReport(listJobIds(name)) : [];
+  if (ids === null) return false;
+  const jobs = pluralize(ids.length, 'job');
   return confirmAction({
     title: `Delete ${name}`,
-    text:
-      problem === undefined
-        ? `This deletes ${jobs} permanently. Adding a job recreates the queue.`
-        : 'This is not a usable job queue. Keys written by other programs are kept.',
+    text: isUsable
+      ? `This deletes ${jobs} permanently. Adding a job recreates the queue.`
+      : 'This is not a usable job queue. Keys written by other programs are kept.',
     verb: 'Delete queue',
     isDestructive: true,
-    run: () => api.change('deleteQueue', { queue: name }),
+    run: () => (isUsable ? deleteWithJobs(name, ids) : api.change('deleteQueue', { queue: name })),
     done: `${name} was deleted.`,
   });
 }

@@ -23,7 +23,7 @@ import { useApi, usePoll } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { linkTo, withQuery } from '../shell/url.js';
 import { jobActions, STATE_TABS } from './job-actions.js';
-import { addJob, deleteQueue, queuePath, togglePause } from './queue-actions.js';
+import { addJob, deleteQueue, listJobIds, queuePath, togglePause } from './queue-actions.js';
 
 const WORKERS_SHOWN = 5;
 const SCHEDULES_SHOWN = 5;
@@ -132,6 +132,7 @@ function JobList({ queue, workers }: QueueProps) {
       columns={columns}
       items={{ ...list, data: list.data?.jobs }}
       actions={jobActions(queue.name)}
+      listIds={() => listJobIds(queue.name, state)}
       link={({ id }) => linkWith({ job: id })}
       empty={<Empty icon="jobs" title={`No job is ${state}.`} />}
     />

@@ -109,7 +109,7 @@ export function Queues() {
         <SearchInput name="find" label="Find a queue" />
       </SearchForm>
       {mayWrite && failed && failed.queues > 1 && (
-        <Button onClick={() => retryAllQueues(failed)}>Retry all dead jobs</Button>
+        <Button onClick={retryAllQueues}>Retry all dead jobs</Button>
       )}
       {mayWrite && <Button onClick={runTestJob}>Send a test job</Button>}
     </>

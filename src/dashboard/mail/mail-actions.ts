@@ -16,12 +16,12 @@ export function messagePath(id: string): string {
 }
 
 function change(name: ActionName): Action['run'] {
-  return (chosen) => {
-    if ('ids' in chosen) return api.change(name, chosen);
-    const { state, filter } = chosen;
+  return (ids, tab) => {
+    if (tab === null) return api.change(name, { ids });
+    const { state, filter } = tab;
     // The Waiting tab spans several states. The server picks those that the action applies to.
     const all = state === WAITING_STATES ? { all: true } : { state: [state] };
-    return api.change(name, { ...all, ...filter });
+    return api.change(name, { ids, ...all, ...filter });
   };
 }
 

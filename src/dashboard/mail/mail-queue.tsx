@@ -14,6 +14,7 @@ import { Pager, usePages } from '../components/pager.js';
 import type { TableColumn } from '../components/table.js';
 import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
 import { ActionButtons, useLimit, WorkList } from '../components/work-list.js';
+import { listIds } from '../counted.js';
 import { age, bytes, count, pluralize, relativeTime, shortList } from '../format.js';
 import { linkWith, setParams, useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
@@ -125,7 +126,7 @@ export function MailQueue() {
         tabs={TABS}
         state={state}
         counts={counts ?? {}}
-        isCountPartial={isPartialSearch}
+        listIds={() => listIds('v1/mail/ids', { state, ...filter })}
         filter={filter}
         items={{ ...polled, data: page?.messages }}
         columns={columns}

@@ -76,10 +76,10 @@ export function App({ views }: { views: readonly DashboardView[] }) {
   return (
     <>
       <Sidebar views={views} current={view} user={user} />
-      <main>
+      <main class={overview.isStale ? 'stale' : undefined}>
         <div class="page-head">
           <Heading title={view.title} />
-          <StatusLine overview={overview.data} diagnosis={diagnosis} error={error} />
+          <StatusLine overview={overview} diagnosis={diagnosis} error={error} />
         </div>
         <UrlContext.Provider value={url}>
           <SessionContext.Provider value={{ isAdmin, mayWrite, overview, diagnosis, events }}>
@@ -159,11 +159,11 @@ function resultOf({ data, error }: Polled<ClusterDiagnosis>): ClusterDiagnosis |
 }
 
 function StatusLine({
-  overview,
+  overview: { data: overview, isStale },
   diagnosis,
   error,
 }: {
-  overview: Overview | undefined;
+  overview: Polled<Overview>;
   diagnosis: Polled<ClusterDiagnosis>;
   error: Error | undefined;
 }) {
@@ -173,7 +173,9 @@ function StatusLine({
   const known = overview
     ? withFindings(summaryOf(overview), resultOf(diagnosis))
     : { tone: '', text: 'Connecting to the cluster.' };
-  const { tone, text } = error ? { tone: 'bad', text: `${why}. Trying again.` } : known;
+  const isOld = isStale || (diagnosis.isStale && known.tone === 'good');
+  const current = isOld ? { tone: 'odd', text: `Not up to date: ${known.text}` } : known;
+  const { tone, text } = error ? { tone: 'bad', text: `${why}. Trying again.` } : current;
   return (
     <p id="summary" role="status" class={tone}>
       {shard && `Shard ${shortId(shard.id)}: `}

@@ -4,6 +4,8 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { api, hasStatus } from '../connection.js';
 
 const INTERVAL_MS = 1000;
+/** A refresh that takes longer marks the data as stale. With the pause before it, that is under 5 s. */
+const OVERDUE_MS = 2500;
 const ERROR_RETRY_MS = 2000;
 const DENIED_RETRY_MS = 30_000;
 
@@ -11,7 +13,16 @@ export interface Polled<Data> {
   /** Undefined while loading. It survives a failed refresh, unless access was denied. */
   readonly data: Data | undefined;
   readonly error: Error | undefined;
+  /** True if the data is old, because its refresh has failed or is overdue. */
+  readonly isStale: boolean;
   readonly reload: () => void;
+}
+
+interface PollResult<Data> {
+  readonly scope?: string | null;
+  readonly data?: Data;
+  readonly error?: Error;
+  readonly isOverdue?: boolean;
 }
 
 interface PollOptions {
@@ -73,11 +84,14 @@ export function usePoll<Data>(
   options: PollOptions = {},
 ): Polled<Data> {
   const { everyMs = INTERVAL_MS, scope = key } = options;
-  const [result, setResult] = useState<{ scope?: string | null; data?: Data; error?: Error }>({});
+  const [result, setResult] = useState<PollResult<Data>>({});
   const current = useRef<Poller | null>(null);
   useLayoutEffect(() => {
     if (key === null) return;
     const poller = new Poller(async () => {
+      const watchdog = setTimeout(() => {
+        if (activePollers.has(poller)) setResult((before) => ({ ...before, isOverdue: true }));
+      }, OVERDUE_MS);
       try {
         const data = await load();
         if (activePollers.has(poller)) setResult({ scope, data });
@@ -89,6 +103,8 @@ export function usePoll<Data>(
           return { ...(keepsData ? before : {}), scope, error: error as Error };
         });
         return retryDelay(error);
+      } finally {
+        clearTimeout(watchdog);
       }
     });
     current.current = poller;
@@ -96,8 +112,9 @@ export function usePoll<Data>(
     poller.reload();
     return () => void activePollers.delete(poller);
   }, [key, everyMs]);
-  const { data, error } = result.scope === scope ? result : {};
-  return { data, error, reload: () => current.current?.reload() };
+  const { data, error, isOverdue = false } = result.scope === scope ? result : {};
+  const isStale = data !== undefined && (isOverdue || error !== undefined);
+  return { data, error, isStale, reload: () => current.current?.reload() };
 }
 
 /** Polls a GET route. After `timeoutMs`, the request fails over to another node. */

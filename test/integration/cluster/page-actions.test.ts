@@ -284,8 +284,7 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
       return `${job!.id} ${job!.lease_id}`;
     },
   ),
-  retryJobs: { ...changeJob('replay', deadJob) },
-  runJobs: changeJob('run', () => addJob({ delay_ms: 3_600_000 })),
+  runJobs: changeJob('run', deadJob),
   holdJobs: changeJob('hold', addJob),
   releaseJobs: changeJob('release', heldJob),
   moveJobs: {

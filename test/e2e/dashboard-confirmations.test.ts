@@ -1,0 +1,190 @@
+// In a real browser: a confirmation covers only what it has counted, and stale data looks stale.
+
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import type { Browser, Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { JobQueue } from '../../src/client/jobs/queue.js';
+import { RedisJobStore } from '../../src/client/jobs/store.js';
+import { HAS_BROWSER, openBrowser, openPage } from '../harness/browser.js';
+import { Cluster } from '../harness/cluster.js';
+import { type Daemon, startAlone } from '../harness/daemon.js';
+import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
+import { freePorts } from '../harness/ports.js';
+import { temporaryDirectory } from '../harness/temporary-directory.js';
+import { removeStore } from './smtp/store.js';
+
+/** Needs several pages to count, and several requests to change. The drill uses a real backlog. */
+const MANY = process.env.HELIOS_TEST_DASHBOARD === 'all' ? 300_000 : 10_500;
+const TIMEOUT_MS = 300_000;
+
+let browser: Browser;
+let store: Daemon;
+let redis: Redis;
+
+async function open(node: Daemon, fragment: string): Promise<Page> {
+  const { page } = await openPage(browser, `http://127.0.0.1:${httpPort(node)}/#/${fragment}`);
+  page.setDefaultTimeout(TIMEOUT_MS / 3);
+  onTestFinished(() => page.close());
+  return page;
+}
+
+async function add(queue: JobQueue, count: number, job: object = {}): Promise<string[]> {
+  const ids: string[] = [];
+  while (ids.length < count) {
+    const length = Math.min(1000, count - ids.length);
+    const adding = Array.from({ length }, () => queue.enqueue({ payload: 1, ...job }));
+    ids.push(...(await Promise.all(adding)));
+  }
+  return ids;
+}
+
+async function kill(queue: JobQueue, max: number): Promise<void> {
+  for (const job of await queue.lease({ max })) await queue.nack(job, { reason: 'broken' });
+}
+
+const queueNamed = (name: string) => new JobQueue(new RedisJobStore(redis), name);
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+
+/** Opens a confirmation, and returns a function that confirms it. */
+async function ask(page: Page, label: string, title: string): Promise<() => Promise<void>> {
+  await button(page, label).first().click();
+  const dialog = page.getByRole('dialog', { name: title, exact: true });
+  await dialog.waitFor();
+  return () => dialog.locator('[type=submit]').click();
+}
+
+async function idsIn(queue: JobQueue, state: 'ready' | 'dead'): Promise<string[]> {
+  return (await queue.admin.ids(state, { limit: 1000 })).sort();
+}
+
+describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
+  beforeAll(async () => {
+    browser = await openBrowser();
+    store = await startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
+    redis = new Redis(store.port, '127.0.0.1');
+  }, TIMEOUT_MS);
+  afterAll(async () => {
+    redis?.disconnect();
+    await browser?.close();
+    await removeStore(store);
+  });
+  describe('in a confirmation', testConfirmations);
+  describe('with a frozen node', testStaleness);
+});
+
+function testConfirmations(): void {
+  it('deletes the counted jobs, but neither later ones nor those that left the tab', async () => {
+    const queue = queueNamed('backlog');
+    const [held] = await add(queue, MANY);
+    const page = await open(store, 'jobs?queue=backlog&state=ready');
+    const confirm = await ask(page, 'Delete all', `Delete ${MANY.toLocaleString('en-US')} jobs`);
+    const later = await add(queue, 20, { priority: 9 });
+    await queue.admin.hold([held!]);
+    await confirm();
+    await page.getByText(`${(MANY - 1).toLocaleString('en-US')} jobs deleted. One other`).waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual(later.sort());
+    expect((await queue.admin.stats()).held).toBe(1);
+  });
+
+  it('deletes the counted mail, and no later mail', async () => {
+    const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
+    const mailTo = (to: string) => {
+      const facts = { envelope: { from: 'a@b.test', to: [to] }, receivedAt: 1000 };
+      return { payload: { facts, failures: [], body: '' } };
+    };
+    await add(queue, 5, mailTo('ann@bulk.test'));
+    const others = await add(queue, 2, mailTo('bob@other.test'));
+    const page = await open(store, 'mail/queue?find=bulk.test');
+    const confirm = await ask(page, 'Delete all', 'Delete 5 messages to bulk.test');
+    const later = await add(queue, 20, mailTo('ann@bulk.test'));
+    await confirm();
+    await page.getByText('5 messages deleted.').waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual([...others, ...later].sort());
+  });
+
+  it('keeps a queue that has received jobs since they were counted', async () => {
+    const queue = queueNamed('busy');
+    await add(queue, 3);
+    const page = await open(store, 'jobs?queue=busy');
+    const confirm = await ask(page, 'Delete queue', 'Delete busy');
+    await page.getByText('This deletes 3 jobs').waitFor();
+    const later = await add(queue, 2);
+    await confirm();
+    await page.getByText('The queue stays, because it has other jobs now.').waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual(later.sort());
+  });
+
+  it('retries only the dead jobs that it has counted', async () => {
+    const queue = queueNamed('failing');
+    const counted = await add(queue, 2, { attempts: 1 });
+    await kill(queue, 2);
+    const later = await add(queue, 1, { attempts: 1 });
+    const page = await open(store, 'jobs');
+    const confirm = await ask(page, 'Retry dead', 'Retry 2 dead jobs of failing');
+    await kill(queue, 1);
+    await confirm();
+    await page.getByText('The dead jobs of failing run again.').waitFor();
+    expect([await idsIn(queue, 'ready'), await idsIn(queue, 'dead')]).toEqual([
+      counted.sort(),
+      later,
+    ]);
+  });
+
+  it('does not offer the whole list when the selected row leaves it', async () => {
+    const queue = queueNamed('selected');
+    const [id] = await add(queue, 3);
+    const page = await open(store, 'jobs?queue=selected');
+    await page.getByLabel(`Select ${id}`).check();
+    await button(page, 'Delete 1').waitFor();
+    await queue.admin.remove([id!]);
+    await page.getByText('The selected rows have left this list.').waitFor();
+    expect(await button(page, 'Delete 0').isDisabled()).toBe(true);
+    expect(await button(page, 'Delete all').count()).toBe(0);
+    await button(page, 'Clear the selection').click();
+    await button(page, 'Delete all').waitFor();
+  });
+}
+
+function testStaleness(): void {
+  it('marks its figures as stale within five seconds, until they are current again', async () => {
+    const page = await open(store, 'overview');
+    await page.clock.install();
+    await page.reload();
+    await page.locator('.headlines').waitFor();
+    // The page's own clock decides, so a slow machine cannot fail the test.
+    await page.clock.pauseAt(Date.now() + 60_000);
+    await page.locator('.headlines').waitFor();
+    process.kill(store.pid, 'SIGSTOP');
+    try {
+      await page.clock.runFor(5000);
+      await page.locator('.stale-note ~ .headlines').waitFor();
+      await page.locator('main.stale #summary:not(.good)').waitFor();
+    } finally {
+      process.kill(store.pid, 'SIGCONT');
+    }
+    await page.clock.resume();
+    await page.locator('main:not(.stale):not(:has(.stale-note)) .headlines').waitFor();
+  });
+
+  it('gets the diagnosis from another node', async () => {
+    const all = [1, 2, 3];
+    const ports = await freePorts(3);
+    const flags = (node: number): string[] => [`-gateway-listen=127.0.0.1:${ports[node]}`];
+    const cluster = await Cluster.prepare([all, all, all], flags);
+    onTestFinished(() => cluster.stop());
+    await cluster.startAll();
+    await cluster.ready();
+    const [own] = cluster.others(await cluster.leader());
+    const page = await open(own!, 'overview');
+    const tolerance = page.locator('.headlines .good').filter({ hasText: '1 more can fail' });
+    await tolerance.waitFor();
+    process.kill(own!.pid, 'SIGSTOP');
+    try {
+      await tolerance.waitFor({ state: 'detached' });
+    } finally {
+      process.kill(own!.pid, 'SIGCONT');
+    }
+    expect(await page.locator('#answered-by').textContent()).not.toContain(own!.id);
+  });
+}
