@@ -51,6 +51,7 @@ import { limitStaleness } from '../store/server/connection/local-reads.js';
 import { MovedConnection } from '../store/server/connection/moved-connection.js';
 import { PopSettler } from '../store/server/connection/pop-settler.js';
 import { RespServer } from '../store/server/connection/resp-server.js';
+import { UnsentPops } from '../store/server/connection/unsent-pops.js';
 import { MemoryPolicy } from '../store/server/eviction/memory-policy.js';
 import { MemoryWarnings } from '../store/server/eviction/memory-warnings.js';
 import { SHUTDOWN_GATE } from '../store/server/instruments/gates.js';
@@ -134,6 +135,7 @@ export class NodeLifecycle {
   #memoryPolicy: MemoryPolicy | null = null;
   #blockedClients: BlockedClients | null = null;
   #popSettler: PopSettler | null = null;
+  #unsentPops: UnsentPops | null = null;
   #maintenance: MaintenanceNotifications | null = null;
   #handoverHold: HandoverHold | null = null;
   #dismissal: Dismissal | null = null;
@@ -169,6 +171,7 @@ export class NodeLifecycle {
         this.#dismissal?.endTurn();
         this.#server?.endGroupTurn();
         this.#popSettler?.endTurn();
+        this.#unsentPops?.endTurn();
       },
       onGap: () => this.#server?.noteGap(),
       acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,
@@ -433,6 +436,7 @@ export class NodeLifecycle {
     if (!isBehindBalancer) closePorts();
     if (!clusterEnabled) await this.#maintenance?.moveClients();
     await Promise.all([this.#drain(), this.#backups?.stop()]);
+    await this.#unsentPops?.finish();
     await this.#popSettler?.finish();
     if (isBehindBalancer) closePorts();
     this.#loadingServer?.close();
@@ -467,6 +471,7 @@ export class NodeLifecycle {
   async #close(): Promise<void> {
     this.#tickTimer?.cancel();
     this.#popSettler?.stop();
+    this.#unsentPops?.stop();
     await this.#metricsListener?.close();
     await this.#member.close();
   }
@@ -517,8 +522,10 @@ export class NodeLifecycle {
     new KeyspaceNotifications(server, new PubSub(server));
     const memoryPolicy = new MemoryPolicy(server, new Rng(entropy.seed48()));
     this.#memoryPolicy = memoryPolicy;
-    this.#blockedClients = new BlockedClients(server, new Rng(entropy.seed48()));
     const parts = this.#member.parts!;
+    this.#unsentPops = new UnsentPops(server, parts.writes.absence);
+    const { returns } = this.#unsentPops;
+    this.#blockedClients = new BlockedClients(server, new Rng(entropy.seed48()), returns);
     const hasFailed = (origin: string): boolean => hasOriginFailed(parts, origin);
     this.#popSettler = new PopSettler({ server, writes: parts.writes, hasFailed });
     new Tracking(server);
@@ -567,6 +574,7 @@ export class NodeLifecycle {
       memoryWarnings.tick();
       this.#blockedClients!.tick();
       this.#popSettler!.tick();
+      this.#unsentPops!.returns.retryRefused();
       shared.poll();
       this.#configuredUsers.poll(server);
     };

@@ -22,7 +22,7 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
     name: 'timeout-abandons-an-early-pop',
     file: 'store/server/blocking/blocked-clients.ts',
     from: 'waiter.defer({ reply, cancelsPop });',
-    to: 'waiter.defer({ reply, cancelsPop }), waiter.pop?.undo && this.#unblockAfterGrace(waiter, reply);',
+    to: 'waiter.defer({ reply, cancelsPop }), waiter.pop?.isUndoable && this.#unblockAfterGrace(waiter, reply);',
     profile: 'order',
   },
 

@@ -7,15 +7,15 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'pop-is-not-kept',
     file: 'store/machine/machine.ts',
-    from: 'context.onPop = this.#keepPop;',
-    to: '',
+    from: 'keeps ? this.#keepPop : this.#noteOwnPop',
+    to: 'null',
     profile: 'pop-rules',
   },
   {
     name: 'pop-of-a-transaction-is-kept',
     file: 'store/machine/machine.ts',
-    from: "'list' && !inExec &&",
-    to: "'list' &&",
+    from: "'list' && !inExec;",
+    to: "'list';",
     profile: 'pop-rules',
   },
   {
@@ -178,8 +178,8 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'return-to-the-other-end',
     file: 'store/machine/pops/settlement.ts',
-    from: "end === 'left' ? 'LPUSH'",
-    to: "end !== 'left' ? 'LPUSH'",
+    from: "place === 'left' ? 'LPUSH'",
+    to: "place !== 'left' ? 'LPUSH'",
     profile: 'pop-rules',
   },
   {
@@ -198,8 +198,8 @@ export const POP_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'return-has-an-old-expiry',
-    file: 'store/machine/pops/kept-pops.ts',
-    from: 'else if (EXPIRY_EVENTS.has(event))',
+    file: 'store/machine/pops/popped-keys.ts',
+    from: 'else if (this.#mayChangeExpiry(event))',
     to: 'else if (false)',
     profile: 'pop-rules',
   },
@@ -207,7 +207,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
     name: 'return-obeys-the-memory-limit',
     file: 'store/machine/machine.ts',
     from: '        context.db = db;',
-    to: '        if (context.outOfMemory) return;',
+    to: '        if (context.outOfMemory) return null;',
     profile: 'pop-rules',
   },
   {
@@ -220,14 +220,14 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'return-delays-its-feed-events',
     file: 'store/machine/machine.ts',
-    from: 'this.#withFeedEvents(this.#executeWithEffects(this.#commands',
-    to: 'void (this.#executeWithEffects(this.#commands',
+    from: 'return this.#withFeedEvents(\n',
+    to: 'return ((reply) => reply)(\n',
     profile: 'pop-rules',
   },
   // Dropping.
   {
     name: 'deleted-pop-returns',
-    file: 'store/machine/pops/kept-pops.ts',
+    file: 'store/machine/pops/popped-keys.ts',
     from: "  'del',\n",
     to: '',
     profile: 'pop-rules',
@@ -241,22 +241,22 @@ export const POP_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'overwritten-pop-returns',
-    file: 'store/machine/pops/kept-pops.ts',
+    file: 'store/machine/pops/popped-keys.ts',
     from: "  'rename_to',\n",
     to: '',
     profile: 'pop-rules',
   },
   {
     name: 'evicted-pop-returns',
-    file: 'store/machine/pops/kept-pops.ts',
+    file: 'store/machine/pops/popped-keys.ts',
     from: "  'evicted',\n",
     to: '',
     profile: 'pop-rules',
   },
   {
     name: 'expired-pop-returns',
-    file: 'store/machine/pops/kept-pops.ts',
-    from: 'return expireAt !== 0 && expireAt <= this.#now();',
+    file: 'store/machine/pops/popped-keys.ts',
+    from: 'return expireAt !== 0 && expireAt <= this.#events.now();',
     to: 'return false;',
     profile: 'pop-rules',
   },
@@ -270,7 +270,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'dropped-pop-is-not-counted',
     file: 'store/machine/pops/settlement.ts',
-    from: 'this.#kept.stats.dropped += elements.length;',
+    from: 'this.#kept.stats.dropped += countElements(pop);',
     to: '',
     profile: 'pop-rules',
   },

@@ -19,19 +19,16 @@ import {
   popMany,
   rpoplpush,
 } from './lists/moves.js';
-import { undoListPop, undoMove, undoSortedSetPop } from './pop-undo.js';
 import { popFirstSortedSet, popMembers, SCORE_ENDS, type ScoreEnd } from './sorted-sets/pops.js';
 import { type Args, type Command, type CommandContext, type Run, rowsOf } from './spec.js';
 import { editList, editSortedSet } from './typed-lookup.js';
 
 // Wait conditions. All commands that block on the same value type share a wait queue.
 
-interface WaitSource<End> extends Pick<KeyWait, 'queue' | 'supply'> {
-  readonly undo: (reply: Reply, end: End) => string[];
-}
+type WaitSource = Pick<KeyWait, 'queue' | 'supply' | 'isReturnable'>;
 
-const LIST_SOURCE: WaitSource<ListEnd> = {
-  undo: undoListPop,
+const LIST_SOURCE: WaitSource = {
+  isReturnable: true,
   queue: 'list',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -40,8 +37,8 @@ const LIST_SOURCE: WaitSource<ListEnd> = {
   },
 };
 
-const SORTED_SET_SOURCE: WaitSource<ScoreEnd> = {
-  undo: undoSortedSetPop,
+const SORTED_SET_SOURCE: WaitSource = {
+  isReturnable: true,
   queue: 'sorted set',
   supply(name: string, db: Database, now: number): number | ErrorReply {
     const value = db.peek(name, now);
@@ -51,7 +48,7 @@ const SORTED_SET_SOURCE: WaitSource<ScoreEnd> = {
 };
 
 /** `key [key ...] timeout` */
-function waitsForAnyKey<End>(supplier: WaitSource<End>, end: End): KeyWaitFactory {
+function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {
   return (args) => {
     const name = args[0]!;
     const timeout = args.at(-1)!;
@@ -60,38 +57,35 @@ function waitsForAnyKey<End>(supplier: WaitSource<End>, end: End): KeyWaitFactor
       keys: args.slice(1, -1),
       timeout: seconds(timeout),
       retry: (from) => [name, from, timeout],
-      undo: (reply) => supplier.undo(reply, end),
     };
   };
 }
 
 /** `timeout numkeys key [key ...] end [COUNT count]` */
 function waitsForMultiPop<End extends string>(
-  supplier: WaitSource<End>,
+  supplier: WaitSource,
   ends: readonly End[],
 ): KeyWaitFactory {
   return (args) => {
-    const { keys, end } = parsePop(args, 2, ends);
+    const { keys } = parsePop(args, 2, ends);
     const rest = args.slice(3 + keys.length);
     return {
       ...supplier,
       keys,
       timeout: seconds(args[1]!),
       retry: (from) => [args[0]!, args[1]!, '1', from, ...rest],
-      undo: (reply) => supplier.undo(reply, end),
     };
   };
 }
 
 /** `source destination [end end] timeout` */
 const waitsForSource: KeyWaitFactory = (args) => {
-  const ends = args.length > 4 ? parseMoveEnds(args) : ({ from: 'right', to: 'left' } as const);
+  if (args.length > 4) parseMoveEnds(args);
   return {
     ...LIST_SOURCE,
     keys: [args[1]!],
     timeout: seconds(args.at(-1)!),
     retry: () => args,
-    undo: (reply) => undoMove(reply, args.slice(1), ends),
   };
 };
 
@@ -153,13 +147,13 @@ const MOVE_KEY_SPECS = [key(1, 'RW access delete'), key(2, 'RW insert')];
 export const blockingPopCommands: readonly Command[] = [
   listRow('blpop', -3, ['write', 'blocking'], popList('left'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(LIST_SOURCE, 'left'),
+    waits: waitsForAnyKey(LIST_SOURCE),
     effects: asPop('LPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the head of a list, or waits for an element.'],
   }),
   listRow('brpop', -3, ['write', 'blocking'], popList('right'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(LIST_SOURCE, 'right'),
+    waits: waitsForAnyKey(LIST_SOURCE),
     effects: asPop('RPOP'),
     docs: ['2.0.0', 'O(N) for N keys', 'Pops from the tail of a list, or waits for an element.'],
   }),
@@ -183,13 +177,13 @@ export const blockingPopCommands: readonly Command[] = [
   }),
   sortedSetRow('bzpopmin', -3, ['write', 'fast', 'blocking'], popSortedSet('min'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(SORTED_SET_SOURCE, 'min'),
+    waits: waitsForAnyKey(SORTED_SET_SOURCE),
     effects: asPop('ZPOPMIN'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the lowest score, or waits for one.'],
   }),
   sortedSetRow('bzpopmax', -3, ['write', 'fast', 'blocking'], popSortedSet('max'), {
     keys: POP_KEY_SPECS,
-    waits: waitsForAnyKey(SORTED_SET_SOURCE, 'max'),
+    waits: waitsForAnyKey(SORTED_SET_SOURCE),
     effects: asPop('ZPOPMAX'),
     docs: ['5.0.0', 'O(log(N))', 'Pops the member with the highest score, or waits for one.'],
   }),

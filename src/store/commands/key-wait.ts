@@ -3,7 +3,7 @@
 // server/blocking/blocked-clients.ts then retries it when a key changes.
 
 import type { Database } from '../keyspace/database.js';
-import type { ErrorReply, Reply } from '../resp/reply.js';
+import type { ErrorReply } from '../resp/reply.js';
 
 export interface KeyWait {
   /** A change to any of these keys may unblock the client. */
@@ -20,8 +20,8 @@ export interface KeyWait {
   supply(key: string, db: Database, now: number): number | ErrorReply | null;
   /** Returns the command to run once `key` has data. */
   retry(key: string): readonly string[];
-  /** Returns the command that puts back the elements of a reply that no client has received. */
-  readonly undo?: (reply: Reply) => readonly string[];
+  /** True if the node puts back the elements of a reply that it never sends. */
+  readonly isReturnable?: boolean;
   /** True if nothing can recover the elements of such a reply. */
   readonly isLossy?: boolean;
 }

@@ -8,7 +8,7 @@ import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { PackableValue } from '../keyspace/value.js';
 import type { RegisteredFunction } from '../lua/library-engine.js';
-import type { Reply } from '../resp/reply.js';
+import type { DoubleReply, Reply } from '../resp/reply.js';
 import type { ClientTimes } from './client-times.js';
 import type { FeedDefinition } from './feeds/definition.js';
 import { type KeySpecification, onlyKeyOf } from './key-specifications.js';
@@ -323,7 +323,7 @@ export interface CommandContext {
   readonly imports?: ImportHost;
   /** Absent in contexts without a state machine. */
   readonly feeds?: FeedHost;
-  /** Set if the elements of a list pop are kept. Call it before an emptied list is deleted. */
+  /** Set if popped elements may have to return. Call it before an emptied key is deleted. */
   readonly onPop?: PopObserver | null;
   /** The calling user's permissions; null if the user is unrestricted. */
   readonly permissions: Permissions | null;
@@ -336,7 +336,24 @@ export interface LegacyAccounting {
   admitElements(context: CommandContext, value: PackableValue | undefined, count?: number): void;
 }
 
-export type PopObserver = (key: string, end: 'left' | 'right', elements: readonly string[]) => void;
+/** Where an element was popped: at an end of a list, from a set, or from a sorted set. */
+export type PopPlace = 'left' | 'right' | 'set' | 'zset';
+
+/** An element. For a sorted set, each member is followed by its score. */
+export type PoppedItem = string | DoubleReply;
+
+/** Where LMOVE has put its element. */
+export interface MoveTarget {
+  readonly key: string;
+  readonly end: 'left' | 'right';
+}
+
+export type PopObserver = (
+  key: string,
+  place: PopPlace,
+  items: readonly PoppedItem[],
+  movedTo?: MoveTarget,
+) => void;
 
 /** Sends a message to this node's subscribers; returns how many there are on all members. */
 export type Publish = (channel: string, message: string, toShard: boolean) => number;

@@ -62,6 +62,8 @@ import { type OriginIdentity, Origins } from './origins.js';
 import { fieldOf, type StatePart } from './parts.js';
 import { isSelect, PayloadReader } from './payload.js';
 import { KeptPops } from './pops/kept-pops.js';
+import { OwnPops, takesElements } from './pops/own-pops.js';
+import { PoppedKeyEvents } from './pops/popped-keys.js';
 import { POPS_COMMAND, PopSettlement } from './pops/settlement.js';
 import { legacySurplus } from './replay/collection-sizes.js';
 import { legacyAccountingAt } from './replay/read-accounting.js';
@@ -151,7 +153,9 @@ export class Machine {
   readonly imports: Import;
   readonly slots: Slots;
   readonly feeds: Feeds;
-  readonly keptPops = new KeptPops(this.keyspace, () => this.time);
+  readonly #poppedKeyEvents = new PoppedKeyEvents(this.keyspace, () => this.time);
+  readonly keptPops = new KeptPops(this.#poppedKeyEvents);
+  readonly ownPops = new OwnPops(this.#poppedKeyEvents);
   readonly localOrigin: OriginIdentity;
   /** Client writes applied by this process since its start. */
   writes = 0;
@@ -493,6 +497,7 @@ export class Machine {
     this.settings.level = level;
     this.users.level = level;
     this.imports.level = level;
+    this.keptPops.setLevel(level);
     this.slots.guard.level = level;
     if (this.scripting !== null) this.scripting.level = level;
     if (level >= WATCH_HISTORY_LIMIT_LEVEL) this.keyspace.touches.limitLength();
@@ -539,11 +544,14 @@ export class Machine {
     return new PopSettlement({
       kept: this.keptPops,
       slots: this.slots,
+      level: () => this.level,
       now: () => this.time,
       run: (db, args) => {
         const context = this.#writeContext;
         context.db = db;
-        this.#withFeedEvents(this.#executeWithEffects(this.#commands.find(args)!, context, args));
+        return this.#withFeedEvents(
+          this.#executeWithEffects(this.#commands.find(args)!, context, args),
+        );
       },
     });
   }
@@ -594,7 +602,9 @@ export class Machine {
       this.isApplying = false;
       budget?.end();
       this.#effectRecorder?.endWrite(this.time);
-      if (own && fresh) sink.applied(seq, isGone ? NO_USER : reply);
+      if (!(own && fresh)) continue;
+      this.ownPops.endWrite(reply);
+      sink.applied(seq, isGone ? NO_USER : reply);
     }
     this.appliesForeign = false;
   }
@@ -677,7 +687,7 @@ export class Machine {
         return this.#forwardedChanges.apply(args.slice(1), this.time);
       }
       if (args[0] === POPS_COMMAND && this.#user === null && this.level >= RELIABLE_POPS_LEVEL) {
-        return this.#popSettlement.apply(args, this.#sender);
+        return this.#popSettlement.apply(args, this.#sender, this.#senderSeq, context.db);
       }
       return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
     }
@@ -696,8 +706,11 @@ export class Machine {
       context.memory.allowFor(args);
     }
     if (command.mayBeSlow) for (const listener of this.#listeners.slowCommand) listener(args);
-    if (this.keepsPops && command.group === 'list' && !inExec && this.#user !== null) {
-      return this.#runKeepingPops(command, args);
+    if (this.#user !== null && (this.keepsPops || !this.appliesForeign)) {
+      if (takesElements(command)) return this.#runPop(command, args, inExec);
+      if (inExec && !this.appliesForeign && (command.isWrite || command.logged)) {
+        this.ownPops.noteOtherWrite();
+      }
     }
     if (command.runsScript && !inExec) return this.#runScript(command, args);
     return this.#runWrite(command, args, inExec);
@@ -712,19 +725,35 @@ export class Machine {
     return this.#execute(command, this.#writeContext, args);
   }
 
-  #runKeepingPops(command: Command, args: readonly string[]): Reply {
+  #runPop(command: Command, args: readonly string[], inExec: boolean): Reply {
     const context = this.#writeContext;
-    context.onPop = this.#keepPop;
-    const reply = this.#execute(command, context, args);
+    const keeps = this.keepsPops && command.group === 'list' && !inExec;
+    context.onPop = keeps ? this.#keepPop : this.#noteOwnPop;
+    const reply =
+      this.slots.map === null
+        ? this.#execute(command, context, args)
+        : this.#runInShard(command, args, inExec);
     context.onPop = null;
     return reply;
   }
 
-  readonly #keepPop: PopObserver = (key, end, elements) => {
-    const seq = this.lastSeq(this.#sender.node, this.#sender.incarnation);
-    this.keptPops.keep(this.#sender, seq, { db: this.#writeContext.db, key, end, elements });
+  readonly #keepPop: PopObserver = (key, place, items, movedTo) => {
+    // A moved element is safe in its destination.
+    if (movedTo !== undefined) return this.#noteOwnPop(key, place, items, movedTo);
+    const seq = this.#senderSeq;
+    const elements = items as readonly string[];
+    this.keptPops.keep(this.#sender, seq, this.#writeContext.db, key, { place, elements });
     if (!this.appliesForeign) for (const listener of this.#listeners.popKept) listener(seq);
   };
+
+  readonly #noteOwnPop: PopObserver = (key, place, items, movedTo) => {
+    if (!this.appliesForeign) this.ownPops.add(this.#writeContext.db, key, place, items, movedTo);
+  };
+
+  /** The sequence number of the write that is being applied. */
+  get #senderSeq(): number {
+    return this.lastSeq(this.#sender.node, this.#sender.incarnation);
+  }
 
   /** Only the reply is rewritten, so this needs no feature level. */
   #runInShard(command: Command, args: readonly string[], inExec: boolean): Reply {

@@ -145,7 +145,7 @@ const SERVER_METRICS: readonly MetricRow[] = [
   ),
   counter(
     'helios_pops_returned_total',
-    'Popped elements that reliable_pops returned to their list; every member counts them',
+    'Popped elements that returned to their key; every member counts them',
     ({ server }) => server.group.machine.keptPops.stats.returned,
   ),
   counter(

@@ -35,6 +35,8 @@ export interface PendingWrite extends WriteBytes {
   readonly isCancelled?: boolean;
   /** If true, the write does not time out once it is sent, as long as there is a leader. */
   readonly patient?: boolean;
+  /** If true, the write never times out, so its outcome is known unless this node fails. */
+  readonly isPersistent?: boolean;
   /** True if applying the write takes negligible time, regardless of the data. */
   readonly isQuick?: boolean;
   /** Called right before this write is applied here: reads queued before it can run. */

@@ -332,7 +332,7 @@ export const atlasSettings = {
     'atlas.reliable_pops',
     boolean(),
     'false',
-    'return a popped list element to its list unless its reply was sent; after a fault, it may be delivered twice',
+    'also return a popped list element if nobody knows whether its reply was sent, as after a crash; it may then be delivered twice',
     { set: 'live', scope: 'cluster', level: RELIABLE_POPS_LEVEL },
   ),
   protoMaxBulkLen: setting(

@@ -68,8 +68,8 @@ export abstract class PopClusterRun extends BaseRun {
       beforeFreeze: () => {},
       beforeDecision: ({ slots, server }) => {
         const pops = server.group.machine.keptPops.all();
-        const left = pops.find(({ list }) => slots.isFrozen(keySlot(list.key)));
-        if (left !== undefined) this.fail(`a migration leaves a pop of ${left.list.key} behind`);
+        const left = pops.find(({ source }) => slots.isFrozen(keySlot(source.key)));
+        if (left !== undefined) this.fail(`a migration leaves a pop of ${left.source.key} behind`);
       },
       afterDecision: () => this.count('migration with reliable pops'),
       fail: (what) => this.fail(what),

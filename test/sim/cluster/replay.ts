@@ -16,6 +16,9 @@ import { type User, Users } from '../../../src/store/machine/acl/users.js';
 import { ClusterSettings } from '../../../src/store/machine/cluster-settings.js';
 import { ExecutionContext, execute } from '../../../src/store/machine/executor.js';
 import type { Machine } from '../../../src/store/machine/machine.js';
+import { KeptPops } from '../../../src/store/machine/pops/kept-pops.js';
+import { PoppedKeyEvents } from '../../../src/store/machine/pops/popped-keys.js';
+import { POPS_COMMAND, PopSettlement } from '../../../src/store/machine/pops/settlement.js';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../../src/store/resp/reply.js';
 import { nextCommand } from '../../../src/store/resp/request.js';
@@ -57,6 +60,19 @@ export class Replay {
   #payload: Buffer = Buffer.alloc(0);
   #at = 0;
   #db = 0;
+  #level = 0;
+  /** Reports each return as a write of its own. */
+  readonly #settlement = new PopSettlement({
+    kept: new KeptPops(new PoppedKeyEvents(this.keyspace, () => this.time)),
+    slots: { keyspace: this.keyspace, map: null, self: '', isFrozen: () => false },
+    level: () => this.#level,
+    now: () => this.time,
+    run: (_db, args) => {
+      const reply = this.#execute(args, null, false);
+      this.onWrite({ identity: args.join(' '), ran: true, user: null, reply: '' });
+      return reply;
+    },
+  });
 
   constructor(luaBinary: Uint8Array | null) {
     const scripting = luaBinary === null ? null : makeScripting(luaBinary);
@@ -76,6 +92,7 @@ export class Replay {
     if (record.kind === 'config') {
       const { settings, roster } = JSON.parse(String(this.#payload));
       this.#set(settings ?? []);
+      this.#level = roster.level;
       this.users.level = roster.level;
       this.keyspace.touches.pinsKeys = roster.level >= PINNED_WATCHES_LEVEL;
       this.isAlone = roster.members.length === 1;
@@ -124,6 +141,10 @@ export class Replay {
   #applyWrite(run: OriginRun, seq: number): void {
     const commands = this.#commands();
     const ran = this.#admit(run, seq);
+    if (commands[0]![0] === POPS_COMMAND) {
+      if (ran) this.#settlement.apply(commands[0]!, run, seq, this.#context.db);
+      return;
+    }
     const guard = run.watchIndex > 0 ? commands.shift()! : null;
     const transaction = isCommand(commands[0]!, 'multi');
     const body = transaction ? commands.slice(1, -1) : commands;

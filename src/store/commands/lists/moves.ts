@@ -50,6 +50,10 @@ function move(
   const isSame = keys.source === keys.destination;
   const found = isSame ? source : editList(context, keys.destination);
   const value = (ends.from === 'left' ? source.popHead() : source.popTail())!;
+  // A rotation takes nothing out of the list.
+  if (!isSame) {
+    context.onPop?.(keys.source, ends.from, [value], { key: keys.destination, end: ends.to });
+  }
   const destination = found ?? new ListValue(context.keyspace.limits);
   if (ends.to === 'left') destination.pushHead(value);
   else destination.pushTail(value);

@@ -94,6 +94,7 @@ function spop(context: CommandContext, args: Args): Reply {
   const set = editSet(context, args[1]!);
   if (set === undefined) return null;
   const member = takeRandom(set, context.rng);
+  context.onPop?.(args[1]!, 'set', [member]);
   updateOrDelete(context, args[1]!, set, 'spop');
   return member;
 }
@@ -109,14 +110,17 @@ function spopMany(context: CommandContext, key: string, count: number): Reply {
   if (set === undefined || count === 0) return new SetReply([]);
   admitElements(context, set, count);
   if (count >= set.size) {
+    const all = set.toArray();
+    context.onPop?.(key, 'set', all);
     context.db.delete(key, 'spop');
     context.db.notify(key, 'del');
-    return new SetReply(set.toArray());
+    return new SetReply(all);
   }
   const left = set.size - count;
   if (left * 5 > count) {
     const popped: string[] = [];
     for (let i = 0; i < count; i++) popped.push(takeRandom(set, context.rng));
+    context.onPop?.(key, 'set', popped);
     context.db.update(key, set, 'spop');
     return new SetReply(popped);
   }
@@ -124,9 +128,10 @@ function spopMany(context: CommandContext, key: string, count: number): Reply {
   const remaining = new SetValue(context.keyspace.limits);
   if (set.encoding !== 'intset') remaining.convertTo('listpack');
   for (let i = 0; i < left; i++) remaining.add(takeRandom(set, context.rng));
-  const popped = new SetReply(set.toArray());
+  const popped = set.toArray();
+  context.onPop?.(key, 'set', popped);
   context.db.update(key, remaining, 'spop');
-  return popped;
+  return new SetReply(popped);
 }
 
 /** Popping every member deletes the key. */

@@ -6,7 +6,14 @@ import { nonNegative, type PopRequest, parsePop, updateOrDelete } from '../colle
 import { asPopFrom, SCORE_POPS } from '../effects.js';
 import { SYNTAX } from '../errors.js';
 import { countedKeys, key } from '../key-specifications.js';
-import { type Args, type Command, type CommandContext, type Run, rowsOf } from '../spec.js';
+import {
+  type Args,
+  type Command,
+  type CommandContext,
+  type PoppedItem,
+  type Run,
+  rowsOf,
+} from '../spec.js';
 import { editSortedSet } from '../typed-lookup.js';
 import { admitElements } from '../working-memory.js';
 
@@ -26,11 +33,12 @@ export function popMembers(
   const scores: number[] = [];
   if (options.end === 'min') sortedSet.take(0, count, members, scores);
   else sortedSet.take(size - count, size, members, scores);
-  const items: Reply[] = [];
+  const items: PoppedItem[] = [];
   for (let i = 0; i < count; i++) {
     const at = options.end === 'min' ? i : count - 1 - i;
     items.push(members[at]!, new DoubleReply(scores[at]!));
   }
+  context.onPop?.(key, 'zset', items);
   updateOrDelete(context, key, sortedSet, options.end === 'min' ? 'zpopmin' : 'zpopmax');
   return items;
 }

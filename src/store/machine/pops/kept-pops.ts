@@ -1,16 +1,18 @@
-// The list elements that were popped under `reliable_pops`, and whose reply is not confirmed yet.
-// They are replicated state, and count as memory. settlement.ts confirms or returns them.
-//
-// Kept elements still belong to their key, even if the pop has emptied the list: whatever deletes
-// or overwrites the key drops them too.
+// Popped elements that the log has yet to confirm or return: those of list pops under
+// `reliable_pops`, and those that a node hands in because it never sent their reply. They are
+// replicated state, and count as memory. settlement.ts confirms or returns them.
 
-import { RELIABLE_POPS_LEVEL } from '../../../base/feature-levels.js';
-import type { ListEnd } from '../../commands/lists/moves.js';
+import {
+  BASE_LEVEL,
+  RELIABLE_POPS_LEVEL,
+  UNSENT_POPS_LEVEL,
+} from '../../../base/feature-levels.js';
+import type { MoveTarget, PopPlace } from '../../commands/spec.js';
 import type { Database } from '../../keyspace/database.js';
-import type { EventName, KeptPopsObserver } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { OriginIdentity } from '../origins.js';
 import type { StatePart } from '../parts.js';
+import { type PoppedKey, type PoppedKeyEvents, PoppedKeys } from './popped-keys.js';
 
 /** Estimated memory of a pop and of an element, besides the text of key and elements. */
 const POP_BYTES = 200;
@@ -18,42 +20,18 @@ const ELEMENT_BYTES = 24;
 /** A dump splits longer texts, because JSON escaping could exceed the maximum string length. */
 const PIECE_BYTES = 2 ** 20;
 
-const DROPPING_EVENTS: ReadonlySet<EventName> = new Set([
-  'del',
-  'expired',
-  'evicted',
-  'left',
-  'arrived',
-  'set',
-  'restore',
-  'rename_to',
-  'copy_to',
-  'sortstore',
-]);
-/** A push may create the list again, without an expiry. */
-const EXPIRY_EVENTS: ReadonlySet<EventName> = new Set(['expire', 'persist', 'lpush', 'rpush']);
-
-interface KeptDatabase {
-  /** SWAPDB changes it. */
-  index: number;
-  readonly lists: Map<string, KeptList>;
+/** What a command has taken out of a key. */
+export interface PoppedElements {
+  readonly place: PopPlace;
+  /** In the order in which they were popped. For a sorted set, each member follows its score. */
+  readonly elements: readonly string[];
+  readonly movedTo?: MoveTarget | undefined;
 }
 
-export interface KeptList {
-  readonly database: KeptDatabase;
-  readonly key: string;
-  /** The list's expiry, which outlives an emptied list; 0 for none. */
-  expireAt: number;
-  readonly pops: Set<KeptPop>;
-}
-
-export interface KeptPop {
+export interface KeptPop extends PoppedElements {
   readonly origin: PoppingOrigin;
   readonly seq: number;
-  readonly list: KeptList;
-  readonly end: ListEnd;
-  /** In the order in which they were popped. */
-  readonly elements: readonly string[];
+  readonly source: PoppedKey;
 }
 
 export interface PoppingOrigin extends OriginIdentity {
@@ -61,42 +39,44 @@ export interface PoppingOrigin extends OriginIdentity {
   readonly pops: Map<number, KeptPop>;
 }
 
-/** What a command has popped. */
-export interface PoppedElements {
-  readonly db: Database;
-  readonly key: string;
-  readonly end: ListEnd;
-  readonly elements: readonly string[];
-}
-
 type PopHeader = [
   node: string,
   incarnation: number,
   seq: number,
   db: number,
-  end: ListEnd,
+  place: PopPlace,
   expireAt: number,
   count: number,
+  movedToEnd?: MoveTarget['end'],
 ];
 
-export class KeptPops implements StatePart, KeptPopsObserver {
+export function countElements({ place, elements }: PoppedElements): number {
+  return place === 'zset' ? elements.length / 2 : elements.length;
+}
+
+export class KeptPops implements StatePart {
   readonly name = 'kept-pops';
   readonly since = RELIABLE_POPS_LEVEL;
   /** The number of kept elements. */
   size = 0;
-  /** Elements that this process has seen return to their list, or fail to. Not replicated. */
+  /** Elements that this process has seen return to their key, or fail to. Not replicated. */
   readonly stats = { returned: 0, dropped: 0 };
   readonly #keyspace: Keyspace;
-  readonly #now: () => number;
-  readonly #databases: KeptDatabase[];
+  readonly #keys: PoppedKeys;
+  readonly #popsByKey = new Map<PoppedKey, Set<KeptPop>>();
   /** At most a few per member, so a search is linear. */
   #origins: readonly PoppingOrigin[] = [];
 
-  /** `now` returns the replicated time. */
-  constructor(keyspace: Keyspace, now: () => number) {
-    this.#keyspace = keyspace;
-    this.#now = now;
-    this.#databases = keyspace.databases.map(({ index }) => ({ index, lists: new Map() }));
+  constructor(events: PoppedKeyEvents) {
+    this.#keyspace = events.keyspace;
+    this.#keys = new PoppedKeys(events, (source) => {
+      for (const pop of this.#popsByKey.get(source)!) this.remove(pop);
+    });
+    this.setLevel(BASE_LEVEL);
+  }
+
+  setLevel(level: number): void {
+    this.#keys.followsSets = level >= UNSENT_POPS_LEVEL;
   }
 
   get origins(): readonly PoppingOrigin[] {
@@ -112,66 +92,56 @@ export class KeptPops implements StatePart, KeptPopsObserver {
   }
 
   has(pop: KeptPop): boolean {
-    return pop.list.pops.has(pop);
+    return this.#popsByKey.get(pop.source)?.has(pop) === true;
   }
 
-  /** Call before an emptied list is deleted, while it still has its expiry. */
-  keep(identity: OriginIdentity, seq: number, popped: PoppedElements): KeptPop {
-    const { db, key, end, elements } = popped;
+  /** Call before an emptied key is deleted, while it still has its expiry. */
+  keep(
+    identity: OriginIdentity,
+    seq: number,
+    db: Database,
+    key: string,
+    { place, elements, movedTo }: PoppedElements,
+  ): KeptPop {
     const origin = this.of(identity) ?? this.#addOrigin(identity);
-    const list = this.#listOf(db.index, key);
-    list.expireAt = db.expireAt(key);
-    const pop = { origin, seq, list, end, elements };
+    const source = this.#keys.retain(db, key);
+    source.expireAt = db.expireAt(key);
+    const pop = { origin, seq, source, place, elements, movedTo };
     origin.pops.set(seq, pop);
-    list.pops.add(pop);
+    this.#popsByKey.set(source, (this.#popsByKey.get(source) ?? new Set()).add(pop));
     this.#count(pop, 1);
     return pop;
   }
 
   remove(pop: KeptPop): void {
-    const { origin, list } = pop;
+    const { origin, source } = pop;
     origin.pops.delete(pop.seq);
     if (origin.pops.size === 0) this.#origins = this.#origins.filter((each) => each !== origin);
-    list.pops.delete(pop);
-    if (list.pops.size === 0) list.database.lists.delete(list.key);
+    const siblings = this.#popsByKey.get(source)!;
+    siblings.delete(pop);
+    if (siblings.size === 0) this.#popsByKey.delete(source);
+    this.#keys.release(source);
     this.#count(pop, -1);
   }
 
-  hasExpired({ expireAt }: KeptList): boolean {
-    return expireAt !== 0 && expireAt <= this.#now();
+  hasExpired({ source }: KeptPop): boolean {
+    return this.#keys.hasExpired(source);
   }
 
-  keyChanged(db: number, key: string, event: EventName): void {
-    const list = this.#databases[db]!.lists.get(key);
-    if (list === undefined) return;
-    if (DROPPING_EVENTS.has(event) || this.hasExpired(list)) this.dropKey(db, key);
-    else if (EXPIRY_EVENTS.has(event)) list.expireAt = this.#keyspace.database(db).expireAt(key);
-  }
-
-  dropKey(db: number, key: string): void {
-    for (const pop of this.#databases[db]!.lists.get(key)?.pops ?? []) this.remove(pop);
-  }
-
-  dropDatabase(db: number): void {
-    for (const key of this.#databases[db]!.lists.keys()) this.dropKey(db, key);
-  }
-
-  swapDatabases(a: number, b: number): void {
-    const databases = this.#databases;
-    [databases[a], databases[b]] = [databases[b]!, databases[a]!];
-    databases[a].index = a;
-    databases[b].index = b;
-  }
-
-  /** For each pop: its header, key and elements. A text ends with its first short piece. */
+  /**
+   * For each pop: its header, key, elements, and the destination of a move. A text ends with its
+   * first short piece.
+   */
   dump(): readonly string[] {
     const items: string[] = [];
-    for (const { origin, seq, list, end, elements } of this.all()) {
+    for (const { origin, seq, source, place, elements, movedTo } of this.all()) {
       const { node, incarnation } = origin;
-      const { database, expireAt } = list;
+      const { database, expireAt } = source;
       const count = elements.length;
-      const header: PopHeader = [node, incarnation, seq, database.index, end, expireAt, count];
-      for (const text of [JSON.stringify(header), list.key, ...elements]) {
+      const header: PopHeader = [node, incarnation, seq, database.index, place, expireAt, count];
+      if (movedTo !== undefined) header.push(movedTo.end);
+      const destination = movedTo === undefined ? [] : [movedTo.key];
+      for (const text of [JSON.stringify(header), source.key, ...elements, ...destination]) {
         for (let at = 0; at <= text.length; at += PIECE_BYTES) {
           items.push(text.slice(at, at + PIECE_BYTES));
         }
@@ -189,13 +159,15 @@ export class KeptPops implements StatePart, KeptPopsObserver {
       return text;
     };
     while (at < items.length) {
-      const [node, incarnation, seq, index, end, expireAt, count] = JSON.parse(
+      const [node, incarnation, seq, index, place, expireAt, count, end] = JSON.parse(
         nextText(),
       ) as PopHeader;
       const key = nextText();
       const elements = Array.from({ length: count }, nextText);
+      const movedTo = end === undefined ? undefined : { key: nextText(), end };
       const db = this.#keyspace.database(index);
-      this.keep({ node, incarnation }, seq, { db, key, end, elements }).list.expireAt = expireAt;
+      const pop = this.keep({ node, incarnation }, seq, db, key, { place, elements, movedTo });
+      pop.source.expireAt = expireAt;
     }
   }
 
@@ -205,21 +177,10 @@ export class KeptPops implements StatePart, KeptPopsObserver {
     return origin;
   }
 
-  #listOf(db: number, key: string): KeptList {
-    const database = this.#databases[db]!;
-    let list = database.lists.get(key);
-    if (list === undefined) {
-      list = { database, key, expireAt: 0, pops: new Set() };
-      database.lists.set(key, list);
-    }
-    return list;
-  }
-
-  #count({ list, elements }: KeptPop, sign: 1 | -1): void {
-    let bytes = POP_BYTES + list.key.length;
-    for (const { length } of elements) bytes += ELEMENT_BYTES + length;
+  #count(pop: KeptPop, sign: 1 | -1): void {
+    let bytes = POP_BYTES + pop.source.key.length;
+    for (const { length } of pop.elements) bytes += ELEMENT_BYTES + length;
     this.#keyspace.total.bytes += sign * bytes;
-    this.size += sign * elements.length;
-    this.#keyspace.keptPops = this.size === 0 ? null : this;
+    this.size += sign * countElements(pop);
   }
 }

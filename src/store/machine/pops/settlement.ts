@@ -1,16 +1,30 @@
-// The internal command POPS, which ends the life of kept pops (kept-pops.ts). It is absent from the
-// command table, so only nodes write it to the log. Both forms are idempotent.
+// The internal command POPS, which manages kept pops (kept-pops.ts). It is absent from the command
+// table, so only nodes write it to the log. `settle` and `abandon` are idempotent.
 //
 //   POPS settle CONFIRMED RETURNED         from the origin of the pops; lists of sequence numbers
 //   POPS abandon NODE INCARNATION LAST     from the leader, for an origin that has failed
+//   POPS keep KEY EXPIRY PLACE DESTINATION END ELEMENT...
+//                                          from an origin that never sent the reply to a pop
+//
+// `keep` files the elements under its own sequence number, which is also its reply.
 
+import { UNSENT_POPS_LEVEL } from '../../../base/feature-levels.js';
 import { keySlot } from '../../../base/key-slot.js';
+import type { MoveTarget, PopPlace } from '../../commands/spec.js';
 import type { Database } from '../../keyspace/database.js';
-import { ListValue } from '../../keyspace/list.js';
+import { typeName } from '../../keyspace/value.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { OriginIdentity } from '../origins.js';
+import { Undecided } from '../sharding/slot-guard.js';
 import type { SlotState } from '../sharding/slot-state.js';
-import type { KeptPop, KeptPops, PoppingOrigin } from './kept-pops.js';
+import {
+  countElements,
+  type KeptPop,
+  type KeptPops,
+  type PoppedElements,
+  type PoppingOrigin,
+} from './kept-pops.js';
+import type { PoppedKey } from './popped-keys.js';
 
 export const POPS_COMMAND = 'POPS';
 
@@ -28,12 +42,41 @@ export function abandonCommand({ node, incarnation, pops }: PoppingOrigin): read
   return [POPS_COMMAND, 'abandon', node, String(incarnation), String(lastSeq)];
 }
 
+export function keepCommand(
+  { key, expireAt }: PoppedKey,
+  { place, elements, movedTo }: PoppedElements,
+): readonly string[] {
+  const destination = [movedTo?.key ?? '', movedTo?.end ?? ''];
+  return [POPS_COMMAND, 'keep', key, String(expireAt), place, ...destination, ...elements];
+}
+
+/** The command that puts elements back. A member that was added again keeps its new score. */
+export function reinsertCommand(key: string, { place, elements }: PoppedElements): string[] {
+  switch (place) {
+    case 'left':
+    case 'right':
+      return [place === 'left' ? 'LPUSH' : 'RPUSH', key, ...elements.toReversed()];
+    case 'set':
+      return ['SADD', key, ...elements];
+    case 'zset':
+      return ['ZADD', key, 'NX', ...elements];
+  }
+}
+
+/** The command that takes a moved element out of its destination, if it is still there. */
+export function withdrawCommand({ key, end }: MoveTarget, element: string): string[] {
+  return ['LREM', key, end === 'left' ? '1' : '-1', element];
+}
+
+const TYPE_OF_PLACE = { left: 'list', right: 'list', set: 'set', zset: 'zset' } as const;
+
 export interface SettlementParts {
   readonly kept: KeptPops;
-  readonly slots: Pick<SlotState, 'keyspace' | 'map' | 'self'>;
+  readonly slots: Pick<SlotState, 'keyspace' | 'map' | 'self' | 'isFrozen'>;
+  readonly level: () => number;
   readonly now: () => number;
   /** Runs a write with its effects and feed events, despite memory limits and frozen slots. */
-  readonly run: (db: Database, args: readonly string[]) => void;
+  readonly run: (db: Database, args: readonly string[]) => Reply;
 }
 
 export class PopSettlement {
@@ -45,12 +88,17 @@ export class PopSettlement {
     this.#kept = parts.kept;
   }
 
-  apply([, form, first = '', second = '', last]: readonly string[], sender: OriginIdentity): Reply {
+  /** `seq` and `db`: the sequence number and the database of the command itself. */
+  apply(args: readonly string[], sender: OriginIdentity, seq: number, db: Database): Reply {
+    const [, form, first = '', second = '', last] = args;
+    if (form === 'keep' && this.#parts.level() >= UNSENT_POPS_LEVEL) {
+      return this.#keep(args, sender, seq, db);
+    }
     if (form === 'settle') {
       this.#settle(sender, first, second);
     } else {
       const pops = this.#kept.of({ node: first, incarnation: Number(second) })?.pops.values() ?? [];
-      this.returnPops([...pops].filter(({ seq }) => seq <= Number(last)));
+      this.returnPops([...pops].filter((pop) => pop.seq <= Number(last)));
     }
     return OK;
   }
@@ -61,6 +109,20 @@ export class PopSettlement {
       // Returning one pop can drop others.
       if (this.#kept.has(pop)) this.#returnPop(pop);
     }
+  }
+
+  #keep(args: readonly string[], sender: OriginIdentity, seq: number, db: Database): Reply {
+    const [, , key = '', expireAt, place, destination = '', end] = args;
+    const { slots, now } = this.#parts;
+    // The migration has already waited for the kept pops of a frozen slot.
+    if (slots.map !== null && slots.isFrozen(keySlot(key))) return new Undecided(keySlot(key));
+    const { source } = this.#kept.keep(sender, seq, db, key, {
+      place: place as PopPlace,
+      elements: args.slice(7),
+      movedTo: end === 'left' || end === 'right' ? { key: destination, end } : undefined,
+    });
+    if (db.peek(key, now()) === undefined) source.expireAt = Number(expireAt);
+    return seq;
   }
 
   #settle(sender: OriginIdentity, confirmed: string, returned: string): void {
@@ -85,23 +147,25 @@ export class PopSettlement {
 
   #returnPop(pop: KeptPop): void {
     const { slots, now, run } = this.#parts;
-    const { list, end, elements } = pop;
-    const { key, expireAt } = list;
+    const { source, place, elements, movedTo } = pop;
+    const { key, expireAt } = source;
     this.#kept.remove(pop);
-    if (this.#kept.hasExpired(list)) return;
-    const db = slots.keyspace.database(list.database.index);
+    if (this.#kept.hasExpired(pop)) return;
+    const db = slots.keyspace.database(source.database.index);
     const value = db.peek(key, now());
-    const isOtherType = value !== undefined && !(value instanceof ListValue);
+    const isOtherType = value !== undefined && typeName(value) !== TYPE_OF_PLACE[place];
     if (isOtherType || db.isImporting || this.#hasOtherOwner(key)) {
-      this.#kept.stats.dropped += elements.length;
+      this.#kept.stats.dropped += countElements(pop);
       return;
     }
-    run(db, [end === 'left' ? 'LPUSH' : 'RPUSH', key, ...elements.toReversed()]);
+    // The application may have recovered a moved element itself, as a stalled job.
+    if (movedTo !== undefined && run(db, withdrawCommand(movedTo, elements[0]!)) !== 1) return;
+    run(db, reinsertCommand(key, pop));
     if (value === undefined && expireAt !== 0) run(db, ['PEXPIREAT', key, String(expireAt)]);
-    this.#kept.stats.returned += elements.length;
+    this.#kept.stats.returned += countElements(pop);
   }
 
-  /** A migration waits for kept pops, so this happens only if another shard has claimed the slot. */
+  /** True if the slot was claimed, or has migrated before the origin could hand in its pop. */
   #hasOtherOwner(key: string): boolean {
     const { map, self } = this.#parts.slots;
     const owner = map?.ownerOf(keySlot(key)) ?? '';

@@ -185,7 +185,8 @@ export class Proposals implements ResultSink {
    */
   expire(before: number, leaderless: boolean): void {
     if (Math.min(this.oldestSent, this.#arrivedAt.peek() ?? before) >= before) return;
-    this.#abandon(CLUSTER_DOWN, ({ patient }, arrivedAt, isSent) => {
+    this.#abandon(CLUSTER_DOWN, ({ patient, isPersistent }, arrivedAt, isSent) => {
+      if (isPersistent === true) return false;
       return arrivedAt < before && (leaderless || !isSent || patient !== true);
     });
   }

@@ -5,8 +5,8 @@
 //
 // A pop is a write without a timeout, because a late pop would lose the element. A blocking timeout
 // or CLIENT UNBLOCK therefore waits for the pop's result, which also keeps the elements in order.
-// If the client disconnects, its pop is no longer sent or resent. Only an early pop is ever undone
-// (pop-returns.ts). waiter.ts lists the states of a blocked client.
+// If the client disconnects, its pop is no longer sent or resent. If the pop commits all the same,
+// its elements return (connection/unsent-pops.ts). waiter.ts lists the states of a blocked client.
 
 import { assert } from '../../../base/assert.js';
 import type { Rng } from '../../../base/rng.js';
@@ -20,8 +20,9 @@ import type { GatedCommand } from '../instruments/gates.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { FairnessDelay } from './fairness.js';
+import { HeldPushers } from './held-pushers.js';
 import { PendingPushes } from './pending-pushes.js';
-import { PopReturns } from './pop-returns.js';
+import type { PopReturns } from './pop-returns.js';
 import { PopWrite } from './pop-write.js';
 import { ReadHold } from './read-hold.js';
 import { WaitQueues } from './wait-queues.js';
@@ -44,23 +45,23 @@ export class BlockedClients {
   readonly #waiters = new Map<Client, KeyWaiter>();
   readonly #waited: WaitedKeys;
   readonly #pushes: PendingPushes;
-  readonly #returns: PopReturns;
+  readonly #pushers: HeldPushers;
   readonly #fairness: FairnessDelay;
   readonly #longWork: LongWork;
   /** The queues in which a handover has made waiters miss their turn. */
   readonly #heldQueues = new Set<WaitQueue>();
   #isServeScheduled = false;
 
-  constructor(server: Server, rng: Rng) {
+  constructor(server: Server, rng: Rng, returns: PopReturns) {
     this.#server = server;
     this.#fairness = new FairnessDelay(rng);
     this.#longWork = LongWork.of(server);
     const { machine, services } = server.group;
     this.#waited = new WaitedKeys(services.subscribers);
     this.#queues = new WaitQueues(machine.keyspace, this.#waited, () => this.#changeCause);
-    this.#returns = new PopReturns(server.group);
+    this.#pushers = new HeldPushers(returns);
     const serve = (): void => this.serveEarly();
-    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#returns, serve);
+    this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#pushers, serve);
     server.pushes = this.#pushes;
     server.waits = this.#queues;
     server.onWait = (client, command, args) => this.#blockClient(client, command, args);
@@ -82,7 +83,6 @@ export class BlockedClients {
 
   /** Serves the clients whose keys have changed. Call after applying entries. */
   serve(): void {
-    this.#returns.send();
     this.serveEarly();
     if (this.#heldQueues.size > 0) this.#retryHeldQueues();
     if (!this.#queues.hasChanged || !this.#canWrite) return;
@@ -125,7 +125,7 @@ export class BlockedClients {
       if (waiter.wait.isLossy || waiter.deferred !== null || waiter.client.isHeld) return;
       free--;
       hold ??= new ReadHold(expected.lastPusher);
-      this.#pop(waiter, { queue, hold, undo: waiter.wait.undo });
+      this.#pop(waiter, { queue, hold, isUndoable: waiter.wait.isReturnable === true });
     }
   }
 
@@ -156,7 +156,6 @@ export class BlockedClients {
   /** Unblocks clients with an error if this node cannot serve them. Call about twice per second. */
   tick(): void {
     this.#waited.tick();
-    this.#returns.retryRefused();
     const { group } = this.#server;
     const refusal = this.#waiters.size === 0 ? null : group.refusal();
     if (refusal === null || refusal.code === 'BUSY') return;
@@ -165,7 +164,7 @@ export class BlockedClients {
       const { pop } = waiter;
       pop?.hold?.release();
       this.#interrupt(waiter, error);
-      if (pop?.undo !== undefined) this.#unblockAfterGrace(waiter, error);
+      if (pop?.isUndoable) this.#unblockAfterGrace(waiter, error);
     }
   }
 
@@ -176,7 +175,7 @@ export class BlockedClients {
     const { pop } = waiter;
     pop?.hold?.release();
     this.#abandon(waiter);
-    client.resolve(pop === null || pop.undo !== undefined ? error : UNKNOWN_POP);
+    client.resolve(pop === null || pop.isUndoable ? error : UNKNOWN_POP);
   }
 
   #unblockAfterGrace(waiter: KeyWaiter, error: ErrorReply): void {
@@ -334,7 +333,7 @@ export class BlockedClients {
     const args = attemptArguments(waiter, pop.queue);
     const onEnd = (reply: Reply, applied: boolean): void =>
       this.#popEnded(waiter, pop, reply, applied);
-    this.#server.group.write(new PopWrite(this.#server, this.#returns, waiter, args, onEnd));
+    this.#server.group.write(new PopWrite(this.#server, waiter, args, onEnd));
   }
 
   #popEnded(waiter: KeyWaiter, pop: PendingPop, reply: Reply, applied: boolean): void {
@@ -346,7 +345,7 @@ export class BlockedClients {
     // Follow-up pops must be able to extend the hold first.
     if (hold !== null) this.#server.clock.soon(() => hold.popEnded());
     if (waiter.state === 'ended') {
-      this.#returns.afterPop(pop, reply);
+      this.#pushers.afterPop(pop, reply);
       return;
     }
     assert(waiter.pop === pop, 'a result belongs to the pending pop');
@@ -394,7 +393,7 @@ export class BlockedClients {
 
   /** Ends a waiter without the result of its pop. */
   #abandon(waiter: KeyWaiter): void {
-    if (waiter.pop !== null) this.#returns.abandon(waiter.pop);
+    if (waiter.pop !== null) this.#pushers.abandon(waiter.pop);
     this.#remove(waiter);
   }
 

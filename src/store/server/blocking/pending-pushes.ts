@@ -5,7 +5,7 @@
 import type { Machine } from '../../machine/machine.js';
 import type { Client } from '../client.js';
 import type { PushEnd, PushListener } from '../server.js';
-import type { PopReturns } from './pop-returns.js';
+import type { HeldPushers } from './held-pushers.js';
 import type { WaitQueues } from './wait-queues.js';
 import type { WaitedKeys } from './waited-keys.js';
 import type { WaitQueue } from './waiter.js';
@@ -23,20 +23,20 @@ export class PendingPushes implements PushListener {
   readonly serve: () => void;
   readonly #queues: WaitQueues;
   readonly #waited: WaitedKeys;
-  readonly #returns: PopReturns;
+  readonly #pushers: HeldPushers;
   readonly #byKey: Map<string, ExpectedElements>[];
 
   constructor(
     machine: Machine,
     queues: WaitQueues,
     waited: WaitedKeys,
-    returns: PopReturns,
+    pushers: HeldPushers,
     serve: () => void,
   ) {
     this.serve = serve;
     this.#queues = queues;
     this.#waited = waited;
-    this.#returns = returns;
+    this.#pushers = pushers;
     this.#byKey = machine.keyspace.databases.map(() => new Map());
   }
 
@@ -55,7 +55,7 @@ export class PendingPushes implements PushListener {
       this.recheck(each);
     }
     return (isApplied) => {
-      if (isApplied) this.#returns.notePush(pusher, db, key);
+      if (isApplied) this.#pushers.notePush(pusher, db, key);
       expected.count -= count;
       if (expected.count === 0) byKey.delete(key);
     };

@@ -1,97 +1,180 @@
-// Puts back what an early pop has taken for a client that has disconnected, or that an unavailable
-// node has unblocked. Such a pop is sent before its push has committed, so it can span a whole
-// stall. A return is a separate write, which other pops and a DEL can overtake.
+// Puts back the elements of pops whose replies were never sent, blocking or not.
 //
-// Until it is back, the element exists only in this node's memory. The push is therefore not
-// acknowledged before that, and its connection is closed if the element cannot return.
+// A return takes two commits. `POPS keep` hands the elements to the state machine, which drops them
+// from then on if their key is deleted. This node has followed the key up to that point in the log,
+// and settles them accordingly. A single write could not know of a DEL that overtakes it, and would
+// give a second token to a mutex that was reset meanwhile.
+//
+// The writes never time out, because a repeated one could return an element twice.
 
+import { UNSENT_POPS_LEVEL } from '../../../base/feature-levels.js';
 import { NODE } from '../../machine/acl/users.js';
-import { Undecided } from '../../machine/sharding/slot-guard.js';
-import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
-import type { Client } from '../client.js';
+import { countElements, type PoppedElements } from '../../machine/pops/kept-pops.js';
+import type { OwnPop } from '../../machine/pops/own-pops.js';
+import { keepCommand, settleCommand } from '../../machine/pops/settlement.js';
+import { ErrorReply, type Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import type { PendingPop } from './waiter.js';
+import { legacyReturn } from './legacy-pop-return.js';
 
-/** The clients whose replies wait for a return, and the functions that release those replies. */
-type HeldPushers = Map<Client, () => void>;
+/** A larger pop returns in pieces, because a command in the log has limits. */
+const PIECE_ITEMS_MAX = 4096;
+const PIECE_BYTES_MAX = 2 ** 20;
+/** A write that gets one of these errors was not executed, and may succeed later. */
+const TEMPORARY_ERRORS: ReadonlySet<string> = new Set(['TRYAGAIN', 'OOM', 'EXECABORT']);
 
-interface PopReturn {
-  readonly db: number;
-  readonly args: readonly string[];
-  readonly pushers: HeldPushers;
+interface Piece extends PoppedElements {
+  readonly pop: OwnPop;
+}
+
+/** Pops that return together, so that their elements regain their order. */
+interface Round {
+  readonly pops: OwnPop[];
+  /** The pieces that have yet to be written, in the order of their pops. */
+  readonly unwritten: Piece[];
+  /** The sequence numbers under which the state machine keeps the others. */
+  readonly kept: number[];
+  readonly listeners: ((isSafe: boolean) => void)[];
+  pendingWrites: number;
+  isSafe: boolean;
+}
+
+class PersistentWrite extends InternalWrite {
+  readonly isPersistent = true;
 }
 
 export class PopReturns {
-  /** True if `reliable_pops` has kept the current pop. Its settlement then returns it. */
-  #isKept = false;
   readonly #group: Server['group'];
-  /** The pending early pops whose clients have left. */
-  readonly #abandoned = new Map<PendingPop, HeldPushers>();
-  readonly #due: PopReturn[] = [];
-  readonly #refused: PopReturn[] = [];
+  #due: Round | null = null;
+  readonly #refused: Round[] = [];
+  #roundCount = 0;
 
   constructor(group: Server['group']) {
     this.#group = group;
-    group.machine.on('popKept', () => (this.#isKept = true));
   }
 
-  /** Call when a waiter ends before its pop. */
-  abandon(pop: PendingPop): void {
-    if (pop.undo !== undefined) this.#abandoned.set(pop, new Map());
+  get isIdle(): boolean {
+    return this.#roundCount === 0;
   }
 
-  /** Call when a push is applied, before its reply. */
-  notePush(pusher: Client, db: number, key: string): void {
-    for (const [{ queue }, pushers] of this.#abandoned) {
-      if (queue.db !== db || queue.key !== key || pushers.has(pusher)) continue;
-      pushers.set(pusher, pusher.withholdOutput());
+  add(pops: readonly OwnPop[]): void {
+    if (this.#due === null) this.#roundCount++;
+    this.#due ??= {
+      pops: [],
+      unwritten: [],
+      kept: [],
+      listeners: [],
+      pendingWrites: 0,
+      isSafe: true,
+    };
+    for (const pop of pops) {
+      this.#due.pops.push(pop);
+      for (const piece of piecesOf(pop)) this.#due.unwritten.push(piece);
     }
   }
 
-  beforePop(): void {
-    this.#isKept = false;
+  /** Calls `listener` once the pops of this turn are back, or with false if one may be lost. */
+  afterDue(listener: (isSafe: boolean) => void): void {
+    if (this.#due === null) listener(true);
+    else this.#due.listeners.push(listener);
   }
 
-  /** Call with the result of an abandoned pop. */
-  afterPop(pop: PendingPop, reply: Reply): void {
-    if (pop.undo === undefined) return;
-    const pushers = this.#abandoned.get(pop)!;
-    this.#abandoned.delete(pop);
-    const hasFailed = reply instanceof ErrorReply;
-    if (hasFailed && reply.code === 'UNKNOWN') disconnect(pushers);
-    else if (hasFailed || reply === null || reply === NULL_ARRAY || this.#isKept) release(pushers);
-    else this.#due.push({ db: pop.queue.db, args: pop.undo(reply), pushers });
-  }
-
-  /** Call after applying entries. The latest pop is undone first, which restores the order. */
+  /** Call after applying entries. */
   send(): void {
-    while (this.#due.length > 0) this.#write(this.#due.pop()!);
+    const round = this.#due;
+    this.#due = null;
+    if (round !== null) this.#write(round);
   }
 
+  /** Call about twice per second. */
   retryRefused(): void {
     if (this.#group.refusal() !== null) return;
-    for (const each of this.#refused.splice(0)) this.#write(each);
+    for (const round of this.#refused.splice(0)) this.#write(round);
   }
 
-  #write(popReturn: PopReturn): void {
-    const onEnd = (reply: Reply, applied: boolean): void => {
-      if (!(reply instanceof ErrorReply)) {
-        release(popReturn.pushers);
-        return;
+  #write(round: Round): void {
+    const { ownPops, level } = this.#group.machine;
+    const pieces = round.unwritten.splice(0).filter(({ pop }) => !ownPops.isObsolete(pop));
+    round.pendingWrites = pieces.length;
+    if (pieces.length === 0) this.#settle(round);
+    const isLegacy = level < UNSENT_POPS_LEVEL;
+    for (const piece of isLegacy ? pieces.toReversed() : pieces) {
+      const { source } = piece.pop;
+      const command = isLegacy ? legacyReturn(source, piece) : keepCommand(source, piece);
+      this.#propose(command, source.database.index, (reply, applied) => {
+        const error = [reply].flat().find((each) => each instanceof ErrorReply);
+        if (error === undefined) {
+          if (!isLegacy) this.#onKept(round, piece, reply as number);
+        } else if (!isTemporary(error, applied)) {
+          this.#group.machine.keptPops.stats.dropped += countElements(piece);
+          round.isSafe = false;
+        } else if (isLegacy) round.unwritten.unshift(piece);
+        else round.unwritten.push(piece);
+        if (--round.pendingWrites === 0) this.#settle(round);
+      });
+    }
+  }
+
+  #onKept(round: Round, { pop }: Piece, seq: number): void {
+    if (!this.#group.machine.ownPops.isObsolete(pop)) round.kept.push(seq);
+    else this.#propose(settleCommand([seq], []), 0, () => {});
+  }
+
+  /** If this settlement fails, the kept pops return like any that nobody has confirmed. */
+  #settle(round: Round): void {
+    if (round.kept.length === 0) {
+      this.#end(round);
+      return;
+    }
+    const { stats } = this.#group.machine.keptPops;
+    const droppedBefore = stats.dropped;
+    this.#propose(settleCommand([], round.kept.splice(0)), 0, () => {
+      if (stats.dropped > droppedBefore) round.isSafe = false;
+      this.#end(round);
+    });
+  }
+
+  #end(round: Round): void {
+    const isComplete = round.unwritten.length === 0;
+    for (const listener of round.listeners.splice(0)) listener(round.isSafe && isComplete);
+    if (!isComplete) {
+      this.#refused.push(round);
+      return;
+    }
+    this.#group.machine.ownPops.release(round.pops);
+    this.#roundCount--;
+  }
+
+  #propose(
+    command: readonly string[] | Buffer,
+    db: number,
+    onEnd: (reply: Reply, applied: boolean) => void,
+  ): void {
+    this.#group.write(new PersistentWrite(command, db, NODE, onEnd));
+  }
+}
+
+function isTemporary({ code }: ErrorReply, applied: boolean): boolean {
+  return applied ? TEMPORARY_ERRORS.has(code) : code !== 'UNKNOWN';
+}
+
+function* piecesOf(pop: OwnPop): Generator<Piece> {
+  const { place, items, movedTo } = pop;
+  let elements: string[] = [];
+  let bytes = 0;
+  for (const item of items) {
+    if (typeof item === 'string') {
+      if (elements.length >= PIECE_ITEMS_MAX || bytes >= PIECE_BYTES_MAX) {
+        yield { pop, place, elements, movedTo };
+        elements = [];
+        bytes = 0;
       }
-      disconnect(popReturn.pushers);
-      const isTemporary = !applied || reply instanceof Undecided || reply.code === 'OOM';
-      if (isTemporary && reply.code !== 'UNKNOWN') this.#refused.push(popReturn);
-    };
-    this.#group.write(new InternalWrite(popReturn.args, popReturn.db, NODE, onEnd, true));
+      elements.push(item);
+      bytes += item.length;
+    } else {
+      // ZADD takes the score first.
+      elements.splice(-1, 0, String(item.value).replace('Infinity', 'inf'));
+    }
   }
-}
-
-function release(pushers: HeldPushers): void {
-  for (const releaseOutput of pushers.values()) releaseOutput();
-}
-
-function disconnect(pushers: HeldPushers): void {
-  for (const pusher of pushers.keys()) pusher.close('now');
+  yield { pop, place, elements, movedTo };
 }

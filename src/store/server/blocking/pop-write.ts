@@ -3,24 +3,20 @@
 import type { ErrorReply, Reply } from '../../resp/reply.js';
 import { InternalWrite } from '../internal-write.js';
 import type { Server } from '../server.js';
-import type { PopReturns } from './pop-returns.js';
 import type { KeyWaiter } from './waiter.js';
 
 export class PopWrite extends InternalWrite {
   readonly #server: Server;
-  readonly #returns: PopReturns;
   readonly #waiter: KeyWaiter;
 
   constructor(
     server: Server,
-    returns: PopReturns,
     waiter: KeyWaiter,
     args: readonly string[],
     onEnd: (reply: Reply, applied: boolean) => void,
   ) {
     super(args, waiter.db, waiter.client.user.number, onEnd, true);
     this.#server = server;
-    this.#returns = returns;
     this.#waiter = waiter;
   }
 
@@ -29,7 +25,6 @@ export class PopWrite extends InternalWrite {
   }
 
   override beforeApply(): void {
-    this.#returns.beforePop();
     if (this.#waiter.state !== 'ended') this.#server.writer = this.#waiter.client;
   }
 

@@ -28,8 +28,8 @@ export interface PendingPop {
   readonly queue: WaitQueue;
   /** Holds the reads of the client that has changed the key, if that client is known. */
   readonly hold: ReadHold | null;
-  /** Set for an early pop that is undone if its waiter ends first (pop-returns.ts). */
-  readonly undo?: KeyWait['undo'];
+  /** True for an early pop whose elements return if its waiter ends first (held-pushers.ts). */
+  readonly isUndoable?: boolean;
 }
 
 /** Ends a wait without data: a timeout, CLIENT UNBLOCK, a redirect or an unavailable node. */

@@ -84,10 +84,12 @@ export class Output {
     return buffered + this.#connection.pendingBytes;
   }
 
-  /** Keeps all later output from the socket. */
+  /** Keeps the buffered output, and all later output, from the socket. */
   pause(): void {
-    this.flush();
     this.#paused ??= { parts: [], bytes: 0 };
+    if (this.#stagedBytes === 0) return;
+    this.#pendingText = staging.latin1Slice(0, this.#stagedBytes) + this.#pendingText;
+    this.#releaseStaging();
   }
 
   resume(): void {

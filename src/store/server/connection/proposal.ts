@@ -110,7 +110,9 @@ export class Proposal implements PendingWrite {
     }
     const whole =
       transaction === null ? reply : transaction.complete(reply, micros, session, executor);
-    session.replies.fill(this.slot, whole, this.held);
+    const { replacedReply } = session;
+    session.replacedReply = null;
+    session.replies.fill(this.slot, replacedReply ?? whole, this.held);
   }
 
   #fill(error: ErrorReply): void {

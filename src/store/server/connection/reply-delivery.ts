@@ -1,4 +1,4 @@
-// Follows the reply to one pop until the kernel has accepted it, or its client is gone.
+// Follows the reply to a kept pop until the kernel has accepted it, or its client is gone.
 //
 // The kernel also accepts a reply for a client that has given up. A client has done so if it
 // half-closed during a long wait, or during an absence of this node. After a freeze or a partition
@@ -8,10 +8,12 @@
 import type { Absence } from '../../replica/writes/absence.js';
 import type { Session } from './session.js';
 
+export type AbsenceTimes = Pick<Absence, 'msSinceEnd' | 'msSinceUnnoticedEnds'>;
+
 export type ReplyOutcome = 'pending' | 'sent' | 'lost';
 
 /** How long the end of a connection, or the reset that a reply provokes, may take to arrive. */
-const WATCH_MS = 40;
+export const WATCH_MS = 40;
 /** After an absence, its connections are in doubt for this long. */
 const DOUBT_MS = 5000;
 /** Connections from the listener's backlog are accepted within this time after an absence. */
@@ -37,17 +39,13 @@ export class ReplyDelivery {
 
   /** Call while the session's write is being applied. */
   constructor(session: Session, absence: Absence) {
-    const { replyMode, replies, server, writeSlot } = session;
+    const { server, writeSlot } = session;
     const now = server.clock.monotonic();
     this.#session = session;
     this.#absence = absence;
     this.#slot = writeSlot;
-    this.#isSuppressed =
-      replyMode === 'off' || (replyMode === 'skip' && replies.firstSlot === writeSlot);
-    this.#hasTimedOut =
-      session.hasEnded &&
-      (server.group.now() - session.lastActiveAt > TIMEOUT_MS_MIN ||
-        this.#wasOpenInAbsence(absence.msSinceEnd(now)));
+    this.#isSuppressed = wantsNoReply(session);
+    this.#hasTimedOut = hasGivenUp(session, absence);
     this.#keepsConnectionOpen = this.#isInDoubt(now);
     if (this.#keepsConnectionOpen) session.repliesInDoubt++;
   }
@@ -87,12 +85,29 @@ export class ReplyDelivery {
   }
 
   #isInDoubt(now: number): boolean {
-    return this.#wasOpenInAbsence(this.#absence.msSinceUnnoticedEnds(now));
+    return wasOpenInAbsence(this.#session, this.#absence.msSinceUnnoticedEnds(now));
   }
+}
 
-  #wasOpenInAbsence(sinceAbsenceMs: number): boolean {
-    if (sinceAbsenceMs > DOUBT_MS) return false;
-    const { server, connectedAt } = this.#session;
-    return server.group.now() - connectedAt > sinceAbsenceMs - BACKLOG_MS;
-  }
+/** True if the client has turned off the reply to the write that is being applied. */
+export function wantsNoReply(session: Session): boolean {
+  const { replyMode } = session;
+  if (replyMode !== 'skip') return replyMode === 'off';
+  return session.replies.firstSlot === session.writeSlot;
+}
+
+/** True if the client ended its connection during a long wait, or during an absence. */
+export function hasGivenUp(session: Session, absence: AbsenceTimes): boolean {
+  if (!session.hasEnded) return false;
+  const { clock, group } = session.server;
+  if (group.now() - session.lastActiveAt > TIMEOUT_MS_MIN) return true;
+  return wasOpenInAbsence(session, absence.msSinceEnd(clock.monotonic()));
+}
+
+export function wasOpenInAbsence(
+  { server, connectedAt }: Session,
+  sinceAbsenceMs: number,
+): boolean {
+  if (sinceAbsenceMs > DOUBT_MS) return false;
+  return server.group.now() - connectedAt > sinceAbsenceMs - BACKLOG_MS;
 }

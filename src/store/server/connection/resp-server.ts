@@ -100,6 +100,7 @@ export class RespServer implements SessionServer {
   tooFewReplicas: ErrorReply | null = null;
   redirects = false;
   writer: Session | null = null;
+  beforeFlush: SessionServer['beforeFlush'] = null;
   onReset: SessionServer['onReset'] = null;
   onCommand: Server['onCommand'] = null;
   onAction: Server['onAction'] = null;
@@ -348,7 +349,10 @@ export class RespServer implements SessionServer {
     if (this.#sessionsToFlush.length > 0) {
       const sessions = this.#sessionsToFlush;
       this.#sessionsToFlush = [];
-      for (const session of sessions) session.flush();
+      for (const session of sessions) {
+        this.beforeFlush?.();
+        session.flush();
+      }
     }
     this.slices.endTurn();
     this.#clientMemory.endTurn();

@@ -54,6 +54,8 @@ export interface SessionServer extends Server {
   readonly returns: number;
   /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
+  /** Called before each connection's replies are written at the end of a turn. */
+  beforeFlush: (() => void) | null;
   /** Called before the input of a broken connection is discarded. */
   readonly onReset: ((session: Session) => void) | null;
   /** The current size limits for requests. */
@@ -106,6 +108,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   closesAfterReply = false;
   /** Replies that count as lost if the connection ends now (reply-delivery.ts). */
   repliesInDoubt = 0;
+  /** Replaces the reply to the write that is being applied (unsent-pops.ts). */
+  replacedReply: ErrorReply | null = null;
   /** Bytes of the server command that runs now. */
   runningBytes = 0;
   commandsProcessed = 0;

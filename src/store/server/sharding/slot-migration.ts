@@ -233,7 +233,7 @@ export class SlotMigration {
     const { clock, group } = this.#host.server;
     const { keptPops } = group.machine;
     const until = clock.monotonic() + this.#timeoutMs;
-    const pops = keptPops.all().filter(({ list }) => this.#slots.has(keySlot(list.key)));
+    const pops = keptPops.all().filter(({ source }) => this.#slots.has(keySlot(source.key)));
     while (pops.some((pop) => keptPops.has(pop))) {
       if (clock.monotonic() > until) throw new Error(POPS_UNSETTLED);
       await pause(clock, POPS_POLL_MS);

@@ -14,6 +14,7 @@ import type { ServerCommand } from '../../../../src/store/server/command.js';
 import { allCommands, serverRows } from '../../../../src/store/server/commands/registry.js';
 import { listen } from '../../../../src/store/server/connection/listener.js';
 import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
+import { UnsentPops } from '../../../../src/store/server/connection/unsent-pops.js';
 import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
 import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keyspace-notifications.js';
 import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
@@ -28,6 +29,7 @@ export interface TestServer {
   readonly group: FakeGroup;
   readonly server: RespServer;
   readonly blocked: BlockedClients;
+  readonly unsentPops: UnsentPops;
   readonly settings: Settings;
   readonly port: number;
   readonly warnings: string[];
@@ -60,17 +62,20 @@ export function makeServer(
     shutdown: () => {},
     warn: (message) => warnings.push(message),
   });
-  const blocked = new BlockedClients(server, new Rng(1));
+  const neverAbsent = { msSinceEnd: () => Infinity, msSinceUnnoticedEnds: () => Infinity };
+  const unsentPops = new UnsentPops(server, neverAbsent);
+  const blocked = new BlockedClients(server, new Rng(1), unsentPops.returns);
   new Tracking(server);
   followUsers(server);
   new MaintenanceNotifications(server);
   group.onBatch = () => {
     blocked.serve();
     server.flushOutputs();
+    unsentPops.endTurn();
   };
   new KeyspaceNotifications(server, new PubSub(server));
   new SharedSettings(server, configOf(), silentLogger);
-  return { group, server, blocked, settings, warnings };
+  return { group, server, blocked, unsentPops, settings, warnings };
 }
 
 /** A server over a fake group, on a free loopback port. */

@@ -44,6 +44,10 @@ async function push(...lines: string[]): Promise<RawClient> {
 
 const commitOneEntry = () => node.group.step(node.group.writes.length);
 
+function commitAll(): void {
+  while (node.group.writes.length > 0) commitOneEntry();
+}
+
 test.each([
   ['BRPOP k 0', ['LPUSH k job']],
   ['BLMOVE k taken LEFT LEFT 0', ['SET a 1', 'RPUSH k job', 'SET b 2']],
@@ -112,8 +116,7 @@ test.each([
   expect(node.group.writes).toHaveLength(3);
   for (const worker of workers) worker.destroy();
   await until(() => blockedCount() === 0);
-  commitOneEntry();
-  commitOneEntry();
+  commitAll();
   await send(read, 'EXISTS taken').expect(`${resp('a', 'b', 'c')}:0\r\n`);
 });
 
@@ -131,19 +134,19 @@ async function pushToDepartedWaiter(...lines: string[]): Promise<RawClient> {
 test('a push is not acknowledged while a crash would lose its element', async () => {
   const pusher = await pushToDepartedWaiter('SET other 1', 'LLEN k', 'QUIT');
   expect(pusher.received).toBe('');
-  commitOneEntry();
+  commitAll();
   await pusher.expect(':1\r\n+OK\r\n:1\r\n+OK\r\n');
 });
 
 test.each([
   ['has an unknown outcome', [], () => node.group.failWrite(UNKNOWN_OUTCOME)],
-  ['finds another type', ['SADD k member'], commitOneEntry],
+  ['finds another type', ['SADD k member'], commitAll],
 ])('a push is never acknowledged if the return %s', async (_, lines, endReturn) => {
   const pusher = await pushToDepartedWaiter(...lines);
   endReturn();
   expect(await pusher.closed()).toBe('');
   // Neither return is safe to repeat.
-  node.blocked.tick();
+  node.unsentPops.returns.retryRefused();
   expect(node.group.writes).toEqual([]);
 });
 
@@ -159,7 +162,7 @@ test('a pop is left to its settlement only while reliable_pops keeps it', async 
   node.group.automatic = true;
   await send('CONFIG SET reliable-pops no').expect('+OK\r\n');
   await pushToDepartedWaiter();
-  commitOneEntry();
+  commitAll();
   await send('LRANGE k 0 -1').expect(resp('a'));
 });
 

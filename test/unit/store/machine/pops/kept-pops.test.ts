@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { RELIABLE_POPS_LEVEL } from '../../../../../src/base/feature-levels.js';
+import { RELIABLE_POPS_LEVEL, UNSENT_POPS_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { abandonCommand, settleCommand } from '../../../../../src/store/machine/pops/settlement.js';
 import { ErrorReply, OK, type Reply } from '../../../../../src/store/resp/reply.js';
 import { KEPT_POPS } from '../../../../../src/store/storage/rdb/format.js';
@@ -149,6 +149,32 @@ describe('kept pops', () => {
     store.machine.returnKeptPops();
     expect(store.list('\xfe"') === elements.join(' ')).toBe(true);
     expect([store.list(), store.read('PTTL', '\xfe"')]).toEqual(['a b c', 5000]);
+  });
+});
+
+describe('pops that a node hands in', () => {
+  const keep = (store: Store, line: string): Reply =>
+    store.writeOwn(0, 'POPS', 'keep', ...line.split(' '));
+
+  it('survive a snapshot, whatever their type', async () => {
+    const directory = temporaryDirectory();
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const store = new Store(UNSENT_POPS_LEVEL, 'no');
+    keep(store, `z ${store.machine.time + 5000} zset   -inf m`);
+    keep(store, 's 0 set   m');
+    keep(store, 'waiting 0 right q left a');
+    const { stateDigest } = store;
+    await store.reload(join(directory, 'dump.rdb'));
+    expect([store.stateDigest, store.machine.keptPops.size]).toEqual([stateDigest, 3]);
+    store.machine.returnKeptPops();
+    expect([store.list('waiting'), store.list()]).toEqual(['a', 'b c']);
+    expect([store.read('ZCARD', 'z'), store.read('SCARD', 's')]).toEqual([1, 1]);
+    expect(store.read('PTTL', 'z')).toBeGreaterThan(0);
+  });
+
+  it('are ignored below their feature level, as in 0.11.0', () => {
+    const store = new Store(UNSENT_POPS_LEVEL - 1, 'no');
+    expect([keep(store, 's 0 set   m'), store.kept]).toEqual([OK, []]);
   });
 });
 

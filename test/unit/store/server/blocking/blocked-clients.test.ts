@@ -7,6 +7,7 @@ import { CLUSTER_DOWN, UNKNOWN_OUTCOME } from '../../../../../src/store/replica/
 import { encodeReply } from '../../../../../src/store/resp/encoder.js';
 import { ErrorReply, NULL_ARRAY } from '../../../../../src/store/resp/reply.js';
 import { BlockedClients } from '../../../../../src/store/server/blocking/blocked-clients.js';
+import { PopReturns } from '../../../../../src/store/server/blocking/pop-returns.js';
 import { SHUTDOWN_GATE } from '../../../../../src/store/server/instruments/gates.js';
 import { InternalWrite } from '../../../../../src/store/server/internal-write.js';
 import type { Server } from '../../../../../src/store/server/server.js';
@@ -15,6 +16,7 @@ import { type FakeClient, FakeServer } from '../fake-server.js';
 let fake: FakeServer;
 let server: Server;
 let blocked: BlockedClients;
+let returns: PopReturns;
 let disconnect: (client: FakeClient) => void;
 
 beforeEach(() => {
@@ -22,8 +24,14 @@ beforeEach(() => {
   server.onClientClosed = (listener) => {
     disconnect = listener;
   };
-  blocked = new BlockedClients(server, new Rng(1));
-  fake.group.onBatch = () => blocked.serve();
+  returns = new PopReturns(server.group);
+  blocked = new BlockedClients(server, new Rng(1), returns);
+  const { ownPops } = server.group.machine;
+  ownPops.onWrite = (pops) => (server.writer === null ? returns.add(pops) : ownPops.release(pops));
+  fake.group.onBatch = () => {
+    blocked.serve();
+    returns.send();
+  };
 });
 
 function block(line: string, client = fake.connect()): FakeClient {
@@ -149,9 +157,11 @@ describe('a node without a quorum', () => {
       expect(repliesOf(worker)).toBe('UNBLOCKED');
       fake.group.step(2);
       fake.group.failWrite(CLUSTER_DOWN);
-      blocked.tick();
+      returns.retryRefused();
       expect(fake.group.writes).toEqual([]);
       refuseWrites(null);
+      returns.retryRefused();
+      commit();
       block('BLPOP k 0', worker);
       commit();
       expect(repliesOf(worker)).toBe('UNBLOCKED k,1');
