@@ -124,9 +124,8 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE))(
   },
 );
 
-it('the upgrade page announces every intended difference', () => {
-  const sections = readPage('docs/operate/upgrade.md').replace(/\s+/g, ' ').split(' ## ');
-  const section = sections.find((text) => text.startsWith(`From ${PREVIOUS_RELEASE} `)) ?? '';
+it('the changelog announces every intended difference', () => {
+  const [, section = ''] = readPage('CHANGELOG.md').replace(/\s+/g, ' ').split(' ## ');
   const notes = INTENDED_DIFFERENCES.map(({ note }) => note);
   expect(notes.filter((note) => !section.includes(note))).toEqual([]);
 });

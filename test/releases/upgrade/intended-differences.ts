@@ -6,7 +6,7 @@ import type { LoneMachine } from '../../harness/lone-machine.js';
 
 export interface IntendedDifference {
   readonly title: string;
-  /** The words with which docs/operate/upgrade.md announces the difference. */
+  /** The words with which the changelog announces the difference. */
   readonly note: string;
   /** Returns the reply that differs. */
   readonly run: (member: LoneMachine) => Reply;
