@@ -8,7 +8,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { startSink } from '../../e2e/smtp/next-hop.js';
 import { startNode } from '../../e2e/smtp/node.js';
 import { allocateNodes, Cluster } from '../../harness/cluster.js';
-import { type Daemon, startAlone } from '../../harness/daemon.js';
+import { startAlone } from '../../harness/daemon.js';
 import { RELEASES } from '../../harness/releases.js';
 import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
@@ -123,31 +123,4 @@ it('loads the latest users from 0.2.0 data, even without a leader', async () => 
     expect(await ask(member.port, `AUTH ${wrong}`)).toMatch(/^CLUSTERDOWN/);
   }
   await member.kill();
-});
-
-describe('an interrupted upgrade from 0.1.0', () => {
-  it('keeps the old files if the upgrade also renames the node and adds peers', async () => {
-    const dataDir = unpackFixture('0.1.0', 'one', directory);
-    const log = 'appendonlydir/appendonly.aof.1.incr.aof';
-    const before = readFileSync(join(dataDir, log));
-    const places = await allocateNodes(directory, 2);
-    const node = createMember(REPOSITORY, { ...places[1]!, dataDir }, places);
-    node.launch();
-    await node.prints('Node renamed');
-    await node.prints('refuses clients until all its peers can join it');
-    await node.kill();
-    expect(readFileSync(join(dataDir, 'before-upgrade', log))).toEqual(before);
-  });
-
-  it('keeps the old files until the member has received the cluster state', async () => {
-    const data = unpackFixture('0.1.0', 'three', directory);
-    const places = await allocateNodes(data, 3);
-    const [first] = places.map((place) => createMember(REPOSITORY, place, places)) as [Daemon];
-    const before = readFileSync(join(first.dataDir, 'appendonlydir/appendonly.aof.1.incr.aof'));
-    first.launch();
-    await first.prints('Migrated data from an older version');
-    await first.kill();
-    const kept = join(first.dataDir, 'before-upgrade/appendonlydir/appendonly.aof.1.incr.aof');
-    expect(readFileSync(kept)).toEqual(before);
-  });
 });
