@@ -19,8 +19,8 @@ interface Credentials {
 }
 
 export interface SmarthostLogin extends Credentials {
-  /** Minimum security for sending the login: a verified certificate, any TLS, or none. */
-  readonly tls: 'required' | 'opportunistic' | 'none';
+  /** Whether the login may be sent only over TLS, to a server with a valid certificate. */
+  readonly tls: 'required' | 'none';
 }
 
 export interface NextHopLogin extends Credentials {
@@ -146,7 +146,10 @@ function hostKey(host: string, port: number | null): string {
   return `${host.toLowerCase()} ${port}`;
 }
 
-function loginForHost(host: string, credentials: Credentials | undefined): SmarthostLogin | null {
+export function loginForHost(
+  host: string,
+  credentials: Credentials | undefined,
+): SmarthostLogin | null {
   if (credentials === undefined) return null;
   return { ...credentials, tls: isLoopback(host) || isSocketPath(host) ? 'none' : 'required' };
 }

@@ -1,10 +1,9 @@
 // Where the mail for a recipient goes. As in Postfix, a route for the recipient's domain takes
 // precedence over a route for the sender, and that over the smarthost or the MX lookup.
 
-import { isLoopback } from '../../../config/endpoint.js';
 import { domainOf, findDomain } from '../../address/domains.js';
 import { type LimitSettings, LimitTable } from './destination-limits.js';
-import { LoginTable, type NextHopLogin, type SmarthostLogin } from './logins.js';
+import { LoginTable, loginForHost, type NextHopLogin, type SmarthostLogin } from './logins.js';
 import {
   endpointOf,
   formatNextHop,
@@ -161,17 +160,19 @@ export class Routing {
     const listed = this.#logins.ofHost(host);
     if (user === null || password === null || listed?.oauth !== undefined) return listed;
     if (!isSameHop(host, this.#defaultRoute.host)) return listed;
-    const isPlain = nextHopTls === 'none' || isLoopback(host.host);
-    return { user, password, tls: isPlain ? 'none' : 'opportunistic' };
+    if (nextHopTls === 'none') return { user, password, tls: 'none' };
+    return loginForHost(host.host, { user, password });
   }
 
   /** Only a `none` rule for the next hop overrides mandatory TLS for the recipient's domain. */
   #tlsRuleFor({ host, port }: NextHop, login: SmarthostLogin | null, domain: string): TlsRule {
     if (isSocketPath(host)) return 'none';
     const { nextHopTls } = this.#settings;
-    const isSecret = login?.tls === 'required' && nextHopTls === 'opportunistic';
     const rule = findDomain(this.#tlsRules, host);
-    const ofHop = rule ?? (isSecret ? 'required' : nextHopTls);
+    const configured = rule ?? nextHopTls;
+    // Only a rule with the exact name of the host lets a login go to any certificate.
+    const isSecret = login?.tls === 'required' && !this.#tlsRules.has(host);
+    const ofHop = isSecret && configured === 'opportunistic' ? 'required' : configured;
     const isDemanded = rule !== 'none' && requiresTls(findDomain(this.#tlsRules, domain));
     const tls = isDemanded && !requiresTls(ofHop) ? 'required' : ofHop;
     return port === SUBMISSIONS_PORT && tls !== 'none' ? 'implicit' : tls;

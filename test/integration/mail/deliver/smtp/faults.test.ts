@@ -152,7 +152,7 @@ async function deliver(port: number, isLmtp: boolean, channel: Channel) {
     domain: 'x.test',
     tls: 'opportunistic',
     usesDomainPolicy: false,
-    login: { user: 'ann', password: 's3cret', tls: 'opportunistic' },
+    login: { user: 'ann', password: 's3cret', tls: 'required' },
   };
   async function* body(): AsyncGenerator<Buffer> {
     yield Buffer.from('text\r\n');

@@ -92,7 +92,7 @@ const UNSUPPORTED_CIPHER: SMTPServerOptions = {
 const LOGIN: SMTPServerOptions = {
   onAuth: ({ username }, _, done) => done(null, { user: username }),
 };
-const ANN: SmarthostLogin = { user: 'ann', password: 's3cret', tls: 'opportunistic' };
+const ANN: SmarthostLogin = { user: 'ann', password: 's3cret', tls: 'required' };
 const GREETING = { '': '220 hop ESMTP' };
 
 interface HopOptions {
@@ -587,7 +587,6 @@ describe('a password', () => {
 
   it.each<[SmarthostLogin['tls'], boolean]>([
     ['required', false],
-    ['opportunistic', false],
     ['none', true],
   ])('with the TLS rule %s is sent in plaintext: %s', async (tls, isSent) => {
     const commands: string[] = [];

@@ -77,7 +77,18 @@ describe('a login', () => {
       'opportunistic',
       'u p required',
     ],
-    ['host: h.test, user: u, password: p', 'opportunistic', 'u p opportunistic'],
+    [
+      "host: h.test, tls_rules: ['.test:opportunistic'], logins: ['h.test u:p']",
+      'required',
+      'u p required',
+    ],
+    ['host: h.test, user: u, password: p', 'required', 'u p required'],
+    ['host: 127.0.0.1, user: u, password: p', 'opportunistic', 'u p none'],
+    [
+      "host: h.test, user: u, password: p, tls_rules: ['h.test:opportunistic']",
+      'opportunistic',
+      'u p required',
+    ],
     ['host: h.test, user: u, password: p, tls: none', 'none', 'u p none'],
   ])('uses the expected credentials and TLS mode with %s', (settings, tls, login) => {
     expect(routeOf(settings).slice(1)).toEqual([tls, login]);
