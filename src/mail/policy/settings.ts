@@ -1,9 +1,10 @@
 // The settings of helios-policy. Settings in common with mail nodes reuse their definitions.
 
 import { type Endpoint, parseEndpoint } from '../../config/endpoint.js';
-import { boolean, type Kind, kind } from '../../config/kinds.js';
+import { boolean, type Kind, kind, list } from '../../config/kinds.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { defineProgram, setting, type Values } from '../../config/setting.js';
+import { limitKind } from '../limits/limit.js';
 import { mailSettings } from '../settings/settings.js';
 
 /** A port, or the path of a Unix socket. */
@@ -26,7 +27,7 @@ const listenAddressKind: Kind<PolicyAddress> = kind(
 
 const { nodeId, storeUrl, storeDns, storeCluster, commandTimeoutMs, namespace } = mailSettings;
 const { ratePrefix, storeCa, storeCert, storeKey, storeVerify } = mailSettings;
-const { greylistMs, allow, limits, mynetworks } = mailSettings;
+const { greylistMs, allow, mynetworks } = mailSettings;
 const { greylistClients, greylistClientFiles, greylistRecipientFiles } = mailSettings;
 const { metricsHost, metricsPort, logLevel, logFormat } = mailSettings;
 
@@ -65,7 +66,7 @@ export const policySettings = {
     'false',
     'refuse nothing: Postfix logs a warning instead',
   ),
-  limits: setting('limits', limits.kind, '', 'rate limits shared by all servers'),
+  limits: setting('limits', list(limitKind), '', 'rate limits shared by all servers'),
   greylistMs,
   greylistClients,
   greylistClientFiles,

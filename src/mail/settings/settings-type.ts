@@ -2,6 +2,7 @@
 // the interface from settings.ts.
 
 import type { LimitRow, SuggestedString } from '../limits/limit.js';
+import type { NoLoginLimit } from '../limits/login-limit.js';
 import type { DeliveryRows } from './setting-rows.js';
 
 /** A duration with units, such as `1h30m`. */
@@ -154,11 +155,11 @@ export interface SharedMailSettings {
     readonly region?: string | undefined;
   };
   /**
-   * Rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts
-   * mynetworks and logins. Default: name=ip of=connections by=client max=100 per=1m, name=logins
-   * of=failed-logins by=client max=10 per=15m
+   * Rate limits shared by all nodes; a list replaces the default ip limit, which exempts mynetworks
+   * and logins. name=logins max=unlimited turns off the other. Default: name=ip of=connections
+   * by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m
    */
-  readonly limits?: readonly LimitRow[] | undefined;
+  readonly limits?: readonly (LimitRow | NoLoginLimit)[] | undefined;
   readonly sessions?: {
     /** How long a dead node's sessions stay listed. Default: 1m */
     readonly ttl?: Duration | undefined;
@@ -303,7 +304,7 @@ export interface SharedMailSettings {
      * system resolvers.
      */
     readonly dns?: Texts | undefined;
-    /** User name at the smarthost; requires TLS unless next_hop.tls is none. */
+    /** User name at the smarthost; a remote host needs valid TLS, unless next_hop.tls is none. */
     readonly user?: string | undefined;
     /** Password of next_hop.user. */
     readonly password?: string | undefined;

@@ -33,7 +33,7 @@ import { nextHopName } from '../deliver/routing/next-hop-name.js';
 import { routeKind, TLS_RULES, tlsRuleKind } from '../deliver/routing/route-kinds.js';
 import { dnsZone } from '../filter/dns-zone.js';
 import { EXEMPTION_FILES } from '../limits/greylist-exemptions.js';
-import { limitKind } from '../limits/limit.js';
+import { LOGIN_LIMIT_ROW, nodeLimits } from '../limits/login-limit.js';
 import { exemptClients } from '../limits/postgrey-entries.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { listedRecipient } from '../recipients/recipient-table.js';
@@ -346,9 +346,9 @@ export const mailSettings = {
   ),
   limits: setting(
     'limits',
-    list(limitKind),
-    'name=ip of=connections by=client max=100 per=1m, name=logins of=failed-logins by=client max=10 per=15m',
-    'rate limits shared by all nodes; a list replaces both defaults. The default ip limit exempts mynetworks and logins',
+    nodeLimits,
+    `name=ip of=connections by=client max=100 per=1m, ${LOGIN_LIMIT_ROW}`,
+    'rate limits shared by all nodes; a list replaces the default ip limit, which exempts mynetworks and logins. name=logins max=unlimited turns off the other',
   ),
   sessionTtlMs: setting(
     'sessions.ttl',
@@ -553,7 +553,7 @@ export const mailSettings = {
     'next_hop.user',
     optional(singleLine),
     '',
-    'user name at the smarthost; requires TLS unless next_hop.tls is none',
+    'user name at the smarthost; a remote host needs valid TLS, unless next_hop.tls is none',
   ),
   nextHopPassword: setting(
     'next_hop.password',

@@ -60,7 +60,7 @@ export class ListsRig {
       },
       lists: { secret: SECRET },
       suppressions: { enabled: true },
-      limits: [],
+      limits: [{ name: 'logins', max: 'unlimited' }],
       ...others,
     });
   }

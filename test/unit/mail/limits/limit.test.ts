@@ -44,8 +44,8 @@ describe('a limit', () => {
     expect(limits.map(({ name, max }) => [name, max])).toEqual([
       ['a', 1],
       ['b', 2],
+      ['logins', 10],
     ]);
-    expect(mailConfigOf('limits: []').limits).toEqual([]);
   });
 
   it('is parsed from the example in the manual', () => {

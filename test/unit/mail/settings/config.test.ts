@@ -93,7 +93,9 @@ smtp:
   relay_domains: mail.office.test, office.test, , localhost
 next_hop: { host: "[smtp.provider.test]:587" }
 `);
-    expect(config.mynetworks.map(({ family }) => family)).toEqual([4, 4, 6, 4]);
+    expect(config.mynetworks.map(({ address }) => address.kind()).join()).toBe(
+      'ipv4,ipv4,ipv6,ipv4',
+    );
     expect(config.relayDomains).toEqual(['mail.office.test', 'office.test', 'localhost']);
     expect([config.nextHopHost?.host, config.nextHopPort]).toEqual(['smtp.provider.test', 587]);
   });
