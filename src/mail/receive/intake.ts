@@ -166,10 +166,7 @@ class MessageWriter {
     assert(this.#phase === 'reading', 'data is added only before its end');
     this.#sizeBytes += chunk.length;
     this.#isAscii &&= isAscii(chunk);
-    if (this.#sizeBytes > this.#options.maxMessageBytes) {
-      const limit = this.#options.maxMessageBytes;
-      throw new SmtpReply(552, `5.3.4 Message is larger than the limit of ${limit} bytes`);
-    }
+    checkSize(this.#sizeBytes, this.#options);
     await this.#foldAndBuffer(this.#editor.add(this.#lineEnds.add(chunk)));
     if (this.#bufferedBytes >= PART_BYTES) await this.#flushFullParts();
   }
@@ -373,11 +370,17 @@ async function* timelyChunks(
   }
 }
 
-/** Reads a message without storing it, and resolves with its size. */
+/** Reads a message without storing it, and resolves with its size. Rejects if it is too large. */
 export async function skipMessage(options: IntakeOptions, data: MessageData): Promise<number> {
   let bytes = 0;
   for await (const chunk of timelyChunks(options, data)) bytes += chunk.length;
+  checkSize(bytes, options);
   return bytes;
+}
+
+function checkSize(bytes: number, { maxMessageBytes: limit }: IntakeOptions): void {
+  if (bytes <= limit) return;
+  throw new SmtpReply(552, `5.3.4 Message is larger than the limit of ${limit} bytes`);
 }
 
 /**

@@ -726,6 +726,13 @@ const REPORT_FAULTS: readonly MailMutant[] = [
 
 const COMPLAINT_FAULTS: readonly MailMutant[] = [
   {
+    name: 'report-has-no-size-limit',
+    file: 'mail/receive/intake.ts',
+    from: 'checkSize(bytes, options);',
+    to: '',
+    scenario: 'above the size limit',
+  },
+  {
     name: 'complaint-is-thrown-away',
     file: 'mail/reports/status-report.ts',
     from: "mimeType === 'message/feedback-report'",

@@ -48,6 +48,17 @@ const abuseBy = (to: string): string[] => ['Feedback-Type: abuse', `Original-Rcp
 
 export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
   {
+    name: 'complaint: a report above the size limit gets 552, and suppresses nobody',
+    options: { settings: { ...FATE, smtp: { ...FATE.smtp, max_message_size: '64kb' } } },
+    async story(world) {
+      const { from, text } = await deliver(world, 'ann@b.test');
+      const report = complaintText(text, abuseBy('ann@b.test')) + 'padding\r\n'.repeat(10_000);
+      const offer = new LateReports(world).offer(world.node(1).run!, '', from, report);
+      assert.equal((await world.finish(offer))?.code, 552);
+      await assertSuppressed(world, []);
+    },
+  },
+  {
     name: 'complaint: it suppresses its recipient permanently, even if the address is masked',
     options: { settings: FATE },
     async story(world) {
