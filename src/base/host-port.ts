@@ -21,3 +21,10 @@ export function splitHostPort(text: string): HostPort {
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^(?:::ffff:)?127(?:\.\d+){1,3}$/.test(host);
 }
+
+/** True if this Host header cannot be another site's public name, as in a DNS rebinding attack. */
+export function isLocalName(host: string, known: readonly string[]): boolean {
+  const name = splitHostPort(host).host;
+  const isAddress = /^[\d.]+$/.test(name) || name.includes(':');
+  return isAddress || !name.includes('.') || known.includes(name);
+}

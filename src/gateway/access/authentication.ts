@@ -1,6 +1,7 @@
 // Authenticates requests as ACL users: by token (header or cookie), Basic credentials or password
 // proof. If the default user has no password, anonymous requests run as that user.
 
+import { isLocalName } from '../../base/host-port.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { HttpError, type HttpRequest } from '../../platform/http.js';
 import type { User } from '../../store/machine/acl/users.js';
@@ -9,7 +10,7 @@ import type { Server } from '../../store/server/server.js';
 import { hashOf } from '../../store/server/settings/access.js';
 import { upToDate } from '../group-calls.js';
 import { LoginCodes } from './login-codes.js';
-import { isCrossSite, isLocalName } from './origin.js';
+import { isCrossSite } from './origin.js';
 import { PasswordProofs } from './password-proofs.js';
 import { Throttle } from './throttle.js';
 import type { Token, Tokens } from './tokens.js';

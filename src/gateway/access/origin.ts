@@ -1,7 +1,6 @@
 // Cross-site request protection. Only pages served by cluster members may use the API, because a
 // browser also sends its cookies with requests from other sites' pages.
 
-import { splitHostPort } from '../../base/host-port.js';
 import type { HttpRequest } from '../../platform/http.js';
 import type { Server } from '../../store/server/server.js';
 
@@ -35,11 +34,4 @@ export function corsHeaders(
     'access-control-max-age': '600',
     vary: 'origin',
   };
-}
-
-/** True if this Host header cannot be another site's public name, as in a DNS rebinding attack. */
-export function isLocalName(host: string, known: readonly string[]): boolean {
-  const name = splitHostPort(host).host;
-  const isAddress = /^[\d.]+$/.test(name) || name.includes(':');
-  return isAddress || !name.includes('.') || known.includes(name);
 }

@@ -7,7 +7,7 @@
 //   DELETE /queue/messages/ID
 //   GET    /queue/summary             messages by domain and age; ?by=from and the options above
 //   GET    /queue/destinations        how mail stands with each destination, worst first; ?limit=
-//   POST   /queue/retry               all that fit the options; also the other changes
+//   POST   /queue/retry               all that fit the filters or ?all=true; other changes too
 //   GET    /queue/history             searches the history (mail/history/history-api.ts)
 //   GET    /queue/history/ID          the timeline of a message
 
@@ -31,6 +31,7 @@ import { MAIL_CHANGES, type MailChange, type QueueControl } from '../queue/queue
 import { describeRefusal } from '../queue/resend.js';
 import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
+import { NO_PARAMETERS, parseChange, parseQuery } from './request-fields.js';
 
 export const QUEUE_PATH = '/queue/';
 const MESSAGE_PATH = '/queue/messages/{id}';
@@ -41,19 +42,30 @@ const QUERY = z.strictObject({
   ...filterFields,
   limit: limitField(1_000),
   by: summaryByField,
-  all: z.literal('true').optional(),
 });
+
+const BULK_QUERY = z.strictObject({ ...filterFields, all: z.literal('true').optional() });
 
 const HISTORY_QUERY = z.strictObject(searchFields);
 
-interface QueueRoute extends Routable {
-  /** Unset if the route only reads. */
-  readonly change?: MailChange;
+interface ReadRoute extends Routable {
   /** Resolves with a Response, or with a value to send as JSON. */
   answer(queue: QueueControl, input: z.output<typeof QUERY> & { id: string }): Promise<unknown>;
 }
 
-const ROUTER = new Router<QueueRoute>([
+interface ChangeRoute extends Routable {
+  readonly change: MailChange;
+  /** Accepts only the parameters that `apply` uses. */
+  readonly query: z.ZodType<z.output<typeof BULK_QUERY>>;
+  apply(queue: QueueControl, input: z.output<typeof BULK_QUERY> & { id: string }): Promise<unknown>;
+}
+
+export const CHANGE_ROUTES: readonly ChangeRoute[] = [
+  ...MAIL_CHANGES.map(singleChangeRoute),
+  ...MAIL_CHANGES.map(bulkChangeRoute),
+];
+
+const ROUTER = new Router<ReadRoute | ChangeRoute>([
   {
     method: 'GET',
     path: '/queue/messages',
@@ -80,8 +92,7 @@ const ROUTER = new Router<QueueRoute>([
     path: `${HISTORY_PATH}/{id}`,
     answer: (queue, { id }) => showHistory(queue.history, id),
   },
-  ...MAIL_CHANGES.map(singleChangeRoute),
-  ...MAIL_CHANGES.map(bulkChangeRoute),
+  ...CHANGE_ROUTES,
 ]);
 
 /** `password` is null if none is configured: then nobody may read or change mail. */
@@ -99,18 +110,15 @@ export async function handleQueueRequest(
   const { route, fields } = await ROUTER.find(request.method, request.path);
   const { id } = fields;
   if (id !== undefined && !MESSAGE_ID.test(id)) throw new HttpError(404, 'not found');
-  const query = parseQuery(QUERY, request);
-  const run = (): Promise<unknown> => route.answer(queue, { ...query, id: id ?? '' });
-  if (route.change === undefined) return responseOf(await run().catch(outageTo503));
+  if ('answer' in route) {
+    const input = { ...parseQuery(QUERY, request), id: id ?? '' };
+    return responseOf(await route.answer(queue, input).catch(outageTo503));
+  }
+  const query = await parseChange(route.query, request);
+  const run = (): Promise<unknown> => route.apply(queue, { ...query, id: id ?? '' });
   const filter = Object.fromEntries(request.query);
   const action = actionText(`${route.change} mail`, filter, id === undefined ? [] : [id]);
   return responseOf(await audit(request, action, run).catch(outageTo503));
-}
-
-function parseQuery<T>(schema: z.ZodType<T>, request: HttpRequest): T {
-  const query = schema.safeParse(Object.fromEntries(request.query));
-  if (query.success) return query.data;
-  throw new HttpError(400, query.error.issues.map(formatIssue).join('; '));
 }
 
 function authorizeOperator(request: HttpRequest, password: string | null): void {
@@ -132,16 +140,13 @@ function outageTo503(error: unknown): never {
   throw error;
 }
 
-function formatIssue({ path: [name], message }: z.core.$ZodIssue): string {
-  return name === undefined ? message : `${String(name)}: ${message}`;
-}
-
-function singleChangeRoute(change: MailChange): QueueRoute {
+function singleChangeRoute(change: MailChange): ChangeRoute {
   return {
     method: change === 'delete' ? 'DELETE' : 'POST',
     path: change === 'delete' ? MESSAGE_PATH : `${MESSAGE_PATH}/${change}`,
     change,
-    async answer(queue, { id }) {
+    query: NO_PARAMETERS,
+    async apply(queue, { id }) {
       const refusals: string[] = [];
       const [isChanged] = await queue.change(change, [id], (one) =>
         refusals.push(describeRefusal(one)),
@@ -157,12 +162,13 @@ function singleChangeRoute(change: MailChange): QueueRoute {
   };
 }
 
-function bulkChangeRoute(change: MailChange): QueueRoute {
+function bulkChangeRoute(change: MailChange): ChangeRoute {
   return {
     method: 'POST',
     path: `/queue/${change}`,
     change,
-    async answer(queue, input) {
+    query: BULK_QUERY,
+    async apply(queue, input) {
       const filter = bulkFilterOf(input, input.all !== undefined);
       if (filter !== null) return { changed: await queue.changeAll(change, filter) };
       throw new HttpError(

@@ -16,9 +16,9 @@
 
 import type { Registry } from 'prom-client';
 import { reasonOf } from '../../base/errors.js';
-import { isLoopback, splitHostPort } from '../../base/host-port.js';
+import { isLocalName, isLoopback, splitHostPort } from '../../base/host-port.js';
 import type { WantedState } from '../../client/coordination/cluster.js';
-import type { HttpHandler, HttpRequest } from '../../platform/http.js';
+import { HttpError, type HttpHandler, type HttpRequest } from '../../platform/http.js';
 import {
   getRoute,
   healthRoutes,
@@ -32,6 +32,7 @@ import type { QueueControl } from '../queue/queue-control.js';
 import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
 import { handleQueueRequest, QUEUE_PATH } from './queue-routes.js';
+import { NO_PARAMETERS, parseChange } from './request-fields.js';
 
 export interface StatusSources {
   /** Why the node is not ready; empty if it is. */
@@ -68,12 +69,15 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {
       const why =
-        token === null ? 'other machines need a password' : 'the password is missing or wrong';
+        token === null
+          ? 'other machines and host names need a password'
+          : 'the password is missing or wrong';
       return json(401, { error: `${why} (metrics.token)` });
     }
     try {
       return await route.answer(request);
     } catch (error) {
+      if (error instanceof HttpError) throw error;
       return json(503, { error: reasonOf(error) });
     }
   };
@@ -82,7 +86,9 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
 /** True for a loopback client, unless it is a browser acting for some web site. */
 function isLocalProgram(request: HttpRequest): boolean {
   const { host } = splitHostPort(request.connection.remote);
-  return isLoopback(host) && request.header('origin') === undefined;
+  // After DNS rebinding, a page's GET has no Origin, but its Host is the name of that site.
+  const isOwnName = isLocalName(request.header('host') ?? '', []);
+  return isLoopback(host) && isOwnName && request.header('origin') === undefined;
 }
 
 function routesFor(sources: StatusSources): Route[] {
@@ -93,6 +99,7 @@ function routesFor(sources: StatusSources): Route[] {
     path: `/maintenance/${verb}`,
     access: 'private',
     answer: async (request) => {
+      await parseChange(NO_PARAMETERS, request);
       await sources.audit(request, `maintenance ${verb}`, () => sources.want(state));
       return json(sources.state() === state ? 200 : 503, { state: sources.state() });
     },

@@ -1,0 +1,31 @@
+// Validates the parameters of a request to a node's HTTP port. A change must not ignore any of
+// them, because a filter that is ignored widens the change.
+
+import { z } from 'zod';
+import { HttpError, type HttpRequest } from '../../platform/http.js';
+
+export const NO_PARAMETERS = z.strictObject({});
+
+const BODY_BYTES_MAX = 65_536;
+/** Some HTTP clients send an empty JSON object with every POST. */
+const EMPTY_BODY = /^\s*(?:\{\s*\}\s*)?$/;
+
+/** Throws 400 if a parameter is unknown, invalid or repeated. */
+export function parseQuery<T>(schema: z.ZodType<T>, { query }: HttpRequest): T {
+  const repeated = [...query.keys()].find((name) => query.getAll(name).length > 1);
+  if (repeated !== undefined) throw new HttpError(400, `${repeated}: is given more than once`);
+  const parsed = schema.safeParse(Object.fromEntries(query));
+  if (parsed.success) return parsed.data;
+  throw new HttpError(400, parsed.error.issues.map(formatIssue).join('; '));
+}
+
+/** Like parseQuery(), and also refuses a body, which no route reads. */
+export async function parseChange<T>(schema: z.ZodType<T>, request: HttpRequest): Promise<T> {
+  const query = parseQuery(schema, request);
+  if (EMPTY_BODY.test(String(await request.body(BODY_BYTES_MAX)))) return query;
+  throw new HttpError(400, 'this request takes no body; give its parameters in the URL');
+}
+
+function formatIssue({ path: [name], message }: z.core.$ZodIssue): string {
+  return name === undefined ? message : `${String(name)}: ${message}`;
+}
