@@ -8,7 +8,7 @@
 # Docker may show clients from elsewhere with an address of its own network.
 # Also replace SMTP_AUTH_ALLOW_WITHOUT_TLS with a certificate.
 # Delivered mail is in the volume "mailbox". The volume "secrets" holds the key to the shared logins and DKIM keys:
-# docker compose exec smtp-node1 bin/helios-cli --host helios-node1 smtp logins add shop
+# docker compose exec smtp-node1 bin/helios-cli --host helios-node1 smtp logins add shop --senders example.org
 
 x-atlas: &atlas
   build:

@@ -1,13 +1,20 @@
 // Subcommands that override a limit for one user, domain or network, on all mail nodes and policy
 // servers.
 
+import { isIP } from 'node:net';
 import { actionText } from '../../base/audit-text.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { policyPrefix } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { nullIfDenied } from '../../client/jobs/store.js';
 import { InvalidValue } from '../../config/problem.js';
+import { foldCase } from '../../mail/access/auth.js';
+import { hasFileLogin, targetsOfLogin } from '../../mail/access/file-logins.js';
 import type { Limit } from '../../mail/limits/limit.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
+import type { LoginSummary } from '../../mail/list-types.js';
+import { ListSummaries } from '../../mail/lists/summaries.js';
 import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
@@ -69,18 +76,21 @@ async function setOverride(
   [name = '', who = '', max = '']: readonly string[],
   given: Flags,
 ): Promise<Answer> {
-  const { row, outdated } = await findLimit(session, mailKeyPrefix(given), name);
+  const { row, nodes } = await findLimit(session, mailKeyPrefix(given), name);
   const target = parseTarget(row.by, who);
   if (target instanceof InvalidValue)
     throw new CliError(`${name} counts by ${row.by}: ${target.what}`);
+  const problem =
+    row.by === 'user'
+      ? await whyNoUserMatches(session, mailKeyPrefix(given), nodes, target)
+      : whyNoDomainMatches(row, target);
+  if (problem !== null) throw new CliError(`${name} counts by ${row.by}: ${problem}`);
   const { per, burst } = given as Pick<Override, 'per' | 'burst'>;
   const override = { limit: name, target, max, per, burst };
   const limit = applyOverride(row, override);
   if (limit instanceof InvalidValue) throw new CliError(limit.what);
   await new OverrideStore(await session.store(), mailKeyPrefix(given)).set(override);
   const lines = [`The limit ${name} is now ${max}${per ? ` per ${per}` : ''} for ${target}.`];
-  if (outdated.length > 0)
-    lines.push(`These nodes ignore overrides until upgraded: ${outdated.join(', ')}`);
   return { lines, data: override };
 }
 
@@ -103,27 +113,47 @@ async function removeOverride(
   return { lines: [`Removed the override of ${name} for ${found.target}.`], data: 'OK' };
 }
 
-/** Finds a limit in the nodes' heartbeats. `outdated` lists nodes too old to publish limits. */
+/** Null if the target names a login, or if one of the nodes has logins that it does not publish. */
+async function whyNoUserMatches(
+  session: CliSession,
+  namespace: string,
+  nodes: readonly ClusterNode[],
+  target: string,
+): Promise<string | null> {
+  const expected = 'expected a login, or @example.org for the logins of a domain';
+  if (/^\*(?:@|$)/.test(target)) return `there are no wildcards; ${expected}`;
+  if (nodes.some((node) => hasFileLogin(node, target) !== false)) return null;
+  const summaries = new ListSummaries(await session.store(), namespace);
+  const stored = await summaries.logins({}).catch(nullIfDenied);
+  const matches = ({ name }: LoginSummary) => targetsOfLogin(name).includes(foldCase(target));
+  if (stored === null || stored.items.some(matches)) return null;
+  return `no login matches ${target}; ${expected}`;
+}
+
+function whyNoDomainMatches({ by }: Limit, target: string): string | null {
+  const isDomainLimit = by === 'sender-domain' || by === 'recipient-domain';
+  if (!isDomainLimit || (target !== 'all' && isIP(target) === 0)) return null;
+  return `"${target}" is not a domain`;
+}
+
+/** Finds a limit in the heartbeats, with the running nodes and policy servers that have it. */
 async function findLimit(
   session: CliSession,
   namespace: string,
   name: string,
-): Promise<{ row: Limit; outdated: string[] }> {
+): Promise<{ row: Limit; nodes: ClusterNode[] }> {
   const store = await session.store();
   const views = await Promise.all(
     [namespace, policyPrefix(namespace)].map((prefix) => lookAtCluster(store, prefix)),
   );
   const nodes = views.flatMap((view) => view.nodes).filter(({ isRunning }) => isRunning);
-  const rows = nodes.flatMap(({ facts }) => (facts.limits ?? []) as readonly Limit[]);
+  const limitsOf = ({ facts }: ClusterNode) => (facts.limits ?? []) as readonly Limit[];
+  const rows = nodes.flatMap(limitsOf);
   const row = rows.find((one) => one.name === name);
   if (row === undefined) {
     const names = [...new Set(rows.map((one) => one.name))].join(', ');
-    const hint =
-      names === '' ? 'start a node of version 0.4.0 or later with it' : `expected ${names}`;
+    const hint = names === '' ? 'start a node with it' : `expected ${names}`;
     throw new CliError(`no running node has a limit named ${name}; ${hint}`);
   }
-  return {
-    row,
-    outdated: nodes.filter(({ facts }) => facts.limits === undefined).map(({ id }) => id),
-  };
+  return { row, nodes: nodes.filter((node) => limitsOf(node).some((one) => one.name === name)) };
 }

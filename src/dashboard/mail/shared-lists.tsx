@@ -106,7 +106,7 @@ export function Logins() {
       columns={loginColumns}
       keyOf={({ name }) => name}
     >
-      To add one, run <Command text="helios-cli smtp logins add NAME" />.
+      To add one, run <Command text="helios-cli smtp logins add NAME --senders DOMAIN" />.
     </SharedList>
   );
 }

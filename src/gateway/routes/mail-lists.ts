@@ -4,10 +4,13 @@
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
 import { isErrorReply } from '../../base/error-replies.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { nullIfDenied } from '../../client/jobs/store.js';
 import { parseAddress } from '../../mail/address/mailbox.js';
 import { SUPPRESSION_SOURCES } from '../../mail/address/suppression-entry.js';
 import { parseQueryTime } from '../../mail/history/query.js';
 import { FlushMarkers } from '../../mail/lists/flush-markers.js';
+import { whyNotSuppressed } from '../../mail/lists/followers.js';
 import { ListSummaries } from '../../mail/lists/summaries.js';
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { HttpError } from '../../platform/http.js';
@@ -46,11 +49,12 @@ function suppressions(call: ListCall): SuppressionStore {
 }
 
 async function addSuppressions(call: ListCall, addresses: readonly string[], reason: string) {
-  const markers = new FlushMarkers(
-    call.services.mail.storeForCaller(call),
-    call.input.namespace,
-    0,
-  );
+  const store = call.services.mail.storeForCaller(call);
+  // The user of an unsubscribe link may lack access to the heartbeats.
+  const cluster = await lookAtCluster(store, call.input.namespace).catch(nullIfDenied);
+  const problem = whyNotSuppressed(cluster?.nodes ?? []);
+  if (problem !== null) throw new HttpError(409, problem);
+  const markers = new FlushMarkers(store, call.input.namespace, 0);
   await markers.mark('suppressions').catch((error: unknown) => {
     // A refusal must not prevent an opt-out. The mail nodes mark the list too.
     if (!isErrorReply(error)) throw error;

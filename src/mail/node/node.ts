@@ -21,6 +21,7 @@ import type { HttpHandler, HttpListener } from '../../platform/http.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
+import { fileLoginDigests } from '../access/file-logins.js';
 import { mailKeys } from '../keys.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
@@ -55,6 +56,7 @@ const FAILED_NODE_TTL_MS = 4 * 86_400_000;
 export class SmtpNode {
   #config: MailConfig;
   #settingDigests: Record<string, string>;
+  #fileLogins: readonly string[] | null;
   readonly #log: Logger;
   readonly service: MailService;
   readonly cluster: Cluster;
@@ -72,6 +74,7 @@ export class SmtpNode {
     const { clock } = parts.platform;
     this.#config = config;
     this.#settingDigests = commonSettingDigests(config);
+    this.#fileLogins = fileLoginDigests(config.authUsers);
     this.#log = log;
     const service = new MailService(parts, {
       nodeCount: () => this.#runningNodeCount(),
@@ -228,6 +231,7 @@ export class SmtpNode {
     this.service.lists.checkSecrets(config.listSecrets);
     this.#config = config;
     this.#settingDigests = commonSettingDigests(config);
+    this.#fileLogins = fileLoginDigests(config.authUsers);
     reload.updateCredentials(this.service.store, files.storeTls);
     this.service.use({ ...files, config });
     this.#listener.renew();
@@ -313,6 +317,7 @@ export class SmtpNode {
           load: load(),
           refused: this.service.refusals.counts,
           limits: this.#config.limits,
+          file_logins: this.service.reception.hasCustomServer ? null : this.#fileLogins,
           lists: this.service.lists.facts,
           problems: this.service.problems,
           version,

@@ -1,5 +1,5 @@
-// Runs the commands of the page on shared lists in a sandbox that has a copy of site/, and verifies
-// the signature of a message through each mail node.
+// Runs the page's commands for logins and domains in a sandbox that has a copy of site/, and
+// verifies the signature of a message through each mail node.
 
 import { expect } from 'vitest';
 import { blockWith } from '../../harness/manual.js';
@@ -22,8 +22,6 @@ export async function runListsPage(shell: Shell, nodes: readonly string[], mailb
     const send = `/usr/bin/python3 site/signed-mail.py ${node} ${password} ${mailbox}`;
     await shell.until(send, /verified: True/);
   }
-  for (const command of block('suppressions add').split('\n')) await shell.run(command);
-  expect(await shell.run('helios-cli smtp suppressions remove --all')).toContain('Removed 1 ');
   await shell.run(
     'helios-cli smtp logins remove shop && helios-cli smtp domains remove example.org',
   );

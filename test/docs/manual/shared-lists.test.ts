@@ -14,7 +14,7 @@ import { LISTS_PAGE, runListsPage } from './shared-lists-page.js';
 const CAN_RUN = hasPrograms('dkimverify') && sandboxUnavailableReason() === null;
 
 it.skipIf(!CAN_RUN)(
-  'adds a login and a domain to all nodes of npm start',
+  'adds a login, a domain and suppressions to all nodes of npm start',
   { timeout: 180_000 },
   async () => {
     const directory = temporaryDirectory();
@@ -30,11 +30,14 @@ it.skipIf(!CAN_RUN)(
       expect(status, `${command}\n${output}`).toBe(0);
       return output;
     };
-    await run('npm start --ignore-scripts > screen 2>&1 &');
+    await run('SUPPRESSIONS_ENABLED=true npm start --ignore-scripts > screen 2>&1 &');
     const screen = await sandbox.until('cat screen', /^Dashboard: /m);
     const nodes = screen.match(/(?<=smtp-\d +smtp +)\S+/g)!;
     expect(nodes).toHaveLength(3);
     await run(blockWith(LISTS_PAGE, 'LISTS_SECRET_FILE').trim());
     await runListsPage({ run, until: sandbox.until.bind(sandbox) }, nodes, 'data/mailbox');
+    for (const command of blockWith(LISTS_PAGE, 'suppressions add').trim().split('\n'))
+      await run(command);
+    expect(await run('helios-cli smtp suppressions remove --all')).toContain('Removed 1 ');
   },
 );

@@ -133,7 +133,8 @@ it('a second smtp recover corrects the outdated entries of the first, but not la
   const { store, rig } = await open();
   const limits = [{ name: 'ip', of: 'connections', by: 'client', max: 100, per: '1m' }];
   const node = await rig.node({ limits });
-  for (const name of ['leaked', 'paused', 'edited', 'same']) await rig.smtp(`logins add ${name}`);
+  for (const name of ['leaked', 'paused', 'edited', 'same'])
+    await rig.smtp(`logins add ${name} --senders any`);
   for (const name of ['back', 'gone']) await rig.smtp(`suppressions add ${name}@b.test`);
   await rig.smtp('set-limit ip 192.0.2.1 5');
   const backups = temporaryDirectory();
@@ -192,7 +193,7 @@ it('restore --match ends the report of flushed lists only if the backup has thei
     await rig.cli(`backup --to ${backups}`);
     return `restore --from ${backups} --match *`;
   };
-  await rig.smtp('logins add leaked');
+  await rig.smtp('logins add leaked --senders any');
   await rig.smtp('suppressions add ann@b.test');
   const restoreOld = await backUp();
   await rig.smtp('logins remove leaked');

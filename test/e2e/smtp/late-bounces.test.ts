@@ -60,7 +60,7 @@ it('reads the reports of any client, and relays nothing for it', async () => {
   const webhook = await startWebhook();
   const own = await rig.node({ ...RETURNS, history: parse(webhook.yaml) });
   const mx = await rig.node({ ...RETURNS, smtp: { mynetworks: ['192.0.2.0/24'] } });
-  const { password } = await rig.smtp('logins add shop');
+  const { password } = await rig.smtp('logins add shop --senders any');
   const { client } = await rig.login(own, 'shop', password);
   await client.say(`MAIL FROM:<${SENDER}> ENVID=order+2B42`);
   for (const line of ['RCPT TO:<gone@b.test>', 'RCPT TO:<dead@b.test>', 'DATA', '\r\nHi\r\n.'])

@@ -70,7 +70,9 @@ const RULES: Record<string, Rule> = {
     async run(path) {
       const clients: SmtpClient[] = [];
       for (const name of ['kept', 'disabled', 'removed', 'rotated']) {
-        const { password } = await path.cli<{ password: string }>(`smtp logins add ${name}`);
+        const { password } = await path.cli<{ password: string }>(
+          `smtp logins add ${name} --senders any`,
+        );
         clients.push(await path.connect());
         expect(await clients.at(-1)!.say(loginCommand(name, password))).toMatch(/^235 /);
       }

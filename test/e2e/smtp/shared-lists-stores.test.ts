@@ -20,7 +20,7 @@ import { removeStore, startRedis, urlOf } from './store.js';
 async function setUp(url: string) {
   const rig = await ListsRig.open(url);
   const node = await rig.node();
-  const { password } = await rig.smtp('logins add shop');
+  const { password } = await rig.smtp('logins add shop --senders any');
   await rig.addDomain();
   await rig.smtp('suppressions add gone@b.test');
   const verify = async (): Promise<void> => {
@@ -117,7 +117,7 @@ it.each(['before', 'after'])(
   async (when) => {
     const [first, second] = await startTwoStores();
     const rig = await ListsRig.open(urlOf(first));
-    await rig.smtp('logins add shop');
+    await rig.smtp('logins add shop --senders any');
     await rig.smtp('suppressions add gone@b.test');
     if (when === 'before') await ask(first.port, 'FLUSHALL');
     await migrateLists(first, second);

@@ -79,7 +79,7 @@ describe('a stored login', () => {
     expect(await client.message({ body: 'From: c@b.test\r\n\r\n' })).toMatch(/^550/);
     await rig.smtp('logins senders shop any');
     expect(await client.message({ from: 'c@b.test' })).toMatch(/^250/);
-    expect((await rig.cli('smtp logins add shop')).error).toContain('already exists');
+    expect((await rig.cli('smtp logins add shop --senders any')).error).toContain('already exists');
     expect((await rig.cli('smtp logins senders shop ann')).error).toContain('not a sender');
     expect((await rig.cli('smtp logins')).out).toMatch(/Shop +enabled .* any/);
     await rig.smtp('logins remove shop');
@@ -89,7 +89,7 @@ describe('a stored login', () => {
   it('keeps its old password only during the overlap, also in open sessions', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node();
-    const first = await rig.smtp('logins add shop');
+    const first = await rig.smtp('logins add shop --senders any');
     const second = await rig.smtp('logins rotate shop');
     expect(await rig.loginCode(node, 'shop', first.password)).toBe(235);
     const { client } = await rig.login(node, 'shop', second.password);
@@ -106,7 +106,7 @@ describe('a stored login', () => {
   it('is disabled in open sessions, with its mail on hold', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node({ queue: { concurrency: 0 } });
-    const stolen = await rig.smtp('logins add shop');
+    const stolen = await rig.smtp('logins add shop --senders any');
     const idle = (await rig.login(node, 'shop', stolen.password)).client;
     const busy = (await rig.login(node, 'shop', stolen.password)).client;
     await idle.message();
@@ -130,11 +130,16 @@ describe('a stored login', () => {
     const rig = await ListsRig.open(urlOf(store));
     const users = [authUser('Ann', 'pw'), authUser('bob', 'pw')];
     const auth = { allow_without_tls: true, users, senders: ['bob:bob@b.test'] };
+    const shadowed = await rig.smtp('logins add ann --senders any');
     const node = await rig.node({ smtp: { auth } });
-    expect(await rig.loginCode(node, 'ann', (await rig.smtp('logins add ann')).password)).toBe(535);
+    expect(await rig.loginCode(node, 'ann', shadowed.password)).toBe(535);
     expect(await rig.loginCode(node, 'ann', 'pw')).toBe(235);
     expect(await rig.doctor()).toContain('files take precedence for ann');
-    const shop = await rig.login(node, 'shop', (await rig.smtp('logins add shop')).password);
+    const shop = await rig.login(
+      node,
+      'shop',
+      (await rig.smtp('logins add shop --senders any')).password,
+    );
     expect(await shop.client.message()).toMatch(/^250/);
     await rig.smtp('logins disable bob');
     expect(await rig.loginCode(node, 'bob', 'pw')).toBe(535);
@@ -144,10 +149,13 @@ describe('a stored login', () => {
 
   it('is refused past the limit, and can be disabled in a full store', async () => {
     const rig = await ListsRig.open(urlOf(store));
-    const node = await rig.node();
+    const auth = { allow_without_tls: true, users: [authUser('in-a-file', 'pw')] };
+    const node = await rig.node({ smtp: { auth } });
     await redis.hset(SEALED_KEY, 'count:login', 19_999);
-    const { password } = await rig.smtp('logins add last');
-    expect((await rig.cli('smtp logins add more')).error).toContain('limit of 20,000 logins');
+    const { password } = await rig.smtp('logins add last --senders any');
+    expect((await rig.cli('smtp logins add more --senders any')).error).toContain(
+      'limit of 20,000 logins',
+    );
     await redis.set('helios:mail:{cluster}:lists:logins', 'overwritten'.repeat(200_000));
     await redis.config('SET', 'maxmemory', '1mb');
     onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
@@ -161,7 +169,7 @@ describe('a stored login', () => {
 describe('sealing', () => {
   it("keeps secrets out of the store's files and backups, and the key from users with ~*", async () => {
     const rig = await ListsRig.open(urlOf(store));
-    const { password } = await rig.smtp('logins add shop');
+    const { password } = await rig.smtp('logins add shop --senders any');
     await rig.addDomain();
     const { service } = await rig.node();
     const sealed = new SealedStore(service.store, 'helios:mail:', new Sealer([SECRET]));
@@ -181,15 +189,19 @@ describe('sealing', () => {
       const bytes = Buffer.concat([...files.map((path) => readFileSync(path)), ...decoded]);
       expect([...records, ...secrets].filter((text) => bytes.includes(text))).toEqual(records);
     }
-    expect((await rig.cli('--user app -a pw smtp logins add eve')).error).toContain('NOPERM');
+    expect((await rig.cli('--user app -a pw smtp logins add eve --senders any')).error).toContain(
+      'NOPERM',
+    );
     rig.secret = '';
     expect((await rig.cli('--user app -a pw smtp logins')).out).toContain('shop');
-    expect((await rig.cli('smtp logins add eve')).error).toContain('LISTS_SECRET_FILE');
+    expect((await rig.cli('smtp logins add eve --senders any')).error).toContain(
+      'LISTS_SECRET_FILE',
+    );
   });
 
   it('defers only the names whose records are unreadable', async () => {
     const rig = await ListsRig.open(urlOf(store));
-    const { password } = await rig.smtp('logins add shop');
+    const { password } = await rig.smtp('logins add shop --senders any');
     const copy = (await redis.hget(SEALED_KEY, 'login:shop'))!;
     await redis.hset(SEALED_KEY, 'login:eve', copy, 'domain:example.org', 'damaged');
     const node = await rig.node();
@@ -217,9 +229,11 @@ describe('sealing', () => {
     const node = await rig.node();
     await rig.addDomain();
     rig.secret = OTHER_SECRET;
-    expect((await rig.cli('smtp logins add shop')).error).toContain('no running mail node has');
+    expect((await rig.cli('smtp logins add shop --senders any')).error).toContain(
+      'no running mail node has',
+    );
     rig.secret = `${OTHER_SECRET}\r\n${SECRET}\r\n`;
-    const { password } = await rig.smtp('logins add shop');
+    const { password } = await rig.smtp('logins add shop --senders any');
     expect(await rig.loginCode(node, 'shop', password)).toBe(235);
     expect((await rig.cli('smtp reseal')).error).toContain('these nodes first: n1');
     await rig.reload(node, { lists: { secret_file: writeFile('secret', `\ufeff${rig.secret}`) } });
@@ -231,10 +245,10 @@ describe('sealing', () => {
 
   it('follows a restore to another history of changes', async () => {
     const rig = await ListsRig.open(urlOf(store));
-    const { password } = await rig.smtp('logins add restored');
-    await rig.smtp('logins add other');
+    const { password } = await rig.smtp('logins add restored --senders any');
+    await rig.smtp('logins add other --senders any');
     await redis.rename(SEALED_KEY, 'backup');
-    const lost = await rig.smtp('logins add lost');
+    const lost = await rig.smtp('logins add lost --senders any');
     const node = await rig.node();
     await redis.rename('backup', SEALED_KEY);
     await rig.settle();
@@ -246,7 +260,7 @@ describe('sealing', () => {
   it('refuses to reload a wrong secret, and replaces a lost one', async () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node();
-    const { password } = await rig.smtp('logins add shop');
+    const { password } = await rig.smtp('logins add shop --senders any');
     const lists = { secret: OTHER_SECRET };
     for (const wrong of [lists, {}])
       await expect(rig.reload(node, { lists: wrong })).rejects.toThrow('cannot decrypt shop');
@@ -269,7 +283,8 @@ describe('after FLUSHALL', () => {
     const rig = await ListsRig.open(urlOf(store));
     const node = await rig.node();
     const passwords = new Map<string, string>();
-    for (const name of names) passwords.set(name, (await rig.smtp(`logins add ${name}`)).password);
+    for (const name of names)
+      passwords.set(name, (await rig.smtp(`logins add ${name} --senders any`)).password);
     await rig.addDomain();
     await rig.smtp('suppressions add jörg@b.test');
     const backup = join(dirname(store.dataDir), `backup-${names[0]}`);
@@ -297,7 +312,7 @@ describe('after FLUSHALL', () => {
       await rig.smtp(`logins ${change}`);
     for (const name of ['new', 'newer']) {
       await redis.flushall();
-      await rig.smtp(`logins add ${name}`);
+      await rig.smtp(`logins add ${name} --senders any`);
       await rig.reload(node, {});
       expect(await working()).toEqual(['shop', 'off2', 'gone2']);
     }
@@ -361,7 +376,7 @@ describe('after FLUSHALL', () => {
     const rig = await ListsRig.open(urlOf(store));
     await redis.flushall();
     expect(await rig.cli('doctor')).toMatchObject({ code: 0 });
-    await rig.smtp('logins add shop');
+    await rig.smtp('logins add shop --senders any');
     await rig.smtp('suppressions add gone@b.test');
     await redis.flushall();
     await redis.script('FLUSH');
@@ -374,7 +389,7 @@ describe('after FLUSHALL', () => {
 
     // This node has no copy of the first login, even after it has kept the second one.
     await rig.node();
-    await rig.smtp('logins add later');
+    await rig.smtp('logins add later --senders any');
     await redis.flushall();
     await rig.settle();
     expect((await rig.cli('smtp recover')).out).toContain(`Not recovered: ${RECORDS_ERASED}`);
@@ -402,7 +417,7 @@ describe('after FLUSHALL', () => {
     await redis.call('ACL', 'SETUSER', 'nosets', 'on', '>pw', '~*', '+@all', '-sismember');
     const refused = await rig.cli('--user nosets -a pw smtp logins remove shop');
     expect(refused.error).toContain('NOPERM');
-    await rig.smtp('logins add shop');
+    await rig.smtp('logins add shop --senders any');
     await redis.set(listKeys('helios:mail:').lost, 'overwritten');
     await rig.smtp('logins remove shop');
   });
@@ -561,7 +576,7 @@ describe('a sending domain', () => {
 
   it('gets no key or address from a node without the secret', async () => {
     const rig = await ListsRig.open(urlOf(store));
-    await rig.smtp('logins add shop');
+    await rig.smtp('logins add shop --senders any');
     const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
     const foreign = {
       dkim: { keys: [`example.org:foreign:${writeFile('foreign.pem', pem)}`] },
@@ -829,4 +844,13 @@ it.skipIf(!HAS_BROWSER)('the dashboard shows the lists, and removes a suppressio
   await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
   await page.getByText('No suppressions yet').waitFor();
   expect(errors).toEqual([]);
+});
+
+it('refuses suppressions over HTTP while the running nodes would ignore them', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  const node = await rig.node({ suppressions: {} });
+  const add = () => http(store, 'POST', '/v1/mail/suppressions', { addresses: ['ann@b.test'] });
+  expect((await add()).status).toBe(409);
+  await rig.reload(node, {});
+  expect((await add()).body).toEqual({ changed: 1 });
 });

@@ -123,7 +123,7 @@ it('records deleted mail, limit overrides and maintenance mode', async () => {
     storeUrl: `valkey://ann:pw@127.0.0.1:${plain.port}`,
     nextHopPort: await freePort(),
     yaml: testYaml({
-      limits: '[{ name: hourly, of: recipients, by: user, max: 9, per: 1h }]',
+      limits: '[{ name: hourly, of: recipients, by: sender-domain, max: 9, per: 1h }]',
       metrics: '{ token: a-long-metrics-token }',
     }),
   });
@@ -136,15 +136,15 @@ it('records deleted mail, limit overrides and maintenance mode', async () => {
   const id = queueIdOf(await sendOne(node.smtpPort, { to: ['a@example.net'] }));
   for (const to of ['b@example.net', 'c@example.net']) await sendOne(node.smtpPort, { to: [to] });
   await eventually('the node is listed', async () => /mail-1/.test((await at(plain, 'smtp')).out));
-  await at(plain, 'smtp', 'set-limit', 'hourly', 'bob', '5');
-  await at(plain, 'smtp', 'unset-limit', 'hourly', 'bob');
+  await at(plain, 'smtp', 'set-limit', 'hourly', 'b.test', '5');
+  await at(plain, 'smtp', 'unset-limit', 'hourly', 'b.test');
   await at(plain, 'smtp', 'leave', 'mail-1');
   await at(plain, 'queue', 'delete', '--to', 'b@example.net');
   await callNode('DELETE', `/queue/messages/${id}`);
   await callNode('POST', '/maintenance/exit');
   expect((await newEntries(6)).map((entry) => entry.replace(/:\d+\)/, ')'))).toEqual([
-    'default: set limit override hourly bob 5: OK',
-    'default: delete limit override hourly bob: OK',
+    'default: set limit override hourly b.test 5: OK',
+    'default: delete limit override hourly b.test: OK',
     'default: maintenance enter mail-1: OK',
     'default: delete mail to=b@example.net: 1 changed',
     `ann: delete mail ${id} (on mail-1, for 127.0.0.1): 1 changed`,

@@ -59,6 +59,7 @@ beforeAll(async () => {
       next_hop: `{ tls: none, routes: [{ domain: refusing.test, host: "${refusing.address}" }] }`,
       queue: '{ retry_schedule: [1h] }',
       metrics: '{ host: 127.0.0.1, token: secret }',
+      suppressions: '{ enabled: true }',
     }),
   });
 });

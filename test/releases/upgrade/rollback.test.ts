@@ -122,8 +122,8 @@ async function openQueue(checkout: string, port: number) {
 
 /** Leaves deferred, partly delivered and kept mail, and a changed list of logins. */
 async function writeMail(shard: Cluster, sink: Sink, tried: Set<string>) {
-  const added = await cli(REPOSITORY, shard, 'smtp', 'logins', 'add', 'shop');
-  await cli(REPOSITORY, shard, 'smtp', 'logins', 'add', 'gone');
+  const added = await cli(REPOSITORY, shard, 'smtp', 'logins', 'add', 'shop', '--senders=any');
+  await cli(REPOSITORY, shard, 'smtp', 'logins', 'add', 'gone', '--senders=any');
   await cli(REPOSITORY, shard, 'smtp', 'logins', 'remove', 'gone');
   const mail = await startMail(REPOSITORY, shard, sink);
   for (const message of [

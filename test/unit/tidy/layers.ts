@@ -48,7 +48,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
-    mail/history/history-api mail/history/query mail/lists/summaries
+    mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
     mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
     mail/address/suppression-entry service ${SHARED}`,
   // Only types, which a browser does not load.

@@ -48,6 +48,7 @@ import {
   type ListAccess,
   type ListFlags,
   NO_SECRET,
+  openForAdding,
   openForChange,
   openLists,
   removeRecord,
@@ -213,7 +214,7 @@ async function adviseDmarc(
 }
 
 async function addDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
-  const access = await openForChange(session, given);
+  const access = await openForAdding(session, given);
   const addresses = publicAddresses(await sendingNodes(access, Date.now()), name);
   const isImport = 'keyFile' in given || 'selector' in given;
   const pending = isImport ? importKey(given) : await generateDkimKey(Date.now());

@@ -78,6 +78,15 @@ export async function openForChange(session: CliSession, given: ListFlags) {
   return { ...access, sealed, secretId };
 }
 
+/** Like openForChange(), for a new record, which is of no use unless a node can read it. */
+export async function openForAdding(session: CliSession, given: ListFlags) {
+  const access = await openForChange(session, given);
+  const running = access.nodes.filter(({ isRunning }) => isRunning);
+  if (running.length > 0 && running.every((node) => secretIdsOf(node).length === 0))
+    throw new CliError('no running mail node has a lists.secret; nothing was added');
+  return access;
+}
+
 /** False if neither the store has the record, nor any node a vanished record that it could be. */
 export async function removeRecord(
   session: CliSession,

@@ -2,10 +2,13 @@
 
 import { actionText } from '../../../base/audit-text.js';
 import { pluralize } from '../../../base/quantities.js';
+import type { ClusterNode } from '../../../client/coordination/view.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { foldCase } from '../../../mail/access/auth.js';
+import { hasFileLogin } from '../../../mail/access/file-logins.js';
 import { senderKind } from '../../../mail/access/sender-rules.js';
 import type { LoginSummary } from '../../../mail/list-types.js';
+import { listFactsOf, secretIdsOf } from '../../../mail/lists/followers.js';
 import {
   generatePassword,
   type LoginRecord,
@@ -23,7 +26,14 @@ import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import { parseDurationMs } from '../values.js';
-import { type ListFlags, openForChange, openLists, removeRecord, timeText } from './list-access.js';
+import {
+  type ListFlags,
+  openForAdding,
+  openForChange,
+  openLists,
+  removeRecord,
+  timeText,
+} from './list-access.js';
 
 interface LoginCall {
   readonly session: CliSession;
@@ -49,7 +59,7 @@ export const LOGIN_SUBCOMMANDS: readonly Subcommand[] = [
   },
   change('add', 'add a login, and print its password once', addLogin, {
     flags: '--senders <list>',
-    help: 'allowed sender addresses and domains (default: any)',
+    help: 'allowed sender addresses and domains, or "any" (required)',
   }),
   {
     ...change('senders', 'set the allowed sender addresses and domains, or "any"', setSenders),
@@ -89,12 +99,18 @@ function change(
   };
 }
 
+/** Resolves with the running nodes, and the secret that sealed the record. */
 async function update(
   { session, name, given }: LoginCall,
   edit: (login: LoginRecord | null) => LoginRecord | null,
-): Promise<void> {
-  const { sealed, secretId } = await openForChange(session, given);
+): Promise<{ running: ClusterNode[]; secretId: string }> {
+  const { sealed, secretId, nodes } = await openForChange(session, given);
   await sealed.update('login', foldCase(name), edit, secretId);
+  return { running: nodes.filter(({ isRunning }) => isRunning), secretId };
+}
+
+function idsOf(nodes: readonly ClusterNode[]): string {
+  return nodes.map(({ id }) => id).join(', ');
 }
 
 function noSuchLogin(name: string): CliError {
@@ -123,15 +139,24 @@ function loginRow({ name, state, passwordSetAt, overlapUntil, senders }: LoginSu
   return [name, state, timeText(passwordSetAt), timeText(overlap), senders.join(', ') || 'any'];
 }
 
-async function addLogin(call: LoginCall): Promise<Answer> {
-  const { name, given } = call;
+async function addLogin({ session, name, given }: LoginCall): Promise<Answer> {
   if (!LOGIN_NAME.test(name)) {
     const expected = 'up to 128 letters, digits and _ . @ + = -';
     throw new CliError(`"${name}" is not a login name; expected ${expected}`);
   }
-  const senders = parseSenders([String(given.senders ?? 'any')]);
+  if (given.senders === undefined) {
+    const choice = 'its addresses and domains, or "any" to let it send signed mail as every domain';
+    throw new CliError(`a login needs --senders: ${choice}`);
+  }
+  const senders = parseSenders([String(given.senders)]);
+  const { sealed, secretId, nodes } = await openForAdding(session, given);
+  const readers = nodes.filter((node) => node.isRunning && secretIdsOf(node).length > 0);
+  if (readers.length > 0 && readers.every((node) => hasFileLogin(node, name))) {
+    const why = `${name} is in the files of ${idsOf(readers)}, which take precedence`;
+    throw new CliError(`${why}; delete it there first, or choose another name`);
+  }
   const password = generatePassword();
-  await update(call, (existing) => {
+  const create = (existing: LoginRecord | null): LoginRecord => {
     if (existing === null)
       return withPassword({ ...loginWithoutPassword(name), senders }, password, Date.now());
     throw new CliError(
@@ -139,7 +164,8 @@ async function addLogin(call: LoginCall): Promise<Answer> {
         ? `the name ${existing.name} is disabled; delete it from the nodes' files, then enable it`
         : `the login ${existing.name} already exists; "smtp logins rotate" replaces its password`,
     );
-  });
+  };
+  await sealed.update('login', foldCase(name), create, secretId);
   return {
     lines: [`Added the login ${name}. Its password is shown only once:`, password],
     data: { name, password, senders },
@@ -201,21 +227,38 @@ async function disableLogin(call: LoginCall): Promise<Answer> {
   const { name, given } = call;
   if (!/^\P{Cc}{1,254}$/u.test(name)) throw new CliError(`"${name}" is not a login name`);
   let isStored = false;
-  await update(call, (login) => {
+  const { running, secretId } = await update(call, (login) => {
     isStored = Boolean(login?.password);
     return { ...(login ?? loginWithoutPassword(name)), isDisabled: true };
   });
-  const lines = [
-    isStored
-      ? `The login ${name} is disabled.`
-      : `There is no stored login ${name}. If the nodes have this name, it is now disabled.`,
-  ];
-  if (given.hold !== true) return { lines, data: { name, isStored } };
+  // Any store user can write heartbeats, so they decide only the report, never the revocation.
+  const failure = isStored ? null : whyNotDisabled(name, running, secretId);
+  const success = isStored
+    ? `The login ${name} is disabled.`
+    : `There is no stored login ${name}. If the nodes have this name, it is now disabled.`;
+  if (failure !== null) call.session.terminal.error(`helios-cli: ${failure}`);
+  const lines = failure === null ? [success] : [];
+  if (given.hold !== true) {
+    const status = failure === null ? STATUS.done : STATUS.failed;
+    return { lines, data: { name, isStored }, status };
+  }
   const { held, active } = await holdMail(call);
   lines.push(`${pluralize(held, 'message')} put on hold. See: helios-cli queue --login ${name}`);
   if (active > 0) lines.push(`${pluralize(active, 'message')} still in delivery; run this again.`);
-  const status = active > 0 ? STATUS.failed : STATUS.done;
+  const status = active > 0 || failure !== null ? STATUS.failed : STATUS.done;
   return { lines, data: { name, isStored, held, active }, status };
+}
+
+/** Why disabling a name that has no stored login stops nobody. Null if it may have worked. */
+function whyNotDisabled(name: string, running: readonly ClusterNode[], secretId: string) {
+  const owners = running.filter((node) => hasFileLogin(node, name));
+  const ignoring = owners.filter((node) => !secretIdsOf(node).includes(secretId));
+  if (ignoring.length > 0)
+    return `${name} can still log in at nodes without this lists.secret: ${idsOf(ignoring)}`;
+  const mayHaveIt = (node: ClusterNode): boolean =>
+    hasFileLogin(node, name) !== false || Boolean(listFactsOf(node)?.vanished);
+  if (running.length === 0 || running.some(mayHaveIt)) return null;
+  return `no running node has a login ${name}; the name is blocked until "smtp logins enable"`;
 }
 
 /** Repeats, because nodes accept mail until they see the change, and active mail cannot be held. */
@@ -239,6 +282,14 @@ async function enableLogin(call: LoginCall): Promise<Answer> {
 }
 
 async function removeLogin({ session, name, given }: LoginCall): Promise<Answer> {
+  const { store, namespace, nodes } = await openLists(session, given);
+  const owners = nodes.filter((node) => node.isRunning && hasFileLogin(node, name));
+  const stored = await new ListSummaries(store, namespace).logins({ find: foldCase(name) });
+  const login = stored.items.find((one) => foldCase(one.name) === foldCase(name));
+  if (owners.length > 0 && login?.state === 'disabled') {
+    const why = `${name} is in the files of ${idsOf(owners)}, and could log in again`;
+    throw new CliError(`${why}; delete it there first, or use "smtp logins enable"`);
+  }
   if (!(await removeRecord(session, given, 'login', foldCase(name)))) throw noSuchLogin(name);
   const line = `Removed ${name} from the store. If the nodes' files have this name, it can log in.`;
   return { lines: [line], data: 'OK' };

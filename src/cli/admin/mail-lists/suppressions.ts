@@ -12,7 +12,7 @@ import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js'
 import { parseQueryTime } from '../../../mail/history/query.js';
 import { formatWarnings } from '../../../mail/list-file.js';
 import type { Suppression } from '../../../mail/list-types.js';
-import { checksSuppressions } from '../../../mail/lists/followers.js';
+import { checksSuppressions, whyNotSuppressed } from '../../../mail/lists/followers.js';
 import {
   SUPPRESSIONS_MAX,
   type SuppressionFilter,
@@ -201,6 +201,8 @@ async function addEntries(
   if (entries.length > SUPPRESSIONS_MAX.all) throw new CliError(`${limit}; nothing was added`);
   const list = await openList(session, given);
   const { nodes } = await lookAtCluster(await session.store(), mailKeyPrefix(given));
+  const problem = whyNotSuppressed(nodes);
+  if (problem !== null) throw new CliError(`${problem}; nothing was added`);
   const ignoring = nodes.filter((node) => node.isRunning && !checksSuppressions(node));
   warnOfNodes(session, 'lack suppressions.enabled', ignoring);
   await markList(session, given, 'suppressions');
