@@ -1,4 +1,4 @@
-// The HTTP client of all programs. It bounds the duration and size of every response, and follows
+// The HTTP client of all programs. It bounds the wait for every response and its size, and follows
 // no redirects. Unlike `fetch`, it can set a CA and a TLS server name per request.
 
 import dns from 'node:dns/promises';
@@ -28,6 +28,8 @@ export interface HttpCall {
   readonly body?: string | Uint8Array | AsyncIterable<Uint8Array> | undefined;
   /** The deadline for the whole exchange. */
   readonly timeoutMs: number;
+  /** For transfers: `timeoutMs` starts over whenever a part of either body is sent or received. */
+  readonly timesOutOnSilence?: boolean;
   /** Size limit of the response body. Default: 64 KiB */
   readonly bytesMax?: number;
   /** Trusted CA certificates in PEM. Default: the public root CAs */
@@ -48,6 +50,8 @@ export interface HttpReply {
 const DEFAULT_BYTES_MAX = 64 * 1024;
 /** An unreachable host should not use up a deadline that is sized for a large transfer. */
 const CONNECT_MS = 10_000;
+/** A large body is written in pieces, because the progress of one write cannot be observed. */
+const PIECE_BYTES = 64 * 1024;
 
 /** Resolves for any status. Rejects if the response is incomplete, too large or too late. */
 export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promise<HttpReply> {
@@ -67,21 +71,21 @@ export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promi
       const onConnectTimeout = (): void => {
         if (request.socket?.connecting) reject(new Error(`no connection within ${CONNECT_MS} ms`));
       };
-      timers.push(setTimeout(onTimeout, timeoutMs), setTimeout(onConnectTimeout, CONNECT_MS));
+      const deadline = setTimeout(onTimeout, timeoutMs);
+      timers.push(deadline, setTimeout(onConnectTimeout, CONNECT_MS));
+      const onProgress = (): void => {
+        if (call.timesOutOnSilence) deadline.refresh();
+      };
       // If every address of a host fails, Node reports an AggregateError without a message.
       request.on('error', (error) =>
         reject(error instanceof AggregateError ? error.errors[0] : error),
       );
       request.on('response', (response) => {
         if (call.ignoresBody) resolve(discardBody(response));
-        else readReply(response, bytesMax).then(resolve, reject);
+        else readReply(response, bytesMax, onProgress).then(resolve, reject);
       });
-      if (typeof body === 'object' && Symbol.asyncIterator in body) {
-        const source = Readable.from(body, { objectMode: false }).on('error', reject);
-        source.pipe(request).on('close', () => source.destroy());
-      } else {
-        request.end(body);
-      }
+      request.on('drain', onProgress);
+      sendBody(request, body, reject);
     });
   } catch (error) {
     request.destroy();
@@ -91,6 +95,26 @@ export async function httpRequest(url: URL | ResolvedUrl, call: HttpCall): Promi
     // A server may respond before it has read the whole body.
     if (!request.writableFinished) request.destroy();
   }
+}
+
+function sendBody(
+  request: http.ClientRequest,
+  body: HttpCall['body'],
+  onError: (error: Error) => void,
+): void {
+  const isBytes = body instanceof Uint8Array;
+  if (typeof body !== 'object' || (isBytes && body.length <= PIECE_BYTES)) {
+    request.end(body);
+    return;
+  }
+  if (isBytes) request.setHeader('content-length', body.length);
+  const source = Readable.from(isBytes ? piecesOf(body) : body, { objectMode: false });
+  source.on('error', onError);
+  source.pipe(request).on('close', () => source.destroy());
+}
+
+function* piecesOf(bytes: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES);
 }
 
 function connectionOptions(url: URL | ResolvedUrl): https.RequestOptions {
@@ -108,10 +132,15 @@ async function discardBody(response: http.IncomingMessage): Promise<HttpReply> {
   return { status, headers, body: Buffer.alloc(0) };
 }
 
-async function readReply(response: http.IncomingMessage, bytesMax: number): Promise<HttpReply> {
+async function readReply(
+  response: http.IncomingMessage,
+  bytesMax: number,
+  onProgress: () => void,
+): Promise<HttpReply> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
+    onProgress();
     bytes += chunk.length;
     if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
     chunks.push(chunk);

@@ -6,7 +6,7 @@ import { isErrorReply, isLoginRejected, isOutOfConnections } from '../../base/er
 import { challengingConnector } from '../../client/connection/challenge.js';
 import { formatEndpoint } from '../../config/endpoint.js';
 import { systemClock } from '../../platform/clock.js';
-import { within } from '../../platform/deadline.js';
+import { settledWithin, within } from '../../platform/deadline.js';
 import { LoginRejectedError, NodeTimeoutError, UnreachableError } from './errors.js';
 
 export interface NodeAddress {
@@ -29,7 +29,10 @@ export interface NodeCredentials {
 export type CommandWords = readonly (string | number | Buffer)[];
 
 /** Longer than any administrative command takes (store/replica/membership/administration.ts). */
-const REPLY_TIMEOUT_MS = 40_000;
+const SILENCE_MS_MAX = 40_000;
+const SILENCE_CHECK_MS = 2_000;
+/** A socket does not report the progress of one large write, which gets time for 64 kbit/s. */
+const UPLOAD_BYTES_PER_MS_MIN = 8;
 /** Texts of OpenSSL and Node. */
 const NO_TLS_HANDSHAKE = /wrong version number|packet length too long|before secure TLS|ETIMEDOUT/;
 /** How other servers begin. A RESP reply never starts with a digit, a letter or a zero byte. */
@@ -66,7 +69,6 @@ export class NodeClient {
       connectionName: 'helios-cli',
       lazyConnect: true,
       connectTimeout: connectMs,
-      commandTimeout: REPLY_TIMEOUT_MS,
       // INFO would wait for a member that is catching up.
       enableReadyCheck: false,
       retryStrategy: () => null,
@@ -95,20 +97,25 @@ export class NodeClient {
     }
   }
 
-  /** Resolves with the reply. Rejects with the error of the node, or with UnreachableError. */
-  ask([word, ...args]: CommandWords, withinMs = REPLY_TIMEOUT_MS): Promise<unknown> {
-    return this.#awaitReply(withinMs, this.#redis.call(String(word), args));
+  /**
+   * Resolves with the reply. Rejects with the error of the node, or with UnreachableError. Without
+   * `withinMs`, it waits for as long as data moves on the connection.
+   */
+  ask([word, ...args]: CommandWords, withinMs?: number): Promise<unknown> {
+    return this.#awaitReply(this.#redis.call(String(word), args), withinMs);
   }
 
   /** Like ask(), but returns binary replies. */
   askBytes([word, ...args]: CommandWords): Promise<Buffer | null> {
     const reply = this.#redis.callBuffer(String(word), ...args);
-    return this.#awaitReply(REPLY_TIMEOUT_MS, reply as Promise<Buffer | null>);
+    return this.#awaitReply(reply as Promise<Buffer | null>);
   }
 
-  async #awaitReply<Reply>(withinMs: number, reply: Promise<Reply>): Promise<Reply> {
+  async #awaitReply<Reply>(reply: Promise<Reply>, withinMs?: number): Promise<Reply> {
     try {
-      return await withTimeout(withinMs, reply);
+      return await (withinMs === undefined
+        ? this.#unlessSilent(reply)
+        : withTimeout(withinMs, reply));
     } catch (error) {
       if (isErrorReply(error)) throw error;
       const cause = this.#causeOf(error);
@@ -118,6 +125,20 @@ export class NodeClient {
         { cause },
       );
     }
+  }
+
+  async #unlessSilent<Reply>(reply: Promise<Reply>): Promise<Reply> {
+    let silentMs = 0;
+    let limitMs = SILENCE_MS_MAX;
+    while (silentMs < limitMs) {
+      const { bytesRead = 0, writableLength = 0 } = this.#redis.stream ?? {};
+      if (await settledWithin(systemClock, reply, SILENCE_CHECK_MS)) return reply;
+      const { stream } = this.#redis;
+      const hasMoved = stream.bytesRead > bytesRead || stream.writableLength < writableLength;
+      silentMs = hasMoved ? 0 : silentMs + SILENCE_CHECK_MS;
+      limitMs = SILENCE_MS_MAX + stream.writableLength / UPLOAD_BYTES_PER_MS_MIN;
+    }
+    throw timeoutError(SILENCE_MS_MAX);
   }
 
   close(): void {
@@ -172,5 +193,9 @@ function tlsDiagnosis(reason: string, tls: ConnectionOptions | null): string | n
 }
 
 function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
-  return within(systemClock, work, ms, () => new NodeTimeoutError(`no answer for ${ms / 1000} s`));
+  return within(systemClock, work, ms, () => timeoutError(ms));
+}
+
+function timeoutError(ms: number): NodeTimeoutError {
+  return new NodeTimeoutError(`no answer for ${ms / 1000} s`);
 }

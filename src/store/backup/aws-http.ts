@@ -6,7 +6,7 @@ import { type HttpCall, type HttpReply, httpRequest } from '../../platform/http-
 /** The value of an environment variable. */
 export type Variables = (name: string) => string | undefined;
 
-const REQUEST_TIMEOUT_MS = 120_000;
+const SILENCE_MS_MAX = 120_000;
 /** Far more than a listing of 1,000 keys needs. */
 const XML_BYTES_MAX = 16 * 2 ** 20;
 
@@ -22,7 +22,8 @@ export function awsRequest(
   return httpRequest(url, {
     ...call,
     headers: { 'user-agent': 'helios', ...call.headers },
-    timeoutMs: REQUEST_TIMEOUT_MS,
+    timeoutMs: SILENCE_MS_MAX,
+    timesOutOnSilence: true,
     bytesMax: Math.max(objectBytes, XML_BYTES_MAX),
     keepAlive: true,
   });

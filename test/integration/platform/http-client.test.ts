@@ -1,7 +1,11 @@
 // The HTTP client, and resolution of service names.
 
 import { getServers, setServers } from 'node:dns/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { once } from 'node:events';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type HttpHandler, listenHttp } from '../../../src/platform/http.js';
 import { httpRequest, resolveTargets } from '../../../src/platform/http-client.js';
 import { DnsServer } from '../../harness/dns-server.js';
@@ -89,4 +93,49 @@ it('reports a refused connection', async () => {
   await listener.close();
   const url = new URL(`http://127.0.0.1:${listener.port}`);
   await expect(httpRequest(url, { timeoutMs })).rejects.toThrow('ECONNREFUSED');
+});
+
+describe('a transfer that times out on silence', () => {
+  const PIECES = 40;
+  const PIECE = Buffer.alloc(2 ** 20);
+  const call = { timeoutMs: 60_000, timesOutOnSilence: true, bytesMax: PIECES * PIECE.length };
+
+  /** The timers of the client run on a clock that only `handler` advances. */
+  async function serveSlowly(handler: RequestListener): Promise<URL> {
+    const server = createServer(handler).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => {
+      vi.useRealTimers();
+      server.close().closeAllConnections();
+    });
+    return new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+  }
+
+  it('outlasts the timeout while it downloads', async () => {
+    const url = await serveSlowly(async (_, response) => {
+      for (let at = 0; at < PIECES; at++) {
+        await new Promise((resolve) => response.write(PIECE, resolve));
+        await nextTurn();
+        vi.advanceTimersByTime(3_000);
+      }
+      response.end();
+    });
+    expect((await httpRequest(url, call)).body.length).toBe(call.bytesMax);
+  });
+
+  it('outlasts the timeout while it uploads', async () => {
+    const url = await serveSlowly(async (request, response) => {
+      for await (const chunk of request)
+        vi.advanceTimersByTime(Math.ceil((3_000 * chunk.length) / PIECE.length));
+      response.end(request.headers['content-length']);
+    });
+    const upload = { ...call, method: 'PUT', body: Buffer.alloc(call.bytesMax) };
+    expect(Number((await httpRequest(url, upload)).body)).toBe(call.bytesMax);
+  });
+
+  it('fails once nothing moves', async () => {
+    const url = await serveSlowly(() => vi.advanceTimersByTime(call.timeoutMs));
+    await expect(httpRequest(url, call)).rejects.toThrow('no answer within 60000 ms');
+  });
 });
