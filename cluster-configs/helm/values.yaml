@@ -79,6 +79,8 @@ restore:
   from: ""
   # A time such as "2026-01-31T12:00:00Z". The default is the latest state.
   at: ""
+  # Restores even if newer backups are unusable, or the log ends before restore.at.
+  acceptOlder: false
   # For encrypted backups: a Secret whose key backup.key has the private key. Only the restore
   # container reads it. Delete the Secret after the restore.
   identitySecret: ""

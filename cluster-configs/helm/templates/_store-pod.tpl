@@ -66,7 +66,9 @@ spec:
         - {{ print "--from=" .Values.restore.from | quote }}
         {{- with .Values.restore.at }}
         - {{ print "--at=" . | quote }}
-        - --strict
+        {{- end }}
+        {{- if .Values.restore.acceptOlder }}
+        - --accept-older
         {{- end }}
         {{- if .Values.restore.identitySecret }}
         - --identity=/etc/helios-restore/backup.key

@@ -127,6 +127,7 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
   await place.folders();
   const { remoteCopy } = await import('./remote-copy.js');
   const { writeBackup } = await import('../../store/backup/write-backup.js');
+  const begunAt = Date.now();
   const copy = await remoteCopy(session);
   const { node } = copy.facts;
   const recipients = (given.recipient as readonly string[] | undefined) ?? copy.recipients;
@@ -142,6 +143,7 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
       now: Date.now,
       random: randomBytes,
       recipients,
+      currentAt: copy.isCurrent ? begunAt : 0,
       progress: (bytes, of, entry, through) =>
         session.progress(`${bytesText(bytes)} of ${bytesText(of)}, entry ${entry} of ${through}`),
     });
@@ -165,11 +167,11 @@ async function checkTarget(session: CliSession, to: string): Promise<Answer> {
   return { lines: [`${place.title} is usable`], data: backups.map(describeBackup) };
 }
 
-function describeBackup({ title, about, last, bytes }: StoredBackup) {
+function describeBackup({ title, about, last, coversUntil, bytes }: StoredBackup) {
   return {
     backup: title,
     begins: isoTime(about.time),
-    ends: isoTime(last.time),
+    ends: isoTime(coversUntil),
     index: last.index,
     bytes,
     cluster: about.cluster,

@@ -41,8 +41,10 @@ export const RESTORE_SUBCOMMAND: Subcommand = {
     },
     IDENTITY_OPTION,
     RESTORE_POINT_OPTION,
-    { flags: '--accept-older', help: 'restore even if a newer backup is damaged or unreachable' },
-    { flags: '--strict', help: 'with --data-dir: fail if the log ends before --at' },
+    {
+      flags: '--accept-older',
+      help: 'restore even if newer backups are unusable, or the log ends before --at',
+    },
     {
       flags: '--match <pattern>',
       help: 'copy the keys that match this glob pattern into the running cluster',
@@ -95,8 +97,8 @@ function usageProblem(given: Flags): string | null {
   if (hasAny('match') === hasAny('dataDir')) {
     return 'expected either --match, to restore keys into the running cluster, or --data-dir';
   }
-  if (hasAny('match') && hasAny('nodeId', 'alone', 'strict')) {
-    return '--node-id, --alone and --strict need --data-dir';
+  if (hasAny('match') && hasAny('nodeId', 'alone')) {
+    return '--node-id and --alone need --data-dir';
   }
   if (hasAny('dataDir') && hasAny('db', 'replace', 'dryRun', 'namespace')) {
     return '--db, --replace, --dry-run and --namespace need --match';

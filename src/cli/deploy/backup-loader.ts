@@ -105,8 +105,6 @@ export class BackupLoader {
         dataDir,
         nodeId: memberIdOf(firstVoterOf(shard)),
         acceptOlder: acceptsOlder,
-        strict: !acceptsOlder,
-        strictAdvice: 'Wait for backup_log_interval if the cluster runs, or add --accept-older.',
         env: (name: string) => process.env[name],
         skipEntry: [],
       };

@@ -3,7 +3,7 @@
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { FileToRead } from '../../platform/disk.js';
-import { isSizeMarker } from '../../store/backup/names.js';
+import { isMarker } from '../../store/backup/names.js';
 import type { BackupTarget, StoredFile } from '../../store/backup/target.js';
 import { HostLink } from './host-link.js';
 import type { NodeFolder } from './node-folder.js';
@@ -128,7 +128,7 @@ export class HostBackups implements BackupTarget {
 }
 
 function countWithoutMarkers(files: readonly StoredFile[]): number {
-  return files.filter(({ name }) => !isSizeMarker(name)).length;
+  return files.filter(({ name }) => !isMarker(name)).length;
 }
 
 function placeError(message: string): OperationalError {

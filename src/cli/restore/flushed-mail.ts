@@ -264,6 +264,7 @@ class MailRecovery {
         async (machine, loaded) => {
           const { slots, keyspace } = machine;
           if (backups === null && loaded.endsEarly) notePartial();
+          if (loaded.lostTail !== undefined) terminal.error(`Warning: ${loaded.lostTail}`);
           if (moment === null || 'time' in moment) backups?.include(slots.shardIds);
           // Before it was added, a shard was an empty cluster that served all slots.
           if (slots.map === null && keyspace.size === 0 && this.#live.length > 1) return;

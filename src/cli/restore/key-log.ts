@@ -67,7 +67,7 @@ export async function explainEmptyLog(place: BackupTarget, key: string): Promise
   }
   const { backups } = await listBackups(place);
   const begins = Math.min(...backups.map(({ about }) => about.time));
-  const ends = Math.max(...backups.map(({ last }) => last.time));
+  const ends = Math.max(...backups.map(({ coversUntil }) => coversUntil));
   const from = begins === 0 ? 'its start' : isoTime(begins);
   const range = ends === 0 ? 'no log yet' : `the log from ${from} to ${isoTime(ends)}`;
   return (

@@ -2,14 +2,34 @@
 
 import { OperationalError } from '../../base/errors.js';
 import { formatText, type LogFields, type Logger } from '../../observe/logger.js';
+import { isoTime } from '../../platform/iso-time.js';
+import type { ReplayEnd } from '../../store/replica/boot/own-data.js';
 import { DamageError } from '../../store/storage/storage-errors.js';
 
 export const NEWER_LOG_ADVICE =
-  "A member's data directory has the newer log: pass it to --from. While the cluster runs, " +
+  "A member's data directory may have a newer log: pass it to --from. While the cluster runs, " +
   'scheduled backups catch up within backup_log_interval.';
+
+export const ACCEPT_OLDER_ADVICE = 'To restore without the later writes, add --accept-older.';
 
 /** Prints a warning immediately. */
 export type Warn = (line: string) => void;
+
+/** Throws if writes up to the restore point may be missing, unless the operator accepts that. */
+export function checkLogEnd(
+  { last, endsEarly, lostTail }: ReplayEnd,
+  acceptsOlder: boolean,
+  warn: Warn,
+): void {
+  const earlyEnd = `the log ends at ${isoTime(last.time)} (index ${last.index}), before --at`;
+  const problem = lostTail ?? (endsEarly ? earlyEnd : null);
+  if (problem === null) return;
+  if (!acceptsOlder) {
+    const advice = `${NEWER_LOG_ADVICE} ${ACCEPT_OLDER_ADVICE}`;
+    throw new OperationalError('E_BACKUP', `${problem}. Later writes may be missing.\n${advice}`);
+  }
+  warn(`Warning: ${problem}. Any later writes are missing.`);
+}
 
 export function warningLogger(warn: Warn): Pick<Logger, 'warn' | 'error'> {
   const as =

@@ -1,16 +1,16 @@
 // helios-cli restore --match: copies keys from a backup into the running cluster. The shards'
 // backups are loaded one at a time, and each key goes to the shard that owns it now.
 
-import { hasErrorCode, isUnsupported } from '../../base/error-replies.js';
+import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { globMatches } from '../../base/glob.js';
 import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
-import { infoOf } from '../../diagnostics/cluster-view.js';
+import { type InfoFields, infoOf } from '../../diagnostics/cluster-view.js';
 import { listKeys } from '../../mail/list-keys.js';
 import type { MarkedList } from '../../mail/lists/flush-markers.js';
 import { systemPlatform } from '../../platform/platform.js';
-import { hasBackups } from '../../store/backup/catalogue.js';
+import { hasBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import type { BackupTarget } from '../../store/backup/target.js';
@@ -32,9 +32,9 @@ import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
 import { MailListRestore } from './mail-lists.js';
-import { warningLogger, withAdvice } from './messages.js';
+import { ACCEPT_OLDER_ADVICE, checkLogEnd, warningLogger, withAdvice } from './messages.js';
 import { OutdatedLists } from './outdated-lists.js';
-import { ShardBackups } from './shard-backups.js';
+import { earlyEndError, isUnchangedSince, ShardBackups } from './shard-backups.js';
 import { type RestoredKey, STAGING_PREFIX, writeKey } from './write-key.js';
 
 export interface KeyRestoreRequest {
@@ -70,11 +70,14 @@ export async function restoreKeys(
     await cluster.discover();
     const live = (await cluster.askShards('INFO', 'raft')).map(infoOf);
     const isStored = isBucket(from) || (await hasBackups(place));
+    const onEarlyEnd = (backup: StoredBackup): void => {
+      if (!request.acceptOlder) throw earlyEndError(backup, ACCEPT_OLDER_ADVICE);
+    };
     const backups = isStored
-      ? await ShardBackups.find(place, moment, live, session.terminal.error)
+      ? await ShardBackups.find(place, moment, live, session.terminal.error, onEarlyEnd)
       : null;
     const restore = new KeyRestore(session, request, cluster, await liveFeedStreams(cluster));
-    const run = (): Promise<Answer> => restore.run(backups);
+    const run = (): Promise<Answer> => restore.run(backups, live);
     return await (dryRun ? run() : runAudited(session, action, run));
   } catch (error) {
     throw withAdvice(error, 'Use another backup.');
@@ -87,7 +90,7 @@ export async function restoreKeys(
 async function liveFeedStreams(cluster: LiveCluster): Promise<ReadonlySet<string>> {
   const lists = await cluster.askShards('FEED', 'LIST').catch((error: unknown) => {
     // The nodes refuse to overwrite such a stream, so the list is not essential.
-    if (hasErrorCode(error, 'NOPERM') || isUnsupported(error)) return [];
+    if (hasErrorCode(error, 'NOPERM')) return [];
     throw error;
   });
   const fieldOf = (pairs: readonly unknown[], name: string): string =>
@@ -118,8 +121,8 @@ class KeyRestore {
     this.#liveFeedStreams = feedStreams;
   }
 
-  /** `backups` is null if the source is a data directory or a file. */
-  async run(backups: ShardBackups | null): Promise<Answer> {
+  /** `backups` is null if the source is a data directory or a file. `live` has each shard's INFO. */
+  async run(backups: ShardBackups | null, live: readonly InfoFields[]): Promise<Answer> {
     const { from, place, acceptOlder, moment, skipEntry, dryRun } = this.#request;
     const { terminal, variable: env } = this.#session;
     const logger = warningLogger((line) => terminal.error(line));
@@ -138,11 +141,13 @@ class KeyRestore {
     do {
       this.#session.progress(`Loading ${backup?.title ?? from}`);
       await withRestoredData({ ...source, cluster: backup?.about.cluster }, (machine, loaded) => {
+        const endsEarly =
+          loaded.endsEarly && !isUnchangedSince(loaded.last, loaded.sourceCluster, live);
+        checkLogEnd({ ...loaded, endsEarly }, acceptOlder, terminal.error);
         this.#report.addSource(loaded.from, loaded.last);
         // A log index means nothing in another shard.
         if (moment === null || 'time' in moment) backups?.include(machine.slots.shardIds);
-        const isChosenPoint = moment !== null && (backups !== null || !loaded.endsEarly);
-        return this.#copyShard(machine, isChosenPoint);
+        return this.#copyShard(machine, moment !== null && !endsEarly);
       });
       backup = backups?.next();
     } while (backup !== undefined);

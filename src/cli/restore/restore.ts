@@ -1,6 +1,5 @@
 // helios-cli restore: creates the data directory of a new cluster's first node from a backup.
 
-import { OperationalError } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { systemPlatform } from '../../platform/platform.js';
 import type { Variables } from '../../store/backup/bucket.js';
@@ -12,16 +11,13 @@ import { restoreBackup } from '../../store/replica/boot/restore.js';
 import { allCommands } from '../../store/server/commands/registry.js';
 import type { EntryMark } from '../../store/settings/entry-mark.js';
 import { chooseCluster } from './choose-cluster.js';
-import { NEWER_LOG_ADVICE, type Warn, warningLogger, withAdvice } from './messages.js';
-
-const STRICT_ADVICE =
-  "Pass a member's data directory with a newer log to --from, or omit --strict to restore " +
-  'without the later writes.';
+import { checkLogEnd, type Warn, warningLogger, withAdvice } from './messages.js';
 
 export interface RestoreRequest {
   /** A backup target, single backup, data directory, appendonlydir, RDB file or redis.conf. */
   readonly from: string;
   readonly place: BackupTarget;
+  /** Only warns if writes up to the recovery point may be missing. */
   readonly acceptOlder?: boolean;
   /** Selects a cluster's backups in a location that has several. */
   readonly cluster?: string | undefined;
@@ -33,10 +29,6 @@ export interface RestoreRequest {
   readonly dataDir: string;
   readonly nodeId: string;
   readonly alone?: boolean;
-  /** Fails instead of warning if the log ends before the recovery point. */
-  readonly strict?: boolean;
-  /** What to do about that failure. */
-  readonly strictAdvice?: string;
   readonly skipEntry: readonly EntryMark[];
 }
 
@@ -77,22 +69,16 @@ export interface RestoredData {
 
 /** Rejects like restore(). */
 export async function restoreData(request: RestoreRequest, warn: Warn): Promise<RestoredData> {
-  const checkEnd = (end: ReplayEnd): void => refuseEarlyEnd(end, request.strictAdvice);
+  const checkEnd = (end: ReplayEnd): void => checkLogEnd(end, request.acceptOlder === true, warn);
   const logger = warningLogger(warn);
   const options = { ...request, commands: allCommands, platform: systemPlatform, logger };
   try {
-    const report = await restoreBackup(
-      request.strict === true ? { ...options, checkEnd } : options,
-    );
+    const report = await restoreBackup({ ...options, checkEnd });
     const { from, keys, index, time, expired, cutBytes, libraries, plain } = report;
     const taken =
       plain === null || plain.why === '' ? '' : `: ${plain.description}, since ${plain.why}`;
     const lines: string[] = [];
     if (time > 0) lines.push(`The last entry was written at ${isoTime(time)}.`);
-    if (report.endsEarly) {
-      lines.push('WARNING: the log ends there, before --at. Any writes in between are missing.');
-      if (await hasBackups(request.place)) lines.push(NEWER_LOG_ADVICE);
-    }
     const subject = expired === 1 ? 'key that has' : 'keys that have';
     if (expired > 0) lines.push(`Skipped ${expired} ${subject} expired since.`);
     if (cutBytes > 0) lines.push(`Skipped ${cutBytes} bytes of an unfinished write at the end.`);
@@ -109,13 +95,4 @@ export async function restoreData(request: RestoreRequest, warn: Warn): Promise<
   } catch (error) {
     throw withAdvice(error, 'Nothing was restored: use another backup, or copy the files again.');
   }
-}
-
-function refuseEarlyEnd({ last, endsEarly }: ReplayEnd, advice = STRICT_ADVICE): void {
-  if (!endsEarly) return;
-  throw new OperationalError(
-    'E_BACKUP',
-    `the log ends at ${isoTime(last.time)} (index ${last.index}), before --at. ` +
-      `Nothing was restored. ${advice}`,
-  );
 }

@@ -1,18 +1,17 @@
 // Chooses the backups from which keys are restored, in a location that shards and other clusters
 // may share.
 
-import { basename } from 'node:path';
 import { type InfoFields, numberIn } from '../../diagnostics/cluster-view.js';
 import { isoTime } from '../../platform/iso-time.js';
 import {
   backupsByCluster,
   bestBackupFor,
+  extendsTo,
   listBackups,
   type StoredBackup,
 } from '../../store/backup/catalogue.js';
 import { requireKey } from '../../store/backup/encryption.js';
-import type { RestorePoint } from '../../store/backup/moment.js';
-import { startOf } from '../../store/backup/names.js';
+import type { RestorePoint, TimedIndex } from '../../store/backup/moment.js';
 import { findBackupCovering } from '../../store/backup/restorable.js';
 import type { BackupTarget } from '../../store/backup/target.js';
 import { survivingHistory } from '../../store/backup/timelines.js';
@@ -41,12 +40,12 @@ export class ShardBackups {
     warn: Warn,
     onEarlyEnd: (backup: StoredBackup) => void = refuseEarlyEnd,
   ): Promise<ShardBackups> {
-    const infoOf = ({ about }: StoredBackup): InfoFields | undefined =>
-      live.find((info) => info.get('raft_cluster_id') === about.cluster);
     const all = backupsByCluster((await listBackups(place)).backups).flatMap(
       (own) => bestBackupFor(survivingHistory(own), moment) ?? [],
     );
-    const own = all.filter((backup) => infoOf(backup) !== undefined);
+    const own = all.filter(({ about }) =>
+      live.some((info) => info.get('raft_cluster_id') === about.cluster),
+    );
     // Another cluster's backups are used only if the location has nothing else.
     const foreign = async (): Promise<StoredBackup> =>
       findBackupCovering(place, moment, undefined, await chooseCluster(place, moment, warn));
@@ -59,7 +58,9 @@ export class ShardBackups {
     for (const backup of chosen) {
       // Shards are restored one by one, so a missing key must stop the restore before the first.
       requireKey(backup);
-      if (moment !== null && !reaches(backup, moment, infoOf(backup))) onEarlyEnd(backup);
+      if (moment === null || extendsTo(backup, moment)) continue;
+      const isIdle = 'time' in moment && isUnchangedSince(backup.last, backup.about.cluster, live);
+      if (!isIdle) onEarlyEnd(backup);
     }
     return new ShardBackups(all, chosen);
   }
@@ -79,20 +80,23 @@ export class ShardBackups {
   }
 }
 
-function refuseEarlyEnd({ title, last }: StoredBackup): never {
-  throw new CliError(
+export function earlyEndError({ title, last }: StoredBackup, advice = ''): CliError {
+  return new CliError(
     `${title} ends before --at, with entry ${last.index} of ${isoTime(last.time)}. ` +
-      `Nothing was restored.\n${NEWER_LOG_ADVICE}`,
+      `Nothing was restored.\n${NEWER_LOG_ADVICE} ${advice}`.trimEnd(),
   );
 }
 
-/** True if the backup has every write up to the restore point. An idle shard's log ends earlier. */
-function reaches(
-  { last, title }: StoredBackup,
-  moment: RestorePoint,
-  info: InfoFields | undefined,
+/** True if `cluster` is a running shard that has had no write after `last`. */
+export function isUnchangedSince(
+  last: TimedIndex,
+  cluster: string | undefined,
+  live: readonly InfoFields[],
 ): boolean {
-  if ('index' in moment) return last.index >= moment.index;
-  if (last.time >= moment.time || startOf(basename(title)) >= moment.time) return true;
+  const info = live.find((each) => each.get('raft_cluster_id') === cluster);
   return info !== undefined && last.index >= numberIn(info, 'raft_commit_index');
+}
+
+function refuseEarlyEnd(backup: StoredBackup): never {
+  throw earlyEndError(backup);
 }

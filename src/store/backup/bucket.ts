@@ -98,11 +98,15 @@ class Bucket implements BackupTarget {
 
   async remove(folder: string, files: readonly StoredFile[]): Promise<void> {
     const removeFile = ({ name }: StoredFile): Promise<void> =>
-      this.#removeObject(this.#objectKey(pathIn(folder, name)));
+      this.removeFile(pathIn(folder, name));
     const description = files.find(({ name }) => name === DESCRIPTION);
     if (description !== undefined) await removeFile(description);
     const rest = files.filter((file) => file !== description);
     await mapOverlapped(rest, REQUESTS_MAX, removeFile);
+  }
+
+  removeFile(name: string): Promise<void> {
+    return this.#client.send({ method: 'DELETE', key: this.#objectKey(name) }, expectNoBody);
   }
 
   /** Handles one page of up to 1,000 uploads; the next call continues with those that remain. */
@@ -117,10 +121,6 @@ class Bucket implements BackupTarget {
 
   #objectKey(name: string): string {
     return this.#prefix + name;
-  }
-
-  #removeObject(key: string): Promise<void> {
-    return this.#client.send({ method: 'DELETE', key }, expectNoBody);
   }
 
   async #uploadInParts(

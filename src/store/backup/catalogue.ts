@@ -1,16 +1,19 @@
 // Lists the backups in a target. restorable.ts decides which of them a restore can use.
 
+import { basename } from 'node:path';
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { type BackupDescription, parseDescription } from './description.js';
-import { isWithin, type RestorePoint, type TimedIndex } from './moment.js';
+import { isWithin, type RestorePoint, reaches, type TimedIndex } from './moment.js';
 import {
   DESCRIPTION,
   ENCRYPTED_SUFFIX,
   lastMarkedIndex,
+  parseCurrentMarkers,
   parseSegmentFiles,
   SNAPSHOT,
   type StoredSegment,
+  startOf,
   storedName,
 } from './names.js';
 import { mapOverlapped } from './overlap.js';
@@ -28,6 +31,8 @@ export interface StoredBackup {
   readonly bytes: number;
   /** The last entry in the backup. `time` is Unix time in ms. */
   readonly last: { readonly index: number; readonly term: number; readonly time: number };
+  /** The backup has every write up to this time. For an idle cluster, it is after `last.time`. */
+  readonly coversUntil: number;
   /** A log segment is missing, empty or truncated, so the later ones cannot be used. */
   readonly hasGap?: boolean;
   /** Entries after `last` were archived up to at least this index, and are lost. Otherwise 0. */
@@ -231,6 +236,9 @@ async function readBackup(
   const hasGap =
     truncatedFile !== undefined || earlierSegments.some(({ index }) => index > last.index);
   const marked = lastMarkedIndex(earlier);
+  const confirmed = parseCurrentMarkers(files).filter(({ index }) => index <= last.index);
+  // Without `currentAt`, the folder's name is the best evidence, unless it was renamed.
+  const currentAt = about.currentAt ?? (startOf(basename(title)) || 0);
   return {
     place,
     folder,
@@ -239,6 +247,10 @@ async function readBackup(
     pieces,
     bytes: totalBytes(files),
     last,
+    coversUntil: confirmed.reduce(
+      (until, { time }) => Math.max(until, time),
+      Math.max(last.time, currentAt),
+    ),
     hasGap,
     truncatedFile,
     lostThrough: marked > last.index ? marked : 0,
@@ -284,16 +296,18 @@ export function bestBackupFor<Backup extends StoredBackup>(
   const candidates = started.filter(
     ({ about }) => about.timeline === started.at(-1)!.about.timeline,
   );
+  const lastIndex = Math.max(...candidates.map(({ last }) => last.index));
+  const longest = candidates.filter(({ last }) => last.index === lastIndex);
   return (
-    candidates.findLast((backup) => extendsTo(backup, moment)) ??
-    candidates.sort((a, b) => a.last.index - b.last.index).at(-1)
+    candidates.findLast(({ last }) => reaches(last, moment)) ??
+    longest.findLast((backup) => extendsTo(backup, moment)) ??
+    longest.at(-1)
   );
 }
 
 /** True if the backup has everything up to the restore point. The latest state has no such end. */
-export function extendsTo({ last }: StoredBackup, moment: RestorePoint | null): boolean {
-  if (moment === null) return false;
-  return 'index' in moment ? last.index >= moment.index : last.time >= moment.time;
+export function extendsTo(backup: StoredBackup, moment: RestorePoint | null): boolean {
+  return reaches({ index: backup.last.index, time: backup.coversUntil }, moment);
 }
 
 export function olderBackupError(problem: string): OperationalError {

@@ -17,6 +17,8 @@ export interface BackupDescription extends CopyMetadata {
   readonly encryptedBytes?: number;
   /** The total size of the stored log files up to `through`. Missing before version 0.9.0. */
   readonly logBytes?: number;
+  /** The backup has every write acknowledged before this time. Missing before version 0.12.0. */
+  readonly currentAt?: number;
 }
 
 export function formatDescription(description: BackupDescription): Buffer {
@@ -46,6 +48,7 @@ export function parseDescription(bytes: Buffer, what: string): BackupDescription
     typeof (fields.ancestors ?? '') === 'string' &&
     Number.isSafeInteger(fields.forkIndex ?? 0) &&
     Number.isSafeInteger(fields.logBytes ?? 0) &&
+    Number.isSafeInteger(fields.currentAt ?? 0) &&
     STRING_FIELDS.every((name) => typeof fields[name] === 'string');
   if (!isValid) throw new OperationalError('E_BACKUP', `${what} is damaged`);
   return fields as unknown as BackupDescription;

@@ -5,7 +5,7 @@ import { OperationalError } from '../../base/errors.js';
 import type { Disk, FileToRead } from '../../platform/disk.js';
 import { DiskError, isDiskFull } from '../../platform/disk-fault.js';
 import { SnapshotSink } from '../storage/snapshot-sink.js';
-import { DESCRIPTION, isBackupFile, isBackupName, isSizeMarker } from './names.js';
+import { DESCRIPTION, isBackupFile, isBackupName, isMarker } from './names.js';
 import { type BackupTarget, pathIn, type StoredFile, truncatedError } from './target.js';
 import { findClearTextUpgradeBackups } from './upgrade-backups.js';
 
@@ -42,7 +42,7 @@ export class Directory implements BackupTarget {
     const files: StoredFile[] = [];
     for (let at = 0; at < wanted.length; at += OPEN_FILES_MAX) {
       const batch = wanted.slice(at, at + OPEN_FILES_MAX).map(async (name) => {
-        const bytes = isSizeMarker(name) ? 0 : await this.#fileSize(pathIn(folder, name));
+        const bytes = isMarker(name) ? 0 : await this.#fileSize(pathIn(folder, name));
         return bytes === null ? [] : [{ name, bytes }];
       });
       files.push(...(await Promise.all(batch)).flat());
@@ -99,6 +99,10 @@ export class Directory implements BackupTarget {
     // Remove backup.json first, so that a concurrent reader never sees a partial backup.
     await this.#disk.remove(this.#resolvePath(pathIn(folder, DESCRIPTION)));
     await this.#disk.removeDirectory(this.#resolvePath(folder));
+  }
+
+  removeFile(name: string): Promise<void> {
+    return this.#disk.remove(this.#resolvePath(name));
   }
 
   #resolvePath(name: string): string {

@@ -20,6 +20,12 @@ export function isWithin({ index, time }: TimedIndex, moment: RestorePoint | nul
   return 'index' in moment ? index <= moment.index : time <= moment.time;
 }
 
+/** True for a position at or after the restore point. The latest state has no such position. */
+export function reaches({ index, time }: TimedIndex, moment: RestorePoint | null): boolean {
+  if (moment === null) return false;
+  return 'index' in moment ? index >= moment.index : time >= moment.time;
+}
+
 const ISO_TIME_PATTERN =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,6}))?)? ?(Z|[+-]\d\d:?\d\d)?$/i;
 

@@ -9,10 +9,14 @@
 //
 //     size-1731-1800-5120                 first index, last index, bytes
 //
+// The last entry may be old. Another empty file then shows until when there was no later one:
+//
+//     current-1800-1766560260000          last index, time
+//
 // In an encrypted backup, the names of the snapshot and the segments end in `.age`.
 
 import { isoTime, parseIsoTime } from '../../platform/iso-time.js';
-import type { LogPosition } from './moment.js';
+import type { LogPosition, TimedIndex } from './moment.js';
 import type { StoredFile } from './target.js';
 
 export const SNAPSHOT = 'snapshot.rdb';
@@ -22,6 +26,7 @@ export const ENCRYPTED_SUFFIX = '.age';
 const BACKUP_NAME_PATTERN = /^\d{4}-\d\d-\d\dT\d{6}Z-[0-9a-f]{6}$/;
 const SEGMENT_FILE_PATTERN = /^log-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.aof(?:\.age)?$/;
 const SIZE_MARKER_PATTERN = /^size-(\d{1,16}-\d{1,16})-(\d{1,16})$/;
+const CURRENT_MARKER_PATTERN = /^current-(\d{1,16})-(\d{1,16})$/;
 
 /** Entries `first` to `index`. `term` and `time` (Unix ms) are those of the last entry. */
 export interface SegmentRange extends LogPosition {
@@ -52,13 +57,24 @@ export function isBackupName(name: string): boolean {
 
 export function isBackupFile(name: string): boolean {
   const isSnapshot = name === SNAPSHOT || name === SNAPSHOT + ENCRYPTED_SUFFIX;
-  return (
-    isSnapshot || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name) || isSizeMarker(name)
-  );
+  return isSnapshot || name === DESCRIPTION || SEGMENT_FILE_PATTERN.test(name) || isMarker(name);
 }
 
-export function isSizeMarker(name: string): boolean {
-  return SIZE_MARKER_PATTERN.test(name);
+/** True for an empty file whose name is its content. */
+export function isMarker(name: string): boolean {
+  return SIZE_MARKER_PATTERN.test(name) || CURRENT_MARKER_PATTERN.test(name);
+}
+
+/** Records that every write acknowledged before `time` has at most this index. */
+export function currentMarkerName({ index, time }: TimedIndex): string {
+  return `current-${index}-${Math.floor(time)}`;
+}
+
+export function parseCurrentMarkers(files: readonly StoredFile[]): readonly TimedIndex[] {
+  return files.flatMap(({ name }) => {
+    const [, index, time] = CURRENT_MARKER_PATTERN.exec(name) ?? [];
+    return index === undefined ? [] : [{ index: Number(index), time: Number(time) }];
+  });
 }
 
 /** The segment's own name cannot contain the size, because released versions would ignore it. */

@@ -27,7 +27,7 @@ export interface RestorePlan {
   /** Null if nothing can be restored. The only obstacle then says why. */
   readonly backup: StoredBackup | null;
   readonly obstacles: readonly RestoreObstacle[];
-  /** The log once went further. That is no obstacle, because the backup has all that is left. */
+  /** The log once went further. A new backup is not needed, because archiving fills the gap. */
   readonly lostTail?: string | undefined;
 }
 

@@ -33,6 +33,8 @@ export interface BackupTarget {
   write(name: string, bytes: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Removes backup.json first. Readers rely on that to tell a removal from damage. */
   remove(folder: string, files: readonly StoredFile[]): Promise<void>;
+  /** Succeeds if the file is missing. A read-only target lacks this method. */
+  removeFile?(name: string): Promise<void>;
   /** The paths of the backups in `before-VERSION` folders that are not encrypted. */
   clearTextUpgradeBackups?(): Promise<readonly string[]>;
   /** Buckets only: aborts the multipart uploads of backups that began before this time (ms). */

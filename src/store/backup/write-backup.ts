@@ -21,6 +21,8 @@ export interface WriteOptions {
   readonly random: (length: number) => Buffer;
   /** Public keys to encrypt to. Without any, the backup is in clear text. */
   readonly recipients?: readonly string[];
+  /** A time before which the copy has every acknowledged write, if a quorum has confirmed that. */
+  readonly currentAt?: number;
   /** Reports the snapshot bytes and log entries written so far, each with its total. */
   readonly progress?: (bytes: number, of: number, entry: number, through: number) => void;
 }
@@ -32,7 +34,7 @@ export type GrowingBackup = Pick<StoredBackup, 'place' | 'folder' | 'title' | 'a
 export async function writeBackup(
   place: BackupTarget,
   copy: DataCopy,
-  { now, random, recipients = [], progress = () => {} }: WriteOptions,
+  { now, random, recipients = [], currentAt = 0, progress = () => {} }: WriteOptions,
 ): Promise<GrowingBackup> {
   const { facts } = copy;
   const { index, term, time, bytes, through } = facts;
@@ -52,7 +54,7 @@ export async function writeBackup(
     const { last, logBytes } = await writeLog(destination, { index, term, time }, copy, (entry) =>
       progress(bytes, bytes, entry, through),
     );
-    const plain = { ...facts, through: last.index, logBytes, made: now() };
+    const plain = { ...facts, through: last.index, logBytes, currentAt, made: now() };
     const about = recipients.length === 0 ? plain : { ...plain, recipients, encryptedBytes };
     await writeWhole(place, pathIn(folder, DESCRIPTION), formatDescription(about));
     return { place, folder, title, about, last };

@@ -12,6 +12,7 @@ import type { Entropy } from '../../platform/entropy.js';
 import { abortStaleUploads, isAbandoned } from '../backup/abandoned.js';
 import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
+import { CurrentMarkers } from '../backup/current-markers.js';
 import { haveSameKeys } from '../backup/encryption.js';
 import { backupName } from '../backup/names.js';
 import { problemOfBackup } from '../backup/restorable.js';
@@ -28,6 +29,7 @@ import { BackupAge, CLOCK_SKEW_MS_MAX } from './backup-age.js';
 import { BackupWatch } from './backup-watch.js';
 import { EarlierBackups } from './earlier-backups.js';
 import type { MemberReport } from './info/report.js';
+import { passReadBarrier } from './read-barrier.js';
 import type { BackupStatus, Server } from './server.js';
 
 export interface BackupScheduleOptions {
@@ -100,6 +102,7 @@ export class ScheduledBackups {
   readonly #age: BackupAge;
   readonly #earlier: EarlierBackups;
   readonly #watch: BackupWatch;
+  readonly #markers = new CurrentMarkers();
   readonly status: BackupStatus = {
     madeAt: 0,
     loggedAt: 0,
@@ -274,7 +277,8 @@ export class ScheduledBackups {
   /** Archives new entries. After a gap in the log, it makes a new full backup due. */
   async #archiveLog(current: BackupRun): Promise<void> {
     if (current.backup === null) return;
-    const { group, clock } = this.#options.server;
+    const { server } = this.#options;
+    const { group, clock } = server;
     try {
       // The backup may have entries that the recovery has lost.
       if ((current.backup.about.timeline ?? '') !== (group.membership().timeline?.id ?? '')) {
@@ -285,7 +289,11 @@ export class ScheduledBackups {
         throw new OperationalError('E_LOG_GAP', 'backup_recipients has changed');
       }
       current.log ??= group.services.copies.follow(current.backup.last.index);
+      const begunAt = clock.now();
+      const isCurrent = await passReadBarrier(server);
+      this.#throwIfStopped();
       current.backup = await archiveLog(current.backup, current.log, this.#throwIfStopped);
+      if (isCurrent) await this.#markers.write(current.backup, begunAt);
       this.status.loggedAt = clock.now();
       this.#age.learn(current.backup.about.made, clock.now());
     } catch (error) {

@@ -174,16 +174,22 @@ it('skips the keys of mail, queues and feeds, whether the backup or the cluster 
   expect(await redis.call('DEBUG', 'DIGEST')).toBe(digest);
 });
 
-it('--strict fails if the backups end before --at, and leaves the directory usable', async () => {
+it('--data-dir fails if the backups end before --at, and leaves the directory usable', async () => {
   await backUp();
   const before = await markTime();
   await redis.set('late', '1');
-  const args = ['restore', '--from', backups, '--at', before, '--strict'];
-  const restore = () => cli([...args, '--data-dir', `${backups}-strict`]);
+  const args = ['restore', '--from', backups, '--at', before];
+  const restore = () => cli([...args, '--data-dir', `${backups}-early`]);
   expect(await restore()).toMatchObject({
     code: 1,
-    error: expect.stringContaining('before --at. Nothing was restored'),
+    error: expect.stringContaining('before --at'),
   });
+  expect(await cli([...args, '--data-dir', `${backups}-accepted`, '--accept-older'])).toMatchObject(
+    {
+      code: 0,
+      error: expect.stringContaining('later writes are missing'),
+    },
+  );
   await backUp();
   expect(await restore()).toMatchObject({ code: 0 });
 });
@@ -193,23 +199,26 @@ it('points to the data directory if the backups end before --at', async () => {
   await redis.set('late', '1');
   const before = await markTime();
   await redis.del('late');
-  const advice = /before --at.*data directory has the newer log/s;
+  const advice = /before --at.*data directory may have a newer log.*--accept-older/s;
   expect(await at(node, ...restoreArgs('*', '--at', before))).toMatchObject({
     code: 1,
     error: expect.stringMatching(advice),
   });
-  const full = await cli([
-    'restore',
-    '--from',
-    backups,
-    '--at',
-    before,
-    '--data-dir',
-    `${backups}-full`,
-  ]);
-  expect(full.out).toMatch(advice);
+  expect(await restore('*', '--at', before, '--accept-older')).toMatchObject({ restored: 0 });
   backups = join(nodes.directory, 'single');
   expect(await restore('*', '--at', before)).toMatchObject({ restored: 1 });
+  expect(await at(node, ...restoreArgs('*', '--at', '999999999'))).toMatchObject({
+    code: 1,
+    error: expect.stringMatching(advice),
+  });
+});
+
+it('restores a time after the last write, if the backup began after that time', async () => {
+  await redis.set('old', '1');
+  const idle = await markTime();
+  await backUp();
+  const args = ['restore', '--from', backups, '--at', idle, '--data-dir', `${backups}-idle`];
+  expect(await cli(args)).toMatchObject({ code: 0, error: '' });
 });
 
 it.each([

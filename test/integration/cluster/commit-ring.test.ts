@@ -18,6 +18,7 @@ import { REPOSITORY } from '../../harness/repository.js';
 import { ask } from '../../harness/resp-client.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
+import { cli } from '../cli/run-cli.js';
 
 const VALUE = 'x'.repeat(40_000);
 const WRITES_PER_WRAP = Math.ceil(RING_BYTES / VALUE.length);
@@ -81,10 +82,12 @@ it('restore and deploy see the writes that only the ring has', async () => {
   expect(await restore(node.dataDir)).toMatchObject({ count });
 });
 
-it.each(['data', 'data/appendonlydir/.'])('restore from %s warns of a lost ring', async (from) => {
+it.each(['data', 'data/appendonlydir/.'])('restore from %s refuses a lost ring', async (from) => {
   await cutPower();
   rmSync(ring);
-  expect((await restore(`${directory}/${from}`)).output).toContain(DETACHED_RING_WARNING);
+  const args = ['restore', '--from', `${directory}/${from}`, '--data-dir', `${directory}/refused`];
+  expect(await cli(args)).toMatchObject({ code: 1, error: expect.stringContaining('is missing') });
+  expect((await restore(`${directory}/${from} --accept-older`)).output).toContain('is missing');
 });
 
 it('restore does not miss the ring after a clean shutdown', async () => {

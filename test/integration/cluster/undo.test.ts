@@ -37,7 +37,7 @@ async function currentIndex(): Promise<string> {
 }
 
 function restore(point: string, target: string) {
-  return cli(['restore', '--from', node.dataDir, '--at', point, '--strict', '--data-dir', target]);
+  return cli(['restore', '--from', node.dataDir, '--at', point, '--data-dir', target]);
 }
 
 /** Returns the port of a node that runs on the restored data. */

@@ -139,10 +139,11 @@ function connectMail(site: ModelSite): void {
 function loadModelSnapshots(site: ModelSite): void {
   vi.spyOn(restores, 'restoreData').mockImplementation(async (request) => {
     const { data, recipients } = await readSnapshot(request);
-    const { moment, strict, dataDir } = request;
+    const { moment, acceptOlder, dataDir } = request;
     const { writes, last } = data;
     const endsEarly = moment !== null && 'index' in moment && moment.index > last.index;
-    if (endsEarly && strict) throw new OperationalError('E_BACKUP', 'the log ends before --at');
+    if (endsEarly && !acceptOlder)
+      throw new OperationalError('E_BACKUP', 'the log ends before --at');
     const cluster = restoredClusterId(site.newClusterId(), data.cluster);
     putFile(`${dataDir}/${DATA_FILE}`, JSON.stringify({ ...data, cluster, isSeed: true }));
     putFile(`${dataDir}/raft/vote`, cluster);

@@ -5,7 +5,7 @@ import type { Logger } from '../../../observe/logger.js';
 import type { Disk } from '../../../platform/disk.js';
 import type { Platform } from '../../../platform/platform.js';
 import { pointTooEarlyError } from '../../backup/catalogue.js';
-import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
+import { isWithin, type RestorePoint, reaches, type TimedIndex } from '../../backup/moment.js';
 import { LuaInterpreter } from '../../lua/lua-vm.js';
 import type { Machine } from '../../machine/machine.js';
 import type { EntryMark } from '../../settings/entry-mark.js';
@@ -36,6 +36,8 @@ export interface ReplayEnd {
   readonly last: TimedIndex;
   /** True if the log ends before the restore point, so some writes may be missing. */
   readonly endsEarly: boolean;
+  /** Set if the source has lost the end of its log. Says which files are missing. */
+  readonly lostTail?: string | undefined;
 }
 
 export interface OwnDataReport extends ReplayEnd {
@@ -72,7 +74,7 @@ export async function loadOwnData(
   const log = await readLog(disk, directory, files, null, undefined, view);
   const { snapshot, cut } = log;
   const isRingMissing = files.incr.length > 0 && (await lacksRing(disk, directory));
-  if (log.view.isDetached || isRingMissing) logger.warn(DETACHED_RING_WARNING);
+  if (log.view.isDetached) logger.warn(DETACHED_RING_WARNING);
   if (snapshot !== null) {
     const { path } = snapshot;
     const { aux } = await loadRdbFile(disk, path, machine.keyspace);
@@ -88,7 +90,12 @@ export async function loadOwnData(
   }
   const last = { index: machine.appliedIndex, time: machine.time };
   const isAll = last.index === log.lastIndex;
-  return { cutBytes: cut?.bytes ?? 0, last, endsEarly: isAll && endsEarly(last, moment) };
+  const endsEarly = isAll && moment !== null && !reaches(last, moment);
+  const lostTail =
+    isAll && isRingMissing && !reaches(last, moment)
+      ? `${directory}/${RING_NAME} is missing, and may have had the latest writes`
+      : undefined;
+  return { cutBytes: cut?.bytes ?? 0, last, endsEarly, lostTail };
 }
 
 /** Only the stable store records that a ring was in use, so a copy of the log alone cannot tell. */
@@ -101,12 +108,6 @@ async function lacksRing(disk: Disk, directory: string): Promise<boolean> {
   } catch {
     return false;
   }
-}
-
-/** True if the log's last entry precedes the restore point. */
-export function endsEarly(last: TimedIndex, moment: RestorePoint | null): boolean {
-  if (moment === null) return false;
-  return 'index' in moment ? last.index < moment.index : last.time < moment.time;
 }
 
 export function luaOf({ luaBinary }: Platform): LuaInterpreter | null {

@@ -108,8 +108,8 @@ function restartIfReplaced<T>({ logger }: RestoreSource, load: () => Promise<T>)
 }
 
 async function restoreWith(machine: Machine, options: RestoreOptions): Promise<RestoreReport> {
-  const { last, sourceCluster, ...loaded } = await loadSource(options, machine);
-  options.checkEnd?.({ last, endsEarly: loaded.endsEarly });
+  const { last, sourceCluster, lostTail, ...loaded } = await loadSource(options, machine);
+  options.checkEnd?.({ last, lostTail, endsEarly: loaded.endsEarly });
   const { slots } = machine;
   // This comes first: at older levels, disowning the slots discards a complete incoming migration.
   if (machine.level < FLOOR_LEVEL) machine.beginCluster(FLOOR_LEVEL);
@@ -162,8 +162,6 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
       options.logger.warn('Skipping a newer backup', { problem });
     };
     const backup = await findBackupCovering(place, moment, onSkipped, options.cluster);
-    if (backup.lostTail !== undefined)
-      options.logger.warn('The latest writes cannot be restored', { problem: backup.lostTail });
     if (backup.isForkUnknown) {
       options.logger.warn(
         'The restored data may include writes that a disaster recovery discarded',
@@ -176,6 +174,7 @@ async function loadState(options: RestoreSource, machine: Machine): Promise<Load
     return {
       ...own,
       ...reached,
+      lostTail: backup.lostTail,
       cutBytes: 0,
       from: backup.title,
       recipients: backup.about.recipients,

@@ -2,7 +2,7 @@
 // digests.
 
 import { OperationalError } from '../../../base/errors.js';
-import type { StoredBackup } from '../../backup/catalogue.js';
+import { extendsTo, type StoredBackup } from '../../backup/catalogue.js';
 import { openSnapshot } from '../../backup/encryption.js';
 import { isWithin, type RestorePoint, type TimedIndex } from '../../backup/moment.js';
 import { SNAPSHOT, storedName } from '../../backup/names.js';
@@ -15,7 +15,7 @@ import { SnapshotWriter } from '../../storage/rdb/snapshot-writer.js';
 import { LogAssembler } from '../../storage/segment.js';
 import { auxOf, parseAux, withState } from '../snapshots/snapshot-aux.js';
 import { EntryApplier } from '../writes/entry-applier.js';
-import { endsEarly, NULL_RESULT_SINK, type OwnDataOptions, type ReplayEnd } from './own-data.js';
+import { NULL_RESULT_SINK, type OwnDataOptions, type ReplayEnd } from './own-data.js';
 
 /** The digest of the state at an entry. */
 export interface KnownDigest {
@@ -79,7 +79,7 @@ export async function loadStoredData(
       `${title}/${piece.name} ends before entry ${piece.index}`,
     );
   }
-  return { last, endsEarly: endsEarly(last, moment) };
+  return { last, endsEarly: moment !== null && !extendsTo(backup, moment) };
 }
 
 /** Computes the same digest that a member computes for a snapshot. */

@@ -7,6 +7,7 @@ import { NOT_IN_MULTI } from '../../commands/errors.js';
 import { ErrorReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
+import { passReadBarrier } from '../read-barrier.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
@@ -71,11 +72,9 @@ function backupBegin(client: Client, _args: readonly string[], server: Server): 
   return DEFERRED;
 }
 
-async function openCopy({ group }: Server): Promise<OpenCopy> {
-  const isCurrent = await new Promise<boolean>((resolve) => {
-    group.read({ onReadable: () => resolve(true), onFailed: () => resolve(false) });
-  });
-  const copy = await group.services.copies.begin();
+async function openCopy(server: Server): Promise<OpenCopy> {
+  const isCurrent = await passReadBarrier(server);
+  const copy = await server.group.services.copies.begin();
   return { copy, isCurrent, chunks: copy.snapshot()[Symbol.asyncIterator]() };
 }
 

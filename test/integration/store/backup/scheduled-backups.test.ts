@@ -2,16 +2,22 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../../../src/observe/logger.js';
 import type { Disk } from '../../../../src/platform/disk.js';
 import { systemPlatform } from '../../../../src/platform/platform.js';
-import { listBackups, type StoredBackup } from '../../../../src/store/backup/catalogue.js';
+import {
+  extendsTo,
+  listBackups,
+  type StoredBackup,
+} from '../../../../src/store/backup/catalogue.js';
 import { Directory } from '../../../../src/store/backup/directory.js';
-import { backupName } from '../../../../src/store/backup/names.js';
+import { backupName, parseCurrentMarkers } from '../../../../src/store/backup/names.js';
+import { findBackupCovering } from '../../../../src/store/backup/restorable.js';
 import { writeWhole } from '../../../../src/store/backup/target.js';
 import { writeBackup } from '../../../../src/store/backup/write-backup.js';
 import { loadBackup } from '../../../../src/store/replica/boot/restore.js';
+import { READ_TIMEOUT } from '../../../../src/store/replica/errors.js';
 import type { MemberInfo } from '../../../../src/store/replica/group.js';
 import { ServerPort } from '../../../../src/store/replica/server-port.js';
 import { allCommands } from '../../../../src/store/server/commands/registry.js';
@@ -168,6 +174,34 @@ it('retention removes an abandoned backup, but not one that another shard is wri
   await eventually('the cleanup', async () => !(await to.folders()).includes(abandoned));
   await schedule.stop();
   expect(await to.folders()).toContain(running);
+});
+
+it('covers the idle time up to the last copy of the log, with few files', async () => {
+  const to = new Directory(disk, join(directory, 'idle'));
+  const schedule = scheduleOf(group.nodes[0]!, to, 86_400_000);
+  await until(() => schedule.status.madeAt > 0);
+  const time = Date.now() + 2_100;
+  const covering = () => findBackupCovering(to, { time });
+  await eventually('a later copy', async () => extendsTo(await covering(), { time }));
+  await schedule.stop();
+  const backup = await covering();
+  expect(backup.last.time).toBeLessThan(time);
+  expect(extendsTo(backup, { time: Date.now() + 1 })).toBe(false);
+  expect(parseCurrentMarkers(await to.files(backup.folder))).toHaveLength(2);
+});
+
+it('claims no idle time that a quorum has not confirmed', async () => {
+  const to = new Directory(disk, join(directory, 'unconfirmed'));
+  const read = vi.spyOn(ServerPort.prototype, 'read');
+  read.mockImplementation((barrier) => barrier.onFailed(READ_TIMEOUT));
+  onTestFinished(() => read.mockRestore());
+  const schedule = scheduleOf(group.nodes[0]!, to, 86_400_000);
+  await until(
+    () => schedule.status.madeAt > 0 && schedule.status.loggedAt > schedule.status.madeAt + 50,
+  );
+  await schedule.stop();
+  const { last, coversUntil } = await findBackupCovering(to, null);
+  expect(coversUntil).toBe(last.time);
 });
 
 /** Simulates a member that believes it is the only one. */

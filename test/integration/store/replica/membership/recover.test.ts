@@ -215,7 +215,9 @@ it("after a recovery, restore and retention prefer the recovered site's backups,
   rmSync(scheduled, { recursive: true });
 
   expect(await restore('newest')).toContain('Restored 3 keys');
-  expect(await restore('earlier', '--at', lostAt)).toContain('Restored 1 keys');
+  // The recovery has discarded writes from before that time.
+  expect(await restore('earlier', '--at', lostAt)).toBe('');
+  expect(await restore('earlier', '--at', lostAt, '--accept-older')).toContain('Restored 1 keys');
   expect((await cli(['log', 'lost-0', '--from', place])).out).toContain('contains no writes');
   expect((await cli(['backup', 'verify', '--from', place])).code).toBe(0);
 
