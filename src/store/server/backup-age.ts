@@ -3,7 +3,7 @@
 
 import type { LatestBackup } from './server.js';
 
-/** Allows for the duration of a full backup, during which the log is not archived. */
+/** Allows for the duration of a full backup. */
 const GRACE_MS = 3_600_000;
 export const CLOCK_SKEW_MS_MAX = 60_000;
 

@@ -2,8 +2,8 @@
 // the leader and can reach the target, so the job fails over. If two members briefly both run it,
 // they write identical segments or one extra backup.
 //
-// Between backups, one log segment is archived per interval. Segments belong to the newest backup,
-// so each backup can be restored and deleted independently.
+// One log segment is archived per interval, even while a full backup uploads. Segments belong to
+// the newest complete backup, so each backup can be restored and deleted independently.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
@@ -143,16 +143,21 @@ export class ScheduledBackups {
         if (this.status.problem !== '') logger.info('Backups have recovered');
         this.status.problem = '';
       } catch (error) {
-        const problem = reasonOf(error);
         // Drop the cached state, so that the next round lists the target again.
         this.#closeCurrentRun();
         if (this.#stopped) return;
-        if (problem !== this.status.problem) logger.error('Backup failed', { problem });
-        this.status.problem = problem;
+        this.#reportFailure(error);
       }
       await this.#earlier.refresh();
       await this.#sleepUntil(server.clock.monotonic() + logIntervalMs);
     }
+  }
+
+  #reportFailure(error: unknown): void {
+    if (this.#stopped) return;
+    const problem = reasonOf(error);
+    if (problem !== this.status.problem) this.#options.logger.error('Backup failed', { problem });
+    this.status.problem = problem;
   }
 
   /** Sleeps in short steps, so that shutdown is not delayed. */
@@ -316,23 +321,23 @@ export class ScheduledBackups {
     const { server, entropy, logger, recipients } = this.#options;
     const { clock, group } = server;
     const begun = clock.monotonic();
-    const copy = await group.services.copies.begin();
+    const copy = await this.#archiveDuring(current, group.services.copies.begin());
     try {
       // Extend the previous backup up to the new snapshot, so that no restore point is lost.
       await this.#archiveLog(current);
-      const backup = await writeBackup(current.place, copy, {
+      const upload = writeBackup(current.place, copy, {
         now: () => clock.now(),
         random: (length) => entropy.bytes(length),
         recipients,
         progress: this.#throwIfStopped,
       });
+      const backup = await this.#archiveDuring(current, upload);
       this.#watch.onBackupTaken();
       current.log?.close();
       current.log = group.services.copies.follow(backup.last.index);
       current.backup = backup;
       this.status.madeAt = backup.about.made;
-      this.status.loggedAt = clock.now();
-      this.#age.learn(backup.about.made, clock.now());
+      this.#age.learn(backup.about.made, this.status.loggedAt);
       const ms = Math.round(clock.monotonic() - begun);
       const { bytes } = backup.about;
       logger.info('Backup completed', {
@@ -344,7 +349,19 @@ export class ScheduledBackups {
     } finally {
       copy.close();
     }
-    await this.#applyRetention(current.place);
+    // Only the previous backup has the writes made during the upload, and retention may remove it.
+    await this.#archiveLog(current);
+    await this.#archiveDuring(current, this.#applyRetention(current.place));
+  }
+
+  /** Keeps archiving the log at its interval until `work` has settled. */
+  async #archiveDuring<T>(current: BackupRun, work: Promise<T>): Promise<T> {
+    const { server, logIntervalMs } = this.#options;
+    while (!(await settledWithin(server.clock, work, logIntervalMs)) && !this.#stopped) {
+      // A failure must not abandon the work, which may be the upload of hours.
+      await this.#archiveLog(current).catch((error) => this.#reportFailure(error));
+    }
+    return work;
   }
 
   /** Applies the retention limit and removes the leftovers of interrupted backups. */

@@ -176,6 +176,36 @@ it('retention removes an abandoned backup, but not one that another shard is wri
   expect(await to.folders()).toContain(running);
 });
 
+it('archives the log during an upload, and keeps it when the old backup is removed', async () => {
+  const to = new Directory(disk, join(directory, 'slow'));
+  const [node] = group.nodes as [TestNode];
+  const schedule = scheduleOf(node, to, 100, 1);
+  onTestFinished(() => schedule.stop());
+  await until(() => schedule.status.madeAt > 0);
+  const { write, remove } = Directory.prototype;
+  let upload: 'due' | 'held' | 'free' = 'due';
+  to.write = async (name, bytes, chunks) => {
+    if (name.endsWith('snapshot.rdb') && upload === 'due') {
+      upload = 'held';
+      await until(() => upload === 'free');
+    }
+    await write.call(to, name, bytes, chunks);
+  };
+  await until(() => upload === 'held');
+  await node.client.set('during', 'upload');
+  const { appliedIndex } = node.parts.machine;
+  const restorableIndex = async () => (await findBackupCovering(to, null)).last.index;
+  await eventually('the write is archived', async () => (await restorableIndex()) >= appliedIndex);
+  const afterRemoval = new Promise<number>((resolve) => {
+    to.remove = async (folder) => {
+      await remove.call(to, folder);
+      resolve(await restorableIndex());
+    };
+  });
+  upload = 'free';
+  expect(await afterRemoval).toBeGreaterThanOrEqual(appliedIndex);
+});
+
 it('covers the idle time up to the last copy of the log, with few files', async () => {
   const to = new Directory(disk, join(directory, 'idle'));
   const schedule = scheduleOf(group.nodes[0]!, to, 86_400_000);
@@ -205,7 +235,12 @@ it('claims no idle time that a quorum has not confirmed', async () => {
 });
 
 /** Simulates a member that believes it is the only one. */
-function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): ScheduledBackups {
+function scheduleOf(
+  { id, parts }: TestNode,
+  to: Directory,
+  intervalMs = 100,
+  keep = 3,
+): ScheduledBackups {
   const members = { list: async () => [member(id, { leader: true })] };
   return new ScheduledBackups({
     server: { clock, group: new ServerPort(parts), members } as never,
@@ -213,7 +248,7 @@ function scheduleOf({ id, parts }: TestNode, to: Directory, intervalMs = 100): S
     entropy,
     logger: silentLogger,
     intervalMs,
-    keep: 3,
+    keep,
     recipients: [],
     logIntervalMs: 5,
   });
