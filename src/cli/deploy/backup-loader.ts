@@ -116,7 +116,7 @@ export class BackupLoader {
       for (const line of lines) run.say(`cluster: ${line}`);
       const loaded = (await summarizeData({ data: dataDir, raft: `${dataDir}/raft` }))!;
       this.#refuseHigherLevel(from, loaded.snapshotLevel);
-      this.#warnOfClearText(shard, restored.recipients);
+      refuseClearText(shard, restored.recipients);
       const item = isStored ? null : await describePath(from);
       return {
         cluster: loaded.cluster,
@@ -169,14 +169,6 @@ export class BackupLoader {
     return this.#keys;
   }
 
-  #warnOfClearText({ name, listed }: DeployedShard, recipients: readonly string[]): void {
-    if (recipients.length === 0 || listed.some(isEncrypting)) return;
-    this.#parts.run.warn(
-      `the backup is encrypted, but ${name} will write its backups in clear text. To encrypt ` +
-        `them, add "backup_recipients: [${recipients.join(', ')}]" to each node's etc/atlasd.yaml`,
-    );
-  }
-
   #refuseHigherLevel(from: string, level: number): void {
     const { release, levelCap } = this.#parts.run;
     const supported = levelCap ?? levelOf(release.version);
@@ -226,6 +218,17 @@ export class BackupLoader {
       ? new CliError(reasonOf(result.reason))
       : result.reason;
   }
+}
+
+/** Encryption is a setting of the nodes, which a new deployment directory lacks. */
+function refuseClearText({ name, listed }: DeployedShard, recipients: readonly string[]): void {
+  const takesBackups = listed.some(({ backupTo }) => backupTo !== '');
+  if (recipients.length === 0 || !takesBackups || listed.some(isEncrypting)) return;
+  throw new CliError(
+    `the backup is encrypted, but ${name} would write its backups in clear text. Add ` +
+      `"backup_recipients: [${recipients.join(', ')}]" to each node's etc/atlasd.yaml. ` +
+      'To stop encrypting, remove that setting after the restored cluster has taken a backup',
+  );
 }
 
 /** A damaged backup may be all that is left of the cluster that an empty one has replaced. */

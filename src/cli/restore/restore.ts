@@ -39,8 +39,8 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
   const { contents, lines, isGroup, recipients } = await restoreData({ ...request, cluster }, warn);
   if (recipients.length > 0) {
     warn(
-      'The backup is encrypted. The new cluster writes its backups in clear text unless its nodes ' +
-        `have -backup-recipients=${recipients.join()}`,
+      "The backup is encrypted. To encrypt the new cluster's backups too, give its nodes " +
+        `-backup-recipients=${recipients.join()}`,
     );
   }
   const claim = 'This node belongs to a shard. It serves keys after "helios-cli shards claim".';

@@ -321,3 +321,15 @@ describe('backup_recipients', () => {
     expect((await restore(rotated, '--identity', first.file)).out).toContain('Restored 2 keys');
   });
 });
+
+it('a restored cluster puts no clear text beside the encrypted backups of its source', async () => {
+  const location = newPath();
+  const dataDir = newPath();
+  await at(node, 'backup', '--to', location, '--recipient', first.recipient);
+  await cli(['restore', '--from', location, '--data-dir', dataDir, '--identity', first.file]);
+  const schedule = [`-backup-to=${location}`, '-backup-log-interval=20ms'];
+  const restored = await startAlone(dataDir, schedule);
+  onTestFinished(async () => void (await restored.kill()));
+  await restored.prints('restored from encrypted');
+  expect(await list(location)).toMatchObject([{ recipients: [first.recipient] }]);
+});

@@ -68,7 +68,7 @@ export function testBackups(): void {
     },
   );
 
-  it('puts no clear text beside encrypted backups, and warns before it stops encrypting', async () => {
+  it('puts no clear text beside encrypted backups, and refuses a restore that stops encrypting', async () => {
     const op = await Operator.deployed(SINGLE);
     op.version = NEW;
     op.set('backup_recipients', RECIPIENT);
@@ -85,7 +85,7 @@ export function testBackups(): void {
     await op.deploy('--restore', 0, ...RESTORED);
     op.set('backup_recipients', '');
     op.stop('A');
-    await op.deploy('--restore --dry-run --force', 0, 'will write its backups in clear text');
+    await op.deploy('--restore --force', 1, 'would write its backups in clear text');
   });
 }
 
