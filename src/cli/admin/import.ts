@@ -6,7 +6,7 @@ import { CliError } from './errors.js';
 import type { NodeAddress, NodeCredentials } from './node-client.js';
 import type { CliSession } from './session.js';
 import { askAboutShards } from './shards/shard-view.js';
-import type { Subcommand } from './subcommand.js';
+import { STATUS, type Subcommand } from './subcommand.js';
 
 const SHARDED_TARGET_ERROR =
   'an import needs an unsharded target: remove all shards but one with ' +
@@ -75,7 +75,8 @@ export const IMPORT_SUBCOMMAND: Subcommand = {
     }).finally(() => process.stdin.destroy());
     const paused = scan ? '' : ` Writes were paused for ${report.pauseMs} ms.`;
     const done = `Imported ${report.keys} keys; Helios now accepts writes.${paused}`;
-    return { lines: [done, ...report.notes], data: report };
+    const status = report.lacksUsers ? STATUS.failed : STATUS.done;
+    return { lines: [done, ...report.notes], data: report, status };
   },
 };
 

@@ -1,5 +1,6 @@
 // One run of `helios-cli import`: the checks that both methods share, the data, and the users.
 
+import { CliError } from '../admin/errors.js';
 import type { NodeAddress, NodeCredentials } from '../admin/node-client.js';
 import type { CliSession } from '../admin/session.js';
 import type { CutoverReport } from './cutover.js';
@@ -20,10 +21,15 @@ export interface ImportRequest {
   readonly mayCutOver: () => boolean;
 }
 
+export interface ImportOutcome extends CutoverReport {
+  /** True if the data was imported, but not all users that --users should copy. */
+  readonly lacksUsers: boolean;
+}
+
 export async function runImport(
   session: CliSession,
   request: ImportRequest,
-): Promise<CutoverReport> {
+): Promise<ImportOutcome> {
   const { from, name, access, usesScan, copiesUsers, mayCutOver } = request;
   const target = new ImportTarget(session);
   const primaries = await Primaries.discover(from, access);
@@ -31,6 +37,11 @@ export async function runImport(
     await primaries.checkStable();
     const previous = await target.prepare(name, [...(await primaries.keyCounts()).keys()]);
     const users = await UserTransfer.compare(primaries.sources, target);
+    if (copiesUsers && users.readFailure !== '') {
+      throw new CliError(
+        `--users cannot read the users (${users.readFailure}). Allow ACL LIST, or omit --users`,
+      );
+    }
     const job: ImportJob = {
       name,
       primaries,
@@ -44,7 +55,11 @@ export async function runImport(
     };
     const report = await (usesScan ? importByScan(job) : new LiveImport(job).run(mayCutOver));
     if (copiesUsers) await users.copyDefaultUser();
-    return { ...report, notes: [...report.notes, ...users.warnings] };
+    return {
+      ...report,
+      notes: [...report.notes, ...users.warnings],
+      lacksUsers: users.isIncomplete,
+    };
   } finally {
     primaries.close();
   }

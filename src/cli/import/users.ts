@@ -18,6 +18,10 @@ export class UserTransfer {
   /** Includes the default user while it is still unrestricted on the target. */
   readonly #missingUsers: RulesByUser = new Map();
   readonly #problems: string[] = [];
+  /** Why the users could not be read; empty if they could. */
+  readFailure = '';
+  /** True if a user that the target lacks was not copied. */
+  isIncomplete = false;
 
   private constructor(target: ImportTarget) {
     this.#target = target;
@@ -31,8 +35,9 @@ export class UserTransfer {
       for (const source of sources) transfer.#compareUsers(await usersOf(source), existing);
     } catch (error) {
       transfer.#missingUsers.clear();
+      transfer.readFailure = reasonOf(error).trim();
       transfer.#problems.push(
-        `Users and passwords could not be read and are not copied (${reasonOf(error).trim()}). ` +
+        `Users and passwords could not be read and are not copied (${transfer.readFailure}). ` +
           'Create them on the target with ACL SETUSER.',
       );
     }
@@ -66,6 +71,7 @@ export class UserTransfer {
       return;
     }
     this.#missingUsers.delete(DEFAULT_USER);
+    this.isIncomplete = true;
     this.#problems.push(
       'The default user is still unrestricted: without the users above, its rules could lock ' +
         'administrators out.',
@@ -90,6 +96,7 @@ export class UserTransfer {
     try {
       await this.#target.ask(['ACL', 'SETUSER', name, 'reset', ...this.#missingUsers.get(name)!]);
     } catch (error) {
+      this.isIncomplete = true;
       this.#problems.push(`User ${name} could not be copied: ${reasonOf(error)}`);
     }
     this.#missingUsers.delete(name);

@@ -309,6 +309,30 @@ describe.skipIf(!HAS_REDIS)('users of the source', () => {
     expect(await client.lpush('logs', 'x')).toBe(1);
     await expect(client.get('other')).rejects.toThrow('NOPERM');
   });
+
+  it('stop an import with --users before the copy if they cannot be read', async () => {
+    const source = await rig.redis();
+    const [own] = await rig.helios();
+    await send(source.port, 'SET a 1', 'ACL SETUSER default -acl');
+    const from = `redis://127.0.0.1:${source.port}`;
+    expect(await rig.importer(from, own, '--cut-over', '--users').exited).toMatchObject({
+      code: 1,
+      output: expect.stringContaining('--users cannot read'),
+    });
+    expect(await rig.client(own).dbsize()).toBe(0);
+  });
+
+  it('fail an import with --users if the default user stays unrestricted', async () => {
+    const source = await rig.redis();
+    const [own] = await rig.helios();
+    await send(own, 'ACL SETUSER ops on >ours');
+    await send(source.port, 'ACL SETUSER ops on >theirs', 'ACL SETUSER default -flushall');
+    const from = `redis://127.0.0.1:${source.port}`;
+    expect(await rig.importer(from, own, '--cut-over', '--users').exited).toMatchObject({
+      code: 1,
+      output: expect.stringMatching(/Imported.*still unrestricted/s),
+    });
+  });
 });
 
 describe.skipIf(!HAS_REDIS)('--scan', () => {
