@@ -35,14 +35,13 @@ export class LoneMachine {
   }
 
   /** Several writes in one entry; returns their replies. */
-  pipeline(commands: readonly (readonly string[])[], user = 0): Reply[] {
-    const payload = Buffer.concat(commands.map(encodeCommand));
-    return this.#applyEntry('apply', payload, commands.length, user);
+  pipeline(commands: readonly (readonly string[])[]): Reply[] {
+    return this.#applyEntry('apply', Buffer.concat(commands.map(encodeCommand)), commands.length);
   }
 
-  transaction(commands: readonly (readonly string[])[]): Reply {
+  transaction(commands: readonly (readonly string[])[], user = 0): Reply {
     const payload = Buffer.concat([['MULTI'], ...commands, ['EXEC']].map(encodeCommand));
-    return this.#applyEntry('apply', payload, 1)[0] ?? null;
+    return this.#applyEntry('apply', payload, 1, user)[0] ?? null;
   }
 
   /** Applies a write that the node issues internally. */

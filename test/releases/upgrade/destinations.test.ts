@@ -58,11 +58,11 @@ describe.each(recordedReleases('0.3.0'))('permissions apply as in %s', (release)
     }
   });
 
-  it('to a user who deletes itself within an entry', () => {
+  it('to a user who deletes itself within a transaction', () => {
     const member = new RecordedMember(release, 'deleted user');
     member.run('ACL', 'SETUSER', 'ann', 'on', '~*', '+@all');
-    const commands = ['ACL DELUSER ann', 'SET key 1'].map((line) => line.split(' '));
-    expect(member.pipeline(commands, FIRST_USER_NUMBER).reply).toMatch(/^:1\r\n-NOPERM/);
+    const { reply } = member.transaction(['ACL DELUSER ann', 'SET key 1'], FIRST_USER_NUMBER);
+    expect(reply).toContain(':1\r\n-NOPERM');
   });
 });
 

@@ -3,6 +3,7 @@
 import { COMPACT_SIZES_LEVEL, featureLevelOf } from '../../../src/base/feature-levels.js';
 import type { MemoryLimits } from '../../../src/base/log-entry.js';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
+import type { Reply } from '../../../src/store/resp/reply.js';
 import { LoneMachine } from '../../harness/lone-machine.js';
 import type { Release } from '../../harness/releases.js';
 import { Recording } from './recording.js';
@@ -36,28 +37,32 @@ export class RecordedMember {
     this.#member.raise(level);
   }
 
-  readonly run = (...args: string[]): Outcome => this.pipeline([args]);
+  readonly run = (...args: string[]): Outcome =>
+    this.#check(args.slice(0, 30).join(' '), () => this.#member.write(...args));
 
   readonly runInScript = (...args: string[]): Outcome =>
     this.run('EVAL', CALL_AND_FLUSH_WORK, '0', ...args);
 
-  /** Applies the commands as one entry of the user with this number. */
-  pipeline(commands: readonly (readonly string[])[], user = 0): Outcome {
+  /** `user` is the number of an ACL user. */
+  transaction(lines: readonly string[], user: number): Outcome {
+    const commands = lines.map((line) => line.split(' '));
+    return this.#check(lines.join('; '), () => this.#member.transaction(commands, user));
+  }
+
+  #check(action: string, apply: () => Reply): Outcome {
     const { machine } = this.#member;
     const workBefore = machine.work;
-    const replies = this.#member.pipeline(commands, user);
-    const [resp2, resp3] = ([2, 3] as const).map((protocol) =>
-      replies.map((reply) => this.#encode(reply, protocol)).join(''),
-    );
+    const reply = apply();
     const work = machine.work - workBefore;
+    const resp2 = this.#encode(reply, 2);
+    const resp3 = this.#encode(reply, 3);
     // In 0.3.0 the leader decides what to refuse, so no result depends on its size estimates.
     const bytes = this.#release === '0.3.0' ? 0 : machine.keyspace.bytes;
-    const action = commands.map((args) => args.slice(0, 30).join(' ')).join('; ');
     this.recording.step(
       action.replace(FLUSH_WORK, ''),
       `work ${work}, bytes ${bytes}, replies ${resp2}${resp3}`,
     );
-    return { reply: resp3!, work };
+    return { reply: resp3, work };
   }
 
   advanceTime(ms: number): void {
