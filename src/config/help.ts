@@ -5,7 +5,7 @@ import { envNameOf, flagOf, type Program, type Rows, type Setting } from './sett
 const INDENT = ' '.repeat(6);
 const PRECEDENCE = 'Precedence: flags, then environment variables, then the file, then defaults.';
 const REDIS_HELP =
-  'Options of redis-server, such as --port and --appendfsync, are accepted too. So is a ' +
+  'Options of redis-server, such as --port and --maxmemory, are accepted too. So is a ' +
   'redis.conf or valkey.conf as the first argument. Ignored options are reported.';
 
 /** Lists the program's common settings, or with `showsAll` every setting, in lines of `columns`. */

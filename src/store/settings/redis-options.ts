@@ -68,7 +68,7 @@ export function takeRedisOptions(
   }
   takeOverrides(named, options);
   const redisFiles = redisFilesIn(named, file);
-  takeAppendOnly(named, options, sources);
+  keepDurability(named, options, sources);
   const bind = takeListenParts(named, options, sources);
   for (const [name, given] of named) applyDirective(ATLASD.byOption.get(name)!, given, sources);
   sources.takeOptions(options);
@@ -186,30 +186,37 @@ function redisFilesIn(named: OptionMap, file: string): RedisFiles {
   return { ...Object.fromEntries(given.map(([name, { text }]) => [name, text])), by };
 }
 
-/** `appendonly no`: Redis keeps its last RDB file; a log without fsync keeps at least that. */
-function takeAppendOnly(
+/**
+ * Stock files say `appendonly no` and `appendfsync everysec`, and command lines are copied as well.
+ * Neither is a decision to lose acknowledged writes, so only `aof_fsync` lowers durability.
+ */
+function keepDurability(
   named: OptionMap,
   options: Map<string, string>,
-  sources: AtlasSources,
+  { notes }: AtlasSources,
 ): void {
-  const given = named.get('appendonly');
-  if (given === undefined || parseBoolean(given.text) !== false) return;
-  named.delete('appendonly');
-  if (given.source === 'flag') {
-    options.set('appendfsync', 'none');
-  } else {
-    // Most stock redis.conf files say `appendonly no`, so an explicit fsync setting takes
-    // precedence.
-    named.delete('appendfsync');
-    const isChosen =
-      options.has('aof-fsync') || options.has('appendfsync') || named.has('aof-fsync');
-    if (isChosen || sources.givenTo(atlasSettings.aofFsync) !== undefined) return;
-    named.set('appendfsync', { ...given, text: 'none' });
+  const ignore = (label: string): void => {
+    notes.push(`${label}: has no effect: only -aof-fsync lowers durability`);
+  };
+  const appendOnly = named.get('appendonly');
+  if (appendOnly !== undefined && parseBoolean(appendOnly.text) === false) {
+    named.delete('appendonly');
+    ignore(appendOnly.label);
   }
-  sources.notes.push(
-    `${given.label}: taken as -aof-fsync=none: the log is still written, but not forced to disk, ` +
-      'so a crash of this process loses nothing and a power cut may',
-  );
+  const directive = named.get('appendfsync');
+  if (directive !== undefined && skipsSyncs(directive.text)) {
+    named.delete('appendfsync');
+    ignore(directive.label);
+  }
+  if (skipsSyncs(options.get('appendfsync') ?? '')) {
+    options.delete('appendfsync');
+    ignore('--appendfsync');
+  }
+}
+
+function skipsSyncs(policy: string): boolean {
+  const value = atlasSettings.aofFsync.kind.parse(policy);
+  return value === 'interval' || value === 'none';
 }
 
 /** `port` and `bind` are the two parts of `-listen`. One alone leaves the other as it is. */

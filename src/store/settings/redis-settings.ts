@@ -169,7 +169,7 @@ const DEFAULT_ONLY = [
     {
       port: [integer(0, 65_535), '6379', 'Unable to listen on this port: it is chosen at start'],
       bind: [anyText, '*', 'Unable to bind another address: it is chosen at start'],
-      appendonly: [...YES, 'members replicate by the log (appendfsync no makes it cheap)'],
+      appendonly: [...YES, 'members replicate by the log'],
       'aof-load-truncated': [...YES, 'a torn end of the log is always cut off'],
       activedefrag: [...NO, 'Active defragmentation cannot be enabled: it needs jemalloc'],
       'replica-read-only slave-read-only': [...NO, 'every member takes writes'],

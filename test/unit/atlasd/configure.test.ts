@@ -20,7 +20,7 @@ it('prints help, version and the effective settings, and exits 0', () => {
   const checked = runConfigure(['--check-config', '-listen=:1', '--appendonly', 'no']);
   expect(checked.code).toBe(0);
   expect(checked.out).toContain('  listen: ":1" # -listen\n');
-  expect(checked.err).toContain('--appendonly: taken as -aof-fsync=none');
+  expect(checked.err).toContain('--appendonly: has no effect');
 });
 
 it('does not exit when the configuration is valid', () => {

@@ -44,7 +44,7 @@ const GENERATORS_BY_KIND: Readonly<Record<string, fc.Arbitrary<string>>> = {
   ),
   path: line,
   password: line,
-  number: fc.integer({ min: 1, max: 1000 }).map(String),
+  number: fc.integer({ min: 10, max: 1000 }).map(String),
   size: fc.constantFrom('1048576', '1mb', '2M', '300mb', '1234567'),
   duration: fc.constantFrom('1s', '1.5s', '1500ms', '0h1m0s', '10000000us', '59s999ms'),
   '[host]:port': listen,

@@ -211,7 +211,7 @@ describe('options of redis-server', () => {
     expect(config).toMatchObject({
       listen: { host: '127.0.0.1', port: 6380 },
       dataDir: '/x',
-      aofFsync: 'interval',
+      aofFsync: 'every',
       maxmemory: 512 * 1024 ** 2,
       maxmemoryPolicy: 'allkeys-lru',
       requirepass: 'pw',
@@ -219,8 +219,8 @@ describe('options of redis-server', () => {
       logLevel: 'info',
       logFile: '/l',
     });
-    expect(config.notes).toHaveLength(1);
-    expect(config.notes[0]).toMatch(
+    expect(config.notes).toHaveLength(2);
+    expect(config.notes[1]).toMatch(
       /^--save: has no effect: snapshots follow -snapshot-interval-cmds/,
     );
   });
@@ -258,10 +258,15 @@ describe('options of redis-server', () => {
     ]);
   });
 
-  it('map --appendonly no to -aof-fsync=none, with a note', () => {
-    const config = load(['--appendonly', 'no']);
-    expect(config.aofFsync).toBe('none');
-    expect(config.notes[0]).toMatch(/^--appendonly: taken as -aof-fsync=none/);
+  it.each([
+    ['--appendonly', 'no'],
+    ['--appendfsync', 'everysec'],
+    ['--appendfsync', 'NO'],
+  ])('keep durability despite %s %s, with a note', (option, value) => {
+    const config = load([option, value]);
+    expect(config.aofFsync).toBe('every');
+    expect(config.notes).toEqual([`${option}: has no effect: only -aof-fsync lowers durability`]);
+    expect(load([option, value, '-aof-fsync=interval']).aofFsync).toBe('interval');
   });
 
   it.each([
@@ -272,7 +277,7 @@ describe('options of redis-server', () => {
     ],
     [['-listen=:1', '--port', '2'], '--port: conflicts with -listen; expected only one of them'],
     [
-      ['-aof-fsync=every', '--appendfsync', 'no'],
+      ['-aof-fsync=none', '--appendfsync', 'always'],
       '--appendfsync: conflicts with -aof-fsync; expected only one of them',
     ],
     [

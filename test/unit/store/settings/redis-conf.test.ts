@@ -44,12 +44,20 @@ it('lets options override the file, and the file override the environment', () =
   expect(config).toMatchObject({
     listen: { host: '127.0.0.1', port: 2 },
     protectedMode: true,
-    aofFsync: 'interval',
+    aofFsync: 'every',
   });
   expect(load(conf, ['-listen=:3'])).toMatchObject({ listen: { host: '', port: 3 }, bind: [] });
-  expect(load(conf).aofFsync).toBe('none');
-  expect(load(conf, [], { HELIOS_AOF_FSYNC: 'every' }).aofFsync).toBe('every');
 });
+
+it.each(['appendonly no\nappendfsync everysec\nsave ""', 'appendonly yes\nappendfsync no'])(
+  'only aof_fsync lowers durability, and %j does not',
+  (conf) => {
+    expect(load(conf).aofFsync).toBe('every');
+    expect(load(`aof-fsync interval\n${conf}`).aofFsync).toBe('interval');
+    expect(load(conf, ['-aof-fsync=interval']).aofFsync).toBe('interval');
+    expect(load(conf, [], { HELIOS_AOF_FSYNC: 'interval' }).aofFsync).toBe('interval');
+  },
+);
 
 it.each([
   ['lua-time-limit 0', { luaTimeLimit: 25_000 }],
