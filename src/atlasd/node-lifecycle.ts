@@ -136,6 +136,7 @@ export class NodeLifecycle {
   #blockedClients: BlockedClients | null = null;
   #popSettler: PopSettler | null = null;
   #unsentPops: UnsentPops | null = null;
+  #failoverNotifications: FailoverNotifications | null = null;
   #maintenance: MaintenanceNotifications | null = null;
   #handoverHold: HandoverHold | null = null;
   #dismissal: Dismissal | null = null;
@@ -534,7 +535,7 @@ export class NodeLifecycle {
     this.#configuredUsers.guard(server);
     observeScriptCalls(server, server.executor.scriptActions);
     followReplicas(server);
-    new FailoverNotifications(server);
+    this.#failoverNotifications = new FailoverNotifications(server);
     this.#dismissal = new Dismissal(server, this.#blockedClients);
     this.#handoverHold = new HandoverHold(server, (ms) => this.#member.awaitAcceptedWrites(ms));
     parts.leadership.clientHold = this.#handoverHold;
@@ -575,6 +576,7 @@ export class NodeLifecycle {
       this.#blockedClients!.tick();
       this.#popSettler!.tick();
       this.#unsentPops!.returns.retryRefused();
+      this.#failoverNotifications!.poll();
       shared.poll();
       this.#configuredUsers.poll(server);
     };

@@ -40,6 +40,7 @@ function instanceFields(
     'last-ping-sent': '0',
     'last-ok-ping-reply': '0',
     'last-ping-reply': '0',
+    ...(isUp ? {} : { 's-down-time': String(server.topology.downMs(id)) }),
     'down-after-milliseconds': String(server.settings.values.raftElectionTimeout),
   };
 }
@@ -173,7 +174,7 @@ const row: typeof serverRow = (name, arity, flags, serve, facts) =>
 // redis-py gives up after an error, and node-redis keeps asking a node whose master is down.
 
 const masterAddress: Serve = (client, args, { topology, masterNames }) => {
-  masterNames.use(args[2]!);
+  masterNames.use(args[2]!, client);
   const { primary } = topology.seenBy(client);
   return primary === null ? NULL_ARRAY : [primary.host, String(primary.port)];
 };
@@ -184,7 +185,7 @@ const masters: Serve = (client, _args, server) => {
 };
 
 const master: Serve = (client, args, server) => {
-  server.masterNames.use(args[2]!);
+  server.masterNames.use(args[2]!, client);
   return masterMap(client, server, args[2]!) ?? NO_PRIMARY;
 };
 

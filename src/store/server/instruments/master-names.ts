@@ -14,6 +14,7 @@ const REPORT_TIMEOUT_MS = 2000;
 export class MasterNames {
   /** The least recently used name comes first. */
   readonly #names = new Set<string>();
+  readonly #askers = new WeakSet<object>();
   readonly #reports: Reports;
 
   constructor(reports: Reports) {
@@ -25,8 +26,14 @@ export class MasterNames {
   }
 
   /** Records a name that a local client has used, and tells the other members if it is new. */
-  use(name: string): void {
+  use(name: string, client: object): void {
+    this.#askers.add(client);
     if (this.#add(name)) void this.#reports.ask(MASTER_NAMES_REPORT + name);
+  }
+
+  /** True if this connection has asked for a master. */
+  hasAsked(client: object): boolean {
+    return this.#askers.has(client);
   }
 
   /** Answers a member's request, which may carry a new name. */

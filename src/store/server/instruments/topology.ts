@@ -60,6 +60,8 @@ export class Topology {
   readonly #electedAt = new Map<string, number>();
   /** When a quorum last confirmed this node's leadership, in monotonic ms. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
+  /** Since when each member has been unfit for clients, in monotonic ms. */
+  readonly #downSince = new Map<string, number>();
   #nextCheckAt = Number.NEGATIVE_INFINITY;
   /** Null while this node can serve. `checkedAt` is in monotonic ms. */
   #outage: { readonly ms: number; readonly checkedAt: number } | null = null;
@@ -114,6 +116,25 @@ export class Topology {
     return [...this.#electedAt].filter(([, at]) => at > time).map(([id]) => id);
   }
 
+  /** Returns the followers that have gone down or come back since the last call. */
+  pollFollowers(leaderId: string): TopologyMember[] {
+    this.#downSince.delete(leaderId);
+    const changed = this.members.filter(
+      ({ id, isAdvertised }) => id !== leaderId && isAdvertised === this.#downSince.has(id),
+    );
+    for (const { id, isAdvertised } of changed) {
+      if (isAdvertised) this.#downSince.delete(id);
+      else this.#downSince.set(id, this.#clock.monotonic());
+    }
+    return changed;
+  }
+
+  /** How long a member that is down has been known to be. */
+  downMs(id: string): number {
+    const now = this.#clock.monotonic();
+    return Math.floor(now - (this.#downSince.get(id) ?? now));
+  }
+
   /** Calls `run` whenever the leader is lost or changes. */
   onLeader(run: LeaderListener): void {
     this.#listeners.push(run);
@@ -139,7 +160,8 @@ export class Topology {
 
   /**
    * Where Sentinel and Cluster clients send writes; null if this node does not know. If it reaches
-   * a quorum but no leader, it stands in: it accepts writes, and they wait for the next leader.
+   * a quorum but no leader, it stands in: it accepts writes, and they wait for the next leader. A
+   * node that has just started may only not have heard the leader yet, so it needs its peers' word.
    */
   get primary(): TopologyMember | null {
     const { removed, leaderId, conditions } = this.#group;
@@ -148,6 +170,7 @@ export class Topology {
     const leader = members.find(({ id, hasLink }) => id === leaderId && hasLink);
     // Clients have no alternative to the primary, so it counts as advertised.
     if (leader !== undefined && !this.#hearsNoLeader) return { ...leader, isAdvertised: true };
+    if (this.#lastLeader === null && !this.#group.isQuorumElecting) return null;
     const serves = !this.isOutOfService && !hasAny(conditions, CANNOT_SERVE);
     return serves && this.reachesQuorum ? { ...members[0]!, isAdvertised: true } : null;
   }

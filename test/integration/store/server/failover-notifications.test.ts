@@ -1,14 +1,16 @@
 // Which listeners hear of a new leader, and when.
 
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FailoverNotifications } from '../../../../src/store/server/pubsub/failover-notifications.js';
 import { RawClient } from '../../../harness/raw-client.js';
 import { LEADER } from '../../../unit/store/server/fake-group.js';
 import { startServer, type TestServer } from './test-server.js';
 
+const SUBSCRIBE = 'SUBSCRIBE +switch-master';
 const SWITCH = /mymaster 10\.0\.0\.3 7000 10\.0\.0\.2 7000/;
 
 let node: TestServer;
+let notifications: FailoverNotifications;
 
 /** node-3 is the first leader, and node-2 the next one. */
 function follow(leaderId: string, hasOldLeaderCrashed = false): void {
@@ -23,46 +25,90 @@ function follow(leaderId: string, hasOldLeaderCrashed = false): void {
 
 beforeEach(async () => {
   node = await startServer();
-  new FailoverNotifications(node.server);
+  notifications = new FailoverNotifications(node.server);
   follow('node-3');
 });
 
 afterEach(() => node.close());
 
-async function listen(library: string, command = 'SUBSCRIBE +switch-master'): Promise<RawClient> {
+async function listen(...commands: readonly string[]): Promise<RawClient> {
   const client = new RawClient(node.port);
   onTestFinished(() => client.destroy());
-  await client.lines(`CLIENT SETINFO LIB-NAME ${library}`, command).answer(/subscribe/);
+  await client.lines(...commands).answer(/subscribe/);
   return client;
 }
 
-/** What the client has received before the reply to a PING. */
-const heardBy = (client: RawClient): Promise<string> => client.lines('PING').answer(/pong/);
+let pings = 0;
+
+/** What the client has received since the last call, including the replies to `commands`. */
+async function heardBy(client: RawClient, ...commands: readonly string[]): Promise<string> {
+  const ping = `ping-${++pings}!`;
+  const received = await client.lines(...commands, `PING ${ping}`).answer(new RegExp(ping));
+  return received.split(/ping-\d+!/).at(-2)!;
+}
 
 test('the patterns of node-redis match an event', async () => {
   const patterns = 'switch-master [-+]sdown +slave +sentinel [-+]odown +slave-reconf-done';
-  const client = await listen('node-redis', `PSUBSCRIBE ${patterns}`);
+  const client = await listen(`PSUBSCRIBE ${patterns}`);
   follow('node-2');
   const event = 'slave 10.0.0.3:7000 10.0.0.3 7000 @ mymaster 10.0.0.2 7000';
   expect(await heardBy(client)).toContain(event);
 });
 
 test('ioredis hears at once of a leader that cannot have closed its connection', async () => {
-  const client = await listen('ioredis');
+  const client = await listen(SUBSCRIBE);
   follow('');
   follow('node-2');
   expect(await heardBy(client)).toMatch(SWITCH);
 });
 
-test('after a crash, ioredis hears later, and not at all if it has reconnected', async () => {
-  const ioredis = await listen('ioredis');
-  const goRedis = await listen('go-redis(,go1.25)');
-  follow('', true);
-  const reconnected = await listen('ioredis');
+test('after a crash, go-redis and Jedis hear at once', async () => {
+  const goRedis = await listen(`${SUBSCRIBE} +replica-reconf-done`);
+  const jedis = await listen('SENTINEL get-master-addr-by-name mymaster', SUBSCRIBE);
   follow('node-2', true);
-  // The messages of the failover have been queued by now.
-  const waiting = [...node.server.clients.values()].map(({ outputBytes }) => outputBytes > 0);
-  expect(waiting).toEqual([false, true, false]);
-  await Promise.all([goRedis.answer(SWITCH), ioredis.answer(SWITCH)]);
+  for (const client of [goRedis, jedis]) expect(await heardBy(client)).toMatch(SWITCH);
+});
+
+test('after a crash, a listener like ioredis hears once the others have stopped leaving', async () => {
+  const quick = await listen(SUBSCRIBE);
+  const slow = await listen(SUBSCRIBE);
+  follow('', true);
+  const reconnected = await listen(SUBSCRIBE);
+  const waits: (() => void)[] = [];
+  const after = vi.spyOn(node.server.clock, 'after');
+  onTestFinished(() => after.mockRestore());
+  after.mockImplementation((_ms, run) => {
+    waits.push(run);
+    return { cancel() {} };
+  });
+  follow('node-2', true);
+  const endWait = (): void => {
+    for (const run of waits.splice(0)) run();
+  };
+  await quick.lines('UNSUBSCRIBE').answer(/unsubscribe/);
+  endWait();
+  expect(await heardBy(slow)).not.toMatch(SWITCH);
+  endWait();
+  expect(await heardBy(slow)).toMatch(SWITCH);
   expect(await heardBy(reconnected)).not.toMatch(SWITCH);
+});
+
+test('a follower that fails and returns is announced once each time, and listed as down', async () => {
+  const client = await listen('SUBSCRIBE +sdown -sdown');
+  await heardBy(client);
+  const asker = new RawClient(node.port);
+  onTestFinished(() => asker.destroy());
+  const replicas = () => heardBy(asker, 'SENTINEL replicas mymaster');
+  const eventsAfter = async (isDown: boolean): Promise<string[]> => {
+    follow('node-2', isDown);
+    notifications.poll();
+    notifications.poll();
+    return (await heardBy(client)).match(/[+-]sdown|slave .*7000/g) ?? [];
+  };
+  const follower = 'slave 10.0.0.3:7000 10.0.0.3 7000 @ mymaster 10.0.0.2 7000';
+  expect(await eventsAfter(false)).toEqual([]);
+  expect(await eventsAfter(true)).toEqual(['+sdown', follower]);
+  expect(await replicas()).toContain('s-down-time');
+  expect(await eventsAfter(false)).toEqual(['-sdown', follower]);
+  expect(await replicas()).not.toContain('s-down-time');
 });

@@ -17,8 +17,8 @@ function namesBeside(reports: Record<string, string>): MasterNames {
 it('keeps the most recently used names', () => {
   const names = namesBeside({});
   for (let n = 0; n < 1000; n++) {
-    if (n % 10 === 0) names.use('orders');
-    names.use(`name-${n}`);
+    if (n % 10 === 0) names.use('orders', {});
+    names.use(`name-${n}`, {});
   }
   expect(names.all).toHaveLength(MASTER_NAMES_MAX);
   expect(names.all).toEqual(expect.arrayContaining(['orders', 'name-999']));
@@ -30,7 +30,7 @@ it('ignores names that would corrupt the message, and other reports', async () =
     empty: 'master-names ',
     new: 'master-names a b',
   });
-  for (const name of ['', 'two words', 'line\n', 'x'.repeat(2000)]) names.use(name);
+  for (const name of ['', 'two words', 'line\n', 'x'.repeat(2000)]) names.use(name, {});
   await names.fetch();
   expect(names.all).toEqual(['a', 'b']);
 });

@@ -67,12 +67,24 @@ it('a node advertises itself in place of an unreachable leader, unless it is par
   const master = (): unknown => run('sentinel', 'get-master-addr-by-name', 'x');
   const [up, down] = LEADER.peers;
   const follower = { ...LEADER, role: 'Follower', leaderId: down!.id } as const;
+  server.topology.endTurn();
   server.group.leads = false;
   server.group.membership = currentMembership;
   server.group.current = follower;
   expect(master()).toEqual(['127.0.0.1', '6379']);
   server.group.current = { ...follower, peers: [{ ...up!, connected: false }, down!] };
   expect(master()).toBeNull();
+});
+
+it('a node that has not heard a leader yet stands in only if a quorum is electing', () => {
+  const { group, topology } = server;
+  group.leads = false;
+  group.membership = currentMembership;
+  group.current = { ...LEADER, role: 'Follower', leaderId: '' };
+  topology.endTurn();
+  expect(topology.primary).toBeNull();
+  group.isQuorumElecting = true;
+  expect(topology.primary?.isSelf).toBe(true);
 });
 
 describe('a node names no primary', () => {
@@ -153,6 +165,7 @@ it('read replicas neither make nor break a quorum', () => {
     group.current = { ...LEADER, role: 'Follower', leaderId: down!.id, peers };
     return [server.topology.primary?.id, clusterInfo(server).cluster_state];
   };
+  server.topology.endTurn();
   group.leads = false;
   expect(primaryAndState(false, true)).toEqual([undefined, 'fail']);
   expect(primaryAndState(true, false)).toEqual(['node-1', 'ok']);
