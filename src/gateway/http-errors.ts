@@ -2,6 +2,7 @@
 
 import { isOutOfConnections } from '../base/error-replies.js';
 import { OperationalError } from '../base/errors.js';
+import { StoreUnavailableError } from '../client/calls/store-errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
 import { HttpError } from '../platform/http.js';
@@ -37,7 +38,9 @@ export function toHttpError(error: unknown): unknown {
   if (error instanceof ConfigError) {
     return new HttpError(409, `nothing was changed: ${error.problems.join('; ')}`);
   }
-  if (error instanceof OperationalError && error.code === 'E_STORE_TIMEOUT') {
+  if (error instanceof StoreUnavailableError) {
+    const isRefused = error.code === 'E_STORE_DOWN';
+    if (isRefused) return new HttpError(503, withHttpAdvice(error.message), { 'retry-after': '1' });
     return new HttpError(504, 'the cluster did not answer in time; the outcome is unknown');
   }
   if (error instanceof OperationalError && error.code === 'E_JOB') {

@@ -1,7 +1,7 @@
 // Serves the mail queue to the HTTP API. Commands run as the caller, so they need the same
 // permissions as in helios-cli. Message listings are expensive, so they are cached.
 
-import { repeatFor } from '../client/calls/time-limit.js';
+import { callPathOf } from '../client/calls/call-path.js';
 import { evaluate, type JobStore } from '../client/jobs/store.js';
 import type {
   DestinationOverview,
@@ -83,15 +83,16 @@ export class MailQueues {
 
   storeForCaller({ data }: MailCall): JobStore {
     const { clock } = this.#server;
-    return {
+    const store: JobStore = {
+      clock,
       command: (name, ...args) => data.call(name, ...args),
       bytes: (key) => data.bytes('get', key),
-      script: (script, keys, args, withinMs) =>
-        repeatFor(clock, withinMs, () => evaluate(data, script, keys, args)),
+      script: (script, keys, args) => evaluate(data, script, keys, args),
       openWaiter: () => {
         throw new Error('the gateway does not support blocking on the mail queue');
       },
     };
+    return callPathOf(store).forTools;
   }
 
   async list(call: ScanCall, filter: MailFilter, limit: number): Promise<MailPage> {

@@ -10,12 +10,13 @@
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
 //   <ns>{l}:step:<caller>  string, the last rate limit step of a caller and its reply; under the
-//                          counters' prefix if the ACL or the slot requires (limits/limit-calls.ts)
+//                          counters' prefix if the slot requires
 //   <ns>proxy-key          string, the key of the connections between proxies and nodes
 //   <ns>removed            list, ids of deleted messages for the mail log
 //   <ns>{q}:history...     the mail history (history/streams.ts)
 //   <ns>{q}:test:<token>   string, a node's report to `helios-cli smtp test`
 
+import { keySlot } from '../base/key-slot.js';
 import type { Store } from '../client/connection/store.js';
 import { QueueLayout } from './queue-layout.js';
 
@@ -25,6 +26,12 @@ import { QueueLayout } from './queue-layout.js';
  */
 export function limitPrefix(ratePrefix: string, { isCluster }: Pick<Store, 'isCluster'>): string {
   return isCluster ? `${ratePrefix}{l}:` : ratePrefix;
+}
+
+/** Operators list the counters by their prefix, so the step keys avoid it if the slot allows. */
+export function limitStepPrefix(namespace: string, prefix: string, isCluster: boolean): string {
+  const apart = `${namespace}{l}:`;
+  return !isCluster || keySlot(apart) === keySlot(prefix) ? `${apart}step:` : `${prefix}_step:`;
 }
 
 export interface MailKeys {

@@ -11,7 +11,8 @@ import {
   RedisJobStore,
 } from '../../src/client/coordination/exports.js';
 import { Cluster } from '../harness/cluster.js';
-import type { Daemon } from '../harness/daemon.js';
+import { type Daemon, startAlone } from '../harness/daemon.js';
+import { freePort } from '../harness/ports.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { HAS_REDIS } from '../harness/redis-server.js';
 import { addressOf, call, ShardNodes } from '../harness/shards.js';
@@ -99,6 +100,21 @@ it.each([
   await expect
     .poll(() => counted(reader), { timeout: 20_000 })
     .toEqual([allowed, allowed, allowed]);
+});
+
+it('starts while the store is down, unless its login is refused', async () => {
+  const directory = temporaryDirectory();
+  const daemon = await startAlone(directory, ['-requirepass=secret']);
+  cleanUps.push(
+    () => rmSync(directory, { recursive: true }),
+    () => daemon.kill(),
+  );
+  const refused = connectStore(`valkey://:wrong@127.0.0.1:${daemon.port}`).catch(String);
+  const store = await connectStore(`valkey://127.0.0.1:${await freePort()}`, { onWarning() {} });
+  cleanUps.push(() => store.close());
+  const limiter = new RateLimiter(store, 'api', { max: 5, perMs: 60_000, onWarning() {} });
+  expect(await limiter.take('ann')).toMatchObject({ allowed: true, decidedBy: 'node' });
+  expect(await refused).toContain('WRONGPASS');
 });
 
 async function expectToWork(limiter: RateLimiter, before = 0): Promise<void> {

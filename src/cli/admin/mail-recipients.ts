@@ -38,7 +38,7 @@ async function clearShardCache(
   prefix: string,
   isSelected: (address: string) => boolean,
 ): Promise<Answer> {
-  const store = await session.store();
+  const store = await session.storeConnection();
   const pattern = `${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
   // In a Redis Cluster, each primary is scanned.
   const shards = await store.run('scan', async (client) =>

@@ -4,9 +4,9 @@
 import { randomBytes } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import { countText, pluralize } from '../../base/quantities.js';
-import type { Store } from '../../client/connection/store.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import { formatEndpoint, parseEndpoint } from '../../config/endpoint.js';
 import { InvalidValue } from '../../config/problem.js';
 import { mailKeys } from '../../mail/keys.js';
@@ -43,11 +43,11 @@ const HEADING = ['NODE', 'THROUGH', 'CLIENT SEEN', 'TEST LIMIT OF 1', ' QUEUED']
 class SmtpTest {
   readonly visits: NodeVisit[] = [];
   readonly failures: string[] = [];
-  readonly #store: Store;
+  readonly #store: JobStore;
   readonly #probeToken = randomBytes(16).toString('hex');
   readonly #reportKey: string;
 
-  constructor(store: Store, namespace: string) {
+  constructor(store: JobStore, namespace: string) {
     this.#store = store;
     this.#reportKey = mailKeys(namespace).test(this.#probeToken);
   }

@@ -4,6 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { hasErrorCode, type NotExecutedCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import { parseInfo } from '../../base/info-reply.js';
+import { callPathOf } from '../../client/calls/call-path.js';
 import { discoverNodes, usableHosts } from '../../client/connection/discovery.js';
 import { isCommandTimeout, Store } from '../../client/connection/store.js';
 import {
@@ -12,6 +13,7 @@ import {
   type StoreAddress,
   splitSecrets,
 } from '../../client/connection/store-url.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import { silentLogger } from '../../observe/logger.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
@@ -151,7 +153,12 @@ export class CliSession {
   }
 
   /** A connection with automatic failover and retries, for idempotent queue scripts. */
-  async store(): Promise<Store> {
+  async store(): Promise<JobStore> {
+    return callPathOf(await this.storeConnection()).forTools;
+  }
+
+  /** The connection below store(), which repeats nothing. */
+  async storeConnection(): Promise<Store> {
     if (this.#store !== null) return this.#store;
     const client = await this.connected();
     const hosts = [client.at, ...this.#hosts.filter((at) => at !== client.at)];

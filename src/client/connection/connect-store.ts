@@ -13,6 +13,8 @@ import {
 import type { LogFields, Logger } from '../../observe/logger.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { libraryClock } from '../../platform/library-clock.js';
+import { callPathOf } from '../calls/call-path.js';
+import { TIMES } from '../calls/times.js';
 import type { JobStore } from '../jobs/store.js';
 import { Store, type StoreCredentials } from './store.js';
 import { describeStore, discoverySecretProblem, parseStoreUrl, splitSecrets } from './store-url.js';
@@ -33,7 +35,7 @@ export interface ConnectOptions {
     readonly key?: string | undefined;
     readonly verify?: boolean | undefined;
   };
-  /** How long to wait for the first connection. Default: 10,000 */
+  /** Rejects unless a connection succeeds within this time. Default: start without the store */
   readonly connectTimeoutMs?: number | undefined;
   /** How long to wait for each reply. Default: 5,000 */
   readonly commandTimeoutMs?: number | undefined;
@@ -49,8 +51,6 @@ export interface StoreConnection extends JobStore {
   /** Closes all connections, and stops the queues, schedules and watches that use this store. */
   close(): void;
 }
-
-const NODE_CHECK_MS_MAX = 1_000;
 
 const OPTION_KINDS: OptionKinds<ConnectOptions> = {
   zone: aString,
@@ -83,10 +83,10 @@ function requireConnectOptions(options: ConnectOptions): void {
 
 /**
  * Connects to a store, and reconnects automatically until close() is called. `url` has the same
- * syntax as the `store.url` setting.
+ * syntax as the `store.url` setting. If the store is down, it resolves after eight seconds.
  *
  * @throws TypeError if the URL or an option is invalid.
- * @throws `E_STORE_DOWN` if the store is not reachable within `connectTimeoutMs`.
+ * @throws `E_STORE_DOWN` if the login or a certificate is refused, or after `connectTimeoutMs`.
  * @example
  * const store = await connectStore('valkey://node1:6379,node2:6379,node3:6379');
  * const queue = new JobQueue(store, 'emails');
@@ -96,7 +96,12 @@ export async function connectStore(
   options: ConnectOptions = {},
 ): Promise<StoreConnection> {
   requireConnectOptions(options);
-  const { zone = '', tls = {}, connectTimeoutMs = 10_000, commandTimeoutMs = 5_000 } = options;
+  const {
+    zone = '',
+    tls = {},
+    connectTimeoutMs = TIMES.failover,
+    commandTimeoutMs = 5_000,
+  } = options;
   const address = parseStoreUrl(url);
   if (typeof address === 'string') throw new TypeError(address);
   const discoverySecrets = splitSecrets(options.discoverySecret);
@@ -129,12 +134,16 @@ export async function connectStore(
     observe: () => {},
   });
   if (await store.waitUntilUp(connectTimeoutMs)) {
-    await settledWithin(libraryClock, store.nodeChecked, NODE_CHECK_MS_MAX);
+    await settledWithin(libraryClock, store.nodeChecked, TIMES.survey);
     return store;
   }
-  store.close();
-  throw new OperationalError(
-    'E_STORE_DOWN',
-    `cannot reach ${describeStore(address)}: ${lastReason}`,
-  );
+  const text = `cannot reach ${describeStore(address)}: ${store.setupProblem ?? lastReason}`;
+  if (options.connectTimeoutMs !== undefined || store.setupProblem !== null) {
+    store.close();
+    throw new OperationalError('E_STORE_DOWN', text);
+  }
+  // The store already counts as down, so the first calls do not wait.
+  callPathOf(store).shards.noteFailure('', libraryClock.monotonic() - TIMES.failover, text);
+  if (options.onWarning === undefined) process.emitWarning(`${text}; retrying`, 'HeliosWarning');
+  return store;
 }

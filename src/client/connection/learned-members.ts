@@ -7,6 +7,7 @@ import { splitHostPort } from '../../base/host-port.js';
 import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import { TIMES } from '../calls/times.js';
 import type { StoreClient, StoreClients } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
@@ -22,8 +23,6 @@ export interface LearnedMembersParts {
   readonly reader: () => StoreClient;
   readonly isReady: (host: StoreHost) => Promise<boolean>;
 }
-
-const REFRESH_MS = 5_000;
 
 /** Identifies a member and its cluster. The default is the node that sent this reply to INFO. */
 export function identityIn(info: InfoReply, uuid = info.raft_node_uuid ?? ''): string {
@@ -61,7 +60,7 @@ export class LearnedMembers {
 
   constructor(parts: LearnedMembersParts) {
     this.#parts = parts;
-    this.#timer = parts.clock.every(REFRESH_MS, () => void this.#refresh());
+    this.#timer = parts.clock.every(TIMES.refresh, () => void this.#refresh());
   }
 
   /** Call for each new connection. */

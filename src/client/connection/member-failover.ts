@@ -11,9 +11,9 @@ import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
+import { TIMES } from '../calls/times.js';
 import { readLine } from './challenge.js';
 import { identityIn, type LearnedMember, LearnedMembers, membersIn } from './learned-members.js';
-import { OverdueCalls } from './overdue-calls.js';
 import { type StoreClient, type StoreClients, waitForReady } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
@@ -24,6 +24,7 @@ export interface MemberFailoverParts {
   readonly log: Logger;
   /** The client in use. */
   readonly current: () => StoreClient;
+  readonly hasOverdue: () => boolean;
   /** The client for reads that must not delay writes. */
   readonly reader: () => StoreClient;
   /** Replaces `from` with the connected client `to`. False if `to` was not adopted. */
@@ -32,31 +33,18 @@ export interface MemberFailoverParts {
   readonly move: (from: StoreClient, to: StoreClient) => Promise<boolean>;
 }
 
-const SLOW_COMMAND_MS = 200;
-const SLOW_CHECK_INTERVAL_MS = 3_000;
-const SEARCH_INTERVAL_MS = 250;
 /** While calls are overdue, the pause between checks grows by a quarter of their time so far. */
 const OVERDUE_BACKOFF = 0.25;
-const OVERDUE_CHECK_INTERVAL_MS_MAX = 3_000;
-/** Another member may be silent too, so a check does not wait for all of them. */
-const OVERDUE_CHECK_MS_MAX = 1_000;
-const CONNECT_TIMEOUT_MS = 3_000;
-/** How long configured hosts may take to answer before learned members are asked too. */
-const HEAD_START_MS = 200;
 
 export class MemberFailover {
-  /** The store reports each call here. */
-  readonly calls: OverdueCalls;
   /** Resolves once the client has left the node of its latest connection, if that was removed. */
   nodeChecked: Promise<void> = Promise.resolve();
   readonly #parts: MemberFailoverParts;
   readonly #learned: LearnedMembers | null;
   /** The probe connections that are open, each with the function that closes it. */
   readonly #probes = new Map<object, () => void>();
-  /** In monotonic ms; infinite while a check or search is running. */
-  #nextSlowCheckAt = 0;
-  #nextSearchAt = 0;
-  #nextOverdueCheckAt = 0;
+  /** For each cause of a check, in monotonic ms. Infinite while the check is running. */
+  readonly #nextCheckAt = { slow: 0, overdue: 0, failure: 0 };
   /** When calls were first and last found overdue in the current period, in monotonic ms. */
   #overdue = { since: 0, until: Number.NEGATIVE_INFINITY };
   /** The node behind the connection, which may lead through a load balancer. See identityIn(). */
@@ -69,7 +57,6 @@ export class MemberFailover {
     const { clients, clock, log, reader, learnsMembers } = parts;
     const isReady = (host: StoreHost): Promise<boolean> => this.#isReadyNode(host);
     this.#parts = parts;
-    this.calls = new OverdueCalls(clock, () => this.#checkOverdue());
     this.#learned = learnsMembers
       ? new LearnedMembers({ clients, clock, log, reader, isReady })
       : null;
@@ -100,32 +87,48 @@ export class MemberFailover {
 
   /** Call after each reply with the command's duration. */
   noteReply(ms: number): void {
-    const { clock } = this.#parts;
     this.#failedSocket = null;
-    if (ms < SLOW_COMMAND_MS || clock.monotonic() < this.#nextSlowCheckAt) return;
-    this.#nextSlowCheckAt = Number.POSITIVE_INFINITY;
-    void this.#leaveIfNotReady().finally(() => {
-      this.#nextSlowCheckAt = clock.monotonic() + SLOW_CHECK_INTERVAL_MS;
-    });
+    if (ms >= TIMES.slowReply) this.#check('slow', TIMES.nodeCheck, () => this.#leaveIfNotReady());
   }
 
   /** Call when a command or a connection attempt has failed. */
   noteFailure(): void {
-    const { clock, current } = this.#parts;
-    const client = current();
+    const client = this.#parts.current();
     if (client.status === 'ready' && !(client instanceof Cluster))
       this.#failedSocket = client.stream;
-    if (this.#isClosed || clock.monotonic() < this.#nextSearchAt) return;
-    this.#nextSearchAt = Number.POSITIVE_INFINITY;
-    const search = client instanceof Cluster ? this.#findShards(client) : this.#leaveFailed(client);
-    void search.finally(() => {
-      this.#nextSearchAt = clock.monotonic() + SEARCH_INTERVAL_MS;
-    });
+    this.#check('failure', TIMES.search, () =>
+      client instanceof Cluster ? this.#findShards(client) : this.#leaveFailed(client),
+    );
+  }
+
+  /** Call at intervals while a command is overdue. */
+  noteOverdue(): void {
+    const { clock, current } = this.#parts;
+    const now = clock.monotonic();
+    const isNewPeriod = now - this.#overdue.until > TIMES.nodeCheck;
+    this.#overdue = { since: isNewPeriod ? now : this.#overdue.since, until: now };
+    const client = current();
+    if (client.status !== 'ready') return;
+    const pauseMs = Math.min(OVERDUE_BACKOFF * (now - this.#overdue.since), TIMES.nodeCheck);
+    const ask = (): Promise<void> =>
+      client instanceof Cluster ? this.#dropUnavailable(client) : this.#leaveUnavailable(client);
+    this.#check('overdue', pauseMs, () => settledWithin(clock, ask(), TIMES.survey));
+  }
+
+  /** Each cause has one check at a time, which is followed by a pause. */
+  #check(
+    cause: 'slow' | 'overdue' | 'failure',
+    pauseMs: number,
+    run: () => Promise<unknown>,
+  ): void {
+    const { clock } = this.#parts;
+    if (this.#isClosed || clock.monotonic() < this.#nextCheckAt[cause]) return;
+    this.#nextCheckAt[cause] = Number.POSITIVE_INFINITY;
+    void run().finally(() => (this.#nextCheckAt[cause] = clock.monotonic() + pauseMs));
   }
 
   close(): void {
     this.#isClosed = true;
-    this.calls.close();
     this.#learned?.close();
     for (const close of this.#probes.values()) close();
   }
@@ -154,30 +157,14 @@ export class MemberFailover {
     }
   }
 
-  #checkOverdue(): void {
-    const { clock, current } = this.#parts;
-    const now = clock.monotonic();
-    const isNewPeriod = now - this.#overdue.until > OVERDUE_CHECK_INTERVAL_MS_MAX;
-    this.#overdue = { since: isNewPeriod ? now : this.#overdue.since, until: now };
-    const client = current();
-    if (client.status !== 'ready' || now < this.#nextOverdueCheckAt) return;
-    this.#nextOverdueCheckAt = Number.POSITIVE_INFINITY;
-    const check =
-      client instanceof Cluster ? this.#dropUnavailable(client) : this.#leaveUnavailable(client);
-    void settledWithin(clock, check, OVERDUE_CHECK_MS_MAX).then(() => {
-      const pauseMs = OVERDUE_BACKOFF * (now - this.#overdue.since);
-      this.#nextOverdueCheckAt = now + Math.min(pauseMs, OVERDUE_CHECK_INTERVAL_MS_MAX);
-    });
-  }
-
   async #leaveUnavailable(client: Redis): Promise<void> {
-    const { clients, log, replace } = this.#parts;
+    const { clients, log, replace, hasOverdue } = this.#parts;
     const own = this.#identity;
     if (own?.socket !== client.stream || !this.#hasOthers) return;
     const host = clients.hostOf(client);
     const hasLeft = await this.#offerReadyMember(
       host,
-      (next) => this.calls.hasOverdue && client.stream === own.socket && replace(client, next),
+      (next) => hasOverdue() && client.stream === own.socket && replace(client, next),
       async (member) => unavailableIn(await raftInfoOf(member)).includes(own.value),
     );
     if (hasLeft) log.warn('Left an unavailable store node', { node: describeHost(host) });
@@ -233,8 +220,9 @@ export class MemberFailover {
     const hosts = clients.hosts.all.filter(isOther);
     const attempts = hosts.map((host) => this.#connectIfReady(host).then(ifSuitable));
     const firstReady = (): Promise<Redis | null> => Promise.any(attempts).catch(() => null);
+    // The configured hosts get a head start over the learned members.
     const configured = firstReady();
-    if (!(await settledWithin(clock, configured, HEAD_START_MS)) || (await configured) === null) {
+    if (!(await settledWithin(clock, configured, TIMES.slowReply)) || (await configured) === null) {
       const learned = this.#learned?.others.filter(isOther) ?? [];
       attempts.push(...learned.map((member) => this.#connectIfConfirmed(member).then(ifSuitable)));
     }
@@ -296,7 +284,7 @@ export class MemberFailover {
 
   /** The reply to RAFT.READY, or the error. */
   async #readinessOf(probe: Redis): Promise<string> {
-    if (!(await waitForReady(probe, this.#parts.clock, CONNECT_TIMEOUT_MS))) return '';
+    if (!(await waitForReady(probe, this.#parts.clock, TIMES.connect))) return '';
     return probe.call('raft.ready').then(String, reasonOf);
   }
 }

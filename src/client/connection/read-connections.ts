@@ -5,11 +5,10 @@
 import { Cluster, type Redis } from 'ioredis';
 import { isErrorReply } from '../../base/error-replies.js';
 import { parseInfo } from '../../base/info-reply.js';
-import { keySlot } from '../../base/key-slot.js';
 import type { Clock } from '../../platform/clock.js';
+import { TIMES } from '../calls/times.js';
+import { primaryOf } from '../jobs/store.js';
 import type { StoreClient } from './store-clients.js';
-
-const SLOW_READ_MS = 200;
 
 /** The reads that the mail programs send often. Any other command uses the main connection. */
 const FREQUENT_READS: ReadonlySet<string> = new Set(
@@ -19,11 +18,6 @@ const FREQUENT_READS: ReadonlySet<string> = new Set(
 
 export function isFrequentRead(command: string): boolean {
   return FREQUENT_READS.has(command.toLowerCase());
-}
-
-/** The `host:port` to which a cluster client sends the key's commands. */
-export function primaryOf(client: Cluster, key: string): string | undefined {
-  return client.slots[keySlot(Buffer.from(key).toString('latin1'))]?.[0];
 }
 
 function nodeOf(client: StoreClient, key: string): Redis | undefined {
@@ -74,7 +68,7 @@ export class ReadConnections {
         isErrorReply(error) ? send(client) : Promise.reject(error),
       );
     }
-    const timer = this.#clock.after(SLOW_READ_MS, () => void openReader(node, main));
+    const timer = this.#clock.after(TIMES.slowReply, () => void openReader(node, main));
     return send(client).finally(() => timer.cancel());
   }
 

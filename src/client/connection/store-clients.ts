@@ -7,6 +7,7 @@ import { hasErrorCode, isMemberDiskError, type NotExecutedCode } from '../../bas
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
+import { TIMES } from '../calls/times.js';
 import { challengingConnector } from './challenge.js';
 import { discoverNodes, usableHosts } from './discovery.js';
 import { SilenceLimit } from './silence-limit.js';
@@ -43,7 +44,7 @@ export interface StoreClientOptions {
   /**
    * Makes `commandTimeoutMs` limit a node's silence, after which the connection is replaced. While
    * the store is slow, that limit rises up to this value. While the replies to earlier commands
-   * arrive, a command waits for up to BACKLOG_MS_MAX: a repeat would only queue up behind it.
+   * arrive, a command waits for up to TIMES.backlog: a repeat would only queue up behind it.
    */
   readonly busyTimeoutMs?: number;
   readonly tls: StoreTls;
@@ -62,8 +63,6 @@ type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
 /** Error replies that make the client fail over to another host. */
 const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
-/** How long a command may wait for its turn on a connection that is slow, but not silent. */
-export const BACKLOG_MS_MAX = 60_000;
 const LOOKUP_RETRY_MS = 500;
 const CONNECT_TIMEOUT_MS_MIN = 1_000;
 
@@ -134,7 +133,7 @@ export class StoreClients {
       get: () => (client.status === 'ready' ? Math.max(timeoutMs, silenceLimit.ms) : timeoutMs),
     });
     const { commandTimeout = 0 } = client.options;
-    const backlogMs = Math.max(commandTimeout, BACKLOG_MS_MAX);
+    const backlogMs = Math.max(commandTimeout, TIMES.backlog);
     Object.defineProperty(client.options, 'commandTimeout', {
       enumerable: true,
       get: () => (client.status === 'ready' ? backlogMs : commandTimeout),

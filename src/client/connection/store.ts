@@ -1,23 +1,23 @@
 // The connection to the store: Helios, Valkey or Redis, single or Cluster. Commands fail after
-// `commandTimeoutMs`, and at once while the store is down. If the connection is lost, the outcome
-// of pending commands is unknown. Only script() repeats commands, because only scripts may run
-// twice; ioredis must not resend anything. The first MOVED reply switches to cluster mode.
+// `commandTimeoutMs`, and at once while it is disconnected. Only the call path repeats them;
+// ioredis must not resend anything. The first MOVED reply switches to cluster mode.
 
 import { Cluster, type Redis } from 'ioredis';
-import { classifyReply, type ErrorCode, hasErrorCode } from '../../base/error-replies.js';
-import { OperationalError, reasonOf } from '../../base/errors.js';
+import { type ErrorCode, hasErrorCode, isLoginRejected } from '../../base/error-replies.js';
+import { reasonOf } from '../../base/errors.js';
 import { anObject, anyValue, type OptionKinds, requireOptions } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
-import { isTemporary } from '../calls/repeat.js';
+import { callPathOf } from '../calls/call-path.js';
+import { isTemporary, StoreUnavailableError } from '../calls/store-errors.js';
 import { StoreLifecycle } from '../calls/store-lifecycle.js';
-import { repeatFor } from '../calls/time-limit.js';
 import type { Script } from '../jobs/lua.js';
 import {
   createWaiter,
   evaluate,
   type JobStore,
+  primaryOf,
   type RedisClient,
   type StoreValue,
   type Waiter,
@@ -26,7 +26,7 @@ import {
 import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
 import { MemberFailover } from './member-failover.js';
-import { primaryOf, ReadConnections } from './read-connections.js';
+import { ReadConnections } from './read-connections.js';
 import {
   type StoreClient,
   type StoreClientOptions,
@@ -38,7 +38,7 @@ import {
 import { describeHost, describeStore } from './store-url.js';
 import { ZonePreference } from './zone-preference.js';
 
-export type { StoreClient, StoreCredentials, StoreTls };
+export { type StoreClient, type StoreCredentials, type StoreTls, StoreUnavailableError };
 
 export interface StoreOptions extends StoreClientOptions {
   readonly cluster: boolean;
@@ -51,9 +51,6 @@ export interface StoreOptions extends StoreClientOptions {
   /** Called after each command with its name, its duration, and whether it failed. */
   readonly observe: (command: string, ms: number, failed: boolean) => void;
 }
-
-/** The command was not executed, or its outcome is unknown. */
-export class StoreUnavailableError extends OperationalError {}
 
 /** Errors that reveal a sharded store. The command was not executed. */
 const SHARDED_CODES: readonly ErrorCode[] = ['MOVED', 'CROSSSLOT'];
@@ -80,18 +77,20 @@ export class Store implements JobStore {
   readonly lifecycle = new StoreLifecycle();
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
-  #zonePreference: ZonePreference | null;
-  #memberFailover: MemberFailover;
+  #zonePreference: ZonePreference | null = null;
+  #memberFailover!: MemberFailover;
   readonly #reads: ReadConnections;
-  readonly #gate = new CommandGate();
+  readonly #gate: CommandGate;
   #loginCheck: LoginCheck | null = null;
-  #client: StoreClient;
+  #client!: StoreClient;
   /** The cluster client, while it connects. */
   #nextClient: StoreClient | null = null;
   /** Resolves when an automatic switch to cluster mode has completed. */
   #clusterSwitch: Promise<void> | null = null;
   /** When the connection switched to cluster mode, in monotonic ms. */
   spreadAt: number | null = null;
+  /** Why a node has last refused the login or failed the TLS checks; waiting does not cure that. */
+  setupProblem: string | null = null;
   #isUp = false;
   #isClosed = false;
   /** Connection errors already logged during the current outage. */
@@ -105,46 +104,39 @@ export class Store implements JobStore {
     this.entropy = options.entropy ?? systemEntropy;
     this.#clients = new StoreClients(options);
     this.#reads = new ReadConnections(options.clock);
-    this.#client = this.#openClient(Boolean(options.cluster));
-    this.#memberFailover = this.#createMemberFailover();
-    this.#zonePreference = this.#createZonePreference();
+    this.#gate = new CommandGate(this.clock, () => this.#memberFailover.noteOverdue());
+    this.#open(Boolean(options.cluster));
   }
 
-  #openClient(isCluster: boolean): StoreClient {
+  #open(isCluster: boolean): void {
+    const { clock, log, learnsMembers, address, zone = '' } = this.#options;
     const clients = this.#clients;
-    return this.#attachListeners(isCluster ? clients.cluster(new Map()) : clients.single());
-  }
-
-  #createMemberFailover(): MemberFailover {
-    const { clock, log, learnsMembers, address } = this.#options;
-    return new MemberFailover({
-      clients: this.#clients,
+    const current = (): StoreClient => this.#client;
+    const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
+      this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
+    this.#client = this.#attachListeners(isCluster ? clients.cluster(new Map()) : clients.single());
+    this.#memberFailover = new MemberFailover({
+      clients,
       learnsMembers: learnsMembers === true && address.hosts.length > 0,
       clock,
       log,
-      current: () => this.#client,
+      current,
+      hasOverdue: () => this.#gate.hasOverdue,
       reader: () => this.#reads.forAllKeys(this.#client),
       replace: (from, to) => this.#trySwitchClient(from, to),
-      move: (from, to) => this.#switchWhenIdle(from, to),
+      move,
     });
-  }
-
-  #createZonePreference(): ZonePreference | null {
-    const { clock, log, zone = '' } = this.#options;
-    if (zone === '') return null;
-    return new ZonePreference({
+    if (zone === '') return;
+    const { entropy } = this;
+    this.#zonePreference = new ZonePreference({
       zone,
-      entropy: this.entropy,
-      clients: this.#clients,
+      entropy,
+      clients,
       clock,
       log,
-      current: () => this.#client,
-      move: (from, to) => this.#switchWhenIdle(from, to),
+      current,
+      move,
     });
-  }
-
-  #switchWhenIdle(from: StoreClient, to: StoreClient): Promise<boolean> {
-    return this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
   }
 
   #trySwitchClient(from: StoreClient, to: StoreClient): boolean {
@@ -177,7 +169,7 @@ export class Store implements JobStore {
       if (this.#isUp) this.#onDisconnected('connection closed');
       else this.#memberFailover.noteFailure();
     });
-    on('error', (error) => this.#logConnectionError(describeFailure(error)));
+    on('error', (error) => this.#noteConnectionError(error));
     return client;
   }
 
@@ -190,25 +182,13 @@ export class Store implements JobStore {
     return this.#client.isCluster;
   }
 
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
   /** The hosts in the URL that no longer lead to a member. Empty without `learnsMembers`. */
   get staleHosts(): readonly string[] {
     return this.#memberFailover.staleHosts;
   }
 
-  isSameShard(key: string, other: string): boolean {
-    const client = this.#client;
-    return !(client instanceof Cluster) || primaryOf(client, key) === primaryOf(client, other);
-  }
-
-  /** False if a failed command was certainly not executed. */
-  mayHaveRun({ code, cause }: StoreUnavailableError): boolean {
-    if (code === 'E_STORE_DOWN') return false;
-    // A cluster client resends commands, and reports only the last error.
-    return this.isCluster || classifyReply(cause) !== 'not-executed';
+  shardOf(key: string): string | undefined {
+    return primaryOf(this.#client, key);
   }
 
   /** Applies to new connections; open ones stay logged in. Tests the login in the background. */
@@ -248,7 +228,6 @@ export class Store implements JobStore {
   async run<T>(name: string, send: (client: StoreClient) => Promise<T>): Promise<T> {
     const started = this.clock.monotonic();
     const client = this.#isUp ? this.#client : null;
-    const interval = this.#memberFailover.calls.begin();
     let failed = true;
     try {
       if (!this.#isUp)
@@ -268,7 +247,6 @@ export class Store implements JobStore {
       }
       throw classifyError(name, error);
     } finally {
-      this.#memberFailover.calls.end(interval);
       this.#options.observe(name, this.clock.monotonic() - started, failed);
     }
   }
@@ -293,21 +271,8 @@ export class Store implements JobStore {
     return client;
   }
 
-  /** Runs a script, and repeats it until there is a reply or `withinMs` have passed. */
-  script(
-    script: Script,
-    keys: readonly string[],
-    args: readonly StoreValue[],
-    withinMs: number,
-  ): Promise<unknown> {
-    const step = (client: StoreClient): Promise<unknown> =>
-      evaluate(client as RedisClient, script, keys, args);
-    return repeatFor(
-      this.clock,
-      withinMs,
-      () => this.run(script.name, step),
-      async (leftMs) => !this.#isClosed && (await this.waitUntilUp(leftMs)),
-    );
+  script(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<unknown> {
+    return this.run(script.name, (client) => evaluate(client as RedisClient, script, keys, args));
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
@@ -409,9 +374,7 @@ export class Store implements JobStore {
     this.#isClosed = false;
     this.lifecycle.open();
     this.#isUp = false;
-    this.#client = this.#openClient(this.isCluster);
-    this.#memberFailover = this.#createMemberFailover();
-    this.#zonePreference = this.#createZonePreference();
+    this.#open(this.isCluster);
   }
 
   /** Disconnects, and lets the process exit. The store's libraries continue after reopen(). */
@@ -439,7 +402,9 @@ export class Store implements JobStore {
   }
 
   /** Logs each new reason as a warning, and repeated ones only for debugging. */
-  #logConnectionError(reason: string): void {
+  #noteConnectionError(error: unknown): void {
+    const reason = describeFailure(error);
+    if (isSetupError(error)) this.setupProblem = reason;
     const { log, address } = this.#options;
     const store = describeStore(address);
     if (this.#loggedErrors.has(reason)) log.debug('Store still unreachable', { store, reason });
@@ -453,6 +418,7 @@ export class Store implements JobStore {
     this.#zonePreference?.connected();
     this.#memberFailover.noteConnected();
     this.#loginCheck?.retryNow();
+    callPathOf(this).shards.probeNow();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
     for (const finish of this.#connectWaiters) finish();
   }
@@ -468,6 +434,15 @@ export class Store implements JobStore {
 /** ioredis gives these errors neither a type nor a code. */
 export function isCommandTimeout(error: unknown): boolean {
   return /^(?:Socket timeout|Command timed out)/.test(reasonOf(error));
+}
+
+function isSetupError(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  return (
+    isLoginRejected(error) ||
+    hasErrorCode(error, 'DENIED') ||
+    /CERT|SIGNATURE|^ERR_(?:SSL|TLS)/.test(code)
+  );
 }
 
 /** Translates ioredis errors into messages for operators. */

@@ -8,6 +8,7 @@ import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
+import { TIMES } from '../calls/times.js';
 import {
   type ShardRoutes,
   type StoreClient,
@@ -30,10 +31,8 @@ export interface ZonePreferenceParts {
 
 type SlotRange = [first: number, last: number, ...members: [host: string, port: number][]];
 
-export const ZONE_CHECK_MS = 5_000;
 /** How long to cache that a node is in another zone. */
 const REMOTE_ZONE_CACHE_MS = 60_000;
-const CONNECT_TIMEOUT_MS = 3_000;
 
 export class ZonePreference {
   /** In cluster mode: the routes of the client in use. */
@@ -50,7 +49,7 @@ export class ZonePreference {
 
   constructor(parts: ZonePreferenceParts) {
     this.#deps = parts;
-    this.#checkTimer = parts.clock.every(ZONE_CHECK_MS, () => void this.#checkZone());
+    this.#checkTimer = parts.clock.every(TIMES.refresh, () => void this.#checkZone());
   }
 
   /** Called when the store connects. The first check does not wait for the timer. */
@@ -131,7 +130,7 @@ export class ZonePreference {
   ): Promise<boolean> {
     const { clock, move, log, zone } = this.#deps;
     to.on('error', () => {});
-    if (!((await waitForReady(to, clock, CONNECT_TIMEOUT_MS)) && (await move(from, to)))) {
+    if (!((await waitForReady(to, clock, TIMES.connect)) && (await move(from, to)))) {
       to.disconnect();
       return false;
     }
@@ -165,7 +164,7 @@ export class ZonePreference {
     const probe = clients.single(host).on('error', () => {});
     probe.options.retryStrategy = () => null;
     try {
-      if (!(await waitForReady(probe, clock, CONNECT_TIMEOUT_MS))) return false;
+      if (!(await waitForReady(probe, clock, TIMES.connect))) return false;
       const info = parseInfo(await probe.info());
       if (zoneIn(info) !== zone) {
         this.#remoteUntil.set(nodeKey(host), clock.monotonic() + REMOTE_ZONE_CACHE_MS);

@@ -20,7 +20,7 @@ import {
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock, Timer } from '../../platform/clock.js';
-import { withStoreTimeout } from '../calls/time-limit.js';
+import { callPathOf } from '../calls/call-path.js';
 import { clockOf, entropyOf, type JobStore, lifecycleOf, storeTime } from '../jobs/store.js';
 import { LeaderTasks, type LeaderWork } from './leader-tasks.js';
 import { Locks } from './locks.js';
@@ -106,8 +106,6 @@ const WANTED_STATE_VALIDATORS: OptionKinds<{ readonly state: WantedState }> = {
   state: oneOf('active', 'maintenance'),
 };
 
-const ADMIN_TIMEOUT_MS = 5_000;
-
 /** Maps each event name to its listener arguments. */
 export type ClusterEvents<Config = unknown, About = Facts> = {
   [E in ClusterEvent<Config, About> as E['event']]: [E];
@@ -137,7 +135,7 @@ export async function lookAtCluster(
 
 /** Asks a node to enter or leave maintenance mode. Its next heartbeat calls `onWanted`. */
 export async function wantState(
-  store: Pick<JobStore, 'script'>,
+  store: JobStore,
   prefix: string,
   nodeId: string,
   state: WantedState,
@@ -145,17 +143,17 @@ export async function wantState(
   checkOptions('E_CLUSTER', 'wantState(state)', { state }, WANTED_STATE_VALIDATORS);
   requireName('E_CLUSTER', 'wantState(store, prefix)', prefix);
   requireName('E_CLUSTER', 'wantState(store, prefix, nodeId)', nodeId);
-  await store.script(want, [keyOf(prefix, 'wanted')], [nodeId, state], ADMIN_TIMEOUT_MS);
+  await callPathOf(store).waiting.script(want, [keyOf(prefix, 'wanted')], [nodeId, state]);
 }
 
 /** Removes a stopped node. Returns `runs` if it is still running, `unknown` if it is not listed. */
 export async function forgetNode(
-  store: Pick<JobStore, 'script'>,
+  store: JobStore,
   prefix: string,
   nodeId: string,
 ): Promise<'removed' | 'runs' | 'unknown'> {
   const keys = [keyOf(prefix, 'nodes'), keyOf(prefix, 'wanted')];
-  const reply = Number(await store.script(forget, keys, [nodeId], ADMIN_TIMEOUT_MS));
+  const reply = Number(await callPathOf(store).waiting.script(forget, keys, [nodeId]));
   return reply === 1 ? 'removed' : reply === 0 ? 'runs' : 'unknown';
 }
 
@@ -208,7 +206,6 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       throw new OperationalError('E_CLUSTER', `${what}, not ${JSON.stringify(nodeId)}`);
     }
     this.nodeId = nodeId;
-    this.#store = store;
     this.#instanceId = entropyOf(store).uuid();
     const given = checkOptions(
       'E_CLUSTER',
@@ -224,6 +221,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const text = `failureMs is ${failureMs}; expected more than heartbeatMs (${heartbeatMs})`;
       throw new OperationalError('E_CLUSTER', text);
     }
+    this.#store = callPathOf(store).waitingFor(failureMs);
     this.#leaderTasks = new LeaderTasks(onError);
     this.locks = new Locks(store, this.#options.prefix, clock);
     const { prefix, copies } = this.#options;
@@ -300,10 +298,9 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     // The next leader must see this member's asynchronous writes.
     await this.shared.flush();
     const keys = this.#keysFor('nodes', 'leader');
-    const { clock, failureMs } = this.#options;
     const stays = this.#state === 'maintenance' ? 1 : 0;
     const args = [this.nodeId, this.#instanceId, stays, this.#resignedTerm];
-    await withStoreTimeout(clock, failureMs, this.#store.script(leave, keys, args, 0));
+    await this.#store.script(leave, keys, args);
   }
 
   /** Publishes a configuration to all members. Rejects with `E_CLUSTER` if it has no JSON form. */
@@ -313,7 +310,7 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       const what = `the configuration is ${typeof configuration}; expected a JSON value`;
       throw new OperationalError('E_CLUSTER', what);
     }
-    await this.#store.script(configure, this.#keysFor('config'), [text], this.#options.failureMs);
+    await this.#store.script(configure, this.#keysFor('config'), [text]);
     await this.announce(this.#state);
   }
 
@@ -350,8 +347,8 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
     const last = [this.#lastLeader?.term ?? 0, this.#lastLeader?.start ?? '', this.#resignedTerm];
     try {
       const keys = this.#keysFor('nodes', 'leader', 'config', 'wanted', 'clock');
-      const asked = this.#store.script(beat, keys, [...about, ...limits, ...last], 0);
-      const reply = (await withStoreTimeout(clock, failureMs, asked)) as HeartbeatReply;
+      const asked = this.#store.script(beat, keys, [...about, ...limits, ...last]);
+      const reply = (await asked) as HeartbeatReply;
       if (reply.length === 0) {
         throw new OperationalError(
           'E_CLUSTER_ID',

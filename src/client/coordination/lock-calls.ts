@@ -1,9 +1,8 @@
 // The store calls of locks. A call that fails may still take its lock later, so it is withdrawn in
 // the background as soon as the store answers again.
 
-import { nextBackoffMs } from '../../base/backoff.js';
-import type { Clock } from '../../platform/clock.js';
-import { isTemporary } from '../calls/repeat.js';
+import { callPathOf } from '../calls/call-path.js';
+import { isTemporary } from '../calls/store-errors.js';
 import { entropyOf, type JobStore } from '../jobs/store.js';
 import { keyOf, LATE_CALL_MS, lock, prolong, withdraw } from './scripts.js';
 
@@ -17,24 +16,10 @@ export type LockReply =
   | { readonly token: string }
   | { readonly waitersAhead: number; readonly ticket: string };
 
-interface Withdrawal {
-  readonly claim: LockClaim;
-  /** The caller id of the call that may still arrive. */
-  readonly caller: number;
-  readonly giveUpAt: number;
-}
-
-const TIMEOUT_MS = 5_000;
-const RETRY_MS_MIN = 25;
-const RETRY_MS_MAX = 500;
-/** Further withdrawals are dropped. The oldest are kept: their calls have most likely been sent. */
-const WITHDRAWALS_MAX = 10_000;
-const WITHDRAWALS_PER_BATCH = 100;
-
 export class LockCalls {
   readonly #store: JobStore;
+  readonly #owed: JobStore;
   readonly #prefix: string;
-  readonly #clock: Clock;
   readonly #instanceId: string;
   /** Each caller id has at most one call in flight (lua/lock-step.lua). */
   readonly #freeCallers: number[] = [];
@@ -42,12 +27,11 @@ export class LockCalls {
   #callCount = 0;
   /** The first request, while it is in flight. Rejects only if the store is unavailable. */
   #firstRequest: Promise<unknown> | null = null;
-  readonly #withdrawals = new Set<Withdrawal>();
 
-  constructor(store: JobStore, prefix: string, clock: Clock) {
-    this.#store = store;
+  constructor(store: JobStore, prefix: string) {
+    this.#store = callPathOf(store).waiting;
+    this.#owed = callPathOf(store).owedFor(LATE_CALL_MS);
     this.#prefix = prefix;
-    this.#clock = clock;
     this.#instanceId = entropyOf(store).bytes(9).toString('base64url');
   }
 
@@ -73,7 +57,7 @@ export class LockCalls {
     const args = [++this.#callCount, claim.owner, ms, waits ? 1 : 0, ticket];
     try {
       const keys = this.#keysOf(claim, caller);
-      const reply = String(await this.#store.script(lock, keys, args, TIMEOUT_MS));
+      const reply = String(await this.#store.script(lock, keys, args));
       this.#freeCallers.push(caller);
       if (reply.startsWith('+')) return { token: reply.slice(1) };
       const [ahead, nextTicket = ''] = reply.slice(1).split(' ');
@@ -88,7 +72,7 @@ export class LockCalls {
   async extend(claim: LockClaim, token: string, ms: number, extension: number): Promise<boolean> {
     const keys = [this.lockKey(claim.resource)];
     const args = [`${token} ${claim.owner}`, ms, extension];
-    return (await this.#store.script(prolong, keys, args, TIMEOUT_MS)) === 1;
+    return (await this.#store.script(prolong, keys, args)) === 1;
   }
 
   async release(claim: LockClaim, token: string): Promise<void> {
@@ -102,40 +86,9 @@ export class LockCalls {
 
   /** Gives up the claim's lock or place, however long the store takes to answer. */
   withdraw(claim: LockClaim, caller = this.#takeCaller()): void {
-    if (this.#withdrawals.size >= WITHDRAWALS_MAX) return;
-    this.#withdrawals.add({ claim, caller, giveUpAt: this.#clock.monotonic() + LATE_CALL_MS });
-    if (this.#withdrawals.size === 1) void this.#sendWithdrawals();
-  }
-
-  async #sendWithdrawals(): Promise<void> {
-    for (let pauseMs = 0; this.#withdrawals.size > 0; ) {
-      // During an outage, one call is enough to find out when it ends.
-      const batch = [...this.#withdrawals].slice(0, pauseMs > 0 ? 1 : WITHDRAWALS_PER_BATCH);
-      const areDone = await Promise.all(batch.map((each) => this.#tryWithdraw(each)));
-      for (const each of batch.filter((_, at) => areDone[at])) {
-        this.#withdrawals.delete(each);
-        this.#freeCallers.push(each.caller);
-      }
-      pauseMs = areDone.includes(false) ? nextBackoffMs(pauseMs, RETRY_MS_MIN, RETRY_MS_MAX) : 0;
-      if (pauseMs > 0) await this.#pauseInBackground(pauseMs);
-    }
-  }
-
-  /** False if it has to be repeated. */
-  async #tryWithdraw({ claim, caller, giveUpAt }: Withdrawal): Promise<boolean> {
     const args = [++this.#callCount, claim.owner];
-    try {
-      await this.#store.script(withdraw, this.#keysOf(claim, caller), args, 0);
-      return true;
-    } catch (error) {
-      return !isTemporary(error) || this.#clock.monotonic() >= giveUpAt;
-    }
-  }
-
-  /** A program that has closed its connection must be able to exit. */
-  #pauseInBackground(ms: number): Promise<void> {
-    const clock = this.#clock;
-    return new Promise((resolve) => (clock.inBackground ?? clock.after).call(clock, ms, resolve));
+    const free = (): number => this.#freeCallers.push(caller);
+    this.#owed.script(withdraw, this.#keysOf(claim, caller), args).then(free, free);
   }
 
   #takeCaller(): number {

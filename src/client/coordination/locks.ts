@@ -13,7 +13,7 @@ import {
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
-import { isTemporary } from '../calls/repeat.js';
+import { isTemporary } from '../calls/store-errors.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
 import { HeldLock } from './held-lock.js';
 import { LockCalls, type LockClaim } from './lock-calls.js';
@@ -74,7 +74,7 @@ export class Locks {
   constructor(store: JobStore, prefix: string, clock = clockOf(store)) {
     this.#store = store;
     this.#clock = clock;
-    this.#calls = new LockCalls(store, prefix, clock);
+    this.#calls = new LockCalls(store, prefix);
     this.#queues = queuesByStore.get(store) ?? new LockQueues();
     queuesByStore.set(store, this.#queues);
   }

@@ -16,7 +16,7 @@ import {
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
-import { withStoreTimeout } from '../calls/time-limit.js';
+import { callPathOf } from '../calls/call-path.js';
 import { clockOf, entropyOf, type JobStore, lifecycleOf } from '../jobs/store.js';
 import { BackgroundWrites } from './background-writes.js';
 import { change, keyOf } from './scripts.js';
@@ -69,10 +69,7 @@ const WATCH_KINDS: OptionKinds<WatchOptions> = {
   onError: aFunction,
   signal: aSignal,
 };
-const TIMEOUT_MS = 5_000;
 const REPLICATION_TIMEOUT_MS = 1_000;
-/** Includes the time spent waiting for replicas to confirm the write. */
-const ASYNC_WRITE_TIMEOUT_MS = 10_000;
 
 const METHOD_NAMES: Readonly<Record<string, string>> = { swap: 'compareAndSwap', add: 'increment' };
 
@@ -116,7 +113,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     onError: (error: unknown) => void = () => {},
   ) {
     super();
-    this.#store = store;
+    this.#store = callPathOf(store).waiting;
     this.#prefix = prefix;
     this.#configuredCopies = copies;
     this.#clock = clock;
@@ -181,9 +178,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     requireName('E_SHARED', 'shared.set(key)', key);
     const what = ['set', encodeValue(value)] as const;
     if (mode === 'async') {
-      await this.#asyncWrites.add(key, () =>
-        withStoreTimeout(this.#clock, ASYNC_WRITE_TIMEOUT_MS, this.#sendWrite(key, what, rest)),
-      );
+      await this.#asyncWrites.add(key, () => this.#sendWrite(key, what, rest));
     } else {
       await this.#writeInOrder(key, what, rest);
     }
@@ -243,8 +238,7 @@ export class SharedState extends EventEmitter<{ writeFailed: [WriteFailedEvent] 
     const done = keyOf(this.#prefix, `done:${entropyOf(this.#store).uuid()}`);
     const keys = [keyOf(this.#prefix, `value:${key}`), done];
     const args = [...what, String(ttlMs ?? ''), ...expected];
-    const run = async (): Promise<string> =>
-      String(await this.#store.script(change, keys, args, TIMEOUT_MS));
+    const run = async (): Promise<string> => String(await this.#store.script(change, keys, args));
     return consistency === 'one' ? run() : this.#writeAndWait(run, consistency);
   }
 

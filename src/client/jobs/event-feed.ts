@@ -2,7 +2,8 @@
 
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import { isTemporary } from '../calls/repeat.js';
+import { isTemporary } from '../calls/store-errors.js';
+import { TIMES } from '../calls/times.js';
 import type { QueueKeys } from './keys.js';
 import { type JobStore, pollIntervalMs, storeTime, type Waiter } from './store.js';
 
@@ -20,7 +21,6 @@ type RawEvent = readonly [id: string, fields: readonly string[]];
 type ReadReply = [key: string, RawEvent[]][] | Record<string, RawEvent[]> | null;
 
 const READ_COUNT = 1_000;
-const RETRY_DELAY_MS = 200;
 const STREAM_START = '0-0';
 
 export class EventFeed {
@@ -69,7 +69,7 @@ export class EventFeed {
       this.#isInDoubt = true;
       if (this.#isClosed) return [];
       if (isTemporary(error)) this.#onOutage();
-      await pause(this.#clock, RETRY_DELAY_MS);
+      await pause(this.#clock, TIMES.retryMax);
       return [];
     }
   }
@@ -103,7 +103,7 @@ export class EventFeed {
     this.#waiter ??= this.#openWaiter();
     const last = this.#lastId ?? STREAM_START;
     if (this.#waiter.ask === undefined) {
-      await pause(this.#clock, Math.min(ms, RETRY_DELAY_MS));
+      await pause(this.#clock, Math.min(ms, TIMES.retryMax));
       const range = ['xrange', this.#key, `(${last}`, '+', 'COUNT', READ_COUNT] as const;
       return (await this.#store.command(...range)) as readonly RawEvent[];
     }

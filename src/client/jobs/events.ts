@@ -6,7 +6,9 @@ import { EventEmitter } from 'node:events';
 import { anySignal } from '../../base/any-signal.js';
 import { aSignal, requireOptions } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
-import { repeatFor } from '../calls/time-limit.js';
+import { pause } from '../../platform/deadline.js';
+import { isTemporary } from '../calls/store-errors.js';
+import { TIMES } from '../calls/times.js';
 import { EventFeed, type StoredEvent } from './event-feed.js';
 import { writeEvenIfFull } from './full-store.js';
 import type { QueueKeys } from './keys.js';
@@ -146,19 +148,14 @@ export class JobEvents<Result = unknown> extends EventEmitter<EventMap<Result>> 
   /** Returns a function that starts a renewal, which is repeated until the store answers. */
   #renewer(stop: AbortSignal): () => void {
     let isPending = false;
-    const isWanted = async (): Promise<boolean> => !stop.aborted;
-    return () => {
-      if (isPending || stop.aborted) return;
+    const renew = async (): Promise<void> => {
       isPending = true;
-      void repeatFor(
-        this.#clock,
-        Number.POSITIVE_INFINITY,
-        () => this.#renewSubscription(),
-        isWanted,
-      )
-        .catch(() => {})
-        .then(() => (isPending = false));
+      while (!stop.aborted && (await this.#renewSubscription().then(() => false, isTemporary))) {
+        await pause(this.#clock, TIMES.retryMax);
+      }
+      isPending = false;
     };
+    return () => void (isPending || renew());
   }
 
   /** Extends the deadline until which scripts record events. */

@@ -7,7 +7,6 @@ import { script } from './lua.js';
 import type { JobStore, StoreValue } from './store.js';
 
 const forcedWrite = script('forced_write', lua.forcedWrite);
-const TIMEOUT_MS = 10_000;
 
 /** For small bookkeeping writes that are safe to repeat. */
 export async function writeEvenIfFull(
@@ -20,6 +19,6 @@ export async function writeEvenIfFull(
     return await store.command(command, key, ...args);
   } catch (error) {
     if (!isStoreFull(error)) throw error;
-    return store.script(forcedWrite, [key], [command, ...args], TIMEOUT_MS);
+    return store.script(forcedWrite, [key], [command, ...args]);
   }
 }

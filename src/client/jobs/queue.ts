@@ -18,6 +18,7 @@ import {
   wholeFrom,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
+import { callPathOf } from '../calls/call-path.js';
 import { argsOf, change, type JobChanges } from './change.js';
 import { EventFeed } from './event-feed.js';
 import { JobEvents } from './events.js';
@@ -59,7 +60,7 @@ import { drop, extend, nack, progress } from './scripts.js';
 import { SharedLeases } from './shared-leases.js';
 import { JobSlots } from './slots.js';
 import { Batch, DEFAULT_TIMEOUT_MS, QueueSteps, type StepOptions } from './steps.js';
-import { clockOf, entropyOf, type JobStore, lifecycleOf, withTimeLimit } from './store.js';
+import { clockOf, entropyOf, type JobStore, lifecycleOf } from './store.js';
 import { WakeUps } from './wake-ups.js';
 
 export { EnqueueLimitedError } from './producer.js';
@@ -276,7 +277,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
     this.#options = { ...DEFAULTS, ...own, ...given };
     const { prefix, clock, timeoutMs } = this.#options;
     const { writes, leases, blockDelayMs } = timing ?? perTurnTiming(clock);
-    this.#store = withTimeLimit(store, timeoutMs, clock);
+    this.#store = callPathOf(store).within(timeoutMs);
     this.#keys = new QueueKeys(prefix, name);
     this.#steps = new QueueSteps(this.#store, this.#keys, clock, this.#options);
     this.#leases = new SharedLeases(
@@ -523,7 +524,7 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   [VIA](view: JobStore, timing = perTurnTiming(this.clock)): QueueCalls {
     const options = this.#options;
     const keys = this.#keys;
-    const store = withTimeLimit(view, options.timeoutMs, options.clock);
+    const store = callPathOf(view).within(options.timeoutMs);
     const steps = new QueueSteps(store, keys, options.clock, options);
     const parts = { name: this.name, store, steps, keys, options, timing: timing.writes };
     const producer = new JobProducer({ ...parts, wakeWorker: () => false });

@@ -10,7 +10,7 @@ import {
   requireOptions,
 } from '../../base/options.js';
 import type { Clock } from '../../platform/clock.js';
-import { isTemporary } from '../calls/repeat.js';
+import { isTemporary } from '../calls/store-errors.js';
 import type { EventFeed, StoredEvent } from './event-feed.js';
 import { checkIdentifier, DATA_BYTES_MAX, integer } from './job.js';
 import type { QueueKeys } from './keys.js';

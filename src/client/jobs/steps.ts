@@ -3,7 +3,7 @@
 
 import { isStoreFull, isWrongTypeError } from '../../base/error-replies.js';
 import type { Clock } from '../../platform/clock.js';
-import { onLateReply } from '../calls/time-limit.js';
+import { StoreUnavailableError } from '../calls/store-errors.js';
 import type { BatchTiming } from './group-commit.js';
 import { type Journaled, journalArgs, withJournal } from './journal.js';
 import type { QueueKeys } from './keys.js';
@@ -20,6 +20,11 @@ export interface StepOptions {
 }
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** If `error` is a timeout, calls `listener` once the client has run the call after all. */
+function onLateReply(error: unknown, listener: (reply: unknown) => void): void {
+  if (error instanceof StoreUnavailableError) error.lateReply?.then(listener, () => {});
+}
 
 function parseBooleans(reply: unknown): boolean[] {
   return [...String(reply)].map((digit) => digit === '1');
@@ -52,7 +57,6 @@ interface PendingCall {
 export class QueueSteps {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;
-  readonly #timeoutMs: number;
   readonly #onDamage: StepOptions['onDamage'];
   readonly #instanceId: string;
   /** Free caller ids. Each id has at most one step in flight. */
@@ -67,7 +71,6 @@ export class QueueSteps {
     this.#store = store;
     this.#keys = keys;
     this.#clock = clock;
-    this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#onDamage = options.onDamage ?? (() => {});
     this.#instanceId = entropyOf(store).bytes(9).toString('base64url');
   }
@@ -95,10 +98,10 @@ export class QueueSteps {
     const keys = [...this.#keys.all, this.#replyKeyOf(caller), ...moreKeys];
     const numbered = [(this.#sequenceNumber += 1), ...args, ...journal];
     try {
-      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+      return await this.#store.script(script, keys, numbered);
     } catch (error) {
       await this.#repairKeys(error, keys);
-      return await this.#store.script(script, keys, numbered, this.#timeoutMs);
+      return await this.#store.script(script, keys, numbered);
     } finally {
       this.#freeCallerIds.push(caller);
     }

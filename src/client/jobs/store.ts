@@ -2,24 +2,20 @@
 
 import { hasErrorCode } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
+import { keySlot } from '../../base/key-slot.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { libraryClock } from '../../platform/library-clock.js';
 import { type CloseNotifier, NEVER_CLOSED, type StoreLifecycle } from '../calls/store-lifecycle.js';
-import { repeatFor, withStoreTimeout } from '../calls/time-limit.js';
+import { TIMES } from '../calls/times.js';
 import { lifecycleOfClient } from './client-lifecycle.js';
 import { LOOK_MS, type Script } from './lua.js';
 
 export type StoreValue = string | Buffer | number;
 
+/** Sends each call once. The libraries repeat calls through ../calls/call-path.ts. */
 export interface JobStore {
-  /** Runs a script, and repeats it until there is a reply or `withinMs` have passed. */
-  script(
-    script: Script,
-    keys: readonly string[],
-    args: readonly StoreValue[],
-    withinMs: number,
-  ): Promise<unknown>;
+  script(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<unknown>;
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown>;
   /** Reads a string key as bytes. Null if the key does not exist. */
   bytes(key: string): Promise<Buffer | null>;
@@ -31,13 +27,19 @@ export interface JobStore {
   readonly isAlone?: boolean;
   /** The source of ids and jitter for this store's libraries. Default: the system's */
   readonly entropy?: Entropy;
-  /** True if the store decides how long each call takes. It then needs no `withinMs`. */
-  readonly hasOwnDeadlines?: boolean;
+  /** True for a view of a call path, which has decided how its calls are repeated. */
+  readonly isView?: boolean;
+  /** True if the store is sharded. */
+  readonly isCluster?: boolean;
+  /** Names the shard that has the key at the moment. */
+  shardOf?(key: string): string | undefined;
   /** Tells the libraries to stop when the store is closed. */
   readonly lifecycle?: CloseNotifier;
 }
 
-type StoreTraits = Required<Omit<JobStore, 'script' | 'command' | 'bytes' | 'openWaiter'>>;
+type StoreTraits = Required<
+  Pick<JobStore, 'clock' | 'entropy' | 'isAlone' | 'isView' | 'lifecycle'>
+>;
 
 export function clockOf(store: Pick<JobStore, 'clock'>): Clock {
   return store.clock ?? libraryClock;
@@ -57,7 +59,7 @@ export function traitsOf(store: JobStore): StoreTraits {
     clock: clockOf(store),
     entropy: entropyOf(store),
     isAlone: store.isAlone ?? false,
-    hasOwnDeadlines: store.hasOwnDeadlines ?? false,
+    isView: store.isView ?? false,
     lifecycle: lifecycleOf(store),
   };
 }
@@ -99,22 +101,10 @@ export interface RedisClient {
   on(event: 'error', listener: (error: Error) => void): unknown;
 }
 
-/** Extra time for a blocking command's reply before the connection is considered dead. */
-const BLOCKING_GRACE_MS = 2_000;
-
-/**
- * The store for a library whose calls time out after `ms`; scripts get that time as an argument. A
- * store with its own deadlines is returned as it is.
- */
-export function withTimeLimit(store: JobStore, ms: number, clock: Clock): JobStore {
-  if (store.hasOwnDeadlines) return store;
-  return {
-    ...traitsOf(store),
-    script: (...step) => store.script(...step),
-    command: (...command) => withStoreTimeout(clock, ms, store.command(...command)),
-    bytes: (key) => withStoreTimeout(clock, ms, store.bytes(key)),
-    openWaiter: () => store.openWaiter(),
-  };
+/** The `host:port` to which a cluster client sends the key's commands. Otherwise undefined. */
+export function primaryOf(client: object, key: string): string | undefined {
+  const { slots } = client as { readonly slots?: readonly (readonly string[])[] };
+  return slots?.[keySlot(Buffer.from(key).toString('latin1'))]?.[0];
 }
 
 export async function evaluate(
@@ -144,7 +134,6 @@ export class RedisJobStore implements JobStore {
   readonly lifecycle: CloseNotifier;
   readonly #client: RedisClient;
   readonly #clientLifecycle: StoreLifecycle | null;
-  readonly #mayRepeat = async (): Promise<boolean> => !this.lifecycle.isClosed;
 
   constructor(client: RedisClient, clock = libraryClock, entropy = systemEntropy) {
     this.#client = client;
@@ -154,17 +143,17 @@ export class RedisJobStore implements JobStore {
     this.entropy = entropy;
   }
 
-  script(
-    script: Script,
-    keys: readonly string[],
-    args: readonly StoreValue[],
-    withinMs: number,
-  ): Promise<unknown> {
+  get isCluster(): boolean {
+    return 'slots' in this.#client;
+  }
+
+  shardOf(key: string): string | undefined {
+    return primaryOf(this.#client, key);
+  }
+
+  script(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<unknown> {
     if (this.lifecycle.isClosed) return Promise.reject(storeClosedError());
-    const run = (): Promise<unknown> => evaluate(this.#client, script, keys, args);
-    if (withinMs === 0) return run();
-    const asked = repeatFor(this.clock, withinMs, run, this.#mayRepeat);
-    return withStoreTimeout(this.clock, withinMs, asked);
+    return evaluate(this.#client, script, keys, args);
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
@@ -245,7 +234,7 @@ export function createWaiter(client: RedisClient, clock: Clock): Waiter {
   const timers = new Set<Timer>();
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {
     // Reconnect if no reply arrives, because the connection may have died silently.
-    const timer = clock.after(ms + BLOCKING_GRACE_MS, () => client.disconnect(true));
+    const timer = clock.after(ms + TIMES.overdue, () => client.disconnect(true));
     timers.add(timer);
     try {
       return await client.call(name, ...args);

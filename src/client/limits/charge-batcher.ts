@@ -3,7 +3,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
-import type { LimitCalls, LimitSteps } from './limit-steps.js';
+import type { LimitSteps } from './limit-steps.js';
 import type { NodeCount } from './node-count.js';
 import type { LimitCharge } from './rule.js';
 import { takeUnits } from './scripts.js';
@@ -52,7 +52,7 @@ export type ChargeAnswer<Unit extends LimitCharge = LimitCharge> = LimitDecision
 
 export interface BatcherParts {
   readonly steps: LimitSteps;
-  readonly calls: LimitCalls;
+  readonly afterOutage: () => Promise<void>;
   readonly clock: Clock;
   /**
    * Exact retry and reset times cost a read per sliding window. They also rule out CL.THROTTLE,
@@ -128,7 +128,7 @@ export class ChargeBatcher<Unit extends LimitCharge> {
   async #drainQueue(): Promise<void> {
     this.#callsInFlight += 1;
     while (this.#queued.size > 0) {
-      await this.#parts.calls.afterOutage();
+      await this.#parts.afterOutage();
       const events = this.#nextBatch();
       if (events.length === 0) continue;
       this.#callsSent += 1;

@@ -3,6 +3,7 @@
 // policy, and the counters are corrected afterwards to match that decision.
 
 import { reasonOf } from '../../base/errors.js';
+import type { CallPath } from '../calls/call-path.js';
 import {
   type BatcherParts,
   type ChargeAnswer,
@@ -15,11 +16,15 @@ import { LocalShares, type ShareState } from './local-shares.js';
 import type { LimitCharge } from './rule.js';
 import { refundUnits } from './scripts.js';
 
-export interface LimiterParts<Unit extends LimitCharge> extends Omit<BatcherParts, 'steps'> {
+export interface LimiterParts<Unit extends LimitCharge>
+  extends Omit<BatcherParts, 'steps' | 'afterOutage'> {
+  readonly calls: Pick<CallPath, 'owed' | 'owedFor' | 'waitFor' | 'afterOutage'>;
   /** Unique to this process. */
   readonly owner: string;
   /** The current key prefix of the counters. */
   readonly prefix: () => string;
+  /** The current prefix of the step keys, in the shard of the counters. */
+  readonly stepPrefix: () => string;
   /** How many nodes share the limits. */
   readonly nodeCount: () => number;
   /** Translates a key from before a change of the prefix. */
@@ -65,6 +70,8 @@ interface Refused<Unit extends LimitCharge> {
 export type LimitVerdict<Unit extends LimitCharge> = (Admitted<Unit> | Refused<Unit>) & {
   /** The store's decision, or why this node has decided. */
   readonly decision: ChargeAnswer<Unit>;
+  /** The delay that a leaky bucket imposes on an admitted event. */
+  readonly pauseMs?: number;
   /** If this node has decided: the shares that it has examined. */
   readonly shares?: ReadonlyMap<Unit, ShareState>;
 };
@@ -103,10 +110,17 @@ export class Limiter<Unit extends LimitCharge> {
   #sequence = 0;
 
   constructor(parts: LimiterParts<Unit>) {
-    const { calls, clock, owner, hasExactTimes, nodes } = parts;
+    const { calls, clock, owner, prefix, stepPrefix, hasExactTimes, nodes } = parts;
+    const afterOutage = (): Promise<void> => calls.afterOutage(prefix());
     this.#parts = parts;
-    this.steps = new LimitSteps(calls, owner);
-    this.#batcher = new ChargeBatcher({ steps: this.steps, calls, clock, hasExactTimes, nodes });
+    this.steps = new LimitSteps(calls.owed, () => `${stepPrefix()}${owner}`);
+    this.#batcher = new ChargeBatcher({
+      steps: this.steps,
+      afterOutage,
+      clock,
+      hasExactTimes,
+      nodes,
+    });
     this.#shares = new LocalShares(clock);
   }
 
@@ -117,7 +131,7 @@ export class Limiter<Unit extends LimitCharge> {
 
   /** Null if the caller cannot wait any longer. The work then continues in the background. */
   async waitFor<T>(work: Promise<T>, withinMs?: number): Promise<T | null> {
-    return (await this.#parts.calls.waitFor(work, withinMs)) ? work : null;
+    return (await this.#parts.calls.waitFor(work, this.#parts.prefix(), withinMs)) ? work : null;
   }
 
   /** The first half of a check. No amount may exceed the burst of a unit. Never rejects. */
@@ -134,7 +148,7 @@ export class Limiter<Unit extends LimitCharge> {
     const { exceeded, retryMs } = answer;
     if (exceeded) return { isAdmitted: false, unit: exceeded, retryMs, decision: answer };
     const { refund, forget } = this.#admit(request.units, async () => chargesIn(answer, request));
-    return { isAdmitted: true, refund, forget, decision: answer };
+    return { isAdmitted: true, refund, forget, decision: answer, pauseMs: answer.pauseMs };
   }
 
   /** A check without a policy for outages. */
@@ -182,7 +196,7 @@ export class Limiter<Unit extends LimitCharge> {
     for (const { key, amount } of charges) this.#shares.noteRefund(key, amount);
     try {
       const args = [outcome, ttlMs, ...units];
-      return (await calls.script(refundUnits, keys, args, refundMsOf(charges))) as string;
+      return (await calls.owedFor(refundMsOf(charges)).script(refundUnits, keys, args)) as string;
     } catch (error) {
       onRefundFailed(reasonOf(error));
       return null;
@@ -244,13 +258,14 @@ export class Limiter<Unit extends LimitCharge> {
       if (isOwed) void this.#refundRejected(request, asked);
       return { ...refused, decision, shares };
     }
-    if (!isOwed) return { ...this.admitUncharged(units), decision, shares };
+    const pauseMs = Math.max(0, ...[...shares.values()].map((share) => share.pauseMs ?? 0));
+    if (!isOwed) return { ...this.admitUncharged(units), decision, shares, pauseMs };
     const debt = { ...request, admittedAt: this.#parts.clock.monotonic() };
     const charged = asked.then(async (late) => {
       const isSettled = chargesIn(late, request).length > 0 || debt.units.length === 0;
       return chargesIn(isSettled ? late : await this.#submit(debt), request);
     });
-    return { ...this.#admit(units, () => charged, debt), decision, shares };
+    return { ...this.#admit(units, () => charged, debt), decision, shares, pauseMs };
   }
 
   /** Null if the policy of every limit admits the event. Adds to `shares` what it examines. */

@@ -1,19 +1,27 @@
 // Enforces this node's share of a limit while the store is down. The share is taken from what was
-// left of the limit when this node last saw its counter, and a known lockout stays in force.
+// left of the limit when this node last saw its counter, and a known lockout stays in force. Each
+// event that the node admits counts until the limit's algorithm would have released it.
 
 import type { Clock } from '../../platform/clock.js';
 import type { LimitDecision } from './charge-batcher.js';
-import { LocalLimiter } from './local-limiter.js';
 import { type LimitCharge, lifetimeOf } from './rule.js';
+import { PAUSE_MAX_MS } from './scripts.js';
 
-interface KnownUsage {
-  readonly used: number;
-  /** In monotonic ms. */
-  readonly seenAt: number;
-  /** How long after that the lockout ends. */
-  readonly lockedMs: number;
-  /** How long after that all of the usage has expired. */
-  readonly lastsMs: number;
+/** All times are monotonic. */
+interface KnownCounter {
+  /** What the store had counted, and when all of that expires. */
+  used: number;
+  readonly usedUntil: number;
+  readonly lockedUntil: number;
+  /** What this node has admitted and the store has not counted yet. */
+  own: OwnUses | undefined;
+}
+
+interface OwnUses {
+  /** By the name of the event, in the order of expiry. */
+  readonly byName: Map<string, { readonly amount: number; readonly until: number }>;
+  amount: number;
+  until: number;
 }
 
 /** What is left of this node's share of a counter. */
@@ -21,39 +29,36 @@ export interface ShareState {
   /** The time until the amount fits; 0 if it does. */
   readonly waitMs: number;
   readonly remaining: number;
-  readonly isLocked: boolean;
-}
-
-/** Counters are forgotten by generations: once one has expired, or the next one is full. */
-class Generation {
-  readonly counters = new Map<string, KnownUsage>();
-  /** When the last of them expires, in monotonic ms. */
-  endsAt = 0;
+  readonly isLocked?: boolean;
+  /** The delay that a leaky bucket imposes. */
+  readonly pauseMs?: number;
 }
 
 const GENERATION_SIZE = 50_000;
 
 export class LocalShares {
   readonly #clock: Clock;
-  readonly #admitted = new LocalLimiter();
-  #recent = new Generation();
-  #older = new Generation();
+  /** Counters are forgotten by generations: once one has expired, or the next one is full. */
+  #recent = { counters: new Map<string, KnownCounter>(), endsAt: 0 };
+  #older = { counters: new Map<string, KnownCounter>(), endsAt: 0 };
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Call with each decision of the store. */
-  learn({ units, usage, time }: LimitDecision): void {
-    const seenAt = this.#clock.monotonic();
-    this.#admitted.expire(seenAt);
-    for (const [at, { key, limit, member }] of units.entries()) {
+  learn({ units, usage, time, pauseMs }: LimitDecision): void {
+    const now = this.#clock.monotonic();
+    for (const [at, unit] of units.entries()) {
+      const { key, limit } = unit;
+      if (limit.whenStoreIsAway !== 'share') continue;
+      const own = this.release(unit);
       const counter = usage[at];
-      if (!counter || limit.whenStoreIsAway !== 'share') continue;
+      if (!counter) continue;
       const { used, lockedMs } = counter;
-      const lastsMs = lifetimeOf(limit, used, time);
-      this.#remember(key, { used, lockedMs, seenAt, lastsMs }, seenAt);
-      this.#admitted.release(key, member);
+      const queuedMs = limit.algorithm === 'leaky-bucket' ? pauseMs : 0;
+      const usedUntil = now + queuedMs + lifetimeOf(limit, used, time);
+      this.#remember(key, { used, usedUntil, lockedUntil: now + lockedMs, own }, now);
     }
   }
 
@@ -61,55 +66,88 @@ export class LocalShares {
   take(unit: LimitCharge, amount: number, nodes: number, isRead: boolean): ShareState {
     const { key, limit, member } = unit;
     const now = this.#clock.monotonic();
-    const known = this.#knownOf(key) ?? { used: 0, lockedMs: 0, seenAt: now, lastsMs: 0 };
-    const ageMs = now - known.seenAt;
-    const lockedMs = known.lockedMs - ageMs;
-    if (lockedMs > 0) return { waitMs: lockedMs, remaining: 0, isLocked: true };
-    const leftMs = known.lastsMs - ageMs;
+    const known = this.#knownOf(key) ?? { used: 0, usedUntil: 0, lockedUntil: 0, own: undefined };
+    if (known.lockedUntil > now)
+      return { waitMs: known.lockedUntil - now, remaining: 0, isLocked: true };
+    const own = known.own ?? { byName: new Map(), amount: 0, until: 0 };
+    for (const [name, use] of own.byName) {
+      if (use.until > now) break;
+      removeUse(own, name);
+    }
+    // A bucket regains its units one after the other, and each node gets an equal part of them.
     const isBucket = limit.algorithm.endsWith('bucket');
-    const used = leftMs <= 0 ? 0 : known.used * (isBucket ? leftMs / known.lastsMs : 1);
-    if (used + amount > limit.burst) return { waitMs: leftMs, remaining: 0, isLocked: false };
-    const rest = limit.max - (used * limit.max) / limit.burst;
-    const share = { max: Math.max(1, Math.floor(rest / nodes)), windowMs: limit.perMs };
-    const counted = Math.min(amount, share.max);
-    const waitMs = isRead
-      ? this.#admitted.waitFor(key, share, now, counted)
-      : this.#admitted.take(key, share, now, counted, member);
-    const remaining = Math.max(0, share.max - this.#admitted.used(key));
-    return { waitMs, remaining, isLocked: false };
+    const turnMs = isBucket ? Math.max(now, known.usedUntil, own.until) - now : 0;
+    const leftMs = Math.max(0, known.usedUntil - now);
+    const unregained = isBucket ? (leftMs * limit.max) / limit.perMs : Number.POSITIVE_INFINITY;
+    const room = limit.burst - (leftMs > 0 ? Math.min(known.used, unregained) : 0);
+    const share = Math.max(1, Math.floor(room / nodes));
+    const counted = Math.min(amount, share);
+    const isLeaky = limit.algorithm === 'leaky-bucket';
+    if (!isLeaky && amount > room) return { waitMs: leftMs, remaining: 0 };
+    const waitMs = isLeaky
+      ? turnMs - PAUSE_MAX_MS
+      : releasedAt(own, own.amount + counted - share) - now;
+    const isRepeat = own.byName.has(member);
+    if (waitMs > 0 && !isRepeat) return { waitMs, remaining: Math.max(0, share - own.amount) };
+    if (!isRead && !isRepeat) {
+      // A fixed window that the store has not shown ends by this node's clock.
+      const isKnownWindow = limit.algorithm === 'fixed-window' && leftMs > 0;
+      const lastsMs = isKnownWindow ? leftMs : lifetimeOf(limit, amount * nodes, this.#clock.now());
+      own.until = now + turnMs + lastsMs;
+      own.amount += counted;
+      own.byName.set(member, { amount: counted, until: own.until });
+      this.#remember(key, { ...known, own }, now);
+    }
+    const pauseMs = isLeaky ? Math.ceil(turnMs) : 0;
+    return { waitMs: 0, remaining: Math.max(0, share - own.amount), pauseMs };
   }
 
-  /** Undoes take(). */
-  release({ key, member }: LimitCharge): void {
-    this.#admitted.release(key, member);
+  /** Undoes take(). Returns the counter's other uses. */
+  release({ key, member }: LimitCharge): OwnUses | undefined {
+    const own = this.#knownOf(key)?.own;
+    if (own !== undefined) removeUse(own, member);
+    return own?.byName.size ? own : undefined;
   }
 
   /** Call when a charge that the store has counted is returned to it. */
   noteRefund(key: string, amount: number): void {
     const known = this.#knownOf(key);
-    if (known === undefined) return;
-    const used = Math.max(0, known.used - amount);
-    this.#remember(key, { ...known, used }, this.#clock.monotonic());
+    if (known !== undefined) known.used = Math.max(0, known.used - amount);
   }
 
   reset(key: string): void {
-    this.#admitted.reset(key);
     for (const { counters } of [this.#recent, this.#older]) counters.delete(key);
   }
 
-  #knownOf(key: string): KnownUsage | undefined {
+  #knownOf(key: string): KnownCounter | undefined {
     return this.#recent.counters.get(key) ?? this.#older.counters.get(key);
   }
 
-  #remember(key: string, usage: KnownUsage, now: number): void {
+  #remember(key: string, counter: KnownCounter, now: number): void {
     if (this.#recent.endsAt <= now) this.#recent.counters.clear();
     if (this.#older.endsAt <= now || this.#recent.counters.size >= GENERATION_SIZE) {
       this.#older = this.#recent;
-      this.#recent = new Generation();
+      this.#recent = { counters: new Map(), endsAt: 0 };
     }
-    const endsAt = usage.seenAt + Math.max(usage.lastsMs, usage.lockedMs);
+    const { usedUntil, lockedUntil, own } = counter;
     this.#older.counters.delete(key);
-    this.#recent.counters.set(key, usage);
-    this.#recent.endsAt = Math.max(this.#recent.endsAt, endsAt);
+    this.#recent.counters.set(key, counter);
+    this.#recent.endsAt = Math.max(this.#recent.endsAt, usedUntil, lockedUntil, own?.until ?? 0);
   }
+}
+
+/** When `amount` of these uses will have expired. */
+function releasedAt({ byName }: OwnUses, amount: number): number {
+  let left = amount;
+  for (const use of left > 0 ? byName.values() : []) {
+    left -= use.amount;
+    if (left <= 0) return use.until;
+  }
+  return 0;
+}
+
+function removeUse(own: OwnUses, name: string): void {
+  own.amount -= own.byName.get(name)?.amount ?? 0;
+  own.byName.delete(name);
+  if (own.byName.size === 0) own.until = 0;
 }

@@ -9,7 +9,14 @@ import {
   oneOf,
   wholeFrom,
 } from '../../base/options.js';
-import { ALGORITHMS, type Algorithm, COUNTER_SUFFIXES, type LimitRule } from './rule.js';
+import { TIMES } from '../calls/times.js';
+import {
+  ALGORITHMS,
+  type Algorithm,
+  COUNTER_SUFFIXES,
+  defaultPolicy,
+  type LimitRule,
+} from './rule.js';
 
 /** `max` calls per `perMs`, for each key. */
 export interface RateLimit {
@@ -28,10 +35,14 @@ export interface RateLimit {
 interface SharedLimiterOptions {
   /**
    * While the store is unavailable, allow every call (`open`), refuse it (`closed`), or let each
-   * process allow an equal `share` of what was left. Default: share
+   * process allow an equal `share` of what was left. Default: closed for a limit with a lockout,
+   * and otherwise share
    */
   readonly onStoreError?: LimitRule['whenStoreIsAway'] | undefined;
-  /** How long a call waits for the store before `onStoreError` decides. Default: 1,000 */
+  /**
+   * How long a call waits for the store before `onStoreError` decides. With a shorter time than
+   * the default, a failover can make the limits inexact. Default: 8,000
+   */
   readonly timeoutMs?: number | undefined;
   /** Default: `helios:` */
   readonly prefix?: string | undefined;
@@ -120,8 +131,8 @@ export function checkStrictly<T extends object>(
 export function checkLimiterOptions(options: RateLimiterOptions): CheckedLimiterOptions {
   const {
     limits: list,
-    onStoreError = 'share',
-    timeoutMs = 1_000,
+    onStoreError,
+    timeoutMs = TIMES.failover,
     prefix = 'helios:',
     onWarning = (message: string) => process.emitWarning(message, 'HeliosWarning'),
     ...single
@@ -141,7 +152,10 @@ export function checkLimiterOptions(options: RateLimiterOptions): CheckedLimiter
   return { limits, timeoutMs, prefix, onWarning };
 }
 
-function checkLimit(given: Partial<RateLimit>, policy: LimitRule['whenStoreIsAway']): CheckedLimit {
+function checkLimit(
+  given: Partial<RateLimit>,
+  policy?: LimitRule['whenStoreIsAway'],
+): CheckedLimit {
   const checked = checkStrictly(given, LIMIT_KINDS);
   const { max, perMs, algorithm = 'sliding-window', lockoutMs = 0, by } = checked;
   if (max === undefined || perMs === undefined) {
@@ -163,5 +177,6 @@ function checkLimit(given: Partial<RateLimit>, policy: LimitRule['whenStoreIsAwa
   // The state of a window is valid for one period only, and that of a bucket for one rate.
   const rate = algorithm.endsWith('bucket') ? `${max}/${perMs}` : perMs;
   const id = `${by === undefined ? '' : `${by}:`}${rate}${COUNTER_SUFFIXES[algorithm]}`;
-  return { max, perMs, algorithm, burst, lockoutMs, whenStoreIsAway: policy, by, id };
+  const whenStoreIsAway = policy ?? defaultPolicy(lockoutMs);
+  return { max, perMs, algorithm, burst, lockoutMs, whenStoreIsAway, by, id };
 }

@@ -10,8 +10,8 @@
 import { hash } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import { kindOf, type OptionKinds, requireNoOptions, wholeFrom } from '../../base/options.js';
+import { callPathOf } from '../calls/call-path.js';
 import { clockOf, entropyOf, type JobStore } from '../jobs/store.js';
-import { LibraryCalls } from './library-calls.js';
 import { Limiter } from './limiter.js';
 import { NodeCount } from './node-count.js';
 import {
@@ -25,6 +25,7 @@ import {
   type RateLimiterOptions,
 } from './options.js';
 import { type KeyedCharge, type RateLimitResult, refusalOfCost, resultOf } from './result.js';
+import { lifetimeOf } from './rule.js';
 
 /** Any text. If the limits have `by`, an object with a key for each limit that is to apply. */
 export type RateLimitKey = string | number | Readonly<Record<string, string | number>>;
@@ -37,9 +38,10 @@ export interface CostOptions {
 /** What the limiters of one name share in a process, which may create one for each request. */
 interface SharedLimiter {
   readonly limiter: Limiter<KeyedCharge>;
-  readonly calls: LibraryCalls;
   /** When the next warning may be emitted, in monotonic ms. */
   warnsAt: number;
+  /** Until then it may know something that an outage needs, in monotonic ms. */
+  keptUntil: number;
 }
 
 const COST_KINDS: OptionKinds<CostOptions> = { cost: wholeFrom(0) };
@@ -47,15 +49,23 @@ const COST_KINDS: OptionKinds<CostOptions> = { cost: wholeFrom(0) };
 const WINDOW_COST_MAX = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
 const DIGEST_LENGTH = 32;
+/** A limiter that is forgotten and used again needs new step keys, so that must be rare. */
+const IDLE_MS_MIN = 3_600_000;
+const SWEEP_INTERVAL_MS = 60_000;
 
-const limitersByStore = new WeakMap<JobStore, Map<string, SharedLimiter>>();
+const limitersByStore = new WeakMap<
+  JobStore,
+  { byPrefix: Map<string, SharedLimiter>; sweepAt: number }
+>();
 
 export class RateLimiter {
   readonly name: string;
   readonly #store: JobStore;
   readonly #options: CheckedLimiterOptions;
   readonly #prefix: string;
-  readonly #shared: SharedLimiter;
+  /** How long a call can affect later ones. */
+  readonly #keepMs: number;
+  #shared: SharedLimiter;
 
   /**
    * All processes that use the same `name` share its counters. A limiter needs no closing.
@@ -78,9 +88,12 @@ export class RateLimiter {
     this.#store = store;
     this.#options = checkLimiterOptions(options);
     this.#prefix = `${this.#options.prefix}limits:{${name}}:`;
-    const limiters = limitersByStore.get(store) ?? new Map<string, SharedLimiter>();
-    this.#shared = limiters.get(this.#prefix) ?? this.#createShared();
-    limitersByStore.set(store, limiters.set(this.#prefix, this.#shared));
+    const times = this.#options.limits.flatMap((limit) => [
+      lifetimeOf(limit, limit.burst, 0),
+      limit.lockoutMs,
+    ]);
+    this.#keepMs = Math.max(IDLE_MS_MIN, ...times);
+    this.#shared = this.#findShared();
   }
 
   /**
@@ -105,8 +118,9 @@ export class RateLimiter {
   reset(key: RateLimitKey): Promise<boolean>;
   async reset(key: RateLimitKey, options?: unknown): Promise<boolean> {
     requireNoOptions('E_CONFIG', 'reset(key)', options);
+    const units = this.#unitsOf(key);
     const { limiter } = this.#shared;
-    const reset = limiter.reset(this.#unitsOf(key));
+    const reset = limiter.reset(units);
     const answer = await limiter.waitFor(reset, this.#options.timeoutMs);
     if (typeof answer === 'string') this.#warn(`could not reset a key: ${answer}`);
     return answer !== null && typeof answer !== 'string';
@@ -136,13 +150,14 @@ export class RateLimiter {
     units: readonly KeyedCharge[],
     amount: number,
   ): Promise<RateLimitResult> {
-    const { limiter, calls } = this.#shared;
+    const { limiter } = this.#shared;
     const { timeoutMs } = this.#options;
     const check = await limiter.ask({ action, units, amount }, timeoutMs);
     const verdict = limiter.decide(check);
     if (typeof verdict.decision === 'string') {
-      const policy = units[0]!.limit.whenStoreIsAway;
-      const cause = check.answer ?? calls.lastError ?? `no answer within ${timeoutMs} ms`;
+      const policy = (verdict.isAdmitted ? units[0]! : verdict.unit).limit.whenStoreIsAway;
+      const outage = callPathOf(this.#store).shards.outageOf(this.#prefix);
+      const cause = check.answer ?? outage?.error ?? `no answer within ${timeoutMs} ms`;
       this.#warn(`decides without the store (onStoreError: ${policy}): ${reasonOf(cause)}`);
     }
     return resultOf(verdict, units, action === 'charge' ? amount : 0, timeoutMs);
@@ -150,6 +165,7 @@ export class RateLimiter {
 
   #unitsOf(key: RateLimitKey): KeyedCharge[] {
     const { limits } = this.#options;
+    this.#shared = this.#findShared(this.#shared);
     const member = this.#shared.limiter.nextMember();
     const unitOf = (limit: CheckedLimit, digest: string): KeyedCharge => ({
       limit,
@@ -174,23 +190,38 @@ export class RateLimiter {
     return units.flat();
   }
 
+  /** Also forgets idle limiters, because a program may name one after each tenant. */
+  #findShared(last?: SharedLimiter): SharedLimiter {
+    const now = clockOf(this.#store).monotonic();
+    const limiters = limitersByStore.get(this.#store) ?? { byPrefix: new Map(), sweepAt: now };
+    const { byPrefix } = limiters;
+    if (now >= limiters.sweepAt) {
+      limitersByStore.set(this.#store, { byPrefix, sweepAt: now + SWEEP_INTERVAL_MS });
+      for (const [prefix, { keptUntil }] of byPrefix) if (keptUntil < now) byPrefix.delete(prefix);
+    }
+    const shared: SharedLimiter = byPrefix.get(this.#prefix) ?? last ?? this.#createShared();
+    shared.keptUntil = Math.max(shared.keptUntil, now + this.#keepMs);
+    byPrefix.set(this.#prefix, shared);
+    return shared;
+  }
+
   #createShared(): SharedLimiter {
     const store = this.#store;
     const prefix = this.#prefix;
     const owner = entropyOf(store).bytes(9).toString('base64url');
-    const calls = new LibraryCalls(store, prefix);
     const nodes = new NodeCount(prefix, owner, clockOf(store));
     const limiter = new Limiter<KeyedCharge>({
-      calls,
+      calls: callPathOf(store),
       clock: clockOf(store),
       owner,
       prefix: () => prefix,
+      stepPrefix: () => `${prefix}_step:`,
       nodeCount: () => nodes.count,
       nodes,
       hasExactTimes: true,
       onRefundFailed: (reason) => this.#warn(`could not refund a call: ${reason}`),
     });
-    return { limiter, calls, warnsAt: Number.NEGATIVE_INFINITY };
+    return { limiter, warnsAt: Number.NEGATIVE_INFINITY, keptUntil: 0 };
   }
 
   #warn(text: string): void {

@@ -78,7 +78,7 @@ export function resultOf(
     remaining,
     retryAfterMs,
     resetMs: Math.max(Math.ceil(resetMs), retryAfterMs),
-    delayMs: isLocal || !verdict.isAdmitted ? 0 : decision.pauseMs,
+    delayMs: verdict.pauseMs ?? 0,
     decidedBy: isLocal ? 'node' : 'store',
     refund: verdict.isAdmitted ? () => verdict.refund(timeoutMs) : nothingToRefund,
   };

@@ -32,6 +32,11 @@ export interface LimitRule {
   readonly whenStoreIsAway: 'share' | 'open' | 'closed';
 }
 
+/** A node cannot know the lockouts that other nodes have seen, so a limit with one fails closed. */
+export function defaultPolicy(lockoutMs: number): LimitRule['whenStoreIsAway'] {
+  return lockoutMs > 0 ? 'closed' : 'share';
+}
+
 export interface LimitUnit {
   /** The counter. */
   readonly key: string;

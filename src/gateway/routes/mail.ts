@@ -10,7 +10,6 @@ import {
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
-import { evaluate } from '../../client/jobs/store.js';
 import { HttpError } from '../../platform/http.js';
 import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
@@ -52,11 +51,10 @@ function maintenanceRoute(verb: 'enter' | 'exit', state: WantedState, summary: s
       input: z.object({ node: z.string(), namespace }),
     },
     async (call) => {
-      const { data } = call;
       const { node, namespace: prefix } = call.input;
       const found = (await mailNodes(call)).find(({ id }) => id === node);
       if (found === undefined) throw new HttpError(404, `there is no mail node ${node}`);
-      const store = { script: evaluate.bind(null, data) };
+      const store = call.services.mail.storeForCaller(call);
       await wantState(store, prefix, node, state);
       return { node_id: node, state: found.state, wanted: state };
     },
@@ -95,7 +93,7 @@ export const mailRoutes: readonly Route[] = [
     },
     async (call) => {
       const { node, namespace: prefix } = call.input;
-      const store = { script: evaluate.bind(null, call.data) };
+      const store = call.services.mail.storeForCaller(call);
       const outcome = await forgetNode(store, prefix, node);
       if (outcome === 'unknown') throw new HttpError(404, `there is no mail node ${node}`);
       if (outcome === 'runs') throw new HttpError(409, `${node} is running; stop it first`);

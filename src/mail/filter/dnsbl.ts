@@ -4,7 +4,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import { canonicalIp } from '../../base/ip-address.js';
-import { LocalLimiter } from '../../client/limits/local-limiter.js';
+import { LogLimiter } from '../../base/log-limiter.js';
 import type { LogFields, Logger } from '../../observe/logger.js';
 import { AnswerCache } from '../../platform/answer-cache.js';
 import type { Clock } from '../../platform/clock.js';
@@ -33,7 +33,7 @@ export class Dnsbls {
   readonly #config: DnsblSettings;
   readonly #log: Logger;
   readonly #clock: Clock;
-  readonly #logLimiter = new LocalLimiter();
+  readonly #logLimiter = new LogLimiter();
   readonly #resolver: DnsResolver;
   readonly #resultCache: AnswerCache<SmtpReply | null>;
 

@@ -28,7 +28,6 @@ export interface HistoryEntry {
 }
 
 export const BEFORE_ALL = '0-0';
-export const SCRIPT_TIMEOUT_MS = 10_000;
 
 export function historyKeys(namespace: string): HistoryKeys {
   const events = new QueueLayout(namespace).key('history');

@@ -17,7 +17,6 @@ import {
   readAfter,
   readFirst,
   readLast,
-  SCRIPT_TIMEOUT_MS,
   timeOf,
 } from './streams.js';
 
@@ -68,12 +67,7 @@ export class HistoryUpkeep {
       ...segments.flat(),
       ...counter.encode(),
     ];
-    const added = await store.script(
-      addSegments,
-      [keys.index, keys.counts],
-      args,
-      SCRIPT_TIMEOUT_MS,
-    );
+    const added = await store.script(addSegments, [keys.index, keys.counts], args);
     return added === 1 && entries.length === INDEX_STEP_EVENTS;
   }
 
@@ -128,6 +122,6 @@ export class HistoryUpkeep {
 
   async #trimBefore(id: string): Promise<void> {
     const { events, index, state } = this.#keys;
-    await this.#store.script(trim, [this.#queueKey, events, index, state], [id], SCRIPT_TIMEOUT_MS);
+    await this.#store.script(trim, [this.#queueKey, events, index, state], [id]);
   }
 }

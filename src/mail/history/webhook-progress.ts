@@ -15,7 +15,6 @@ import {
   readBackwards,
   readFirst,
   readRange,
-  SCRIPT_TIMEOUT_MS,
 } from './streams.js';
 
 export interface WebhookRetry {
@@ -78,7 +77,7 @@ export class WebhookProgressStore {
   async create(lookBackMs: () => number): Promise<void> {
     const { state, events } = this.#keys;
     const cursor = `${Math.floor((await storeTime(this.#store)) - lookBackMs()) - 1}-0`;
-    await this.#store.script(addWebhook, [state, events], [this.#field, cursor], SCRIPT_TIMEOUT_MS);
+    await this.#store.script(addWebhook, [state, events], [this.#field, cursor]);
   }
 
   /** Null if the webhook is new. */
@@ -127,25 +126,13 @@ export class WebhookProgressStore {
   /** Acquires or renews the lease. False if another node has it or has made progress. */
   async lease(version: string, leaseMs: number): Promise<boolean> {
     const args = [this.#field, version, this.#owner, Math.ceil(leaseMs)];
-    return (
-      (await this.#store.script(
-        leaseWebhook,
-        [this.#keys.state, this.#leaseKey],
-        args,
-        SCRIPT_TIMEOUT_MS,
-      )) === 1
-    );
+    return (await this.#store.script(leaseWebhook, [this.#keys.state, this.#leaseKey], args)) === 1;
   }
 
   /** Also releases the lease. */
   async save(version: string, progress: WebhookProgress): Promise<void> {
     const args = [this.#field, version, this.#owner, JSON.stringify(progress)];
-    await this.#store.script(
-      saveWebhook,
-      [this.#keys.state, this.#leaseKey],
-      args,
-      SCRIPT_TIMEOUT_MS,
-    );
+    await this.#store.script(saveWebhook, [this.#keys.state, this.#leaseKey], args);
   }
 }
 

@@ -2,7 +2,12 @@
 // `key=value key=value`, or a map in YAML.
 
 import { didYouMean } from '../../base/suggest.js';
-import { ALGORITHMS, type Algorithm, type LimitRule } from '../../client/limits/rule.js';
+import {
+  ALGORITHMS,
+  type Algorithm,
+  defaultPolicy,
+  type LimitRule,
+} from '../../client/limits/rule.js';
 import {
   choice,
   duration,
@@ -59,7 +64,7 @@ export interface LimitRow {
   readonly ipv6_prefix?: number | undefined;
   /**
    * Behaviour during a store outage: fail `open`, fail `closed`, or let each node enforce an equal
-   * `share` of the limit. Default: share
+   * `share` of the limit. Default: closed with a `lockout`, and otherwise share
    */
   readonly on_store_error?: SuggestedString<Limit['whenStoreIsAway']> | undefined;
 }
@@ -115,7 +120,7 @@ function parseLimit(row: string): Limit | InvalidValue {
     burst: fields.burst ?? max,
     lockoutMs: fields.lockout ?? 0,
     ipv6Prefix: fields.ipv6_prefix ?? 64,
-    whenStoreIsAway: fields.on_store_error ?? 'share',
+    whenStoreIsAway: fields.on_store_error ?? defaultPolicy(fields.lockout ?? 0),
   };
 }
 

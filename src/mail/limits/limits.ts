@@ -4,19 +4,19 @@
 
 import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
+import { LogLimiter } from '../../base/log-limiter.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { LimitDecision } from '../../client/limits/charge-batcher.js';
 import { type Admitted, type ChargeOf, chargesIn, Limiter } from '../../client/limits/limiter.js';
-import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { limitStepPrefix } from '../keys.js';
 import type { SmtpReply } from '../smtp-reply.js';
 import { CounterMigration } from './counter-migration.js';
 import { isDefaultConnectionLimit } from './default-limit.js';
 import { Leases } from './leases.js';
 import { type Counted, LEASE_MS, type Limit } from './limit.js';
-import { limitCalls } from './limit-calls.js';
 import type { OverrideCache } from './override-cache.js';
 import { exceedsCapacity, limitReachedReply, limitUnavailable } from './refusal.js';
 import { type ApplicableLimit, applicableLimits, type Caller } from './uses.js';
@@ -126,7 +126,7 @@ export class RateLimits {
   readonly #leases: Leases;
   readonly #limiter: Limiter<EventUnit>;
   readonly #counterMigration: CounterMigration;
-  readonly #logLimiter = new LocalLimiter();
+  readonly #logLimiter = new LogLimiter();
   #isDecidingLocally = false;
   /** The last NOPERM reply, and the limits that have not been checked successfully since. */
   #denial = { reason: '', at: 0, limits: new Set<string>() };
@@ -135,7 +135,8 @@ export class RateLimits {
     this.#options = options;
     const { calls, clock, log, prefix, owner } = options;
     this.#limiter = new Limiter({
-      calls: limitCalls(calls, options.namespace, prefix),
+      calls,
+      stepPrefix: () => limitStepPrefix(options.namespace, prefix(), calls.store.isCluster),
       clock,
       owner,
       prefix,
@@ -219,8 +220,9 @@ export class RateLimits {
       );
     }
     const receipt = this.#admit(units, verdict);
-    if (typeof decision === 'string') return receipt;
-    const { pauseMs, isRepeat } = decision;
+    const { pauseMs = 0 } = verdict;
+    if (typeof decision === 'string') return { ...receipt, pauseMs };
+    const { isRepeat } = decision;
     const spare = (): number => roomAfter(decision) - Math.max(0, this.#options.nodeCount() - 1);
     return { ...receipt, pauseMs, charges: chargesIn(decision, check.request), isRepeat, spare };
   }

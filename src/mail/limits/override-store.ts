@@ -9,7 +9,6 @@ import * as lua from '../lua/texts.js';
 import type { Override } from './override-table.js';
 
 const putOverride = script('limits_override', lua.putOverride);
-const WRITE_TIMEOUT_MS = 10_000;
 
 export class OverrideStore {
   readonly #store: JobStore;
@@ -42,7 +41,7 @@ export class OverrideStore {
 
   async #put({ limit, target }: Override, value: string): Promise<void> {
     const args = [`${limit} ${target}`, value, entropyOf(this.#store).bytes(8).toString('hex')];
-    await this.#store.script(putOverride, [this.#key], args, WRITE_TIMEOUT_MS);
+    await this.#store.script(putOverride, [this.#key], args);
   }
 }
 

@@ -38,7 +38,6 @@ const LIST_TITLES: Readonly<Record<MarkedData, string>> = {
   overrides: 'the rate limit overrides',
   queue: 'the mail queue',
 };
-const TIMEOUT_MS = 10_000;
 
 export const FLUSH_ADVICE =
   "Run helios-cli smtp recover --from with a backup or, within an hour, a member's data " +
@@ -150,7 +149,7 @@ export class FlushMarkers {
     await writeEvenIfFull(this.#store, 'hsetnx', marker.key, marker.field, state);
     // EVAL reaches the shard of the key. On Valkey, SCRIPT LOAD protects the marker from eviction.
     const source = this.#scriptOf(marker);
-    const recorded = await this.#store.script(source, [marker.key], [], TIMEOUT_MS);
+    const recorded = await this.#store.script(source, [marker.key], []);
     await this.#store.command('script', 'load', source.lua);
     return parseState(recorded) ?? 'lost';
   }

@@ -25,7 +25,6 @@ const CHANGES_KEPT = 1_000;
 export const TOMBSTONES_KEPT = 10_000;
 const TOMBSTONE = 'removed:';
 const RECORDS_PER_READ = 250;
-const WRITE_TIMEOUT_MS = 10_000;
 const EMPTY_VERSION = '0 -';
 
 const putRecord = script('lists_put', lua.putRecord, { CHANGES_KEPT, TOMBSTONES_KEPT });
@@ -169,7 +168,7 @@ export class SealedStore {
       return;
     for (let from = 0; from < fields.length; from += RECORDS_PER_READ) {
       const batch = fields.slice(from, from + RECORDS_PER_READ);
-      await this.#store.script(noteLost, [sealed, lost], batch, WRITE_TIMEOUT_MS);
+      await this.#store.script(noteLost, [sealed, lost], batch);
     }
   }
 
@@ -248,7 +247,6 @@ export async function writeRecord(
     putRecord,
     [keys.sealed, keys[kind], keys.dnsChecks, keys.lost],
     [kind, name, expected, value, summary, nonce, max, mode],
-    WRITE_TIMEOUT_MS,
   );
   if (result !== 'full') return result === 'done';
   const what = `the limit of ${countText(max)} ${kind}s is reached; remove unused ${kind}s first`;

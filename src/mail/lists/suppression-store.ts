@@ -63,7 +63,6 @@ export interface WeighedOutcomes {
 
 const ENTRIES_PER_WRITE = 250;
 const ENTRIES_PER_READ = 500;
-const WRITE_TIMEOUT_MS = 10_000;
 /** A permanent entry whose name has no surrogates, which would sort differently in UTF-8. */
 const BULK_MEMBER = /^[^\t\ud800-\udfff]*\t\t/;
 
@@ -149,7 +148,7 @@ export class SuppressionStore {
       typeof value === 'string' ? value.replace(/\p{Cs}/gu, '?') : value,
     );
     const keys = [this.#entries, this.#expiries, delivered, doubted];
-    const reply = await this.#store.script(weighOutcomes, keys, [text], WRITE_TIMEOUT_MS);
+    const reply = await this.#store.script(weighOutcomes, keys, [text]);
     const [added, spared, removed, isFull] = reply as [string[], string[], string[], number];
     return {
       suppressed: added.map(addressOf),
@@ -228,7 +227,7 @@ export class SuppressionStore {
   }
 
   #write(change: typeof addSuppressions, args: readonly (string | number)[]): Promise<unknown> {
-    return this.#store.script(change, [this.#entries, this.#expiries], args, WRITE_TIMEOUT_MS);
+    return this.#store.script(change, [this.#entries, this.#expiries], args);
   }
 }
 

@@ -199,7 +199,8 @@ export class SmtpNode {
       throw error;
     }
     this.service.start();
-    await this.cluster.join(this.#maintenance.state);
+    const joined = this.cluster.join(this.#maintenance.state);
+    if (this.service.calls.isReady) await joined;
     logRelayRules(this.#log, this.#config);
     this.#log.info('Ready', {
       node: this.#config.nodeId,
@@ -283,7 +284,7 @@ export class SmtpNode {
     const startedAt = clock.now();
     const load = loadMeter();
     const { capacity } = this.service;
-    return new Cluster(this.service.calls.coordination, config.nodeId, {
+    return new Cluster(this.service.store, config.nodeId, {
       prefix: config.namespace,
       heartbeatMs: HEARTBEAT_MS,
       failureMs: HEARTBEAT_TIMEOUT_MS,

@@ -3,7 +3,7 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
-import { LocalLimiter } from '../../client/limits/local-limiter.js';
+import { LogLimiter } from '../../base/log-limiter.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -48,7 +48,7 @@ export class PolicyListener {
   readonly #options: PolicyListenerOptions;
   readonly #server: Server;
   readonly #isBusyBySocket = new Map<Socket, boolean>();
-  readonly #logLimiter = new LocalLimiter();
+  readonly #logLimiter = new LogLimiter();
   #isStopping = false;
 
   constructor(options: PolicyListenerOptions) {

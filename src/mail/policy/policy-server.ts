@@ -130,7 +130,8 @@ export class PolicyServer {
       await this.#close();
       throw error;
     }
-    await this.#cluster.join();
+    const joined = this.#cluster.join();
+    if (this.#calls.isReady) await joined;
     if (config.limits.length === 0 && config.greylistMs === 0) {
       log.warn('No rate limits or greylisting are set; allowing all mail (limits, smtp.greylist)');
     }
@@ -214,7 +215,7 @@ export class PolicyServer {
   #openCluster(configStatus: () => ConfigStatus): Cluster {
     const { config, clock, log } = this.#deps;
     const startedAt = clock.now();
-    return new Cluster(this.#calls.coordination, config.nodeId, {
+    return new Cluster(this.#calls.store, config.nodeId, {
       prefix: policyPrefix(config.namespace),
       heartbeatMs: HEARTBEAT_MS,
       clock,

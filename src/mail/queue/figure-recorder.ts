@@ -6,7 +6,6 @@ import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';
 import { domainOf } from '../address/domains.js';
 import { safeText } from '../history/events.js';
-import { SCRIPT_TIMEOUT_MS } from '../history/streams.js';
 import { QueueLayout } from '../queue-layout.js';
 import {
   DESTINATIONS_MAX,
@@ -158,7 +157,7 @@ export class FigureRecorder {
       return [name, versionOf(record), expiryOf(figures, now), JSON.stringify(figures)];
     });
     const args = [now, DESTINATIONS_MAX, RETENTION_MS_MAX, this.#version, ...rows];
-    return (await store.script(saveFigures, this.#keys, args, SCRIPT_TIMEOUT_MS)) as string[];
+    return (await store.script(saveFigures, this.#keys, args)) as string[];
   }
 }
 

@@ -123,7 +123,7 @@ export class LegacyMigration {
     const locked = await writeEvenIfFull(store, 'set', lock, this.#token, 'PX', LOCK_TTL_MS, 'NX');
     if (locked === null) return;
     const holdFor = (ms: number): Promise<unknown> =>
-      store.script(prolongMigration, [lock], [this.#token, ms], 0).catch(() => {});
+      store.script(prolongMigration, [lock], [this.#token, ms]).catch(() => {});
     const timer = clock.every(LOCK_TTL_MS / 3, () => void holdFor(LOCK_TTL_MS));
     const counts = { waiting: 0, failed: 0 };
     try {
@@ -226,7 +226,7 @@ export class LegacyMigration {
       args.push(id, score, place === 'dead' ? 'd' : 'w', own.length, added.length);
       args.push(...added.flatMap((job) => job.args));
     }
-    const letters = String(await store.script(takeOver, keys, args, SCRIPT_TIMEOUT_MS));
+    const letters = String(await store.script(takeOver, keys, args));
     if (letters === '') throw new Error('another node holds the migration lock');
     return letters;
   }

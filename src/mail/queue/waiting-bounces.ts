@@ -8,7 +8,6 @@ import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { MailEvent } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
-import { SCRIPT_TIMEOUT_MS } from '../history/streams.js';
 import { QueueLayout } from '../queue-layout.js';
 import { baseEvent } from './entry-events.js';
 import * as lua from './lua/texts.js';
@@ -53,7 +52,7 @@ async function cancel(
   if (awaitedEvents > 1) {
     const key = new QueueLayout(namespace).key(`acknowledged:${id}`);
     const args = [WEBHOOK_WAIT_MS, ...failures.map(({ to }) => to)];
-    const count = await store.script(acknowledge, [key], args, SCRIPT_TIMEOUT_MS);
+    const count = await store.script(acknowledge, [key], args);
     if (Number(count) < awaitedEvents) return;
   }
   // The job goes last, because a repeat after a crash needs it.

@@ -4,8 +4,8 @@
 
 import pLimit from 'p-limit';
 import { reasonOf } from '../../base/errors.js';
+import { LogLimiter } from '../../base/log-limiter.js';
 import type { StoreCalls } from '../../client/connection/call-policy.js';
-import { LocalLimiter } from '../../client/limits/local-limiter.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
@@ -60,7 +60,7 @@ export class RecipientVerification {
   readonly #pendingProbes = new Map<string, Promise<VerificationResult>>();
   /** Unresponsive destinations, with the error and the end of their cooldown. */
   readonly #unresponsive = new Map<string, { readonly reason: string; readonly until: number }>();
-  readonly #logLimiter = new LocalLimiter();
+  readonly #logLimiter = new LogLimiter();
   readonly #probeSlots = pLimit(PROBE_CONCURRENCY);
 
   constructor(options: VerificationOptions) {

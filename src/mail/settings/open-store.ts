@@ -69,7 +69,6 @@ export function openStore(parts: ProgramParts, use: StoreUse): CallPolicy {
     homeKey: () => use.homeKey(store),
     keyPrefixes: [namespace, ratePrefix],
     whenDown: use.whenDown,
-    clock,
     log,
   });
 }

@@ -83,7 +83,7 @@ it('a shard that is down fails only its own calls, and the node stays ready', as
   stores.push(calls.store);
   const home = 'helios:mail:{q}:probe';
   const keys = Array.from({ length: 20 }, (_, n) => `helios:mail:${n}`);
-  const elsewhere = keys.find((key) => !calls.store.isSameShard(key, home))!;
+  const elsewhere = keys.find((key) => calls.store.shardOf(key) !== calls.store.shardOf(home))!;
   const isAtFirst = !String(await ask(first.port, `GET ${elsewhere}`).catch(String)).includes(
     'MOVED',
   );

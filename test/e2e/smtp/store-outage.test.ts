@@ -162,13 +162,16 @@ it.each(['sliding-window', 'fixed-window', 'token-bucket'])(
   },
 );
 
-it('keeps a known lockout after its window has passed', async () => {
-  const limits = '[{ name: quota, of: messages, by: user, max: 1, per: 150ms, lockout: 1h }]';
+it.each([
+  ['with `share` keeps a known lockout after its window has passed', ', on_store_error: share', 1],
+  ['with a lockout fails closed by default', '', 0],
+])('a limit %s', async (_, policy, others) => {
+  const limits = `[{ name: quota, of: messages, by: user, max: 1, per: 150ms, lockout: 1h${policy} }]`;
   const { node, link } = await startLinked({ limits, queue: QUICK_DEADLINE });
   expect(await Promise.all([admitted(node, 1), admitted(node, 1)])).toEqual([1, 0]);
   link.cut();
   await untilReady(node, false);
-  expect([await admitted(node, 1), await admitted(node, 1, 'bob')]).toEqual([0, 1]);
+  expect([await admitted(node, 1), await admitted(node, 1, 'bob')]).toEqual([0, others]);
 });
 
 it.each([

@@ -15,7 +15,7 @@ import { fieldsOf, type MethodSignature, signaturesOf, type TypedName } from './
 
 const LIBRARIES = { ...jobs, ...coordination, ...connection, ...testing };
 /** Exports that take no options: errors, constants, and stores, which only the libraries call. */
-const WITHOUT_OPTIONS = /Error$|^(?:LEFT|JsonText)$|JobStore$/;
+const WITHOUT_OPTIONS = /Error$|^(?:LEFT|JsonText)$|(?:Job|Redis)Store$/;
 /** unit/client/limits has the mistakes of these. */
 const RATE_LIMITS = ['RateLimiter', 'rateLimit', 'clientAddress'];
 /** Members and parameters that are typed for the libraries' own use, or that Node.js implements. */

@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { keySlot } from '../../../src/base/key-slot.js';
+import { TIMES } from '../../../src/client/calls/times.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
-import { ZONE_CHECK_MS } from '../../../src/client/connection/zone-preference.js';
 import { JobQueue, type JobStore, JobWorker } from '../../../src/client/jobs/jobs.js';
 import { type Clock, systemClock } from '../../../src/platform/clock.js';
 import { startNode, testYaml } from '../../e2e/smtp/node.js';
@@ -16,7 +16,7 @@ import { eventually, until } from '../../harness/waiting.js';
 
 const clock: Clock = {
   ...systemClock,
-  every: (ms, run) => systemClock.every(ms === ZONE_CHECK_MS ? 500 : ms, run),
+  every: (ms, run) => systemClock.every(ms === TIMES.refresh ? 500 : ms, run),
 };
 const shards = new ShardNodes();
 let cluster: Cluster;

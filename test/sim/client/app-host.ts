@@ -13,7 +13,7 @@ export const HOST_FAULTS = ['stall', 'bad calls', 'down', 'silent', 'freeze', 'c
 type HostFault = (typeof HOST_FAULTS)[number];
 
 const TRACE_LINES_SHOWN = 40;
-const FAULT_MS = [300, 1_500, 3_000, 8_000];
+const FAULT_MS = [300, 1_500, 3_000, 12_000];
 const LATE_MS_MAX = 6_000;
 
 export class AppWorld {
@@ -58,7 +58,7 @@ export class AppWorld {
     );
   }
 
-  /** Starts faults on random hosts during the next `ms`. Each lasts up to 8 s. */
+  /** Starts faults on random hosts during the next `ms`. Each lasts up to 12 s. */
   planFaults(count: number, ms: number): void {
     const first = this.rng.below(HOST_FAULTS.length);
     for (let planned = 0; planned < count; planned += 1) {

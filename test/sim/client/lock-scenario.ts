@@ -30,9 +30,9 @@ class Contender {
     this.#use = { run, endedAt: 0 };
     const store: JobStore = run.store;
     const send = store.script.bind(store);
-    store.script = (script, keys, args, withinMs) => {
+    store.script = (script, keys, args) => {
       if (script.name === 'cluster_lock') usesByOwner.set(String(args[1]), this.#use);
-      return send(script, keys, args, withinMs);
+      return send(script, keys, args);
     };
     this.#locks = new Locks(store, '');
   }

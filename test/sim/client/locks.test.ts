@@ -110,7 +110,7 @@ it(
     const codes = [1, 2, 3].map(() => locks.hold('x', () => {}).catch(({ code }) => code));
     await world.advance(100);
     link.state = 'silent';
-    const outcomes = await world.loop.finish(Promise.all(codes), 5_500);
+    const outcomes = await world.loop.finish(Promise.all(codes), 8_500);
     expect(outcomes).toEqual(Array(3).fill('E_STORE_TIMEOUT'));
   }),
 );

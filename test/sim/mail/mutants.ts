@@ -45,8 +45,8 @@ const REVERTED_FIXES: readonly MailMutant[] = [
   {
     name: 'releases-and-refunds-are-sent-once',
     file: POLICY,
-    from: '{ repeatMs: ms, isOwed: true }',
-    to: '{ repeatMs: Number.isFinite(ms) ? 0 : ms, isOwed: true }',
+    from: 'this.#view(owedKind(ms))',
+    to: 'this.#view(owedKind(Number.isFinite(ms) ? 0 : ms))',
     scenario: 'is refunded',
   },
   {

@@ -19,7 +19,7 @@ import {
   isWrongTypeError,
   needsForce,
 } from '../../../src/base/error-replies.js';
-import { isTemporary } from '../../../src/client/calls/repeat.js';
+import { isTemporary } from '../../../src/client/calls/store-errors.js';
 import { CLOSED, ReplyError } from '../../../src/gateway/resp-pipeline.js';
 import { RESP_REFUSAL } from '../../../src/platform/descriptors.js';
 import * as replicaErrors from '../../../src/store/replica/errors.js';

@@ -34,11 +34,11 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/server/sharding/cluster-view store/replica/group service base platform observe`,
   'store/discovery': `store/replica store/settings client/connection ${SHARED}`,
   atlasd: `store/ gateway client/ service ${SHARED}`,
-  'client/calls': 'base platform',
+  'client/calls': 'base platform client/jobs/store',
   'client/jobs': 'base platform client/calls',
   'client/limits': 'base platform client/calls client/jobs/store client/jobs/lua',
   'client/coordination': `base platform client/calls client/jobs/store client/jobs/lua
-    client/limits`,
+    client/jobs/node-redis-store client/limits`,
   'client/connection': 'base platform observe client/calls client/jobs/store client/jobs/lua',
   mail: MAIL,
   'mail/node': `mail ${MAIL}`,
@@ -55,7 +55,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   dashboard: `base/advice-commands base/internal-names
     base/inspection base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
-  cli: `store/backup store/settings diagnostics mail ${MAIL}`,
+  cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
   'testing/cluster': `cli client/jobs/subscribers gateway/resp-pipeline

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { isErrorReply } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
-import type { Store } from '../../../client/connection/store.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../../client/coordination/view.js';
+import type { JobStore } from '../../../client/jobs/store.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { FlushMarkers, type MarkedList } from '../../../mail/lists/flush-markers.js';
 import { listFactsOf, secretIdsOf } from '../../../mail/lists/followers.js';
@@ -19,7 +19,7 @@ import type { CliSession } from '../session.js';
 export type ListFlags = Readonly<Record<string, unknown>>;
 
 export interface ListAccess {
-  readonly store: Store;
+  readonly store: JobStore;
   readonly namespace: string;
   readonly nodes: readonly ClusterNode[];
   /** Null without the secret. */

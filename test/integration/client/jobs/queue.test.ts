@@ -228,7 +228,7 @@ describe.each(SERVERS)('a queue on %s', (_, start) => {
     // Smaller payloads are returned inline with the lease.
     const long = 'a'.repeat(2_000);
     await add(long);
-    vi.spyOn(store, 'command').mockRejectedValueOnce(new Error('Connection is closed.'));
+    vi.spyOn(store, 'command').mockRejectedValueOnce(new TypeError('Connection is closed.'));
     await expect(lease()).rejects.toThrow('closed');
     expect(await lease()).toMatchObject([{ payload: long, tries: 0 }]);
   });

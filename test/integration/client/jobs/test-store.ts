@@ -41,17 +41,16 @@ export class TestStore implements JobStore {
     script: Script,
     keys: readonly string[],
     args: readonly StoreValue[],
-    withinMs: number,
   ): Promise<unknown> {
-    const run = (): Promise<unknown> =>
-      this.#store.script(this.#timed(script), keys, args, withinMs);
+    const run = (): Promise<unknown> => this.#store.script(this.#timed(script), keys, args);
     const first = await run();
     const reply = this.losesReply() ? await run() : first;
     // Only the first element of an array reply is compared.
     const textOf = (each: unknown): string => String(Array.isArray(each) ? each[0] : each);
     const text = textOf(first);
     const again = textOf(reply);
-    if (again !== text) throw new Error(`${script.name}: ${text}, then ${again}`);
+    // The libraries would take a plain Error for a broken connection, and repeat the call.
+    if (again !== text) throw new TypeError(`${script.name}: ${text}, then ${again}`);
     this.onStep(script, again);
     return reply;
   }

@@ -28,6 +28,8 @@ function dyingStore(store: TestStore, changes: number): JobStore & { readonly is
     else if (left <= 0) throw new StoreUnavailableError('E_STORE_DOWN', 'the process was killed');
   };
   return {
+    // A killed process repeats nothing.
+    isView: true,
     async script(script, ...args) {
       check(script.name);
       return store.script(script, ...args);

@@ -2,9 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { CommandGate } from '../../../../src/client/connection/command-gate.js';
+import { TestClock } from '../../../../src/testing/exports.js';
 
 it('a whenIdle callback runs after the commands in flight and before commands submitted later', async () => {
-  const gate = new CommandGate();
+  const gate = new CommandGate(new TestClock(), () => {});
   const events: string[] = [];
   let fail = (): void => {};
   const running = gate.run(

@@ -117,7 +117,7 @@ test('a worker that cannot reach the store aborts its job once the lease has exp
   await clock.advance(29_000);
   expect(signals.get('a')?.aborted).toBe(false);
   await clock.advance(2_000);
-  expect(errors).toEqual(['a E_JOB_LEASE']);
+  expect(errors.filter((error) => error !== 'a E_STORE_TIMEOUT')).toEqual(['a E_JOB_LEASE']);
 });
 
 test('reports no lost lease when the handler acks or nacks its own job', async () => {

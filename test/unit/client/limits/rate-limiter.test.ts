@@ -1,6 +1,7 @@
 // The RateLimiter on the in-memory store, with the test clock.
 
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { TIMES } from '../../../../src/client/calls/times.js';
 import {
   type JobStore,
   type RateLimit,
@@ -47,7 +48,10 @@ function connect() {
       if (link.loses !== null) throw new Error('the connection broke');
       return reply;
     },
-    command: store.command.bind(store),
+    async command(...words: Parameters<JobStore['command']>) {
+      if (link.loses !== null) throw new Error('the connection broke');
+      return store.command(...words);
+    },
     bytes: store.bytes.bind(store),
     openWaiter: store.openWaiter.bind(store),
   };
@@ -55,7 +59,7 @@ function connect() {
 }
 
 async function afterTimeout<T>(call: Promise<T>): Promise<T> {
-  await clock.advance(1_000);
+  await clock.advance(TIMES.failover);
   return call;
 }
 
@@ -102,8 +106,9 @@ describe.each(COUNTING)('a %s', (algorithm) => {
     const call = open(limit, link).take('ann');
     await clock.advance(300);
     link.loses = null;
-    expect(await afterTimeout(call)).toMatchObject({ decidedBy: 'store', remaining: 9 });
-    expect(link.scripts.length).toBeGreaterThan(2);
+    await clock.advance(300);
+    expect(await call).toMatchObject({ decidedBy: 'store', remaining: 9 });
+    expect(link.scripts.length).toBe(2);
     expect((await open(limit).peek('ann')).remaining).toBe(9);
   });
 
@@ -237,9 +242,24 @@ describe('a login limit', () => {
     expect((await open({ limits }).take(ann)).reason).toBe(reason);
   });
 
-  it('keeps a known lockout during an outage, and completes a reset after it', async () => {
+  it('waits out a failover, and fails closed in an outage, by default', async () => {
+    await countAllowed(open({ limits }), 6, ann);
     const link = connect();
     const limiter = open({ limits }, link);
+    link.loses = 'requests';
+    const attempt = limiter.take(ann);
+    await clock.advance(6_000);
+    link.loses = null;
+    expect(await afterTimeout(attempt)).toMatchObject({ reason: 'lockout', decidedBy: 'store' });
+    link.loses = 'requests';
+    expect((await afterTimeout(limiter.take({ ...ann, user: 'bob' }))).reason).toBe('unavailable');
+    // The limit without a lockout still has its share.
+    expect((await limiter.take({ address: ann.address })).allowed).toBe(true);
+  });
+
+  it('keeps a known lockout during an outage, and completes a reset after it', async () => {
+    const link = connect();
+    const limiter = open({ limits, onStoreError: 'share' }, link);
     await countAllowed(limiter, 6, ann);
     link.loses = 'requests';
     const during = await afterTimeout(limiter.take(ann));
@@ -266,6 +286,70 @@ it('in an outage, the processes share what was left', async () => {
   await clock.advance(1_000);
   const after = await open({ max: 200, perMs: 60 * MINUTE }).peek('ann');
   expect(after.remaining).toBe(200 - 96);
+});
+
+describe('the share of a process', () => {
+  /** Two processes have used the limit once each. The first one then loses the store. */
+  async function openInOutage(limit: RateLimit): Promise<RateLimiter> {
+    const link = connect();
+    const limiter = open(limit, link);
+    await open(limit).take('ann');
+    await limiter.take('ann');
+    link.loses = 'requests';
+    await afterTimeout(limiter.peek('ann'));
+    return limiter;
+  }
+
+  it('of a token bucket is a part of its burst and of its rate', async () => {
+    const perMs = 1_000 * MINUTE;
+    const limiter = await openInOutage({ algorithm: 'token-bucket', max: 1_000, perMs, burst: 10 });
+    expect(await countAllowed(limiter, 900)).toBe(4);
+    await clock.advance(2 * MINUTE);
+    expect(await countAllowed(limiter, 900)).toBe(1);
+    await clock.advance(4 * MINUTE);
+    expect(await countAllowed(limiter, 900)).toBe(2);
+    await clock.advance(20 * MINUTE);
+    expect(await countAllowed(limiter, 900)).toBe(5);
+  });
+
+  it.each([
+    ['fixed-window', MINUTE - TIMES.failover],
+    ['sliding-window', MINUTE],
+  ] as const)('of a %s returns when the algorithm says', async (algorithm, retryAfterMs) => {
+    const limiter = await openInOutage({ algorithm, max: 10, perMs: MINUTE });
+    expect(await countAllowed(limiter, 9)).toBe(4);
+    expect(await limiter.take('ann')).toMatchObject({ allowed: false, retryAfterMs });
+    await clock.advance(retryAfterMs);
+    expect(await countAllowed(limiter, 9)).toBe(5);
+  });
+
+  it('of a leaky bucket spaces the calls', async () => {
+    const limiter = await openInOutage({ algorithm: 'leaky-bucket', max: 30, perMs: MINUTE });
+    const results = await Promise.all([1, 2, 3, 4].map(() => limiter.take('ann')));
+    expect(results.map(({ delayMs }) => delayMs)).toEqual([0, 4_000, 8_000, 0]);
+    expect(results[3]).toMatchObject({ allowed: false, retryAfterMs: 2_000, decidedBy: 'node' });
+  });
+
+  it('outlasts the limiter object for as long as the period', async () => {
+    const link = connect();
+    const limit = { max: 3, perMs: 600 * MINUTE };
+    await countAllowed(open(limit, link), 3);
+    await clock.advance(300 * MINUTE);
+    link.loses = 'requests';
+    expect((await afterTimeout(open(limit, link).take('ann'))).reason).toBe('limit');
+  });
+});
+
+it('the process forgets the limiters that it no longer uses', async () => {
+  const stub = { ...connect(), script: async () => '[0,1,0,[0]]' };
+  const serve = (tenant: number) => new RateLimiter(stub, `api:${tenant}`, one).take('ann');
+  await serve(0);
+  const before = liveMemory().heap;
+  for (let tenant = 1; tenant <= 5_000; tenant += 1) await serve(tenant);
+  await clock.advance(120 * MINUTE);
+  await serve(0);
+  // Keeping these limiters would take over 10 MB.
+  expect(liveMemory().heap - before).toBeLessThan(2_000_000);
 });
 
 it('a loop of checks in an outage lets the event loop run', async () => {

@@ -1,7 +1,6 @@
 // The rows of the setting `limits`, their keys, and the limits of a single node.
 
 import { describe, expect, it } from 'vitest';
-import { LocalLimiter } from '../../../../src/client/limits/local-limiter.js';
 import { ConfigError } from '../../../../src/config/problem.js';
 import { applicableLimits } from '../../../../src/mail/limits/uses.js';
 import { blockWith } from '../../../harness/manual.js';
@@ -111,51 +110,5 @@ describe('a limit', () => {
     // Loopback and link-local addresses are not grouped by prefix.
     expect(keysOf('::1')[1]).toBe('p:wide:::1');
     expect(keysOf('fe80::1%eth0')[1]).toBe('p:wide:fe80::1');
-  });
-});
-
-describe('LocalLimiter', () => {
-  const second = { max: 2, windowMs: 1_000 };
-
-  it('frees capacity exactly one window after it was used', () => {
-    const limiter = new LocalLimiter();
-    expect(limiter.take('a', second, 0)).toBe(0);
-    expect(limiter.take('a', second, 400)).toBe(0);
-    expect(limiter.take('a', second, 999)).toBe(1);
-    expect(limiter.take('b', second, 999)).toBe(0);
-    expect(limiter.take('a', second, 1_000)).toBe(0);
-    expect(limiter.take('a', second, 1_001)).toBe(399);
-  });
-
-  it('never allows more than max in any window, and does not count refusals', () => {
-    const limiter = new LocalLimiter();
-    const taken: number[] = [];
-    for (let now = 0; now < 1_000; now += 7) {
-      if (limiter.take('a', { max: 5, windowMs: 100 }, now) === 0) taken.push(now);
-    }
-    for (const from of taken) {
-      expect(taken.filter((t) => t >= from && t < from + 100).length).toBeLessThanOrEqual(5);
-    }
-    // At 5 units per 100 ms for 1 s; counting refusals would block the client.
-    expect(taken.length).toBeGreaterThanOrEqual(45);
-  });
-
-  it('charges a request by its amount', () => {
-    const limiter = new LocalLimiter();
-    const kilobyte = { max: 1_000, windowMs: 100 };
-    expect(limiter.take('a', kilobyte, 0, 600)).toBe(0);
-    expect(limiter.take('a', kilobyte, 10, 500)).toBe(90);
-    expect(limiter.take('a', kilobyte, 10, 400)).toBe(0);
-  });
-
-  it('evicts the least recently used key when full', () => {
-    const limiter = new LocalLimiter(2);
-    const one = { max: 1, windowMs: 1_000 };
-    limiter.take('a', one, 0);
-    limiter.take('b', one, 0);
-    limiter.take('a', one, 1);
-    limiter.take('c', one, 2);
-    expect(limiter.take('a', one, 3)).toBeGreaterThan(0);
-    expect(limiter.take('b', one, 3)).toBe(0);
   });
 });

@@ -1,0 +1,18 @@
+// The errors of a store that does not answer.
+
+import { classifyReply, isErrorReply } from '../../base/error-replies.js';
+import { OperationalError } from '../../base/errors.js';
+
+/** With `E_STORE_DOWN` the call was not executed. Otherwise its outcome is unknown. */
+export class StoreUnavailableError extends OperationalError {
+  /** With `E_STORE_TIMEOUT`: the reply, if the client runs the call after all. */
+  lateReply: Promise<unknown> | undefined;
+}
+
+/** True for connection failures and for replies that a retry of an idempotent call may resolve. */
+export function isTemporary(error: unknown): boolean {
+  if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) {
+    return false;
+  }
+  return !isErrorReply(error) || classifyReply(error) !== 'permanent';
+}

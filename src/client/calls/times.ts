@@ -1,0 +1,34 @@
+// The times of the call path and of the connection below it, in ms, each with its reason.
+
+export const TIMES = {
+  /** An outage that lasts longer is not a failover. The manual's slowest client needs 5.8 s. */
+  failover: 8_000,
+  /** The socket timeout of the manual's clients, which outlasts an election. */
+  overdue: 2_000,
+  /** A client may have lost a probe. Earlier repeats would keep its socket timeout from firing. */
+  probe: 3_000,
+  /** The first pause between repeats, about the time of a leadership transfer. */
+  retryMin: 25,
+  /** The longest pause between repeats, and so the longest delay after an outage. */
+  retryMax: 200,
+  /** Probes stop once nobody has asked about a shard for this long, so a dropped store is freed. */
+  forget: 60_000,
+  /** An enqueue that may have run is repeated for less than the reply timeout of helios-proxy. */
+  unknownCommit: 25_000,
+  /** The wait on a slow but answering connection, where a repeat would only queue up. */
+  backlog: 60_000,
+  /** A healthy node answers far sooner, even between zones. */
+  slowReply: 200,
+  /** An election ends about then, so the new leader can say whether a silent node is gone. */
+  silentNode: 600,
+  /** The pause between searches for another node, and between looks at the pending calls. */
+  search: 250,
+  /** The longest pause between checks of a slow node, each of which opens a connection. */
+  nodeCheck: 3_000,
+  /** One node may be silent, so nobody waits longer for the opinion of all nodes. */
+  survey: 1_000,
+  /** A TLS handshake and a login between regions. */
+  connect: 3_000,
+  /** Members and zones change rarely, and each refresh costs an INFO. */
+  refresh: 5_000,
+} as const;
