@@ -1,6 +1,7 @@
 // The export `helios-atlas/cluster`: membership, leader election, locks, shared state and rate
 // limits on Helios, Valkey or Redis.
 
+export { type NodeRedisClient, NodeRedisStore } from '../jobs/node-redis-store.js';
 export { type JobStore, RedisJobStore } from '../jobs/store.js';
 export {
   clientAddress,

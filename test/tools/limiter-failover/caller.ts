@@ -1,20 +1,34 @@
-// One application process of the drill: `caller CONNECTION_MODULE quota|rest|speed`. It prints a line
-// when it begins, and then its figure for each limiter as JSON.
+// One application process of the drill: `caller quota|rest|speed CONNECTION_MODULE...`. It prints a
+// line when it begins, and then its CallerReport as JSON.
 
-import { once } from 'node:events';
-import type { Redis } from 'ioredis';
+import { basename, dirname } from 'node:path';
+import { NodeRedisStore, RedisJobStore } from '../../../src/client/coordination/exports.js';
 import { sleep } from '../../harness/waiting.js';
-import { type Check, LIMITERS } from './limiters.js';
+import { type Check, type Connection, LIMITERS, warnings } from './limiters.js';
 import { CALL_INTERVAL_MS, CALLS_PER_PROCESS, QUOTA } from './load.js';
+
+export interface CallerReport {
+  readonly figures: readonly { client: string; limiter: string; figure: number }[];
+  readonly warnings: readonly string[];
+}
 
 const CONCURRENT_CALLERS = 50;
 const ROUNDS = 9;
 const ROUND_MS = 500;
 
-const [module, task] = process.argv.slice(2);
-const { redis } = (await import(module!)) as { redis: Redis };
-redis.removeAllListeners('error').on('error', () => {});
-if (redis.status !== 'ready') await once(redis, 'ready');
+const [task, ...modules] = process.argv.slice(2);
+
+async function connect(module: string): Promise<Connection & { readonly client: string }> {
+  const client = basename(dirname(module));
+  const { redis, store } = await import(module);
+  const Adapter = client.startsWith('node-redis') ? NodeRedisStore : RedisJobStore;
+  return {
+    client,
+    id: client.replaceAll(' ', '-'),
+    store: store ?? new Adapter(redis),
+    redis: client === 'ioredis' ? redis : undefined,
+  };
+}
 
 /** How many calls were allowed. They are sent on schedule, whether or not earlier ones have ended. */
 async function countAllowed(check: Check): Promise<number> {
@@ -56,10 +70,21 @@ async function medianSpeeds(checks: readonly Check[]): Promise<number[]> {
   return speeds.map((all) => all.sort((a, b) => a - b)[Math.floor(ROUNDS / 2)]!);
 }
 
-const checks = Object.values(LIMITERS).map((open) => open(redis, QUOTA));
+const subjects = (await Promise.all(modules.map(connect))).flatMap((connection) =>
+  Object.entries(LIMITERS).flatMap(([limiter, open]) => {
+    const check = open(connection, QUOTA);
+    return check === null ? [] : [{ client: connection.client, limiter, check }];
+  }),
+);
+const checks = subjects.map(({ check }) => check);
 await Promise.all(checks.map((check) => check('warm-up')));
 console.log('begun');
 const count = task === 'quota' ? countAllowed : countRest;
-const figures = await (task === 'speed' ? medianSpeeds(checks) : Promise.all(checks.map(count)));
-console.log(JSON.stringify(figures));
+const counts = await (task === 'speed' ? medianSpeeds(checks) : Promise.all(checks.map(count)));
+const figures = subjects.map(({ client, limiter }, at) => ({
+  client,
+  limiter,
+  figure: counts[at]!,
+}));
+console.log(JSON.stringify({ figures, warnings } satisfies CallerReport));
 process.exit(0);

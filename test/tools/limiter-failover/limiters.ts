@@ -1,38 +1,50 @@
-// The limiters that the drill compares. All use the ioredis client of the manual's example.
+// The limiters that the drill compares. Ours have default options, apart from their limits.
 
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import {
+  type JobStore,
   type RateLimit,
   RateLimiter,
-  RedisJobStore,
 } from '../../../src/client/coordination/exports.js';
 import { REPOSITORY } from '../../harness/repository.js';
 
+export interface Connection {
+  /** Keeps the counters of this client apart. */
+  readonly id: string;
+  readonly store: JobStore;
+  /** Only for the manual's first example, on which the limiters are compared. */
+  readonly redis: Redis | undefined;
+}
+
 /** Resolves with true if the call is allowed. */
 export type Check = (key: string) => Promise<boolean>;
-type Open = (redis: Redis, max: number) => Check;
+type Open = (connection: Connection, max: number) => Check | null;
 
 /** Long enough that a bucket regains no token during a run. */
 const PERIOD_MS = 366 * 86_400_000;
 
-function ours(algorithm: RateLimit['algorithm'], onStoreError: 'closed' | 'share'): Open {
-  return (redis, max) => {
-    const limiter = new RateLimiter(new RedisJobStore(redis), `${algorithm}.${onStoreError}`, {
+/** The warnings of this process. Each means that a limiter has decided without the store. */
+export const warnings: string[] = [];
+
+function ours(algorithm: RateLimit['algorithm'], lockoutMs = 0): Open {
+  return ({ id, store }, max) => {
+    const limiter = new RateLimiter(store, `${id}.${algorithm}.${lockoutMs}`, {
       max,
       perMs: PERIOD_MS,
       algorithm,
-      onStoreError,
+      lockoutMs,
       prefix: 'shop:',
-      onWarning() {},
+      onWarning: (text) => warnings.push(text),
     });
     return async (key) => (await limiter.take(key)).allowed;
   };
 }
 
 /** A failed call counts as refused. */
-const flexible: Open = (redis, max) => {
+const flexible: Open = ({ redis }, max) => {
+  if (redis === undefined) return null;
   const require = createRequire(join(REPOSITORY, 'test/tools/clients/package.json'));
   const limiter = new (require('rate-limiter-flexible').RateLimiterRedis)({
     storeClient: redis,
@@ -48,9 +60,9 @@ const flexible: Open = (redis, max) => {
 };
 
 export const LIMITERS: Readonly<Record<string, Open>> = {
-  'fixed window': ours('fixed-window', 'closed'),
-  'sliding window': ours('sliding-window', 'closed'),
-  'token bucket': ours('token-bucket', 'closed'),
-  'fixed window, `share`': ours('fixed-window', 'share'),
+  'fixed window': ours('fixed-window'),
+  'sliding window': ours('sliding-window'),
+  'token bucket': ours('token-bucket'),
+  'sliding window with a lockout': ours('sliding-window', PERIOD_MS),
   'rate-limiter-flexible': flexible,
 };

@@ -172,7 +172,10 @@ function otherSoftwareDrills(seed: number): Drill[] {
         needs: [ROOT, conda('redis-py', 'redis-py', 'python'), programs('ruby', 'php')],
       }),
     ),
-    ...inArea(['src/client/limits'], tool('limiter-failover', 3, { needs: [ROOT] })),
+    ...inArea(
+      ['src/client/limits', 'src/client/calls'],
+      tool('limiter-failover', 6, { needs: [ROOT] }),
+    ),
     ...inArea(
       [...CONNECTIONS, 'examples/haproxy-store.cfg'],
       tool('one-address', 5, { needs: [programs('haproxy')] }),

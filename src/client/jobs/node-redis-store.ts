@@ -1,0 +1,89 @@
+// Adapts a client of node-redis, which is the package `redis`.
+
+import { OperationalError } from '../../base/errors.js';
+import { keySlot } from '../../base/key-slot.js';
+import { argumentError } from '../../base/options.js';
+import type { CloseNotifier } from '../calls/store-lifecycle.js';
+import type { Script } from './lua.js';
+import { evaluate, type JobStore, type StoreValue } from './store.js';
+
+/** What the results of createClient(), createSentinel() and createCluster() have in common. */
+export interface NodeRedisClient {
+  readonly isOpen: boolean;
+  sendCommand(...parameters: never[]): Promise<unknown>;
+}
+
+interface NodeRedisVariants extends NodeRedisClient {
+  sendCommand(...parameters: unknown[]): Promise<unknown>;
+  readonly slots?: readonly { readonly master: { readonly address: string } }[];
+}
+
+/** The reply type of strings, which is their first byte in RESP. */
+const BLOB_STRING = 36;
+
+/**
+ * A store for rate limiters. The caller connects and closes the client.
+ *
+ * @example
+ * const store = new NodeRedisStore(await createClient().connect());
+ */
+export class NodeRedisStore implements JobStore {
+  readonly isCluster: boolean;
+  readonly lifecycle: CloseNotifier;
+  readonly #client: NodeRedisVariants;
+
+  constructor(client: NodeRedisClient) {
+    if (typeof client?.isOpen !== 'boolean') {
+      throw argumentError('E_CONFIG', 'new NodeRedisStore(client)', client, 'a node-redis client');
+    }
+    this.#client = client;
+    this.isCluster = 'getSlotMaster' in client;
+    this.lifecycle = {
+      get isClosed() {
+        return !client.isOpen;
+      },
+      onClose: () => {},
+    };
+  }
+
+  shardOf(key: string): string | undefined {
+    return this.#client.slots?.[keySlot(Buffer.from(key).toString('latin1'))]?.master.address;
+  }
+
+  script(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<unknown> {
+    return evaluate({ call: (...words) => this.#send(keys[0], words) }, script, keys, args);
+  }
+
+  command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {
+    return this.#send(args[0], [name, ...args]);
+  }
+
+  async bytes(key: string): Promise<Buffer | null> {
+    const options = { typeMapping: { [BLOB_STRING]: Buffer } };
+    return (await this.#send(key, ['get', key], options)) as Buffer | null;
+  }
+
+  openWaiter(): never {
+    const text = 'job queues do not support node-redis; expected connectStore(url) or ioredis';
+    throw new OperationalError('E_CONFIG', text);
+  }
+
+  async #send(
+    key: StoreValue | undefined,
+    words: readonly StoreValue[],
+    options?: object,
+  ): Promise<unknown> {
+    const client = this.#client;
+    const args = words.map((word) => (typeof word === 'number' ? String(word) : word));
+    try {
+      if (this.isCluster) return await client.sendCommand(key, false, args, options);
+      if ('getMasterNode' in client) return await client.sendCommand(false, args, options);
+      return await client.sendCommand(args, options);
+    } catch (error) {
+      // The libraries know an error reply by the name that ioredis gives it.
+      const isReply =
+        error instanceof Error && /^(?:Simple|Blob)Error$/.test(error.constructor.name);
+      throw isReply ? Object.assign(error, { name: 'ReplyError' }) : error;
+    }
+  }
+}
