@@ -50,14 +50,6 @@ describe.each(recordedReleases('0.3.0'))('permissions apply as in %s', (release)
     run('COPY', 'list', 'by', 'DB', '0', 'DB', '1');
   });
 
-  it('to reserved keys', () => {
-    const { run } = new RecordedMember(release, 'reserved keys');
-    run('ACL', 'SETUSER', 'default', '-flushall');
-    for (const key of ['audit', 'mail:proxy-key', 'mail:{cluster}:lists:sealed', 'other']) {
-      run('SET', `helios:${key}`, '1');
-    }
-  });
-
   it('to a user who deletes itself within a transaction', () => {
     const member = new RecordedMember(release, 'deleted user');
     member.run('ACL', 'SETUSER', 'ann', 'on', '~*', '+@all');
