@@ -239,3 +239,5 @@ export const EXACT_DESTINATIONS_LEVEL = 10;
 export const ATOMIC_SCRIPTS_LEVEL = 11;
 /** Adds POPS keep, with which a node returns the elements of a pop whose reply it never sent. */
 export const UNSENT_POPS_LEVEL = 11;
+/** Adds SUBSCRIBERS and the replicated subscriber counts, which PUBLISH and PUBSUB give scripts. */
+export const SCRIPT_SUBSCRIBERS_LEVEL = 11;

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { RawClient, resp } from '../harness/raw-client.js';
-import { IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
+import { HAS_REDIS_7_2, IS_REDIS_7, RedisServer } from '../harness/redis-server.js';
 import { SCALE, tries } from '../harness/scale.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { sleep, until } from '../harness/waiting.js';
@@ -106,7 +106,8 @@ class ClientSet {
   }
 }
 
-describe.skipIf(!IS_REDIS_7)('blocked clients against redis-server', () => {
+// Redis 7.0 serves a blocked client from the key that was filled first.
+describe.skipIf(!IS_REDIS_7 || !HAS_REDIS_7_2)('blocked clients against redis-server', () => {
   let ours: Daemon;
   let theirs: RedisServer;
 

@@ -10,6 +10,7 @@ import { dataCommands } from '../../src/store/commands/registry.js';
 import { type Command, type CommandContext, FEATURE_LEVEL } from '../../src/store/commands/spec.js';
 import { Keyspace } from '../../src/store/keyspace/keyspace.js';
 import { DEFAULT_LIMITS, type PackingLimits } from '../../src/store/keyspace/packing-limits.js';
+import { SubscriberTable } from '../../src/store/machine/subscriber-table.js';
 import { ErrorReply, OK, type Reply } from '../../src/store/resp/reply.js';
 
 export class Subject {
@@ -42,6 +43,7 @@ export class Subject {
       memory: new MemoryBudget(this.keyspace),
       level: this.level,
       publish: () => 0,
+      subscribers: new SubscriberTable(),
       stop: () => {},
       scripting: null,
       settings: null,

@@ -56,7 +56,7 @@ function waitsForAnyKey(supplier: WaitSource): KeyWaitFactory {
       ...supplier,
       keys: args.slice(1, -1),
       timeout: seconds(timeout),
-      retry: (from) => [name, from, timeout],
+      retry: (ready) => [name, ...ready, timeout],
     };
   };
 }
@@ -73,7 +73,7 @@ function waitsForMultiPop<End extends string>(
       ...supplier,
       keys,
       timeout: seconds(args[1]!),
-      retry: (from) => [args[0]!, args[1]!, '1', from, ...rest],
+      retry: (ready) => [args[0]!, args[1]!, String(ready.length), ...ready, ...rest],
     };
   };
 }

@@ -18,8 +18,8 @@ export interface KeyWait {
    * - Null means 0, but the first attempt must still run because it has side effects.
    */
   supply(key: string, db: Database, now: number): number | ErrorReply | null;
-  /** Returns the command to run once `key` has data. */
-  retry(key: string): readonly string[];
+  /** Returns the command to run once these keys, in the order of `keys`, have data. */
+  retry(ready: readonly string[]): readonly string[];
   /** True if the node puts back the elements of a reply that it never sends. */
   readonly isReturnable?: boolean;
   /** True if nothing can recover the elements of such a reply. */

@@ -8,23 +8,18 @@ import { type Command, type CommandContext, rowsOf } from './spec.js';
 
 function publishCommand(toShard: boolean) {
   return (context: CommandContext, [, channel, message]: readonly string[]): Reply => {
-    const receivers = context.publish(channel!, message!, toShard);
-    // Subscriber counts differ between members, and scripts must be deterministic.
-    return context.inScript ? 0 : receivers;
+    return context.publish(channel!, message!, toShard);
   };
 }
 
 const row = rowsOf('pubsub');
 const PUBLISH_FLAGS = ['pubsub', 'loading', 'stale', 'fast'] as const;
-const differs =
-  'In a script, it sends the message but returns 0, because subscribers are not replicated.';
 
 export const pubsubCommands: readonly Command[] = [
   row('publish', 3, PUBLISH_FLAGS, publishCommand(false), {
     channels: { which: 'first', arePatterns: false },
     logged: true,
     effects: asRequest,
-    differs,
     docs: ['2.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a channel.'],
   }),
   row('spublish', 3, PUBLISH_FLAGS, publishCommand(true), {
@@ -32,7 +27,6 @@ export const pubsubCommands: readonly Command[] = [
     keys: [shardChannels(1, 0)],
     logged: true,
     effects: asRequest,
-    differs,
     docs: ['7.0.0', 'O(N), N subscribers of the channel', 'Sends a message to a shard channel.'],
   }),
 ];

@@ -141,6 +141,8 @@ interface OptionalMetadata {
   readonly allowedOnFeed: boolean;
   /** The write changes nothing if the keys of its first specification are missing. */
   readonly pops: boolean;
+  /** The write deletes the keys in all its arguments. */
+  readonly deletesKeys: boolean;
   /** Null unless a blocked client's pop may share the commit of this write. */
   readonly supplies: KeySupply | null;
   /** Null unless the command is a conditional write. */
@@ -236,6 +238,7 @@ const DEFAULT_METADATA: OptionalMetadata = {
   audited: false,
   allowedOnFeed: false,
   pops: false,
+  deletesKeys: false,
   supplies: null,
   condition: null,
   waits: null,
@@ -311,6 +314,8 @@ export interface CommandContext {
   /** Set only while entries of version 0.6.0 are applied. */
   readonly legacyAccounting?: LegacyAccounting | null;
   readonly publish: Publish;
+  /** What scripts see: replicated counts in a write, and this node's current ones in a read. */
+  readonly subscribers: SubscriberView;
   /** DEBUG SLEEP in a script: pauses only the node that received the command. */
   readonly stop: (ms: number) => void;
   /** Null without an interpreter. */
@@ -355,8 +360,19 @@ export type PopObserver = (
   movedTo?: MoveTarget,
 ) => void;
 
-/** Sends a message to this node's subscribers; returns how many there are on all members. */
+/**
+ * Sends a message to this node's subscribers; returns how many there are on all members. A script
+ * gets the replicated count.
+ */
 export type Publish = (channel: string, message: string, toShard: boolean) => number;
+
+export type SubscriberKind = 'channels' | 'patterns' | 'shardChannels';
+
+/** The subscriptions at all members. */
+export interface SubscriberView {
+  countOf(kind: SubscriberKind, name: string): number;
+  namesOf(kind: SubscriberKind): ReadonlySet<string>;
+}
 
 /** The settings that all members share. */
 export interface SettingsHost {

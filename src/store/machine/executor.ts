@@ -18,11 +18,13 @@ import type {
   Publish,
   ScriptHost,
   SettingsHost,
+  SubscriberView,
   UsersHost,
 } from '../commands/spec.js';
 import type { Database } from '../keyspace/database.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ErrorReply, type Reply } from '../resp/reply.js';
+import { SubscriberTable } from './subscriber-table.js';
 
 /** The context of the entry or read that is running; one object, reset for each. */
 export class ExecutionContext implements CommandContext {
@@ -37,6 +39,7 @@ export class ExecutionContext implements CommandContext {
   level = BASE_LEVEL;
   legacyAccounting: LegacyAccounting | null = null;
   publish: Publish = () => 0;
+  subscribers: SubscriberView = new SubscriberTable();
   stop: (ms: number) => void = () => {};
   permissions: Permissions | null = null;
   readonly scripting: ScriptHost | null;

@@ -18,6 +18,7 @@ import {
   MEMORY_LIMITS_LEVEL,
   PINNED_WATCHES_LEVEL,
   RELIABLE_POPS_LEVEL,
+  SCRIPT_SUBSCRIBERS_LEVEL,
   SCRIPT_SUSPENSION_LEVEL,
   SHARED_BUDGET_LEVEL,
   WATCH_HISTORY_LIMIT_LEVEL,
@@ -44,6 +45,7 @@ import {
   FEATURE_LEVEL,
   type Permissions,
   type PopObserver,
+  type SubscriberView,
 } from '../commands/spec.js';
 import { Keyspace } from '../keyspace/keyspace.js';
 import { work } from '../keyspace/work.js';
@@ -71,6 +73,7 @@ import { CommonState } from './sharding/common-state.js';
 import { FORWARDED_COMMAND, ForwardedChanges } from './sharding/forwarded-change.js';
 import { withoutRetry } from './sharding/slot-guard.js';
 import { SLOTS_COMMAND, Slots } from './sharding/slots.js';
+import { SUBSCRIBERS_COMMAND, SubscriberTable } from './subscriber-table.js';
 
 /** Receives the results of this node's own writes, in sequence order. */
 export interface ResultSink {
@@ -156,9 +159,12 @@ export class Machine {
   readonly #poppedKeyEvents = new PoppedKeyEvents(this.keyspace, () => this.time);
   readonly keptPops = new KeptPops(this.#poppedKeyEvents);
   readonly ownPops = new OwnPops(this.#poppedKeyEvents);
+  readonly subscribers = new SubscriberTable();
   readonly localOrigin: OriginIdentity;
   /** Client writes applied by this process since its start. */
   writes = 0;
+  /** Identifies the write that is being applied, within this process. */
+  writeNumber = 0;
   /** The work done by long writes, in the units of keyspace/work.ts. */
   work = 0;
   /** The hard limit of the last entry that let the data grow; 0 if this process applied none. */
@@ -260,6 +266,7 @@ export class Machine {
       this.slots.rebalance,
       this.feeds,
       this.keptPops,
+      this.subscribers,
     ];
   }
 
@@ -270,14 +277,18 @@ export class Machine {
 
   #connectContexts(): void {
     this.#readContext.memory.isLocal = true;
+    this.#writeContext.subscribers = this.subscribers;
     this.#writeContext.publish = (channel, message, toShard) => {
-      if (!this.keyspace.savepoint.isOpen) return this.#publish(channel, message, toShard);
-      this.#atomicWrites.deferMessage(
-        () => this.#publish(channel, message, toShard),
-        channel.length + message.length,
-        this.#writeContext.inScript,
-      );
-      return 0;
+      const { inScript } = this.#writeContext;
+      let receivers = 0;
+      if (this.keyspace.savepoint.isOpen) {
+        const send = (): number => this.#publish(channel, message, toShard);
+        this.#atomicWrites.deferMessage(send, channel.length + message.length, inScript);
+      } else {
+        receivers = this.#publish(channel, message, toShard);
+      }
+      // Below SCRIPT_SUBSCRIBERS_LEVEL, the table is empty.
+      return inScript ? this.subscribers.receiversOf(channel, toShard) : receivers;
     };
     for (const context of [this.#writeContext, this.#readContext]) {
       context.feeds = this.feeds;
@@ -315,6 +326,11 @@ export class Machine {
    */
   observeReads(observer: ReadObserver | null): void {
     this.#readObserver = observer;
+  }
+
+  /** Sets the subscriptions that read-only scripts see. */
+  setLiveSubscribers(view: SubscriberView): void {
+    this.#readContext.subscribers = view;
   }
 
   /** Sets the listener for the effects of writes. Null removes it. */
@@ -597,6 +613,7 @@ export class Machine {
       const isGone = user?.deleted === true;
       context.outOfMemory = context.memory.beginWrite() || this.#entryIsOutOfMemory;
       budget?.begin();
+      this.writeNumber++;
       this.isApplying = true;
       const reply = this.#applyWrite(run, fresh && !isGone);
       this.isApplying = false;
@@ -680,17 +697,7 @@ export class Machine {
     if (this.#user === null && this.audit.takes(args, db)) return this.audit.add(args, this.time);
     if (context.db.index !== db) context.db = this.keyspace.database(db);
     const command = this.#commands.find(args);
-    if (command === null) {
-      if (args[0] === EVICT) return this.#withFeedEvents(evict(context, args));
-      if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
-      if (args[0] === FORWARDED_COMMAND && this.#user === null && this.level >= FORWARDING_LEVEL) {
-        return this.#forwardedChanges.apply(args.slice(1), this.time);
-      }
-      if (args[0] === POPS_COMMAND && this.#user === null && this.level >= RELIABLE_POPS_LEVEL) {
-        return this.#popSettlement.apply(args, this.#sender, this.#senderSeq, context.db);
-      }
-      return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
-    }
+    if (command === null) return this.#applyInternalCommand(args);
     if (this.appliesForeign && command.waits !== null) {
       for (const listener of this.#listeners.remotePop) listener();
     }
@@ -723,6 +730,27 @@ export class Machine {
   #runWrite(command: Command, args: readonly string[], inExec: boolean): Reply {
     if (this.slots.map !== null) return this.#runInShard(command, args, inExec);
     return this.#execute(command, this.#writeContext, args);
+  }
+
+  /** Runs a command that is absent from the command table. */
+  #applyInternalCommand(args: readonly string[]): Reply {
+    const context = this.#writeContext;
+    if (args[0] === EVICT) return this.#withFeedEvents(evict(context, args));
+    if (args[0] === SLOTS_COMMAND && this.#user === null) return this.#changeSlots(args);
+    if (args[0] === FORWARDED_COMMAND && this.#user === null && this.level >= FORWARDING_LEVEL) {
+      return this.#forwardedChanges.apply(args.slice(1), this.time);
+    }
+    if (args[0] === POPS_COMMAND && this.#user === null && this.level >= RELIABLE_POPS_LEVEL) {
+      return this.#popSettlement.apply(args, this.#sender, this.#senderSeq, context.db);
+    }
+    if (
+      args[0] === SUBSCRIBERS_COMMAND &&
+      this.#user === null &&
+      this.level >= SCRIPT_SUBSCRIBERS_LEVEL
+    ) {
+      return this.subscribers.apply(args);
+    }
+    return new ErrorReply(`ERR unknown command '${args[0]!.slice(0, 128)}'`);
   }
 
   #runPop(command: Command, args: readonly string[], inExec: boolean): Reply {

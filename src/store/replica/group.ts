@@ -243,6 +243,10 @@ export interface RemoteSubscribers {
   /** Set by the server. Supplies the local counts for newly connected members. */
   own: OwnSubscribers;
   ownWaitedKeys: () => Iterable<string>;
+  /** Set by the server. Called after another member's count for a name has changed. */
+  onChange: (kind: CountedSubscription, name: string) => void;
+  /** True if a client of another member waits for a pop. */
+  readonly hasWaitedKeys: boolean;
   /** Reports a new local subscriber count for `name`. */
   changed(kind: CountKind, name: string, count: number): void;
   countOf(kind: CountKind, name: string): number;

@@ -42,6 +42,8 @@ class MemberCounts {
 export class SubscriberCounts implements RemoteSubscribers {
   own: OwnSubscribers = () => [];
   ownWaitedKeys: () => Iterable<string> = () => [];
+  onChange: RemoteSubscribers['onChange'] = () => {};
+  hasWaitedKeys = false;
   readonly #parts: SubscriberCountsParts;
   readonly #countsByMember = new Map<string, MemberCounts>();
   #unsentChanges: SubscriberCount[] = [];
@@ -89,10 +91,19 @@ export class SubscriberCounts implements RemoteSubscribers {
   }
 
   onPeer(from: string, { fresh, counts }: SubscriberUpdate): void {
+    if (fresh) this.onLinkDown(from);
     let member = this.#countsByMember.get(from);
-    if (member === undefined || fresh)
-      this.#countsByMember.set(from, (member = new MemberCounts()));
-    for (const count of counts) member.note(count);
+    if (member === undefined) this.#countsByMember.set(from, (member = new MemberCounts()));
+    for (const count of counts) {
+      member.note(count);
+      if (count.kind !== 'waitedKeys') this.onChange(count.kind, count.name);
+    }
+    this.#updateWaitedKeys();
+  }
+
+  #updateWaitedKeys(): void {
+    const members = [...this.#countsByMember.values()];
+    this.hasWaitedKeys = members.some(({ waitedKeys }) => waitedKeys.size > 0);
   }
 
   /** True while a new link has not received all counts. */
@@ -108,7 +119,13 @@ export class SubscriberCounts implements RemoteSubscribers {
 
   /** Subscribers on an unreachable member are not counted. */
   onLinkDown(from: string): void {
+    const member = this.#countsByMember.get(from);
+    if (member === undefined) return;
     this.#countsByMember.delete(from);
+    this.#updateWaitedKeys();
+    for (const kind of SUBSCRIPTION_KINDS) {
+      for (const [name] of member[kind].entries()) this.onChange(kind, name);
+    }
   }
 
   /** Sends pending updates. Call once per turn. */

@@ -120,6 +120,9 @@ export interface Server {
    */
   onWait: ((client: Client, command: Command, args: readonly string[]) => void) | null;
   pushes: PushListener | null;
+  awaited: AwaitedKeys | null;
+  /** If set, call it before a script, or a transaction with one, is given to the group. */
+  beforeScript: (() => void) | null;
   /** `run` is called for each connection that ends, after it has left `clients`. */
   onClientClosed(run: (client: Client) => void): void;
   /**
@@ -132,6 +135,17 @@ export interface Server {
   flushOutputs(): void;
   /** Starts a graceful shutdown (SHUTDOWN, SIGTERM). */
   shutdown(options: { save: boolean }): void;
+}
+
+/** The keys whose elements belong to blocked clients (blocking/awaited-elements.ts). */
+export interface AwaitedKeys {
+  /** True if no client of any member is blocked in a pop. */
+  readonly isEmpty: boolean;
+  mayBeAwaited(db: number, key: string): boolean;
+  /** Resolves once no blocked client can get an element of these keys, or after a second. */
+  served(db: number, keys: readonly string[]): Promise<void>;
+  /** Answers another member's question about this node's waiters. */
+  report(question: string): string;
 }
 
 export type PushEnd = (isApplied: boolean) => void;

@@ -19,6 +19,7 @@ import type { Machine } from '../../../src/store/machine/machine.js';
 import { KeptPops } from '../../../src/store/machine/pops/kept-pops.js';
 import { PoppedKeyEvents } from '../../../src/store/machine/pops/popped-keys.js';
 import { POPS_COMMAND, PopSettlement } from '../../../src/store/machine/pops/settlement.js';
+import { SUBSCRIBERS_COMMAND } from '../../../src/store/machine/subscriber-table.js';
 import { encodeReply } from '../../../src/store/resp/encoder.js';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../../src/store/resp/reply.js';
 import { nextCommand } from '../../../src/store/resp/request.js';
@@ -141,6 +142,8 @@ export class Replay {
   #applyWrite(run: OriginRun, seq: number): void {
     const commands = this.#commands();
     const ran = this.#admit(run, seq);
+    // No script of the simulator uses the number of subscribers.
+    if (commands[0]![0] === SUBSCRIBERS_COMMAND) return;
     if (commands[0]![0] === POPS_COMMAND) {
       if (ran) this.#settlement.apply(commands[0]!, run, seq, this.#context.db);
       return;

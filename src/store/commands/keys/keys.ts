@@ -145,11 +145,13 @@ const row = rowsOf('generic');
 export const keyCommands: readonly Command[] = [
   row('del', -2, ['write'], del, {
     keys: [keysFrom(1, 'RM delete')],
+    deletesKeys: true,
     tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
     docs: ['1.0.0', 'O(N) for N keys', 'Deletes keys and returns how many existed.'],
   }),
   row('unlink', -2, ['write', 'fast'], del, {
     keys: [keysFrom(1, 'RM delete')],
+    deletesKeys: true,
     tips: ['request_policy:multi_shard', 'response_policy:agg_sum'],
     docs: ['4.0.0', 'O(N) for N keys', 'Does the same as DEL.'],
   }),

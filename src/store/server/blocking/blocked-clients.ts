@@ -19,6 +19,7 @@ import type { Client } from '../client.js';
 import type { GatedCommand } from '../instruments/gates.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
+import { AwaitedElements } from './awaited-elements.js';
 import { FairnessDelay } from './fairness.js';
 import { HeldPushers } from './held-pushers.js';
 import { PendingPushes } from './pending-pushes.js';
@@ -58,12 +59,13 @@ export class BlockedClients {
     this.#longWork = LongWork.of(server);
     const { machine, services } = server.group;
     this.#waited = new WaitedKeys(services.subscribers);
-    this.#queues = new WaitQueues(machine.keyspace, this.#waited, () => this.#changeCause);
+    this.#queues = new WaitQueues(machine, this.#waited, () => this.#changeCause);
     this.#pushers = new HeldPushers(returns);
     const serve = (): void => this.serveEarly();
     this.#pushes = new PendingPushes(machine, this.#queues, this.#waited, this.#pushers, serve);
     server.pushes = this.#pushes;
     server.waits = this.#queues;
+    server.awaited = new AwaitedElements(server, this.#queues, this.#waited);
     server.onWait = (client, command, args) => this.#blockClient(client, command, args);
     server.group.machine.on('remotePop', () => this.#fairness.noteContention());
     // Defer this until the current entry has been applied.
@@ -317,10 +319,26 @@ export class BlockedClients {
     return null;
   }
 
+  /**
+   * The first attempt runs the whole command. Redis repeats it right after the write that has
+   * filled a key, so a later attempt names the keys that had data by then.
+   */
+  #attemptArguments(waiter: KeyWaiter, filled: WaitQueue): readonly string[] {
+    if (!waiter.hasWaited) return waiter.args;
+    const ready: string[] = [];
+    for (const { queue } of waiter.places) {
+      const hadData =
+        queue === filled ||
+        (queue.createdBy <= filled.changedBy && this.#availableElements(queue, waiter) !== 0);
+      if (hadData) ready.push(queue.key);
+    }
+    return waiter.wait.retry(ready);
+  }
+
   #read(waiter: KeyWaiter, queue: WaitQueue): void {
     const { client, command, db } = waiter;
     const { group } = this.#server;
-    const args = attemptArguments(waiter, queue);
+    const args = this.#attemptArguments(waiter, queue);
     const reply = group.machine.read(command, args, db, group.now(), 0, client.user.permissions);
     if (isNilReply(reply)) this.#keepWaiting(waiter);
     else this.#answer(waiter, reply);
@@ -330,7 +348,8 @@ export class BlockedClients {
     waiter.startPop(pop);
     pop.queue.attempts++;
     pop.hold?.popStarted();
-    const args = attemptArguments(waiter, pop.queue);
+    // An early pop directly follows its push in the log, so it can look at all keys.
+    const args = pop.isUndoable ? waiter.args : this.#attemptArguments(waiter, pop.queue);
     const onEnd = (reply: Reply, applied: boolean): void =>
       this.#popEnded(waiter, pop, reply, applied);
     this.#server.group.write(new PopWrite(this.#server, waiter, args, onEnd));
@@ -402,11 +421,6 @@ export class BlockedClients {
     this.#longWork.do(this.#queues.remove(waiter), () => {});
     this.#waiters.delete(waiter.client);
   }
-}
-
-/** The first attempt runs the whole command, and later ones only the key that has changed. */
-function attemptArguments(waiter: KeyWaiter, { key }: WaitQueue): readonly string[] {
-  return waiter.hasWaited ? waiter.wait.retry(key) : waiter.args;
 }
 
 /** Returns the read hold for the client that changed the key, or null if none is needed. */

@@ -31,6 +31,9 @@ export class KeyQueue<Waiter> {
   size = 0;
   /** Attempts under way that are made because of this key. */
   attempts = 0;
+  /** The writes that last created and changed the key, by Machine.writeNumber; 0 if none has. */
+  createdBy = 0;
+  changedBy = 0;
   /** Fairness delay: `later` while other nodes go first, and `now` once the delay has ended. */
   turn: 'open' | 'later' | 'now' = 'open';
   /** The client or pop attempt that last changed the key, if known. */

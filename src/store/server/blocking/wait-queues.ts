@@ -1,13 +1,15 @@
 // FIFO queues of this node's blocked clients by key, and the set of keys that have changed. It
 // listens to the keyspace only while a client is blocked.
 
-import type { KeyspaceListener } from '../../keyspace/events.js';
+import type { EventName, KeyspaceListener } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { Machine } from '../../machine/machine.js';
 import { KeyQueue } from './key-queue.js';
 import type { WaitedKeys } from './waited-keys.js';
 import type { KeyWaiter, WaitQueue } from './waiter.js';
 
 export class WaitQueues implements KeyspaceListener {
+  readonly #machine: Machine;
   readonly #keyspace: Keyspace;
   readonly #waited: WaitedKeys;
   /** Returns the cause of the change that is being applied. */
@@ -23,7 +25,9 @@ export class WaitQueues implements KeyspaceListener {
   /** The queues still to be rechecked after a database was flushed or swapped. */
   readonly #databaseScans = new Map<number, Iterator<WaitQueue>>();
 
-  constructor(keyspace: Keyspace, waited: WaitedKeys, cause: () => WaitQueue['cause']) {
+  constructor(machine: Machine, waited: WaitedKeys, cause: () => WaitQueue['cause']) {
+    const { keyspace } = machine;
+    this.#machine = machine;
     this.#waited = waited;
     this.#keyspace = keyspace;
     this.#currentCause = cause;
@@ -123,8 +127,10 @@ export class WaitQueues implements KeyspaceListener {
     this.#changed.add(queue);
   }
 
-  keyChanged(db: number, key: string): void {
+  keyChanged(db: number, key: string, event: EventName): void {
     for (let queue = this.firstOf(db, key); queue !== null; queue = queue.sibling) {
+      queue.changedBy = this.#machine.writeNumber;
+      if (event === 'new') queue.createdBy = queue.changedBy;
       queue.cause = this.#currentCause();
       this.#changed.add(queue);
     }

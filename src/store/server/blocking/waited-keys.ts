@@ -1,5 +1,6 @@
 // Tells the other members on which keys this node's clients wait for a pop, and knows theirs. Keys
-// are hashed, which bounds the memory. A collision only costs an early pop (pending-pushes.ts).
+// are hashed, which bounds the memory. A collision only costs an early pop (pending-pushes.ts), or
+// a check before a deletion (awaited-elements.ts).
 
 import type { RemoteSubscribers } from '../../replica/group.js';
 
@@ -25,6 +26,15 @@ export class WaitedKeys {
 
   get isEmpty(): boolean {
     return this.#queueCounts.size === 0;
+  }
+
+  get hasRemote(): boolean {
+    return this.#peers.hasWaitedKeys;
+  }
+
+  /** True if clients of another member may be waiting for the key. */
+  isRemote(db: number, key: string): boolean {
+    return this.hasRemote && this.#peers.countOf('waitedKeys', nameOf(hashOf(db, key))) > 0;
   }
 
   /** True if clients have lately waited for the key on this node, and on no other. */

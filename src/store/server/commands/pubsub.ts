@@ -1,9 +1,11 @@
 // The subscription commands and PUBSUB. PUBLISH is a data command (commands/pubsub.ts).
 
+import { SCRIPT_SUBSCRIBERS_LEVEL } from '../../../base/feature-levels.js';
 import { globMatches } from '../../../base/glob.js';
 import { keySlot } from '../../../base/key-slot.js';
 import { shardChannels } from '../../commands/key-specifications.js';
-import type { CommandFlag } from '../../commands/spec.js';
+import type { CommandFacts, CommandFlag, SubscriberView } from '../../commands/spec.js';
+import { countLookups } from '../../keyspace/work.js';
 import { type Reply, SeveralReplies } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type Serve, type ServerCommand, type ServerResult } from '../command.js';
@@ -11,7 +13,7 @@ import { LongWork } from '../long-work.js';
 import { reportsSubscribersTo } from '../pubsub/counting-member.js';
 import { PubSub, type SubscriptionKind } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
-import { refusal, rowsOf } from './row.js';
+import { inScripts, refusal, rowsOf } from './row.js';
 
 /** A command with many channels sends its replies in batches of this size. */
 const REPLY_BATCH_SIZE = 1000;
@@ -88,9 +90,17 @@ function unsubscribe(kind: SubscriptionKind): Serve {
   };
 }
 
+/** A PUBSUB subcommand, on the live counts or on those of a script. */
+type SubscriberQuery = (view: SubscriberView, args: readonly string[]) => Reply;
+
+const NO_SUBSCRIBERS: SubscriberView = {
+  countOf: () => 0,
+  namesOf: () => new Set(),
+};
+
 /** Names with subscribers that match the pattern in args[2]. */
-function listNames(kind: SubscriptionKind): Serve {
-  return (_client, args, server) => {
+function listNames(kind: SubscriptionKind): SubscriberQuery {
+  return (view, args) => {
     const [, , pattern, extra] = args;
     if (extra !== undefined) {
       const parent = args[0]!.toUpperCase();
@@ -99,26 +109,42 @@ function listNames(kind: SubscriptionKind): Serve {
         `unknown subcommand or wrong number of arguments for '${name}'. Try ${parent} HELP.`,
       );
     }
-    const names = [...PubSub.of(server).namesOf(kind)];
+    const names = [...view.namesOf(kind)];
+    countLookups(names.length);
     return pattern === undefined ? names : names.filter((name) => globMatches(pattern, name));
   };
 }
 
-function countSubscribers(kind: SubscriptionKind): Serve {
-  return (client, args, server) => {
-    const pubsub = PubSub.of(server);
-    const reports = reportsSubscribersTo(client, server);
-    return args.slice(2).flatMap((name) => [name, reports ? pubsub.countOf(kind, name) : 0]);
-  };
+function countSubscribers(kind: SubscriptionKind): SubscriberQuery {
+  return (view, args) => args.slice(2).flatMap((name) => [name, view.countOf(kind, name)]);
 }
 
-function countPatterns(client: Client, _args: readonly string[], server: Server): Reply {
-  return reportsSubscribersTo(client, server) ? PubSub.of(server).namesOf('patterns').size : 0;
+function countPatterns(view: SubscriberView): Reply {
+  const { size } = view.namesOf('patterns');
+  countLookups(size);
+  return size;
+}
+
+/** `isSummed`: a Cluster client adds up the replies of all members. */
+function queryRow(
+  name: string,
+  arity: number,
+  query: SubscriberQuery,
+  { isSummed, docs }: { readonly isSummed: boolean; readonly docs: CommandFacts['docs'] },
+): ServerCommand {
+  const serve: Serve = (client, args, server) => {
+    const isSilent = isSummed && !reportsSubscribersTo(client, server);
+    return query(isSilent ? NO_SUBSCRIBERS : PubSub.of(server), args);
+  };
+  const run = inScripts(
+    ({ subscribers }, args) => query(subscribers, args),
+    SCRIPT_SUBSCRIBERS_LEVEL,
+  );
+  return row(name, arity, QUERY_FLAGS, serve, { run, docs });
 }
 
 const row = rowsOf('pubsub');
 const FLAGS: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
-const NOT_IN_SCRIPTS = 'Scripts cannot call it, because subscribers are not replicated.';
 const QUERY_FLAGS: readonly CommandFlag[] = ['pubsub', 'loading', 'stale'];
 const WHILE_SUBSCRIBED = { whileSubscribed: true } as const;
 const SHARD_CHANNEL_OPTIONS = { ...WHILE_SUBSCRIBED, keys: [shardChannels(1, -1)] };
@@ -151,24 +177,24 @@ export const pubsubCommands: readonly ServerCommand[] = [
     ...SHARD_CHANNEL_OPTIONS,
     docs: ['7.0.0', 'O(N), N channels', 'Ends subscriptions to some or all shard channels.'],
   }),
-  row('pubsub|channels', -2, QUERY_FLAGS, listNames('channels'), {
-    differs: NOT_IN_SCRIPTS,
+  queryRow('pubsub|channels', -2, listNames('channels'), {
+    isSummed: false,
     docs: ['2.8.0', 'O(N), N channels', 'Lists the channels with subscribers at any member.'],
   }),
-  row('pubsub|numpat', 2, QUERY_FLAGS, countPatterns, {
-    differs: NOT_IN_SCRIPTS,
+  queryRow('pubsub|numpat', 2, countPatterns, {
+    isSummed: true,
     docs: ['2.8.0', 'O(N), N patterns', 'Counts the patterns with subscribers at any member.'],
   }),
-  row('pubsub|numsub', -2, QUERY_FLAGS, countSubscribers('channels'), {
-    differs: NOT_IN_SCRIPTS,
+  queryRow('pubsub|numsub', -2, countSubscribers('channels'), {
+    isSummed: true,
     docs: ['2.8.0', 'O(N), N channels', 'Counts the subscribers of channels at all members.'],
   }),
-  row('pubsub|shardchannels', -2, QUERY_FLAGS, listNames('shardChannels'), {
-    differs: NOT_IN_SCRIPTS,
+  queryRow('pubsub|shardchannels', -2, listNames('shardChannels'), {
+    isSummed: false,
     docs: ['7.0.0', 'O(N), N channels', 'Lists the shard channels with subscribers.'],
   }),
-  row('pubsub|shardnumsub', -2, QUERY_FLAGS, countSubscribers('shardChannels'), {
-    differs: NOT_IN_SCRIPTS,
+  queryRow('pubsub|shardnumsub', -2, countSubscribers('shardChannels'), {
+    isSummed: true,
     docs: ['7.0.0', 'O(N), N channels', 'Counts the subscribers of shard channels.'],
   }),
 ];

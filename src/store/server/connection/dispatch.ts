@@ -17,6 +17,7 @@ import { DEFERRED, NO_REPLY } from '../command.js';
 import type { GateName } from '../instruments/gates.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';
 import type { CommandEntry, CommandRoute } from './command-table.js';
+import { postponesDeletion } from './deletion-hold.js';
 import { CLIENT_LEFT } from './departure.js';
 import { refusalForDiskSpace } from './disk-shortage.js';
 import { abortExec, dispatchDiscard, dispatchExec, dispatchMulti, dispatchWatch } from './exec.js';
@@ -124,6 +125,8 @@ function routeCommand(
   }
   const isLong = session.meanMicros > SLOW_CLIENT_MICROS;
   if ((isLong || server.slices.over) && !admitToSlice(server, session, entry)) return;
+  const { deletesKeys } = (route === 'exec' && session.multi.transaction) || entry.row;
+  if (deletesKeys && postponesDeletion(session, entry)) return;
   session.lastCommand = entry.name;
   session.commandsProcessed++;
   if (entry.isRouted) session.hasSentRoutedCommand = true;
@@ -409,6 +412,7 @@ function dispatchWrite(
   const { chunk, start, end } = withClusterTimes(server, entry, request) ?? request;
   const proposal = new Proposal(session, entry, chunk, start, end, db, db, 0, null);
   if (entry.mayOnlyRead && tryAsRead(proposal, request)) return;
+  if (entry.runsScript) server.beforeScript?.();
   server.group.write(proposal);
   reportPushes(proposal, request);
 }

@@ -145,6 +145,7 @@ function execThroughLog(
   session.multi.transaction = null;
   const Write = watchIndex === 0 ? Proposal : WatchedProposal;
   const write = new Write(session, entry, chunk, start, end, db, endDb, watchIndex, transaction);
+  if (transaction.runsScript) server.beforeScript?.();
   server.group.write(write);
   reportPushes(write, request);
   // Later commands must not overtake a retry, or change the watch.

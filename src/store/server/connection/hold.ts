@@ -13,7 +13,9 @@ export const HOLD = {
   SLICE: 16,
   /** The connection has ended. */
   CLOSED: 32,
-  /** A reply may not be sent yet (blocking/pop-returns.ts). */
+  /** A reply may not be sent yet (unsent-pops.ts, blocking/held-pushers.ts). */
   WITHHELD: 64,
+  /** The next command deletes elements that blocked clients get first (deletion-hold.ts). */
+  WAITERS: 128,
 } as const;
 export type Hold = (typeof HOLD)[keyof typeof HOLD];

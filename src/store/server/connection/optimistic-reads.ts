@@ -102,6 +102,7 @@ class OptimisticRead implements PendingRead {
       return;
     }
     const refusal = this.#refusal();
+    if (refusal === null && this.#forecast !== null) session.server.beforeScript?.();
     if (refusal === null) group.write(proposal);
     else proposal.onFailed(refusal);
     session.backpressure.release(HOLD.ORDER);

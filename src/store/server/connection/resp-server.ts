@@ -9,6 +9,7 @@ import { encodeReply } from '../../resp/encoder.js';
 import { DEFAULT_LIMITS, LONGEST_BULK, type RequestLimits } from '../../resp/limits.js';
 import { ErrorReply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
+import { WAITERS_REPORT } from '../blocking/awaited-elements.js';
 import type { Client, Login, SubscriptionCounts } from '../client.js';
 import { CLIENTS_REPORT, clientsReport } from '../commands/client-list.js';
 import { LastHour } from '../info/last-hour.js';
@@ -106,6 +107,8 @@ export class RespServer implements SessionServer {
   onAction: Server['onAction'] = null;
   onWait: Server['onWait'] = null;
   pushes: Server['pushes'] = null;
+  awaited: Server['awaited'] = null;
+  beforeScript: Server['beforeScript'] = null;
   readonly shutdown: (options: { save: boolean }) => void;
   readonly warn: (message: string) => void;
 
@@ -174,6 +177,7 @@ export class RespServer implements SessionServer {
       if (what === INFO_REPORT) return infoReport(this);
       if (what.startsWith(CLIENTS_REPORT)) return clientsReport(this, what);
       if (what.startsWith(ACTIVITY_REPORT)) return activityReport(this, what);
+      if (what.startsWith(WAITERS_REPORT)) return this.awaited?.report(what) ?? '';
       if (what === LEAVERS_REPORT) return leaversReport(this);
       if (what.startsWith(MASTER_NAMES_REPORT)) return this.masterNames.report(what);
       return JSON.stringify(what === 'hour' ? this.#lastHour.report() : memberReport(this));

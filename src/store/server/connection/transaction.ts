@@ -35,6 +35,9 @@ export class Transaction {
   writes = false;
   /** True if any command needs disk space. */
   needsRoom = false;
+  /** True if any command is DEL or UNLINK. */
+  deletesKeys = false;
+  runsScript = false;
   /** One of the data commands is audited. */
   audited = false;
   readonly #commands: QueuedCommand[] = [];
@@ -96,6 +99,8 @@ export class Transaction {
     if (entry.denyOom) this.denyOom = true;
     if (entry.writes) this.writes = true;
     if (entry.needsRoom) this.needsRoom = true;
+    if (entry.row.deletesKeys) this.deletesKeys = true;
+    if (entry.runsScript) this.runsScript = true;
     const follows = chunk === this.#multiChunk && start === this.#contiguousEnd;
     this.#contiguousEnd = follows && logged ? end : -1;
     this.#commands.push({ entry, chunk, start, logged });

@@ -3,6 +3,7 @@
 // that may have missed messages disconnects its subscribers.
 
 import { GlobIndex } from '../../../base/glob-index.js';
+import type { SubscriberView } from '../../commands/spec.js';
 import type { RemoteSubscribers } from '../../replica/group.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import { SharedPush } from '../../resp/shared-push.js';
@@ -10,6 +11,7 @@ import type { Client, SubscriptionCounts } from '../client.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { followMigrations } from './migrated-channels.js';
+import { SubscriberSync } from './subscriber-sync.js';
 import { Subscriptions } from './subscriptions.js';
 
 export type SubscriptionKind = keyof SubscriptionCounts;
@@ -22,13 +24,14 @@ const REPLY_TYPES = {
 
 const byServer = new WeakMap<Server, PubSub>();
 
-export class PubSub implements SubscriptionCounts {
+export class PubSub implements SubscriptionCounts, SubscriberView {
   readonly #byKind = {
     channels: new Subscriptions(new Map<string, Set<Client>>()),
     patterns: new Subscriptions(new GlobIndex<Set<Client>>()),
     shardChannels: new Subscriptions(new Map<string, Set<Client>>()),
   } as const;
   readonly #remote: RemoteSubscribers;
+  readonly #sync: SubscriberSync;
 
   static of(server: Server): PubSub {
     return byServer.get(server)!;
@@ -40,6 +43,9 @@ export class PubSub implements SubscriptionCounts {
     const { subscribers } = services;
     this.#remote = subscribers;
     subscribers.own = (kind) => this.#byKind[kind].byName.entries();
+    this.#sync = new SubscriberSync(server, this);
+    subscribers.onChange = (kind, name) => this.#sync.noteChange(kind, name);
+    machine.setLiveSubscribers(this);
     server.subscriptions = this;
     server.onClientClosed((client) => {
       if (client.subscribed) LongWork.of(server).do(this.leave(client), () => {});
@@ -114,6 +120,7 @@ export class PubSub implements SubscriptionCounts {
     const subscriptions = this.#byKind[kind];
     client.subscriptions[kind] = subscriptions.countOf(client);
     this.#remote.changed(kind, name, subscriptions.byName.get(name)?.size ?? 0);
+    this.#sync.noteChange(kind, name);
   }
 
   #closeAll(server: Server): void {

@@ -13,6 +13,7 @@ import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { RawString } from '../../../../src/store/keyspace/raw-string.js';
 import type { Value } from '../../../../src/store/keyspace/value.js';
 import { work } from '../../../../src/store/keyspace/work.js';
+import { SubscriberTable } from '../../../../src/store/machine/subscriber-table.js';
 import { ErrorReply, type Reply } from '../../../../src/store/resp/reply.js';
 import { command, key, someOf, text } from '../../../compat/generators.js';
 import { spanOf } from '../../../harness/span.js';
@@ -102,6 +103,7 @@ class Member {
           memory: new MemoryBudget(this.keyspace),
           level: 1,
           publish: () => 0,
+          subscribers: new SubscriberTable(),
           stop: () => {},
           scripting: null,
           settings: null,

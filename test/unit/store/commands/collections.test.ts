@@ -12,6 +12,7 @@ import { Keyspace } from '../../../../src/store/keyspace/keyspace.js';
 import { RowBlock } from '../../../../src/store/keyspace/row-block.js';
 import { SetValue } from '../../../../src/store/keyspace/set.js';
 import { work } from '../../../../src/store/keyspace/work.js';
+import { SubscriberTable } from '../../../../src/store/machine/subscriber-table.js';
 import { ErrorReply, type Reply, SetReply } from '../../../../src/store/resp/reply.js';
 import { plain } from '../../../harness/plain-reply.js';
 import { spanOf } from '../../../harness/span.js';
@@ -40,6 +41,7 @@ function makeContext(seed = 1): CommandContext {
     memory: new MemoryBudget(keyspace),
     level: 1,
     publish: () => 0,
+    subscribers: new SubscriberTable(),
     stop: () => {},
     scripting: null,
     settings: null,

@@ -233,6 +233,8 @@ export class FakeServer implements Server {
   onCommand = null;
   onAction = null;
   onWait = null;
+  awaited: Server['awaited'] = null;
+  beforeScript: Server['beforeScript'] = null;
   pushes = null;
   readonly shutdowns: { save: boolean }[] = [];
 

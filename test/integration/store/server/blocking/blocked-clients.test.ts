@@ -111,12 +111,13 @@ test('the pushing client can read while blocked pops wait for a leader', async (
   await pusher.expect(':1\r\n');
 });
 
-test('WRONGTYPE fails a new command, but not one that is already blocked', async () => {
+test('WRONGTYPE fails a new command, and a blocked one only when it wakes', async () => {
   const waiter = await blockedClient('BLPOP a b 0');
   const other = client();
   await other.lines('SET a 1', 'BLPOP x a 0').expect('+OK\r\n-WRONGTYPE ');
+  expect(waiter.received).toBe('');
   await other.lines('RPUSH b 1');
-  await waiter.expect(popReply('b', '1'));
+  await waiter.expect('-WRONGTYPE ');
 });
 
 test.each([

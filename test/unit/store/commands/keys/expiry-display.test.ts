@@ -6,6 +6,7 @@ import { MemoryBudget } from '../../../../../src/store/commands/memory-budget.js
 import { dataCommands } from '../../../../../src/store/commands/registry.js';
 import type { CommandContext } from '../../../../../src/store/commands/spec.js';
 import { Keyspace } from '../../../../../src/store/keyspace/keyspace.js';
+import { SubscriberTable } from '../../../../../src/store/machine/subscriber-table.js';
 
 const NOW = 1_700_000_000_000;
 
@@ -18,6 +19,7 @@ function context(keyspace: Keyspace, clock: number): CommandContext {
     clocksAhead: 0,
     level: 1,
     publish: () => 0,
+    subscribers: new SubscriberTable(),
     stop: () => {},
     scripting: null,
     settings: null,

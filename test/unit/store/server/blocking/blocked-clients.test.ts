@@ -278,7 +278,7 @@ test.each([
 
 test('a client whose pop finds nothing gets what its other key has gained meanwhile', () => {
   const worker = block('BLPOP a b 0');
-  for (const line of ['RPUSH a 1', 'RPUSH b 2', 'SET a text']) apply(line);
+  for (const line of ['RPUSH a 1', 'RPUSH b 2', 'DEL a']) apply(line);
   commit();
   expect(repliesOf(worker)).toBe('b,2');
 });
