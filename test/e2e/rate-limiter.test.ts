@@ -1,7 +1,7 @@
 // The RateLimiter on real stores: through failovers of Helios, on Redis, and on sharded stores.
 
 import { rmSync } from 'node:fs';
-import { Cluster as ClusterClient } from 'ioredis';
+import { Cluster as ClusterClient, Redis } from 'ioredis';
 import { afterEach, expect, it } from 'vitest';
 import { connectStore } from '../../src/client/connection/connect-store.js';
 import {
@@ -100,6 +100,31 @@ it.each([
   await expect
     .poll(() => counted(reader), { timeout: 20_000 })
     .toEqual([allowed, allowed, allowed]);
+});
+
+it('lets the store decide every call while the leader freezes, by default', async () => {
+  const cluster = await Cluster.start(3);
+  cleanUps.push(() => cluster.stop());
+  await cluster.ready();
+  const leader = await cluster.leader();
+  const ports = [leader, ...cluster.others(leader)].map(({ port }) => port);
+  const redis = new Redis({
+    name: 'mymaster',
+    sentinels: ports.map((port) => ({ host: '127.0.0.1', port })),
+    socketTimeout: 2_000,
+    connectTimeout: 1_000,
+    sentinelCommandTimeout: 500,
+  }).on('error', () => {});
+  cleanUps.push(() => redis.disconnect());
+  const stores = [new RedisJobStore(redis), await connect(ports)];
+  const limiters = stores.map((store) => new RateLimiter(store, 'api', { max: 5, perMs: 900_000 }));
+  for (const limiter of limiters) await limiter.take('ann');
+  leader.pause();
+  const calls = limiters.flatMap((limiter) => [1, 2, 3, 4].map(() => limiter.take('ann')));
+  const results = await Promise.all(calls);
+  leader.resume();
+  expect(results.filter(({ decidedBy }) => decidedBy === 'node')).toEqual([]);
+  expect(results.filter(({ allowed }) => allowed)).toHaveLength(3);
 });
 
 it('starts while the store is down, unless its login is refused', async () => {

@@ -3,10 +3,12 @@
 export const TIMES = {
   /** An outage that lasts longer is not a failover. The manual's slowest client needs 5.8 s. */
   failover: 8_000,
-  /** The socket timeout of the manual's clients, which outlasts an election. */
-  overdue: 2_000,
+  /** About one election. The calls then pause, which lets a client's socket timeout run. */
+  overdue: 1_000,
+  /** The socket timeout of the manual's clients, which a blocking command gets on top. */
+  blockingGrace: 2_000,
   /** A client may have lost a probe. Earlier repeats would keep its socket timeout from firing. */
-  probe: 3_000,
+  probe: 2_500,
   /** The first pause between repeats, about the time of a leadership transfer. */
   retryMin: 25,
   /** The longest pause between repeats, and so the longest delay after an outage. */

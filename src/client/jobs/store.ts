@@ -234,7 +234,7 @@ export function createWaiter(client: RedisClient, clock: Clock): Waiter {
   const timers = new Set<Timer>();
   const ask = async (ms: number, name: string, ...args: StoreValue[]): Promise<unknown> => {
     // Reconnect if no reply arrives, because the connection may have died silently.
-    const timer = clock.after(ms + TIMES.overdue, () => client.disconnect(true));
+    const timer = clock.after(ms + TIMES.blockingGrace, () => client.disconnect(true));
     timers.add(timer);
     try {
       return await client.call(name, ...args);
