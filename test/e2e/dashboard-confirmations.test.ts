@@ -154,17 +154,19 @@ function testStaleness(): void {
     await page.locator('.headlines').waitFor();
     // The page's own clock decides, so a slow machine cannot fail the test.
     await page.clock.pauseAt(Date.now() + 60_000);
-    await page.locator('.headlines').waitFor();
+    const current = page.locator('main:not(.stale):not(:has(.stale-note)) .headlines');
+    await current.waitFor();
     process.kill(store.pid, 'SIGSTOP');
     try {
-      await page.clock.runFor(5000);
+      // Small steps let the page handle a response that was already under way.
+      for (let ms = 0; ms < 5000; ms += 100) await page.clock.runFor(100);
       await page.locator('.stale-note ~ .headlines').waitFor();
       await page.locator('main.stale #summary:not(.good)').waitFor();
     } finally {
       process.kill(store.pid, 'SIGCONT');
     }
     await page.clock.resume();
-    await page.locator('main:not(.stale):not(:has(.stale-note)) .headlines').waitFor();
+    await current.waitFor();
   });
 
   it('gets the diagnosis from another node', async () => {
