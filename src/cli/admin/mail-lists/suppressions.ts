@@ -263,10 +263,8 @@ async function exportEntries(session: CliSession, [find]: readonly string[], giv
   const pages = (await openList(session, given)).scan(filterOf(find, given));
   if (!session.isJson) session.terminal.out(CSV_HEADER);
   for await (const page of pages) {
-    const lines = page.map(
-      (entry) => `${session.isJson ? JSON.stringify(entry) : csvLine(entry)}\n`,
-    );
-    session.terminal.write(Buffer.from(lines.join('')));
+    for (const entry of page)
+      session.terminal.out(session.isJson ? JSON.stringify(entry) : csvLine(entry));
   }
   return undefined;
 }
