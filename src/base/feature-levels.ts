@@ -40,8 +40,6 @@ export function featureLevelOf(version: string): number | null {
 
 // Level 2.
 
-/** Users record their revoked logins. */
-export const REVOKED_LOGINS_LEVEL = 2;
 /** The history of changed keys that WATCH needs has a size limit in bytes. */
 export const WATCH_HISTORY_LIMIT_LEVEL = 2;
 
