@@ -66,9 +66,9 @@ export class LoneMachine {
   }
 
   /** Starts a snapshot, and writes its first `steps` items. The returned function completes it. */
-  beginSnapshot(omittedField = '', steps = 80): () => { file: Buffer; digest: string } {
+  beginSnapshot(omitted: string | readonly string[] = [], steps = 80): () => { file: Buffer; digest: string } {
     const aux = new Map(auxOf(this.snapshotMeta, this.machine.dumpState()));
-    aux.delete(omittedField);
+    for (const field of [omitted].flat()) aux.delete(field);
     const writer = new SnapshotWriter(this.machine.keyspace, aux);
     writer.step(steps);
     return () => {

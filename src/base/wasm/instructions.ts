@@ -5,6 +5,7 @@ import type { WasmReader } from './encoding.js';
 
 export const I32 = 0x7f;
 export const I64 = 0x7e;
+export const F64 = 0x7c;
 export const V128 = 0x7b;
 export const FUNCTION_TYPE = 0x60;
 export const MUTABLE = 1;
@@ -36,6 +37,7 @@ export const OP = {
   notEqual: 0x47,
   lessThan: 0x48,
   greaterThan: 0x4a,
+  lessThan64: 0x53,
   countOnes: 0x69,
   add: 0x6a,
   subtract: 0x6b,
@@ -45,10 +47,14 @@ export const OP = {
   shiftLeft: 0x74,
   shiftRight: 0x76,
   countOnes64: 0x7b,
+  subtract64: 0x7d,
   multiply64: 0x7e,
   xor64: 0x85,
   shiftRight64: 0x88,
   wrap64: 0xa7,
+  extend64: 0xac,
+  truncateDouble64: 0xb0,
+  toDouble64: 0xb9,
 } as const;
 
 export const VECTOR_OP = {

@@ -38,7 +38,7 @@ function saveChunk({ words, rows }: Chunk, { arena }: UndoLog): OldChunk<Chunk> 
   const end = start + words.length;
   const copy = arena.page.words;
   copy.set(words, start);
-  return { open: () => new Chunk(copy.slice(start, end), rows) };
+  return { open: () => new Chunk(new Uint32Array(copy.subarray(start, end)), rows) };
 }
 
 /** Scratch space for the id being searched. */

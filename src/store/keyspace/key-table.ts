@@ -58,6 +58,9 @@ const INLINE_ROWS_BYTES_MAX = 4096;
 /** A RawString is copied out of its record for every command. */
 const INLINE_RAW_BYTES_MAX = 2048;
 
+/** Up to this size a loop beats the native copy, which first allocates a view. */
+const LOOP_COPY_WORDS_MAX = 96;
+
 /** What a record holds: the bytes of the key and of the value, if the value has any. */
 export interface StoredKey {
   kind: RecordKind;
@@ -366,6 +369,16 @@ export class KeyTable implements RecordOwner {
     value.bytes = bytes;
     value.start = key.end;
     value.end = key.end + valueCapacityAt(words, wordOffset(position));
+  }
+
+  /** Copies the first `length` bytes of a used slot's key and value, rounded up to whole words. */
+  copyRecord(slot: number, length: number, target: Int32Array, at: number): void {
+    const position = this.#slots.get(2 * slot);
+    const { words } = this.#records.pageOf(position);
+    const first = keyWordOf(position);
+    const count = (length + 3) >>> 2;
+    if (count > LOOP_COPY_WORDS_MAX) target.set(words.subarray(first, first + count), at);
+    else for (let i = 0; i < count; i++) target[at + i] = words[first + i]!;
   }
 
   /** Estimated size of a key and its value. */

@@ -15,6 +15,7 @@ import { assert } from '../../base/assert.js';
 import { KIND, name, SECTION, u32, WasmReader } from '../../base/wasm/encoding.js';
 import {
   I32,
+  I64,
   MUTABLE,
   NO_RESULT,
   OP,
@@ -31,8 +32,12 @@ export const DEPTH_EXPORT = 'depth';
 export const DEPTH_MAX = 500;
 
 const HEADER_BYTES = 8;
-/** A new global: type, mutability, initial value 0. */
-const COUNTER_GLOBAL = [I32, MUTABLE, OP.const, 0, OP.end];
+/** The new globals: type, mutability, initial value 0. */
+const FUEL_GLOBAL = [I64, MUTABLE, OP.const64, 0, OP.end];
+const DEPTH_GLOBAL = [I32, MUTABLE, OP.const, 0, OP.end];
+/** Both take the fuel from the stack. The first leaves one unit less, the second opens a block. */
+const TAKE_ONE = [OP.const64, 1, OP.subtract64];
+const IF_EXHAUSTED = [OP.const64, 0, OP.lessThan64, OP.if, NO_RESULT];
 /** The number of parameters of luaV_execute. Its local variables are numbered after them. */
 const EXECUTE_PARAMETERS = 2;
 
@@ -65,7 +70,7 @@ export function meterFuel(binary: Uint8Array, hash: StringHash): Uint8Array {
       imported = new WasmReader(content).u32();
     } else if (id === SECTION.globals) {
       firstGlobal = new WasmReader(content).u32();
-      written = appendToVector(content, [COUNTER_GLOBAL, COUNTER_GLOBAL]);
+      written = appendToVector(content, [FUEL_GLOBAL, DEPTH_GLOBAL]);
     } else if (id === SECTION.exports) {
       assert(firstGlobal >= 0, 'the global section is before the export section');
       written = appendToVector(content, [
@@ -94,21 +99,25 @@ function appendToVector(content: Uint8Array, elements: readonly (readonly number
 
 /** `fuel` is the index of the fuel global. The depth global follows it. */
 function metersFor(fuel: number): Meters {
-  const depth = fuel + 1;
-  const step = (global: number, operation: number): number[] => {
-    const get = [OP.globalGet, ...u32(global)];
-    return [...get, OP.const, 1, operation, OP.globalSet, ...u32(global)];
-  };
-  const trapWhen = (global: number, comparison: number, limit: number): number[] => {
-    const compare = [OP.globalGet, ...u32(global), OP.const, ...u32(limit), comparison];
-    return [...compare, OP.if, NO_RESULT, OP.unreachable, OP.end];
-  };
+  const getFuel = [OP.globalGet, ...u32(fuel)];
+  const takeFuel = [...getFuel, ...TAKE_ONE, OP.globalSet, ...u32(fuel)];
+  const depth = u32(fuel + 1);
+  const getDepth = [OP.globalGet, ...depth];
+  const step = (operation: number): number[] => [
+    ...getDepth,
+    OP.const,
+    1,
+    operation,
+    OP.globalSet,
+    ...depth,
+  ];
+  const ifTooDeep = [...getDepth, OP.const, ...u32(DEPTH_MAX), OP.greaterThan, OP.if, NO_RESULT];
   return {
-    atLoop: [...step(fuel, OP.subtract), ...trapWhen(fuel, OP.lessThan, 0)],
+    atLoop: [...takeFuel, ...getFuel, ...IF_EXHAUSTED, OP.unreachable, OP.end],
     beforeCall: [],
     afterCall: [],
-    beforeSelfCall: [...step(depth, OP.add), ...trapWhen(depth, OP.greaterThan, DEPTH_MAX)],
-    afterSelfCall: step(depth, OP.subtract),
+    beforeSelfCall: [...step(OP.add), ...ifTooDeep, OP.unreachable, OP.end],
+    afterSelfCall: step(OP.subtract),
   };
 }
 
@@ -159,10 +168,10 @@ function writeInterpreterLoop(out: ByteWriter, body: Uint8Array, self: number, f
   const local = u32(EXECUTE_PARAMETERS + readLocals(reader));
   const load = [OP.globalGet, ...u32(fuel), OP.localSet, ...local];
   const store = [OP.localGet, ...local, OP.globalSet, ...u32(fuel)];
-  const step = [OP.localGet, ...local, OP.const, 1, OP.subtract, OP.localTee, ...local];
-  const trap = [OP.const, 0, OP.lessThan, OP.if, NO_RESULT, ...store, OP.unreachable, OP.end];
+  const step = [OP.localGet, ...local, ...TAKE_ONE, OP.localTee, ...local];
+  const trap = [...IF_EXHAUSTED, ...store, OP.unreachable, OP.end];
   const meters = { atLoop: [...step, ...trap], beforeCall: store, afterCall: load };
-  out.write(appendToVector(body.subarray(0, reader.at), [[1, I32]]));
+  out.write(appendToVector(body.subarray(0, reader.at), [[1, I64]]));
   // The function's own `end` closes this block, so every branch out of it reaches the store.
   out.write([...load, OP.block, NO_RESULT]);
   writeInstructions(out, reader, self, { ...metersFor(fuel), ...meters });

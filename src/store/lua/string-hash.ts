@@ -85,7 +85,8 @@ function charge(fuel: number): number[] {
   const units = [read(LENGTH), constant(BYTES_PER_FUEL_LOG2), OP.shiftRight].flat();
   const isBelowMax = [units, constant(FUEL_MAX), OP.lessThan].flat();
   const amount = [units, constant(FUEL_MAX), isBelowMax, OP.select].flat();
-  return [OP.globalGet, u32(fuel), amount, OP.subtract, OP.globalSet, u32(fuel)].flat();
+  const rest = [OP.globalGet, u32(fuel), amount, OP.extend64, OP.subtract64].flat();
+  return [rest, OP.globalSet, u32(fuel)].flat();
 }
 
 /** `rest -= bytes`, leaving the address `text + rest` on the stack. */

@@ -2,6 +2,7 @@
 // and heap growth are used, because no library for files, time or the environment is opened. All
 // others return an error, so that scripts cannot reach the host.
 
+import { I32, I64 } from '../../base/wasm/instructions.js';
 import { DEPTH_EXPORT, FUEL_EXPORT } from './fuel-metering.js';
 import type { LuaExports } from './lua-api.js';
 import { LuaMemory } from './lua-memory.js';
@@ -100,8 +101,8 @@ export function instantiate(
   const instance = new WebAssembly.Instance(module, { env, wasi_snapshot_preview1: wasi });
   const wasm = instance.exports as unknown as LuaExports;
   const memory = new LuaMemory(wasm.memory);
-  const fuel = meterOf(wasm[FUEL_EXPORT]);
-  const depth = meterOf(wasm[DEPTH_EXPORT]);
+  const fuel = meterOf(wasm[FUEL_EXPORT], I64);
+  const depth = meterOf(wasm[DEPTH_EXPORT], I32);
   fuel.set(2 ** 31 - 1);
   wasm.emscripten_stack_init();
   const lua: LuaInstance = { wasm, memory, fuel, depth, wasOutOfMemory: false };

@@ -56,9 +56,9 @@ export class AtomicWrites implements Restorable {
     return reply;
   }
 
-  /** Call before each command while the savepoint is open. */
-  beforeCommand({ isWrite, logged, runsScript, changesOnlyKeys }: Command): void {
-    if (changesOnlyKeys || runsScript || !(isWrite || logged)) return;
+  /** Call before each command other than a script, while the savepoint is open. */
+  beforeCommand({ isWrite, logged, changesOnlyKeys }: Command): void {
+    if (changesOnlyKeys || !(isWrite || logged)) return;
     this.#savepoint.protect(this);
   }
 

@@ -814,7 +814,8 @@ export class Machine {
 
   #execute(command: Command, context: CommandContext, args: readonly string[]): Reply {
     const { savepoint, total } = this.keyspace;
-    if (!savepoint.isOpen) return this.#executeChecked(command, context, args);
+    if (!savepoint.isOpen || command.runsScript)
+      return this.#executeChecked(command, context, args);
     this.#atomicWrites.beforeCommand(command);
     const before = total.bytes;
     const reply = this.#executeChecked(command, context, args);

@@ -310,7 +310,7 @@ export const atlasSettings = {
     'atlas.lua_time_limit',
     integer(1, 25_000),
     '5000',
-    'work limit for a script that does not write, in ms of CPU time; values below 1000 count as 1000',
+    'a script is stopped and undone after about as much work as Valkey does in twice this many ms; values below 1000 count as 1000',
     {
       set: 'live',
       scope: 'cluster',

@@ -1,5 +1,9 @@
 // The work that Lua code may do, counted in interpreter steps (fuel). All scripts, function calls
 // and library loads of one transaction share one budget.
+//
+// Valkey does more than ten budgets of work in twice the time of one, and a stopped script has
+// wasted all its work. So a script may go into overtime, unless it has been stopped lately
+// (suspensions.ts): an endless script then stalls the cluster for that long only once.
 
 import {
   EARNED_FUEL_LEVEL,
@@ -16,11 +20,16 @@ export interface ScriptLimits {
   readonly luaTimeLimitMin: number;
 }
 
-/** The interpreter's meter has 32 bits. */
+/** The most fuel without overtime. */
 const FUEL_MAX = 2 ** 31 - 1;
 export const BUDGET_MS_MAX = Math.floor(FUEL_MAX / WORK_PER_MS);
 /** The most work of one transaction, in budgets, with the reserve and all earned fuel. */
 const BUDGETS_MAX = 4;
+/**
+ * With the default budget, this is what the scripts that are cheapest for their fuel use in ten
+ * seconds of Valkey's time: loops of function calls, or of GET.
+ */
+const OVERTIME_BUDGETS = 14;
 
 const BUDGET_EXHAUSTED = new StopReply(
   'ERR Lua code in this request has already done more than busy-reply-threshold allows; ' +
@@ -28,10 +37,12 @@ const BUDGET_EXHAUSTED = new StopReply(
 );
 
 export class ScriptBudget {
-  /** The fuel of a full budget. */
+  /** The fuel of a full budget, with its overtime. */
   full = 0;
   /** Remaining fuel. */
   fuel = 0;
+  /** The part of `full` that is overtime. */
+  #overtime = 0;
   /** Remaining extra fuel for scripts that keep writing. */
   #reserve = 0;
   /** Remaining extra fuel for scripts that keep shrinking the data. */
@@ -62,8 +73,24 @@ export class ScriptBudget {
     return this.#reserve + this.#earnable;
   }
 
-  get earnedMs(): number {
-    return Math.floor(this.#earned / WORK_PER_MS);
+  /** The fuel of a full budget without overtime. */
+  get regular(): number {
+    return this.full - this.#overtime;
+  }
+
+  /** The earned fuel and the overtime that have been used when `fuel` is left, in ms of work. */
+  earnedMs(fuel: number): number {
+    const overtime = Math.max(0, this.#overtime - Math.max(0, fuel));
+    return Math.floor((this.#earned + overtime) / WORK_PER_MS);
+  }
+
+  /** Call after `admit`, for each script. */
+  allowOvertime(isAllowed: boolean): void {
+    const change = (isAllowed ? OVERTIME_BUDGETS * this.regular : 0) - this.#overtime;
+    this.#overtime += change;
+    this.full += change;
+    this.fuel += change;
+    if (this.fuel <= 0) throw BUDGET_EXHAUSTED;
   }
 
   /** All Lua code shares one budget until `end`. */
@@ -94,8 +121,8 @@ export class ScriptBudget {
   }
 
   /**
-   * Returns the fuel to add for a script that has written and has `fuel` left. A stopped script
-   * leaves its work half done, so one that has shrunk the data to a new low earns its work back.
+   * Returns the fuel to add for a script that has written and has `fuel` left. One that has shrunk
+   * the data to a new low is making progress, and earns its work back.
    */
   topUp(fuel: number, dataBytes: number): number {
     const missing = this.full - fuel;
@@ -137,6 +164,7 @@ export class ScriptBudget {
     const ms = level < FUEL_RESERVE_LEVEL ? this.#limits.luaTimeLimit : this.ms;
     this.full = Math.min(ms * WORK_PER_MS, FUEL_MAX);
     this.fuel = this.full;
+    this.#overtime = 0;
     this.#reserve =
       level < FUEL_RESERVE_LEVEL ? 0 : Math.min(Math.floor(this.full / 2), FUEL_MAX - this.full);
     const total = Math.min(BUDGETS_MAX * this.full, FUEL_MAX);

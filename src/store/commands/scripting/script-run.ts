@@ -144,10 +144,14 @@ export class ScriptRun implements ScriptCalls {
   }
 
   #strike({ level, memory, clock }: CommandContext, script: Runnable, db: number): void {
-    if (isExempt(script) || this.#optimistic?.needsLog) return;
+    if (this.#optimistic?.needsLog) return;
     const key = keyLabel(db, script.keys[0]);
-    const { earnedMs } = this.budget;
-    if (memory.isLocal || level < SCRIPT_SUSPENSION_LEVEL) {
+    const earnedMs = this.budget.earnedMs(this.#vm!.fuel);
+    if (isExempt(script)) {
+      if (level < ATOMIC_SCRIPTS_LEVEL) return;
+      const suspensions = memory.isLocal ? this.localSuspensions : this.suspensions;
+      suspensions.denyOvertime({ script, key, earnedMs }, clock);
+    } else if (memory.isLocal || level < SCRIPT_SUSPENSION_LEVEL) {
       this.localSuspensions.strike({ script, key, earnedMs }, clock);
     } else if (level < KEYED_SUSPENSION_LEVEL) {
       this.suspensions.strike({ script, key: undefined, earnedMs }, clock);
@@ -155,6 +159,12 @@ export class ScriptRun implements ScriptCalls {
       this.suspensions.strike({ script, key, earnedMs }, clock);
       this.completions.delete(script.name, key);
     }
+  }
+
+  /** An optimistic read that is stopped runs again through the log. */
+  #mayRunLong({ clock, memory }: CommandContext, script: Runnable): boolean {
+    if (this.isOptimistic || !this.suspensions.allowsOvertime(script, clock)) return false;
+    return !memory.isLocal || this.localSuspensions.allowsOvertime(script, clock);
   }
 
   #noteCompletion({ level, memory }: CommandContext, script: Runnable, db: number): void {
@@ -175,6 +185,8 @@ export class ScriptRun implements ScriptCalls {
     const { db, memory } = context;
     const { budget } = this;
     if (budget.admit(context.level)) this.#isLongRunning = false;
+    if (context.level >= ATOMIC_SCRIPTS_LEVEL)
+      budget.allowOvertime(this.#mayRunLong(context, script));
     budget.noteDataSize(context.keyspace.totalBytes);
     const { fuel, extraFuel } = budget;
     const before = work.units;
@@ -230,7 +242,7 @@ export class ScriptRun implements ScriptCalls {
     reason: StopReason,
     fuel: number,
   ): Reply {
-    const isExhausted = reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * this.budget.full;
+    const isExhausted = reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * this.budget.regular;
     // A rollback frees the memory again, so a client could repeat such a script forever.
     const isWasteful =
       reason !== 'fuel' &&

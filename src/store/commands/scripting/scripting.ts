@@ -92,7 +92,7 @@ const row = rowsOf('scripting');
 export const scriptCommands: readonly Command[] = [
   row('eval', -3, EVAL_FLAGS, evalCommand(findByBody, false), {
     differs:
-      'A script is stopped after [the work of `busy-reply-threshold`](../use/compatibility.md#scripts).',
+      'A script that exceeds [its budget](../use/compatibility.md#scripts) is stopped and undone.',
     keys: [countedKeys(2, 'RW access update')],
     logged: true,
     docs: ['2.6.0', COMPLEXITY, 'Runs a Lua script on all members.'],

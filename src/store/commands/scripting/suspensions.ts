@@ -22,6 +22,8 @@ const RECORDS_MAX = 100;
 const SPARED_STRIKES_MAX = 4;
 /** Earned work extends the period for strikes, in the ratio of 24 budgets to the usual 1.5. */
 const PERIOD_PER_EARNED_MS = 16;
+/** While this many pairs of script and key have a strike, no script gets overtime. */
+const OVERTIME_STRIKES_MAX = 2;
 const KEY_LENGTH_MAX = 128;
 const SHA1_LENGTH = 40;
 
@@ -35,6 +37,8 @@ const STRIKES_TO_SUSPEND = {
   script: 2,
   uncached: 3,
   all: 4,
+  /** A script that is never suspended. Its record only denies it overtime. */
+  exempt: Number.POSITIVE_INFINITY,
 } as const;
 
 type SuspensionScope = keyof typeof STRIKES_TO_SUSPEND;
@@ -43,6 +47,7 @@ const SUBJECTS: Readonly<Record<SuspensionScope, string>> = {
   key: 'this script is suspended for this key, because it',
   keys: 'this script is suspended, because it',
   script: 'this script is suspended, because it',
+  exempt: 'this script is suspended, because it',
   uncached: 'scripts that are not cached are suspended, because they',
   all: 'all scripts are suspended, because several',
 };
@@ -77,7 +82,7 @@ export interface Strike {
   readonly script: ScriptIdentity;
   /** The call's `keyLabel`; undefined for an entry below KEYED_SUSPENSION_LEVEL. */
   readonly key: string | undefined;
-  /** The work that the call earned by deleting data, in ms. */
+  /** The call's overtime and the work that it earned by deleting data, in ms. */
   readonly earnedMs: number;
 }
 
@@ -120,6 +125,13 @@ export class ScriptSuspensions {
     return this.#current(now).some((record) => isOfOneScript(record) && isAbout(record, script));
   }
 
+  /** False if this script has been stopped lately, or if several scripts or keys have. */
+  allowsOvertime(script: ScriptIdentity, now: number): boolean {
+    if (!this.hasStrikes(now)) return true;
+    const struck = this.#current(now).filter(({ scope }) => scope === 'key' || scope === 'exempt');
+    return struck.length < OVERTIME_STRIKES_MAX && !this.suspects(script, now);
+  }
+
   refusal(script: ScriptIdentity, key: string, now: number): ErrorReply | null {
     const record = this.#current(now).find(
       (each) => each.until > now && covers(each, script, key) && !this.#spares(each, script, key),
@@ -141,6 +153,10 @@ export class ScriptSuspensions {
     this.#widen(script.isCached ? 'all' : 'uncached', isNewScript, strike, now);
     if (key !== undefined) this.#widen('keys', isNewKey, strike, now);
     this.#addStrike(key === undefined ? 'script' : 'key', strike, now);
+  }
+
+  denyOvertime(strike: Strike, now: number): void {
+    if (!this.suspects(strike.script, now)) this.#addStrike('exempt', strike, now);
   }
 
   dump(): readonly StrikeRecord[] {

@@ -7,7 +7,7 @@ const PAGE_BYTES = 64 * 1024;
 
 export class ArenaPage {
   readonly bytes: Buffer;
-  readonly words: Uint32Array;
+  readonly words: Int32Array;
   readonly doubles: Float64Array;
   /** The number of bytes in use. */
   end = 0;
@@ -15,7 +15,7 @@ export class ArenaPage {
   constructor(length: number) {
     const memory = new ArrayBuffer(length);
     this.bytes = Buffer.from(memory);
-    this.words = new Uint32Array(memory);
+    this.words = new Int32Array(memory);
     this.doubles = new Float64Array(memory);
   }
 }

@@ -50,7 +50,9 @@ export class DeferredEvents {
   }
 
   deliver(receiver: EventReceiver): void {
-    for (const page of this.#fullPages) deliverPage(page, PAGE_ITEMS, receiver);
+    if (this.#fullPages.length > 0) {
+      for (const page of this.#fullPages) deliverPage(page, PAGE_ITEMS, receiver);
+    }
     deliverPage(this.#page, this.#end, receiver);
   }
 

@@ -3,7 +3,6 @@
 // their order, so SCAN and RANDOMKEY go on as if nothing had happened.
 
 import { assert, assertNever } from '../../../base/assert.js';
-import { copyBytes } from '../../../base/latin1.js';
 import { newSpan } from '../cell.js';
 import { ExternalString } from '../external-string.js';
 import type { ExternalValues } from '../external-values.js';
@@ -73,12 +72,12 @@ export class OldKeys {
     table.read(slot, stored);
     const { kind, key, value } = stored;
     const at = this.#addEntry(index, slot, kind, value.end - key.start);
-    const { bytes, words, doubles } = this.#entries.page;
+    const { words, doubles } = this.#entries.page;
     words[(at >>> 2) + KEY_LENGTH] = key.end - key.start;
     words[(at >>> 2) + VALUE_LENGTH] = value.end - value.start;
     words[(at >>> 2) + ACCESS] = table.accessAt(slot);
     doubles[(at + EXPIRY_AT) >>> 3] = table.expireAt(slot);
-    copyBytes(key.bytes, key.start, value.end, bytes, at + HEADER_BYTES);
+    table.copyRecord(slot, value.end - key.start, words, (at + HEADER_BYTES) >>> 2);
     if (kind === KIND.reference) this.#heapValues.push(this.#saveValue(table.valueAt(slot)!));
     return true;
   }
@@ -129,18 +128,21 @@ export class OldKeys {
   }
 
   release(): void {
-    this.#forEachEntry(this.#unmark);
+    // On the hot path, where the callback of `#forEachEntry` would not be inlined.
+    const owners = this.#tables ?? this.#owner.databases;
+    const { pages } = this.#entries;
+    for (let number = 0; number < pages.length; number++) {
+      const { words, end } = pages[number]!;
+      for (let at = 0; 4 * at < end; at = nextEntry(words, at)) {
+        owners[words[at + DATABASE]!]!.table.savedSlots.delete(words[at + SLOT]!);
+      }
+    }
     this.#entries.clear();
     while (this.#heapValues.length > 0) this.#heapValues.pop();
     if (this.#tables === null) return;
     for (const { table } of this.#tables) table.release();
     this.#tables = null;
   }
-
-  readonly #unmark = ({ words }: ArenaPage, at: number): void => {
-    const { table } = (this.#tables ?? this.#owner.databases)[words[at + DATABASE]!]!;
-    table.savedSlots.delete(words[at + SLOT]!);
-  };
 
   /** The database that had this one's table when the savepoint began, or -1. */
   #firstIndexOf(database: RestorableDatabase): number {
@@ -159,11 +161,7 @@ export class OldKeys {
   /** `visit` gets the position of each entry in words. */
   #forEachEntry(visit: (page: ArenaPage, at: number) => void): void {
     for (const page of this.#entries.pages) {
-      const { words } = page;
-      for (let at = 0; 4 * at < page.end; ) {
-        visit(page, at);
-        at += aligned(HEADER_BYTES + words[at + KEY_LENGTH]! + words[at + VALUE_LENGTH]!) >>> 2;
-      }
+      for (let at = 0; 4 * at < page.end; at = nextEntry(page.words, at)) visit(page, at);
     }
   }
 
@@ -224,6 +222,10 @@ export class OldKeys {
     assert(database.table.isUsed(slot), 'a rollback puts each key back into its slot');
     database.table.setAccess(slot, words[at + ACCESS]!);
   }
+}
+
+function nextEntry(words: Int32Array, at: number): number {
+  return at + (aligned(HEADER_BYTES + words[at + KEY_LENGTH]! + words[at + VALUE_LENGTH]!) >>> 2);
 }
 
 function indexOfTable(tables: readonly OldTable[], table: KeyTable): number {

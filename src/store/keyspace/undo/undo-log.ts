@@ -42,7 +42,7 @@ export class UndoLog {
   }
 
   release(): void {
-    for (let step = this.#steps.pop(); step !== undefined; step = this.#steps.pop()) step.release();
+    while (this.#steps.length > 0) this.#steps.pop()!.release();
     this.arena.clear();
   }
 }

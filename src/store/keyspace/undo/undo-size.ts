@@ -32,17 +32,19 @@ export class UndoSize {
 
   /** Call before each change of a key. `isFirst` says that the key was just saved. */
   countKey(table: KeyTable, slot: number, isFirst: boolean): void {
+    if (!isFirst && this.#largeBytes === 0) return;
     const bytes = table.bytesAt(slot);
     if (isLarge(table, slot, bytes)) {
       this.#commandTouchesLarge = true;
       if (isFirst) this.#largeBytes += bytes;
     } else if (isFirst) {
-      this.#wholeBytes += bytes - bytesOnDisk(table, slot);
+      this.#wholeBytes += bytes > HANDLE_BYTES ? bytes - bytesOnDisk(table, slot) : bytes;
     }
   }
 
   /** Call before a key gets another value, which may be as large and so hide the loss. */
   countReplacement(table: KeyTable, slot: number): void {
+    if (this.#largeBytes === 0) return;
     const bytes = table.bytesAt(slot);
     if (isLarge(table, slot, bytes)) this.#editedBytes += bytes;
   }

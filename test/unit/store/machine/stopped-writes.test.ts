@@ -14,7 +14,8 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 import { COMMANDS, randomCall } from './random-commands.js';
 
 const STEPS = SCALE === 1 ? 120 : 400;
-const BUDGET_MS = 2;
+/** A script that completes must fit without overtime, which only the spared member would give it. */
+const BUDGET_MS = 5;
 
 /** Runs the commands in ARGV, each after its length. Then it loops if it has a second key. */
 const SCRIPT = `
@@ -24,11 +25,11 @@ const SCRIPT = `
     at = at + 1 + ARGV[at]
   end
   while KEYS[2] do end`;
-/** Scripts with this first key are never suspended, so a stop changes no state at all. */
+/** Scripts with this first key are never suspended. */
 const EXEMPT_KEY = '{cluster}:test';
 
-/** The suspensions' record of calls that stayed within their budget, which a rollback keeps. */
-const COMPLETIONS = 'helios-level-8-script-completions';
+/** A rollback keeps the records of which calls were stopped and which have completed. */
+const CALL_RECORDS = ['helios-level-7-script-suspensions', 'helios-level-8-script-completions'];
 
 const BODY = 'b'.repeat(1500);
 const MORE_COMMANDS = [
@@ -86,7 +87,7 @@ class Observed extends LoneMachine {
   }
 
   get comparedDigest(): string {
-    return this.beginSnapshot(COMPLETIONS)().digest;
+    return this.beginSnapshot(CALL_RECORDS)().digest;
   }
 
   /** What must be equal after each entry. */
@@ -128,7 +129,7 @@ function isStop(reply: Reply): boolean {
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const seeds = Array.from({ length: tries(3) }, (_, i) => i + 1);
+const seeds = Array.from({ length: tries(4) }, (_, i) => i + 1);
 
 it.each(seeds)('stopped scripts and transactions leave no trace: seed %i', async (seed) => {
   const rng = new Rng(seed);
@@ -147,7 +148,7 @@ it.each(seeds)('stopped scripts and transactions leave no trace: seed %i', async
     const time = spared.time + rng.below(12);
     for (const member of members) member.time = time;
     const snapshots =
-      rng.below(4) === 0 ? members.map((member) => member.beginSnapshot(COMPLETIONS, 0)) : [];
+      rng.below(4) === 0 ? members.map((member) => member.beginSnapshot(CALL_RECORDS, 0)) : [];
     const calls = randomCalls(rng, untried.pop() ?? pick(rng, WRITES));
     const context = `step ${step}: ${calls.map((call) => call.slice(0, 3).join(' ').slice(0, 40))}`;
 

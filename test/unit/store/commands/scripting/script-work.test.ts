@@ -150,18 +150,18 @@ describe('a script', () => {
   });
 
   it.each([
-    ['while true do end', 1],
-    ["while true do redis.call('GET', 'k') end", 1],
-    ["while true do redis.call('INCR', 'n') end", 1.5],
-    ["while true do pcall(error, 'x') end", 1],
-    ["redis.call('INCR', 'n') while true do end", 1],
-  ])('is stopped at busy-reply-threshold, or later if it keeps writing: %s', (script, times) => {
+    ['while true do end', 15],
+    ["while true do redis.call('GET', 'k') end", 15],
+    ["while true do redis.call('INCR', 'n') end", 15.5],
+    ["while true do pcall(error, 'x') end", 15],
+    ["redis.call('INCR', 'n') while true do end", 15],
+  ])('is stopped after its overtime, or later if it keeps writing: %s', (script, times) => {
     const current = new LoneMachine();
     current.raise(FEATURE_LEVEL);
-    current.machine.settings.luaTimeLimitMin = 100;
+    current.machine.settings.luaTimeLimitMin = 10;
     for (const [threshold, ms] of [
-      [10, 100],
-      [150, 150],
+      [1, 10],
+      [15, 15],
     ]) {
       current.write('config', 'set', 'busy-reply-threshold', String(threshold));
       const before = current.machine.work;

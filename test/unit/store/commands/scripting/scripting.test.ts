@@ -167,7 +167,7 @@ describe('a script', () => {
     expect(errorOf((reply as Reply[])[1]!)).toBe('ERR reached lua stack limit');
   });
 
-  it('keeps what it wrote before it failed or was stopped', () => {
+  it('keeps its writes when it is stopped below feature level 11', () => {
     const member = new LoneMachine();
     const write = "redis.call('incr', 'n')";
     errorOf(member.write('eval', `${write} error('x')`, '0'));
