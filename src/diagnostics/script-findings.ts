@@ -11,6 +11,11 @@ export function scriptFindings({ members }: StoreView): Finding[] {
     const key = /,key=([^,]+)/.exec(value)?.[1];
     const id = `${name} ${scope} ${key}`;
     if (name === undefined || findings.get(id)?.level === 'problem') continue;
+    const isForMemory = value.includes(',cause=memory');
+    const fault = isForMemory ? 'ran out of memory' : 'did more than busy-reply-threshold allows';
+    const remedy = isForMemory
+      ? 'only handles much data, split it into batches.'
+      : 'only needs more time, raise busy-reply-threshold, which lifts the suspension.';
     const ownCalls = key === undefined ? 'its calls' : `its calls on the key ${key}`;
     const subject = scope === 'script' ? ownCalls : `calls of ${scope} scripts`;
     const isOver = seconds === '0';
@@ -18,10 +23,10 @@ export function scriptFindings({ members }: StoreView): Finding[] {
     findings.set(id, {
       level: isOver ? 'warning' : 'problem',
       member: '',
-      what: `script ${name} did more than busy-reply-threshold allows, and ${subject} ${state}`,
+      what: `script ${name} ${fault}, and ${subject} ${state}`,
       advice:
         'Look for an endless loop: SCRIPT SHOW or FUNCTION LIST WITHCODE prints the code. If the ' +
-        'script only needs more time, raise busy-reply-threshold, which lifts the suspension.',
+        `script ${remedy}`,
     });
   }
   return [...findings.values()];

@@ -65,8 +65,11 @@ export class LoneMachine {
     return { index, term, membership: membershipOf(['a'], []) };
   }
 
-  /** Starts a snapshot, and writes its first `steps` items. The returned function completes it. */
-  beginSnapshot(omitted: string | readonly string[] = [], steps = 80): () => { file: Buffer; digest: string } {
+  /** Starts a snapshot with `steps` items. The returned function completes it. */
+  beginSnapshot(
+    omitted: string | readonly string[] = [],
+    steps = 80,
+  ): () => { file: Buffer; digest: string } {
     const aux = new Map(auxOf(this.snapshotMeta, this.machine.dumpState()));
     for (const field of [omitted].flat()) aux.delete(field);
     const writer = new SnapshotWriter(this.machine.keyspace, aux);

@@ -12,7 +12,7 @@ import { OUT_OF_MEMORY, StopReply } from './errors.js';
 
 /**
  * How far one script or transaction may grow the data past the limit, besides an allowance for its
- * arguments. Every job queue script must fit, because stopping one halfway would lose jobs.
+ * arguments. Every job queue script must fit, or a full store could not be drained.
  */
 export const RESERVE_BYTES = 32 * 2 ** 20;
 /** Covers the key or collection element that one argument can create. */

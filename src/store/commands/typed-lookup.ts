@@ -155,9 +155,12 @@ export function lengthOf(value: StoredString): number {
 }
 
 /** Returns a mutable string. Store it with Database.update after the change. */
-export function editRaw(value: StringValue | undefined): RawString {
+export function editRaw({ keyspace }: CommandContext, value: StringValue | undefined): RawString {
   if (value instanceof RawString) return value;
-  return new RawString(value === undefined ? '' : textOf(value));
+  if (value === undefined) return new RawString('');
+  const raw = new RawString(textOf(value));
+  keyspace.savepoint.noteEditableCopy(value, raw);
+  return raw;
 }
 
 /** Returns the bytes without converting them, valid until the next edit. It counts as a copy. */

@@ -28,11 +28,19 @@ export interface EffectsListener {
   lost(why: string): void;
 }
 
+/** A script's commands may take this much more than the data. Beyond it, replicas resync. */
+const PENDING_BYTES_MIN = 64 * 2 ** 20;
+/** The heap that an argument takes besides its characters, with its share of the command. */
+const ARGUMENT_BYTES = 64;
+
 export class EffectRecorder implements KeyspaceListener {
   readonly seesUncommitted = true;
   readonly #keyspace: Keyspace;
   readonly #listener: EffectsListener;
   #pendingCommands: PropagatedCommand[] = [];
+  /** The estimated memory of the commands of a script or transaction. */
+  #pendingBytes = 0;
+  #hasOverflowed = false;
   /** Keys changed by the current command, or outside any command. */
   #changedKeys: ChangedKey[] = [];
   /** The value of `keyspace.dirty` up to which changes have been propagated. */
@@ -128,6 +136,9 @@ export class EffectRecorder implements KeyspaceListener {
       this.#changedKeys = [];
       this.propagateKeys(changed, now);
     }
+    if (this.#hasOverflowed) this.#listener.lost('a script or transaction has too many effects');
+    this.#hasOverflowed = false;
+    this.#pendingBytes = 0;
     if (this.#pendingCommands.length === 0) return;
     this.#listener.changed(this.#pendingCommands);
     this.#pendingCommands = [];
@@ -137,6 +148,7 @@ export class EffectRecorder implements KeyspaceListener {
   discardWrite(): void {
     this.#changedKeys = [];
     this.#pendingCommands = [];
+    this.#hasOverflowed = false;
   }
 
   /** Ignores changes until `resume`, because the caller propagates them. Call between commands. */
@@ -157,7 +169,13 @@ export class EffectRecorder implements KeyspaceListener {
   }
 
   propagate(args: readonly string[], db: Database): void {
+    if (this.#hasOverflowed) return;
     this.#pendingCommands.push({ db: db.index, args });
+    if (!this.#keyspace.savepoint.isOpen) return;
+    for (const arg of args) this.#pendingBytes += ARGUMENT_BYTES + arg.length;
+    if (this.#pendingBytes <= PENDING_BYTES_MIN + this.#keyspace.totalBytes) return;
+    this.#hasOverflowed = true;
+    this.#pendingCommands = [];
   }
 
   /** A failure forces a full resync. The work is not counted, since other members skip it. */

@@ -2,7 +2,7 @@
 // command, they count at the node whose client sent the script. Their run time stays part of EVAL
 // or FCALL. Also logs each suspension of a script.
 
-import { describeKey, describeScope } from '../commands/scripting/suspensions.js';
+import { describeFault, describeKey, describeScope } from '../commands/scripting/suspensions.js';
 import { ErrorReply } from '../resp/reply.js';
 import type { Server } from './server.js';
 import { ACTIONS_PER_WRITE_MAX, scriptAction, type WriteAction } from './write-actions.js';
@@ -24,14 +24,18 @@ export function observeScriptCalls(
       const where = key === '' ? cause : ` on the key ${key}`;
       const what = scope === 'script' ? 'it is' : `${scope} scripts are`;
       server.warn(
-        `script ${record.name} did more than busy-reply-threshold allows; ${what} suspended for ${Math.ceil(ms / 1000)} s${where}`,
+        `script ${record.name} ${describeFault(record)}; ${what} suspended for ${Math.ceil(ms / 1000)} s${where}`,
       );
     };
   }
+  const audit = (action: WriteAction): void =>
+    machine.keyspace.savepoint.deferLocally(() => {
+      if (actions.length < ACTIONS_PER_WRITE_MAX) actions.push(action);
+    });
   machine.scripting.running.onReply = (command, reply, args, db) => {
     if (machine.appliesForeign) return;
     const action = scriptAction(command, reply, args, db);
-    if (action !== null && actions.length < ACTIONS_PER_WRITE_MAX) actions.push(action);
+    if (action !== null) audit(action);
     const { name } = command;
     let counts = scriptCalls.get(name);
     if (counts === undefined) {

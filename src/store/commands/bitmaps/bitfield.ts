@@ -180,7 +180,7 @@ function runWrite(context: CommandContext, key: string, steps: readonly FieldOpe
     if (step.action !== 'get') end = Math.max(end, step.offset + step.bits);
   }
   context.memory.checkAllocation(Math.ceil(end / 8) - lengthOf(value ?? ''));
-  const raw = editRaw(value);
+  const raw = editRaw(context, value);
   const grew = raw.growTo(Math.ceil(end / 8));
   const bytes = raw.view();
   let changed = value === undefined || grew;

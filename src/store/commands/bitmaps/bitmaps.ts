@@ -57,7 +57,7 @@ function setbit(context: CommandContext, args: Args): Reply {
   const grows = value === undefined || at >= lengthOf(value);
   if (grows) context.memory.checkAllocation(at - lengthOf(value ?? ''));
   if (grows || old !== bit) {
-    const raw = editRaw(value);
+    const raw = editRaw(context, value);
     raw.setByte(at, (byte & ~(1 << shift)) | (bit << shift));
     context.db.update(args[1]!, raw, 'setbit');
   }

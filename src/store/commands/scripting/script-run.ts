@@ -143,7 +143,12 @@ export class ScriptRun implements ScriptCalls {
       throw READ_ONLY;
   }
 
-  #strike({ level, memory, clock }: CommandContext, script: Runnable, db: number): void {
+  #strike(
+    { level, memory, clock }: CommandContext,
+    script: Runnable,
+    db: number,
+    isForMemory: boolean,
+  ): void {
     if (this.#optimistic?.needsLog) return;
     const key = keyLabel(db, script.keys[0]);
     const earnedMs = this.budget.earnedMs(this.#vm!.fuel);
@@ -156,7 +161,7 @@ export class ScriptRun implements ScriptCalls {
     } else if (level < KEYED_SUSPENSION_LEVEL) {
       this.suspensions.strike({ script, key: undefined, earnedMs }, clock);
     } else {
-      this.suspensions.strike({ script, key, earnedMs }, clock);
+      this.suspensions.strike({ script, key, earnedMs, isForMemory }, clock);
       this.completions.delete(script.name, key);
     }
   }
@@ -248,7 +253,7 @@ export class ScriptRun implements ScriptCalls {
       reason !== 'fuel' &&
       context.keyspace.savepoint.isOpen &&
       (this.#isLongRunning || this.#vm!.fuel < this.#longRunningFuelThreshold);
-    if (isExhausted || isWasteful) this.#strike(context, script, db);
+    if (isExhausted || isWasteful) this.#strike(context, script, db, reason === 'memory');
     const outcome =
       context.level >= ATOMIC_SCRIPTS_LEVEL ? 'it changed nothing' : 'what it wrote before stays';
     return new StopReply(`${STOP_MESSAGES[reason]}; ${outcome}. script: ${script.name}`);

@@ -75,6 +75,8 @@ export interface StrikeRecord {
   readonly key?: string;
   /** The strikes by calls that the current suspension has spared. */
   readonly sparedStrikes?: number;
+  /** Set if the last strike was a stop for memory. */
+  readonly isForMemory?: true;
 }
 
 /** A call that has exhausted a whole budget. */
@@ -84,6 +86,7 @@ export interface Strike {
   readonly key: string | undefined;
   /** The call's overtime and the work that it earned by deleting data, in ms. */
   readonly earnedMs: number;
+  readonly isForMemory?: boolean;
 }
 
 /** Identifies the first key of a call, in a bounded length. Calls without keys share a label. */
@@ -138,10 +141,11 @@ export class ScriptSuspensions {
     );
     if (record === undefined) return null;
     const subject = SUBJECTS[record.scope === 'key' && key === '' ? 'script' : record.scope];
+    const code = record.isForMemory ? 'OOM' : 'ERR';
+    const remedy = record.isForMemory ? '' : ', or raise the threshold';
     return new StopReply(
-      `ERR ${subject} repeatedly did more than busy-reply-threshold allows; the ` +
-        `command was not executed. Retry in ${Math.ceil((record.until - now) / 1000)} s, or ` +
-        `raise the threshold. script: ${record.name}`,
+      `${code} ${subject} repeatedly ${describeFault(record)}; the command was not executed. ` +
+        `Retry in ${Math.ceil((record.until - now) / 1000)} s${remedy}. script: ${record.name}`,
     );
   }
 
@@ -193,7 +197,7 @@ export class ScriptSuspensions {
     // The strikes that start a suspension must all fall into one period.
     const periodEnd = ms === 0 && previous !== undefined ? previous.forgetAt : now + ms + periodMs;
     const { script, key, earnedMs } = strike;
-    const record = {
+    const record: StrikeRecord = {
       scope,
       name: script.name,
       version: script.version,
@@ -201,6 +205,7 @@ export class ScriptSuspensions {
       budgetMs,
       until: ms === 0 ? 0 : now + ms,
       forgetAt: periodEnd + PERIOD_PER_EARNED_MS * earnedMs,
+      ...(strike.isForMemory && { isForMemory: true }),
     };
     const keyed = key === undefined ? record : { ...record, key };
     this.#replace(previous, keyed, now);
@@ -228,6 +233,10 @@ export class ScriptSuspensions {
 /** False for the scopes that cover several scripts. */
 function isOfOneScript({ scope }: StrikeRecord): boolean {
   return scope !== 'uncached' && scope !== 'all';
+}
+
+export function describeFault({ isForMemory }: StrikeRecord): string {
+  return isForMemory ? 'ran out of memory' : 'did more than busy-reply-threshold allows';
 }
 
 /** How INFO and the log name a record. `key` is empty unless it is the scope. */

@@ -268,7 +268,7 @@ function append(context: CommandContext, args: Args): Reply {
     return text.length;
   }
   if (lengthOf(value) + text.length > STRING_BYTES_MAX) throw STRING_TOO_LONG;
-  const raw = editRaw(value);
+  const raw = editRaw(context, value);
   raw.append(text);
   context.db.update(key, raw, 'append');
   return raw.length;
@@ -308,7 +308,7 @@ function setrange(context: CommandContext, args: Args): Reply {
   if (text.length === 0) return value === undefined ? 0 : lengthOf(value);
   if (offset + text.length > STRING_BYTES_MAX) throw STRING_TOO_LONG;
   context.memory.checkAllocation(offset - lengthOf(value ?? ''));
-  const raw = editRaw(value);
+  const raw = editRaw(context, value);
   raw.write(offset, text);
   context.db.update(key, raw, 'setrange');
   return raw.length;

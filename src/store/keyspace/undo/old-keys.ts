@@ -8,6 +8,7 @@ import { ExternalString } from '../external-string.js';
 import type { ExternalValues } from '../external-values.js';
 import { inlineValue, type KeyTable, type StoredKey } from '../key-table.js';
 import type { PackingLimits } from '../packing-limits.js';
+import type { RawString } from '../raw-string.js';
 import { KIND, type RecordKind } from '../record-pages.js';
 import { kindOf, openPacked, type Value, withRows } from '../value.js';
 import { type ArenaPage, aligned, ByteArena } from './byte-arena.js';
@@ -56,6 +57,8 @@ export class OldKeys {
   readonly #entries = new ByteArena();
   /** Return the old values that were not inline, in the order of their entries. */
   readonly #heapValues: (() => Value)[] = [];
+  /** The long string that was saved last. */
+  #lastText: { value: Value } | null = null;
   /** By database, once any has been flushed or swapped. */
   #tables: readonly OldTable[] | null = null;
 
@@ -90,6 +93,14 @@ export class OldKeys {
     const { words } = this.#entries.page;
     words[(at >>> 2) + KEY_LENGTH] = 0;
     words[(at >>> 2) + VALUE_LENGTH] = 0;
+  }
+
+  /** `raw` is an unedited copy of `text`, and can stand in for it, so that only one is kept. */
+  noteEditableCopy(text: Value, raw: RawString): void {
+    const old = this.#lastText;
+    if (old?.value !== text) return;
+    old.value = raw;
+    raw.saveTo(this.#undo);
   }
 
   /** Call before a flush or a swap. */
@@ -138,6 +149,7 @@ export class OldKeys {
       }
     }
     this.#entries.clear();
+    this.#lastText = null;
     while (this.#heapValues.length > 0) this.#heapValues.pop();
     if (this.#tables === null) return;
     for (const { table } of this.#tables) table.release();
@@ -167,7 +179,11 @@ export class OldKeys {
 
   /** Returns a function that returns the old value once the undo log has been rolled back. */
   #saveValue(value: Value): () => Value {
-    if (typeof value !== 'object') return () => value;
+    if (typeof value !== 'object') {
+      const old = { value: value as Value };
+      this.#lastText = old;
+      return () => old.value;
+    }
     const { limits, externalValues } = this.#owner;
     const undo = this.#undo;
     if (value instanceof ExternalString) {

@@ -17,6 +17,8 @@
 
 import { assert } from '../../../base/assert.js';
 import type { EventKind, EventName } from '../events.js';
+import type { RawString } from '../raw-string.js';
+import type { Value } from '../value.js';
 import { DeferredEvents, type EventReceiver } from './deferred-events.js';
 import { OldKeys, type OldKeysOwner, type RestorableDatabase } from './old-keys.js';
 import { UndoLog } from './undo-log.js';
@@ -107,6 +109,11 @@ export class Savepoint {
   /** Call before every change of `state`. It does nothing unless a savepoint is open. */
   protect(state: Restorable): void {
     if (this.isOpen && !this.#restorers.has(state)) this.#restorers.set(state, state.save());
+  }
+
+  /** Call when a string that was just looked up is converted for editing. */
+  noteEditableCopy(text: Value, raw: RawString): void {
+    if (this.isOpen) this.#keys.noteEditableCopy(text, raw);
   }
 
   // The keyspace calls the following methods, and only while the savepoint is open.

@@ -14,7 +14,8 @@ export function suspendedScriptFields({ group }: Pick<Server, 'group'>): InfoFie
     const { name, until } = record;
     const { scope, key } = describeScope(record);
     const seconds = Math.max(0, Math.ceil((until - now) / 1000));
-    const fields = `name=${name},scope=${scope},seconds=${seconds}`;
+    const cause = record.isForMemory ? ',cause=memory' : '';
+    const fields = `name=${name},scope=${scope},seconds=${seconds}${cause}`;
     return [`suspended_script${i}`, key === '' ? fields : `${fields},key=${key}`];
   });
 }

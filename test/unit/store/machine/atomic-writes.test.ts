@@ -70,6 +70,34 @@ describe('a script', () => {
     expect(member.write('EVAL', each("'DEL', i"), '0')).toBe(1);
   });
 
+  test('that edits two equal long strings restores each of them', () => {
+    const member = withTinyBudget();
+    const text = 'x'.repeat(20_000);
+    member.write('MSET', 'b', text, 'c', text);
+    const touch = "redis.call('PERSIST', 'b') redis.call('PERSIST', 'c')";
+    const edit = "redis.call('SETRANGE', 'b', 0, 'y') redis.call('APPEND', 'c', 'y')";
+    member.write('EVAL', `${touch} ${edit} while true do end`, '0');
+    member.write('SETRANGE', 'c', '1', 'z');
+    const starts = ['b', 'c'].map((key) => member.write('GET', key));
+    expect(starts.map(String)).toEqual([text, `xz${text.slice(2)}`]);
+  });
+
+  test.each([
+    ['completes', '', ['resync']],
+    ['is stopped', "redis.call('SETRANGE', 'b', 2^28, 'x')", []],
+  ])('with more effects than Redis replicas can be sent %s', (_what, end, expected) => {
+    const member = newMember(8 * MB);
+    const seen: string[] = [];
+    member.machine.setEffectsListener({
+      deletionFor: () => 'DEL',
+      changed: () => seen.push('commands'),
+      lost: () => seen.push('resync'),
+    });
+    const rewrite = "local s = ('x'):rep(2^20) for i = 1, 70 do redis.call('SET', 'a', s) end";
+    member.write('EVAL', `${rewrite} ${end}`, '0');
+    expect(seen).toEqual(expected);
+  });
+
   test('that publishes sends its messages after it has completed', () => {
     const member = newMember();
     const seen: unknown[] = [];
@@ -129,6 +157,6 @@ describe('overtime', () => {
     const member = newMember(200 * MB);
     const script = "local i = 0 while true do i = i + 1 redis.call('SETRANGE', i, 2^20, 'x') end";
     const replies = [1, 2, 3].map(() => member.write('EVAL', script, '0'));
-    expect(replies).toEqual([/^OOM/, /^OOM/, /is suspended/].map(errorLike));
+    expect(replies).toEqual([/^OOM/, /^OOM/, /^OOM .*is suspended.*out of memory/].map(errorLike));
   });
 });
