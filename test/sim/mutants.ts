@@ -11,6 +11,7 @@ import { RESTART_MUTANTS } from './restart-mutants.js';
 import { RING_MUTANTS } from './ring-mutants.js';
 import { ROLLBACK_MUTANTS } from './rollback-mutants.js';
 import { SLOT_MUTANTS } from './slot-mutants.js';
+import { STOP_MUTANTS } from './stop-mutants.js';
 import { VALUE_MUTANTS } from './value-mutants.js';
 import { ZONE_MUTANTS } from './zone-mutants.js';
 
@@ -547,6 +548,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...ABANDONED_MUTANTS,
   ...FEATURE_MUTANTS,
+  ...STOP_MUTANTS,
   ...VALUE_MUTANTS,
   ...ZONE_MUTANTS,
   ...SLOT_MUTANTS,

@@ -458,6 +458,13 @@ const PROFILES = {
     };
   },
   rebalance: sharded,
+  stops: (options, rng) => ({
+    ...sharded(options, rng),
+    nodes: 3,
+    snapshotWrites: pick(rng, 20, 100),
+    snapshotMinMs: 1,
+    historyBytes: 0,
+  }),
   scan: (options, rng) => ({
     ...sharded(options, rng),
     nodes: 3,

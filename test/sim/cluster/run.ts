@@ -25,6 +25,7 @@ import { ReliablePopsRun } from './reliable-pops.js';
 import { RemovalRun } from './removal.js';
 import { ScanningScriptsRun } from './scanning-scripts.js';
 import { Simulation } from './simulation.js';
+import { StoppedScriptsRun } from './stopped-scripts.js';
 import { StreamedRestartRun } from './streamed-restart.js';
 
 interface Job {
@@ -61,6 +62,7 @@ function createRun(profile: ProfileName, seed: number, durationMs: number): Base
   if (profile === 'announcements') return new FollowerCommitsRun(seed, profile, durationMs);
   if (profile === 'bodies') return new MailBodiesRun(seed, profile, durationMs);
   if (profile === 'scan') return new ScanningScriptsRun(seed, durationMs);
+  if (profile === 'stops') return new StoppedScriptsRun(seed, durationMs);
   if (profile === 'feeds') return new ChangeFeedsRun(seed, durationMs);
   if (profile === 'pops') return new ReliablePopsRun(seed, profile, durationMs);
   if (profile === 'pop-rules') return new PopRulesRun(seed, profile, durationMs);
