@@ -62,8 +62,8 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'announced-during-a-membership-change',
     file: 'store/raft/announcements.ts',
-    from: 'state.membershipSettled && ',
-    to: '',
+    from: 'return state.membershipSettled;',
+    to: 'return true;',
     profile: 'announcements',
   },
   {

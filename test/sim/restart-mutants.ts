@@ -27,8 +27,8 @@ export const RESTART_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-index-is-not-logged',
     file: 'store/replica/writes/write-path.ts',
-    from: 'this.#machine.level >= STREAMED_LOG_LEVEL',
-    to: 'false',
+    from: 'memoryLimits } = this;\n      const { commitIndex } = this.#core;',
+    to: 'memoryLimits } = this;\n      const commitIndex = undefined;',
     profile: 'restart',
   },
   {
