@@ -151,7 +151,8 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
     const time = isoTime(last.time);
     const data = { backup: title, node, bytes: about.bytes, index: last.index, time, recipients };
     const source = `from ${node}${recipients.length > 0 ? ', encrypted' : ''}`;
-    return { lines: [`${title}: up to entry ${last.index} of ${time}, ${source}`], data };
+    const lines = [`${title}: up to entry ${last.index} of ${time}, ${source}`];
+    return { lines, data, status: copy.isCurrent ? STATUS.done : STATUS.failed };
   } finally {
     copy.close();
   }

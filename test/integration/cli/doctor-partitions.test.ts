@@ -1,12 +1,14 @@
 // How `doctor`, `status` and the dashboard API report members that run but do not replicate.
 
 import { rmSync } from 'node:fs';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Overview } from '../../../src/gateway/api-types.js';
 import type {
   ApiFinding,
   ClusterDiagnosis,
 } from '../../../src/gateway/diagnosis/diagnosis-types.js';
+import { READ_TIMEOUT } from '../../../src/store/replica/errors.js';
+import { ServerPort } from '../../../src/store/replica/server-port.js';
 import { eventually } from '../../harness/waiting.js';
 import { PartitionedNodes } from '../store/replica/partitioned-nodes.js';
 import { cli, doctorReports } from './run-cli.js';
@@ -100,4 +102,19 @@ it('reports both sides of a recovery while the old site is still running', async
   expect(backup.out).toContain('from node-2');
   await doctorReports(nodes.port(1), 1, /node-2: is on a different timeline/);
   await doctorReports(nodes.port(2), 1, /^node-2 leads.*node-1: is on a different timeline/);
+});
+
+it('a backup without a quorum is written, but does not count as a success', async () => {
+  const nodes = await start(1, 1);
+  // A real read barrier fails only after the request timeout.
+  const read = vi.spyOn(ServerPort.prototype, 'read');
+  read.mockImplementation((barrier) => barrier.onFailed(READ_TIMEOUT));
+  onTestFinished(() => read.mockRestore());
+  expect(
+    await cli(['-p', nodes.port(1), 'backup', '--to', `${nodes.group.directory}/b`]),
+  ).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('up to entry'),
+    error: expect.stringContaining('may lack the latest writes'),
+  });
 });
