@@ -235,7 +235,7 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'pop-of-an-emptied-list-outlives-del',
     file: 'store/commands/keys/keys.ts',
-    from: 'else context.keyspace.keptPops?.dropKey(db.index, key);',
+    from: 'else context.keyspace.dropPops(db.index, key);',
     to: '',
     profile: 'pop-rules',
   },
@@ -263,8 +263,8 @@ export const POP_MUTANTS: readonly Mutant[] = [
   {
     name: 'flushed-pop-returns',
     file: 'store/keyspace/keyspace.ts',
-    from: 'this.keptPops?.dropDatabase(database.index);',
-    to: '',
+    from: 'this.keptPops?.dropDatabase(database.index)',
+    to: 'undefined',
     profile: 'pop-rules',
   },
   {
