@@ -54,7 +54,7 @@ export function changeRebalance(state: SlotState, [step, ...args]: Args, level: 
 }
 
 /**
- * A removed shard reappears through gossip if it still owns slots or runs an older version. It
+ * A removed shard reappears through gossip if it still owns slots or missed its removal. It
  * stays marked for removal, so it receives no slots until an operator adds or undrains it.
  */
 export function markRemoved(state: SlotState, shard: string): void {

@@ -97,18 +97,18 @@ export class PopReturns {
     const pieces = round.unwritten.splice(0).filter(({ pop }) => !ownPops.isObsolete(pop));
     round.pendingWrites = pieces.length;
     if (pieces.length === 0) this.#settle(round);
-    const isLegacy = level < UNSENT_POPS_LEVEL;
-    for (const piece of isLegacy ? pieces.toReversed() : pieces) {
+    const reinserts = level < UNSENT_POPS_LEVEL;
+    for (const piece of reinserts ? pieces.toReversed() : pieces) {
       const { source } = piece.pop;
-      const command = isLegacy ? legacyReturn(source, piece) : keepCommand(source, piece);
+      const command = reinserts ? legacyReturn(source, piece) : keepCommand(source, piece);
       this.#propose(command, source.database.index, (reply, applied) => {
         const error = [reply].flat().find((each) => each instanceof ErrorReply);
         if (error === undefined) {
-          if (!isLegacy) this.#onKept(round, piece, reply as number);
+          if (!reinserts) this.#onKept(round, piece, reply as number);
         } else if (!isTemporary(error, applied)) {
           this.#group.machine.keptPops.stats.dropped += countElements(piece);
           round.isSafe = false;
-        } else if (isLegacy) round.unwritten.unshift(piece);
+        } else if (reinserts) round.unwritten.unshift(piece);
         else round.unwritten.push(piece);
         if (--round.pendingWrites === 0) this.#settle(round);
       });
