@@ -3,8 +3,8 @@
 
 export { type NodeRedisClient, NodeRedisStore } from '../jobs/node-redis-store.js';
 export { type JobStore, RedisJobStore } from '../jobs/store.js';
+export { clientAddress } from '../limits/client-address.js';
 export {
-  clientAddress,
   type RateLimitMiddleware,
   type RateLimitMiddlewareOptions,
   rateLimit,

@@ -1,105 +1,135 @@
-// Applies a RateLimiter to the requests of node:http, Express, or any framework built on them.
+// Applies a RateLimiter to the requests of node:http, Express, Fastify, Hono and fetch handlers.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { clientNetwork } from '../../base/ip-address.js';
-import { aFunction, kindOf, type OptionKinds, warnOnce } from '../../base/options.js';
+import { aFunction, kindOf, type OptionKinds } from '../../base/options.js';
 import { pause } from '../../platform/deadline.js';
 import { libraryClock } from '../../platform/library-clock.js';
+import { clientAddress } from './client-address.js';
+import { addFields, type HeaderFields } from './header-fields.js';
 import { checkStrictly, limiterError } from './options.js';
 import { RateLimiter, type RateLimitKey } from './rate-limiter.js';
 import type { RateLimitResult } from './result.js';
 
-export interface RateLimitMiddlewareOptions<Request, Response> {
+export interface RateLimitMiddlewareOptions<Req, Res> {
   /** Whom to charge. The client's address stands in for a missing key. Default: clientAddress */
-  readonly key: (request: Request) => MaybeKey | Promise<MaybeKey>;
+  readonly key: (request: Req) => MaybeKey | Promise<MaybeKey>;
   /** Default: 1 */
-  readonly cost: (request: Request) => number | Promise<number>;
-  /** Writes the response to a refused request. Its status and header fields are already set. */
-  readonly onRefused: (request: Request, response: Response, result: RateLimitResult) => unknown;
+  readonly cost: (request: Req) => number | Promise<number>;
+  /**
+   * Writes the response to a refused request, whose status and header fields are already set. In
+   * Hono or a fetch handler, it gets the default Response, and may return another.
+   */
+  readonly onRefused: (request: Req, response: Res, result: RateLimitResult) => unknown;
 }
 
 /** What node:http has for a header field is accepted as it is. */
 type MaybeText = string | number | readonly string[] | null | undefined;
 type MaybeKey = MaybeText | Readonly<Record<string, MaybeText>>;
 
-/** Resolves with true if the request may proceed. Errors go to `next`, or else reject. */
-export type RateLimitMiddleware<Request, Response> = (
-  request: Request,
-  response: Response,
-  next?: (error?: unknown) => void,
-) => Promise<boolean>;
+export interface RateLimitMiddleware<Req, Res> {
+  /** For a fetch Request or Hono's context. Resolves with the response of `handler`, or a refusal. */
+  (request: Req, handler: () => Response | Promise<unknown>): Promise<Response>;
+  /** Resolves with true if the request may proceed. Errors go to `next`, or else reject. */
+  (request: Req, response: Res, next?: (error?: never) => void): Promise<boolean>;
+}
+
+interface FastifyReply {
+  readonly raw: ServerResponse;
+  statusCode: number;
+  send(text: string): unknown;
+}
 
 const OPTION_KINDS: OptionKinds<RateLimitMiddlewareOptions<never, never>> = {
   key: aFunction,
   cost: aFunction,
   onRefused: aFunction,
 };
-const IPV6_PREFIX = 64;
-
-/**
- * The client's IP address as a key. All addresses of an IPv6 /64 network count as one client. It
- * follows Express's `trust proxy` setting, and otherwise ignores what the client claims.
- */
-export function clientAddress(request: IncomingMessage): string {
-  const { socket, headers } = request;
-  const { ip = socket.remoteAddress ?? '' } = request as { readonly ip?: string };
-  const forwarded = headers['x-forwarded-for'];
-  if (forwarded !== undefined && ip === socket.remoteAddress && !forwarded.includes(ip)) {
-    warnOnce(
-      'a request has X-Forwarded-For, but is rate-limited by the address of its sender. Behind a ' +
-        "proxy, all clients share one limit; set Express's `trust proxy`, or the option `key`",
-    );
-  }
-  // Some load balancers append the client's port.
-  const [, ipv6, ipv4] = /^(?:\[(.+)\]|([\d.]+)):\d+$/.exec(ip) ?? [];
-  return clientNetwork(ipv6 ?? ipv4 ?? ip, IPV6_PREFIX);
-}
 
 /**
  * Answers a refused request with 429, or with 503 if the limiter fails closed. The result is in
- * `request.rateLimit`. For Express's types in the callbacks, write `rateLimit<Request, Response>`.
+ * `request.rateLimit`. For a framework's types in the callbacks, write `rateLimit<Req, Res>`.
  *
  * @throws `E_CONFIG` if an argument is invalid.
  * @example
  * app.use('/api', rateLimit(limiter, { key: (request) => request.headers['x-api-key'] }));
  */
-export function rateLimit<
-  Request extends IncomingMessage = IncomingMessage,
-  Response extends ServerResponse = ServerResponse,
->(
+export function rateLimit<Req extends object = IncomingMessage, Res = ServerResponse>(
   limiter: RateLimiter,
-  options: Partial<RateLimitMiddlewareOptions<Request, Response>> = {},
-): RateLimitMiddleware<Request, Response> {
+  options: Partial<RateLimitMiddlewareOptions<Req, Res>> = {},
+): RateLimitMiddleware<Req, Res> {
   if (!(limiter instanceof RateLimiter)) {
     throw limiterError('expected rateLimit(new RateLimiter(store, name, options))');
   }
-  const { key, cost, onRefused = refuse } = checkStrictly(options, OPTION_KINDS) as typeof options;
-  const admit = async (request: Request, response: Response): Promise<boolean> => {
+  const { key, cost, onRefused } = checkStrictly(options, OPTION_KINDS) as typeof options;
+
+  async function check(request: Req): Promise<[result: RateLimitResult, decidedAt: number]> {
     const result = await limiter.take(
       key === undefined ? clientAddress(request) : completeKey(await key(request), request),
       cost && { cost: await cost(request) },
     );
+    const decidedAt = libraryClock.now();
     Object.assign(request, { rateLimit: result });
-    if (response.headersSent) return result.allowed;
-    setFields(response, limiter.name, result);
     if (result.delayMs > 0) await pause(libraryClock, result.delayMs);
+    return [result, decidedAt];
+  }
+
+  async function admit(request: Req, response: ServerResponse | FastifyReply): Promise<boolean> {
+    const raw = (response as FastifyReply | undefined)?.raw ?? (response as ServerResponse);
+    if (typeof raw?.setHeader !== 'function') {
+      throw limiterError('expected limit(request, response), or limit(request, handler) for fetch');
+    }
+    const [result, decidedAt] = await check(request);
+    if (raw.headersSent) return result.allowed;
+    addFields(fieldsOf(raw), limiter.name, result, decidedAt);
     if (result.allowed) return true;
-    response.statusCode = result.reason === 'unavailable' ? 503 : 429;
-    await onRefused(request, response, result);
+    const { status, text } = refusalOf(result);
+    response.statusCode = status;
+    if (onRefused !== undefined) await onRefused(request, response as Res, result);
+    else if ('raw' in response) response.send(text);
+    else response.setHeader('Content-Type', 'text/plain; charset=utf-8').end(text);
     return false;
-  };
-  return async (request, response, next) => {
-    if (next === undefined) return admit(request, response);
-    const isAllowed = await admit(request, response).catch((error: unknown) => {
+  }
+
+  async function refuseFetch(request: Req, result: RateLimitResult): Promise<unknown> {
+    const { status, text } = refusalOf(result);
+    const refusal = new Response(text, { status });
+    return (await onRefused?.(request, refusal as Res, result)) ?? refusal;
+  }
+
+  async function serveFetch(request: Req, handler: () => unknown): Promise<Response> {
+    const [result, decidedAt] = await check(request);
+    // Hono's `next` returns no response. Hono copies the fields of `res` to the final one instead.
+    const honoFields = (request as { readonly res?: Response }).res?.headers;
+    if (honoFields) addFields(honoFields, limiter.name, result, decidedAt);
+    const answer = (await (result.allowed ? handler() : refuseFetch(request, result))) as Response;
+    if (honoFields) return answer;
+    // The fields of a redirect or of a fetched response are immutable.
+    const response = new Response(answer.body, answer);
+    addFields(response.headers, limiter.name, result, decidedAt);
+    return response;
+  }
+
+  return ((
+    request: Req,
+    second: ServerResponse | FastifyReply | (() => unknown),
+    next?: (error?: unknown) => void,
+  ) => {
+    if (typeof second === 'function') return serveFetch(request, second);
+    if (next === undefined) return admit(request, second);
+    const proceed = (isAllowed: boolean): boolean => {
+      if (isAllowed) next();
+      return isAllowed;
+    };
+    const admitted = admit(request, second).then(proceed, (error: unknown) => {
       next(error);
       return false;
     });
-    if (isAllowed) next();
-    return isAllowed;
-  };
+    // Fastify would run the route once a returned promise resolves, even after a refusal.
+    return 'raw' in second ? undefined : admitted;
+  }) as RateLimitMiddleware<Req, Res>;
 }
 
-function completeKey(given: MaybeKey, request: IncomingMessage): RateLimitKey {
+function completeKey(given: MaybeKey, request: object): RateLimitKey {
   const complete = (text: MaybeText): string | number => {
     // No header field contains a line break, so no key can pose as an address.
     if (text === undefined || text === null || text === '') return `\n${clientAddress(request)}`;
@@ -110,23 +140,15 @@ function completeKey(given: MaybeKey, request: IncomingMessage): RateLimitKey {
   return Object.fromEntries(fields.map(([by, text]) => [by, complete(text)]));
 }
 
-/** The fields of the IETF's RateLimit draft, and the older X-RateLimit fields. */
-function setFields(response: ServerResponse, name: string, result: RateLimitResult): void {
-  const { limit, remaining, resetMs, retryAfterMs, reason } = result;
-  const seconds = (ms: number): number => Math.ceil(ms / 1_000);
-  if (reason !== null && reason !== 'cost')
-    response.setHeader('Retry-After', seconds(retryAfterMs));
-  if (reason === 'unavailable') return;
-  response.appendHeader('RateLimit-Policy', `"${name}";q=${limit.max};w=${seconds(limit.perMs)}`);
-  response.appendHeader('RateLimit', `"${name}";r=${remaining};t=${seconds(resetMs)}`);
-  // These fields have room for one limiter, so a stricter one before this one keeps them.
-  if (reason === null && Number(response.getHeader('X-RateLimit-Remaining')) < remaining) return;
-  response.setHeader('X-RateLimit-Limit', limit.max);
-  response.setHeader('X-RateLimit-Remaining', remaining);
-  response.setHeader('X-RateLimit-Reset', seconds(libraryClock.now() + resetMs));
+function fieldsOf(response: ServerResponse): HeaderFields {
+  return {
+    get: (name) => response.getHeader(name),
+    set: (name, value) => response.setHeader(name, value),
+    append: (name, value) => response.appendHeader(name, value),
+  };
 }
 
-function refuse(_: IncomingMessage, response: ServerResponse, { reason }: RateLimitResult): void {
-  response.setHeader('Content-Type', 'text/plain; charset=utf-8');
-  response.end(reason === 'unavailable' ? 'Service Unavailable\n' : 'Too Many Requests\n');
+function refusalOf({ reason }: RateLimitResult): { status: number; text: string } {
+  if (reason === 'unavailable') return { status: 503, text: 'Service Unavailable\n' };
+  return { status: 429, text: 'Too Many Requests\n' };
 }

@@ -1,30 +1,44 @@
-// The middleware in a real HTTP server. test/tools/clients/express.test.ts runs it in Express.
+// The middleware in a real HTTP server. test/tools/clients/frameworks.test.ts has the frameworks.
 
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { rmSync } from 'node:fs';
+import {
+  createServer,
+  get,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
-import { afterEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import {
   clientAddress,
   RateLimiter,
+  type RateLimitMiddleware,
   RedisJobStore,
   rateLimit,
 } from '../../../../src/client/coordination/exports.js';
+import { libraryClock } from '../../../../src/platform/library-clock.js';
 import { MemoryJobStore, TestClock } from '../../../../src/testing/exports.js';
 import { freePorts } from '../../../harness/ports.js';
+import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 let server: Server | undefined;
+// The fields count down from the decision.
+beforeEach(() => void vi.spyOn(libraryClock, 'now').mockReturnValue(1_800_000_000_000));
 afterEach(() => {
   server?.closeAllConnections();
   server?.close();
   vi.restoreAllMocks();
 });
 
-const newLimiter = (max: number, name = 'api') =>
-  new RateLimiter(new MemoryJobStore(new TestClock()), name, { max, perMs: 60_000 });
+const newLimiter = (max: number, name = 'api', perMs = 60_000) =>
+  new RateLimiter(new MemoryJobStore(new TestClock()), name, { max, perMs });
 
-async function serve(...middlewares: ReturnType<typeof rateLimit>[]) {
+async function serve(...middlewares: RateLimitMiddleware<IncomingMessage, ServerResponse>[]) {
   server = createServer(async (request, response) => {
     for (const limit of middlewares) if (!(await limit(request, response))) return;
     response.end('served');
@@ -91,6 +105,74 @@ it('lists stacked limiters, and shows the stricter one in the older fields', asy
     ratelimit: '"strict";r=1;t=60, "wide";r=8;t=60',
     'x-ratelimit-limit': '2',
   });
+});
+
+it('Retry-After also covers an earlier limiter that the request has used up', async () => {
+  const hourly = rateLimit(newLimiter(2, 'hourly', 3_600_000));
+  const get = await serve(hourly, rateLimit(newLimiter(1)));
+  await get();
+  expect(await get()).toMatchObject({
+    status: 429,
+    'retry-after': '3600',
+    'x-ratelimit-reset': '1800003600',
+  });
+});
+
+it('the window of a token bucket ends with its next token, and not after Retry-After', async () => {
+  const options = { algorithm: 'token-bucket', max: 10, perMs: 60_000 } as const;
+  const limiter = new RateLimiter(new MemoryJobStore(new TestClock()), 'api', options);
+  const get = await serve(rateLimit(limiter, { cost: ({ headers }) => Number(headers.cost) }));
+  expect(await get({ cost: '10' })).toMatchObject({ status: 200, ratelimit: '"api";r=0;t=6' });
+  expect(await get({ cost: '1' })).toMatchObject({
+    ratelimit: '"api";r=0;t=6',
+    'retry-after': '6',
+  });
+});
+
+it('states no window that is not a whole number of seconds', async () => {
+  const get = await serve(rateLimit(newLimiter(5, 'api', 100)));
+  expect(await get()).toMatchObject({ 'ratelimit-policy': '"api";q=5' });
+});
+
+it('wraps a fetch handler, even one whose response is immutable', async () => {
+  const key = (request: Request) => request.headers.get('user');
+  const limit = rateLimit(newLimiter(1), { key });
+  const handler = vi.fn(() => Response.redirect('http://app.example/home'));
+  const send = (headers = {}) => limit(new Request('http://app.example', { headers }), handler);
+  const [first, second] = [await send({ user: 'ann' }), await send({ user: 'ann' })];
+  expect([first.status, first.headers.get('ratelimit')]).toEqual([302, '"api";r=0;t=60']);
+  expect([second.status, second.headers.get('retry-after')]).toEqual([429, '60']);
+  await expect(send()).rejects.toThrow('no client address');
+  await expect(limit(new Request('http://app.example'), {} as never)).rejects.toThrow('handler');
+  expect(handler).toHaveBeenCalledOnce();
+});
+
+it('on a Unix socket, serves a request with a key, and fails one without', async () => {
+  const directory = temporaryDirectory();
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const socketPath = join(directory, 'app.sock');
+  const limit = rateLimit(newLimiter(1), { key: ({ headers }) => headers.user });
+  server = createServer((request, response) =>
+    limit(request, response, (error) => response.end(String(error ?? 'served'))),
+  );
+  await once(server.listen(socketPath), 'listening');
+  const send = async (headers = {}) =>
+    text((await once(get({ socketPath, headers }), 'response'))[0]);
+  expect(await send({ user: 'ann' })).toBe('served');
+  expect(await send()).toContain('no client address');
+});
+
+it('a client that hangs up before its address is read causes a warning, not an error', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  client.write('GET / HTTP/1.1\r\nHost: app.example\r\n\r\n');
+  const [request] = await once(server, 'request');
+  client.destroy();
+  await once(request.socket, 'close');
+  expect(clientAddress(request)).toBe('disconnected');
+  expect(warn).toHaveBeenCalledOnce();
 });
 
 it('answers 503 while a limiter that fails closed has no store', async () => {
