@@ -25,7 +25,7 @@ export interface CounterUsage {
   readonly used: number;
   /** The rest of the lockout; 0 if there is none. */
   readonly lockedMs: number;
-  /** With exact times: when the oldest earlier unit leaves a sliding window. Otherwise 0. */
+  /** With exact times: when a sliding window or token bucket frees an earlier unit. Otherwise 0. */
   readonly oldestLeavesMs: number;
 }
 
@@ -224,13 +224,14 @@ function parseDecision<Unit extends LimitCharge>(
   const { exceeded, retryMs = 0, pauseMs = 0, foreign = '', isRepeat = false } = details ?? {};
   const { action = 'charge', amount } = request;
   const charged = exceeded === undefined && action === 'charge' ? amount : 0;
-  const usage = units.map((_, at) => {
+  const usage = units.map(({ limit }, at) => {
     const usedBefore = reply[at] as number;
     if (usedBefore < 0) return null;
+    const partialTokenMs = ((usedBefore % 1) * limit.perMs) / limit.max;
     return {
-      used: usedBefore + charged,
+      used: Math.ceil(usedBefore) + charged,
       lockedMs: details?.[`lockedMs${at + 1}`] ?? 0,
-      oldestLeavesMs: details?.[`oldestLeavesMs${at + 1}`] ?? 0,
+      oldestLeavesMs: details?.[`oldestLeavesMs${at + 1}`] ?? partialTokenMs,
     };
   });
   return {

@@ -276,20 +276,22 @@ export class Limiter<Unit extends LimitCharge> {
     const { units, amount, action } = request;
     const { nodeCount, hasLocalRoom } = this.#parts;
     const nodes = Math.max(1, nodeCount());
-    const refuse = (unit: Unit, retryMs: number | null): Refused<Unit> => {
-      for (const taken of units.slice(0, units.indexOf(unit))) this.#shares.release(taken);
-      return { isAdmitted: false, unit, retryMs };
-    };
+    let refused: Refused<Unit> | null = null;
     for (const unit of units) {
       const policy = unit.limit.whenStoreIsAway;
-      if (policy === 'closed') return refuse(unit, null);
-      const hasRoom = policy === 'open' || hasLocalRoom?.(unit, nodes);
-      if (hasRoom === false) return refuse(unit, 0);
-      if (hasRoom) continue;
-      const share = this.#shares.take(unit, amount, nodes, action === 'read');
+      const hasRoom = policy === 'share' ? hasLocalRoom?.(unit, nodes) : policy === 'open';
+      const retryMs = policy === 'closed' ? null : 0;
+      if (hasRoom === false) refused ??= { isAdmitted: false, unit, retryMs };
+      if (hasRoom !== undefined) continue;
+      // Every share is read, because a retry must pass them all.
+      const share = this.#shares.take(unit, amount, nodes, true);
       shares.set(unit, share);
-      if (share.waitMs > 0) return refuse(unit, share.waitMs);
+      const longestMs = refused === null ? 0 : (refused.retryMs ?? Number.POSITIVE_INFINITY);
+      if (share.waitMs > longestMs) refused = { isAdmitted: false, unit, retryMs: share.waitMs };
     }
+    if (refused !== null || action === 'read') return refused;
+    for (const unit of shares.keys())
+      shares.set(unit, this.#shares.take(unit, amount, nodes, false));
     return null;
   }
 

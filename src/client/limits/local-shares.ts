@@ -4,8 +4,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import type { LimitDecision } from './charge-batcher.js';
-import { type LimitCharge, lifetimeOf } from './rule.js';
-import { PAUSE_MAX_MS } from './scripts.js';
+import { type LimitCharge, lifetimeOf, PAUSE_MAX_MS, turnsLeft } from './rule.js';
 
 /** All times are monotonic. */
 interface KnownCounter {
@@ -29,6 +28,8 @@ export interface ShareState {
   /** The time until the amount fits; 0 if it does. */
   readonly waitMs: number;
   readonly remaining: number;
+  /** The time after which more remains. */
+  readonly resetMs: number;
   readonly isLocked?: boolean;
   /** The delay that a leaky bucket imposes. */
   readonly pauseMs?: number;
@@ -67,8 +68,6 @@ export class LocalShares {
     const { key, limit, member } = unit;
     const now = this.#clock.monotonic();
     const known = this.#knownOf(key) ?? { used: 0, usedUntil: 0, lockedUntil: 0, own: undefined };
-    if (known.lockedUntil > now)
-      return { waitMs: known.lockedUntil - now, remaining: 0, isLocked: true };
     const own = known.own ?? { byName: new Map(), amount: 0, until: 0 };
     for (const [name, use] of own.byName) {
       if (use.until > now) break;
@@ -83,12 +82,17 @@ export class LocalShares {
     const share = Math.max(1, Math.floor(room / nodes));
     const counted = Math.min(amount, share);
     const isLeaky = limit.algorithm === 'leaky-bucket';
-    if (!isLeaky && amount > room) return { waitMs: leftMs, remaining: 0 };
-    const waitMs = isLeaky
+    const isRepeat = own.byName.has(member);
+    const shareMs = isLeaky
       ? turnMs - PAUSE_MAX_MS
       : releasedAt(own, own.amount + counted - share) - now;
-    const isRepeat = own.byName.has(member);
-    if (waitMs > 0 && !isRepeat) return { waitMs, remaining: Math.max(0, share - own.amount) };
+    const roomMs = !isLeaky && amount > room ? leftMs : 0;
+    const isLocked = known.lockedUntil > now;
+    const waitMs = Math.max(known.lockedUntil - now, roomMs, isRepeat ? 0 : shareMs);
+    if (waitMs > 0) {
+      const remaining = isLocked || isLeaky || roomMs > 0 ? 0 : Math.max(0, share - own.amount);
+      return { waitMs, remaining, resetMs: waitMs, isLocked };
+    }
     if (!isRead && !isRepeat) {
       // A fixed window that the store has not shown ends by this node's clock.
       const isKnownWindow = limit.algorithm === 'fixed-window' && leftMs > 0;
@@ -98,8 +102,17 @@ export class LocalShares {
       own.byName.set(member, { amount: counted, until: own.until });
       this.#remember(key, { ...known, own }, now);
     }
-    const pauseMs = isLeaky ? Math.ceil(turnMs) : 0;
-    return { waitMs: 0, remaining: Math.max(0, share - own.amount), pauseMs };
+    if (isLeaky) {
+      const turns = turnsLeft(
+        limit,
+        lifetimeOf(limit, nodes, 0),
+        Math.max(turnMs, own.until - now),
+      );
+      return { ...turns, waitMs: 0, pauseMs: Math.ceil(turnMs) };
+    }
+    const remaining = Math.max(0, share - own.amount);
+    const resetMs = Math.max(0, releasedAt(own, Math.max(1, own.amount + 1 - share)) - now);
+    return { waitMs: 0, remaining, resetMs: resetMs || leftMs };
   }
 
   /** Undoes take(). Returns the counter's other uses. */

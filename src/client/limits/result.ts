@@ -1,10 +1,10 @@
 // What a RateLimiter answers, and how that follows from the limiter's verdict.
 
-import type { CounterUsage, LimitDecision } from './charge-batcher.js';
+import type { LimitDecision } from './charge-batcher.js';
 import type { LimitVerdict } from './limiter.js';
+import type { ShareState } from './local-shares.js';
 import type { CheckedLimit } from './options.js';
-import { type LimitCharge, lifetimeOf } from './rule.js';
-import { PAUSE_MAX_MS } from './scripts.js';
+import { type LimitCharge, lifetimeOf, turnsLeft } from './rule.js';
 
 export interface RateLimitResult {
   readonly allowed: boolean;
@@ -17,9 +17,12 @@ export interface RateLimitResult {
   readonly limit: { readonly max: number; readonly perMs: number; readonly by: string | undefined };
   /** What that limit still allows. If the node has decided, what is left of its share. */
   readonly remaining: number;
-  /** When a retry can succeed. 0 if the call is allowed, and Infinity if its cost never fits. */
+  /**
+   * The wait after which the same call is allowed, unless other calls come first. 0 if it is
+   * allowed now, Infinity if its cost never fits, and a guess if the store is `unavailable`.
+   */
   readonly retryAfterMs: number;
-  /** When the window ends or its oldest call expires, or when the bucket has recovered. */
+  /** The wait until `remaining` grows. After a refusal that a wait cures, `retryAfterMs`. */
   readonly resetMs: number;
   /** How long the caller must wait for its turn in a leaky bucket. Otherwise 0. */
   readonly delayMs: number;
@@ -33,12 +36,7 @@ export interface KeyedCharge extends LimitCharge {
   readonly limit: CheckedLimit;
 }
 
-interface CounterState {
-  readonly limit: CheckedLimit;
-  readonly remaining: number;
-  readonly resetMs: number;
-  readonly isLocked: boolean;
-}
+type CounterState = Pick<ShareState, 'remaining' | 'resetMs' | 'isLocked'>;
 
 /** The retry delay that a limiter suggests while it fails closed. */
 const UNAVAILABLE_RETRY_MS = 1_000;
@@ -60,13 +58,15 @@ export function resultOf(
 ): RateLimitResult {
   const { decision } = verdict;
   const isLocal = typeof decision === 'string';
-  const stateOf = (unit: KeyedCharge): CounterState =>
-    isLocal
-      ? localState(verdict, unit)
-      : storedState(decision, unit, verdict.isAdmitted ? charged : 0);
-  const { limit, remaining, resetMs, isLocked } = verdict.isAdmitted
-    ? units.map(stateOf).reduce((least, each) => (each.remaining < least.remaining ? each : least))
-    : stateOf(verdict.unit);
+  const candidates = verdict.isAdmitted ? units : [verdict.unit];
+  const states = candidates.map((unit) => {
+    if (!isLocal) return storedState(decision, unit, verdict.isAdmitted ? charged : 0);
+    const remaining = verdict.isAdmitted ? unit.limit.burst : 0;
+    return verdict.shares?.get(unit) ?? { remaining, resetMs: 0 };
+  });
+  const strictest: CounterState = states.reduce(stricterOf);
+  const { remaining, resetMs, isLocked } = strictest;
+  const { limit } = candidates[states.indexOf(strictest)]!;
   const retryMs = verdict.isAdmitted ? 0 : verdict.retryMs;
   const retryAfterMs = Math.ceil(retryMs ?? UNAVAILABLE_RETRY_MS);
   const cause = isLocked ? 'lockout' : 'limit';
@@ -77,20 +77,16 @@ export function resultOf(
     limit: { max: limit.max, perMs: limit.perMs, by: limit.by },
     remaining,
     retryAfterMs,
-    resetMs: Math.max(Math.ceil(resetMs), retryAfterMs),
+    resetMs: verdict.isAdmitted ? Math.ceil(resetMs) : retryAfterMs,
     delayMs: verdict.pauseMs ?? 0,
     decidedBy: isLocal ? 'node' : 'store',
     refund: verdict.isAdmitted ? () => verdict.refund(timeoutMs) : nothingToRefund,
   };
 }
 
-function localState(
-  { shares, isAdmitted }: LimitVerdict<KeyedCharge>,
-  unit: KeyedCharge,
-): CounterState {
-  const { limit } = unit;
-  const { remaining = isAdmitted ? limit.burst : 0, isLocked = false } = shares?.get(unit) ?? {};
-  return { limit, remaining, resetMs: isAdmitted ? limit.perMs : 0, isLocked };
+/** Of two limits with equal room, the one that resets later holds the caller back. */
+function stricterOf(a: CounterState, b: CounterState): CounterState {
+  return (a.remaining - b.remaining || b.resetMs - a.resetMs) <= 0 ? a : b;
 }
 
 function storedState(
@@ -100,17 +96,13 @@ function storedState(
 ): CounterState {
   const { limit } = unit;
   // A counter is only left unread for a repeated name, and each call has a new one.
-  const usage: CounterUsage = decision.usage[decision.units.indexOf(unit)]!;
-  if (usage.lockedMs > 0) return { limit, remaining: 0, resetMs: usage.lockedMs, isLocked: true };
+  const { used, lockedMs, oldestLeavesMs } = decision.usage[decision.units.indexOf(unit)]!;
+  if (lockedMs > 0) return { remaining: 0, resetMs: lockedMs, isLocked: true };
   if (limit.algorithm === 'leaky-bucket') {
     const intervalMs = limit.perMs / limit.max;
-    const queuedMs = decision.pauseMs + charged * intervalMs;
-    const turns = Math.floor((PAUSE_MAX_MS - queuedMs) / intervalMs) + 1;
-    const remaining = decision.exceeded ? 0 : Math.max(0, Math.min(limit.max, turns));
-    return { limit, remaining, resetMs: queuedMs, isLocked: false };
+    if (decision.exceeded) return { remaining: 0, resetMs: decision.retryMs };
+    return turnsLeft(limit, intervalMs, decision.pauseMs + charged * intervalMs);
   }
-  const { used, oldestLeavesMs } = usage;
-  const remaining = Math.max(0, limit.burst - used);
-  const resetMs = used === 0 ? 0 : oldestLeavesMs || lifetimeOf(limit, used, decision.time);
-  return { limit, remaining, resetMs, isLocked: false };
+  const resetMs = used === 0 ? 0 : oldestLeavesMs || lifetimeOf(limit, 1, decision.time);
+  return { remaining: Math.max(0, limit.burst - used), resetMs };
 }

@@ -1,5 +1,8 @@
 // A rate limit as the limiter sees it, whatever it counts.
 
+/** The maximum time by which a leaky bucket delays a reply. */
+export const PAUSE_MAX_MS = 10_000;
+
 export const ALGORITHMS = [
   'sliding-window',
   'fixed-window',
@@ -58,4 +61,15 @@ export function lifetimeOf(
   if (algorithm === 'sliding-window') return perMs;
   if (algorithm === 'fixed-window') return perMs - (now % perMs);
   return (used * perMs) / max;
+}
+
+/** The turns that are left in a leaky bucket with this queue, and the time until there are more. */
+export function turnsLeft(
+  { max }: LimitRule,
+  intervalMs: number,
+  queuedMs: number,
+): { remaining: number; resetMs: number } {
+  const turns = Math.max(0, Math.floor((PAUSE_MAX_MS - queuedMs) / intervalMs) + 1);
+  const nextTurnMs = queuedMs + turns * intervalMs - PAUSE_MAX_MS;
+  return { remaining: Math.min(max, turns), resetMs: Math.min(nextTurnMs, queuedMs) };
 }

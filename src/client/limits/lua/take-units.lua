@@ -16,7 +16,7 @@
 ---
 --- Returns a JSON list: whether CL.THROTTLE is available, the number of processes, the time, and a
 --- list for each event. That has the usage of each limit before the event, or -1 if it is unknown,
---- and then any EventDetails (../charge-batcher.ts).
+--- and then any EventDetails (../charge-batcher.ts). A token bucket's usage may be fractional.
 ---
 --- With exact times, a lockout lasts until its counter has room, so that no second one follows.
 --- A unit that is already in a sliding window is not charged again, to that limit or to later ones.
@@ -64,6 +64,9 @@ check['fixed-window'] = function(key, max, per)
   local used = tonumber(read('GET', key)) or 0
   local left = per - now % per
   if age and age > now % per then return -1, 0 end
+  -- Valkey and Redis keep a key slightly past its expiry, so this may be the last window's count.
+  local mayBeStale = used > 0 and now % per < EXPIRY_LAG_MS_MAX
+  if mayBeStale and redis.call('PTTL', key) < left / 2 then used = 0 end
   if used + amount > max and not age then return used, left end
   return used, 0, function()
     -- A mail limit keeps its key when its period changes, so it has to set the expiry each time.
@@ -94,7 +97,7 @@ check['token-bucket'] = function(key, max, per, burst)
   local usedMs = ahead(key, fullMs)
   -- Each charge rounds the stored time, by up to 2^-12 ms.
   local slackMs = math.min(0.001 + burst / 4096, per / max / 2)
-  local used = math.max(0, math.ceil((usedMs - slackMs) * max / per))
+  local used = math.max(0, (usedMs - slackMs) * max / per)
   local neededMs = usedMs + amount * per / max
   if neededMs > fullMs + slackMs and not age then return used, neededMs - fullMs end
   return used, 0, keep(key, math.min(neededMs, fullMs))
@@ -165,11 +168,14 @@ local function take()
         used, left, use, turn = check[algorithm](key, max, per, burst, unit)
         if left > 0 and lockout > 0 and action == 'charge' then
           locked = isExact and math.max(lockout, math.ceil(left)) or lockout
-          left = locked
+          left = math.max(left, locked)
           redis.call('SET', lock, unit, 'PX', locked)
-        elseif isExact and isWindow and used > 0 then
+        elseif isExact and isWindow and used > 0 and left == 0 then
           note('oldestLeavesMs' .. i, oldestLeavesIn(key, per))
         end
+      elseif amount > 1 or not isExact then
+        -- The lockout may end before the counter has room for this amount.
+        left = math.max(locked, (select(2, check[algorithm](key, max, per, burst, unit))))
       end
       if locked > 0 then note('lockedMs' .. i, locked) end
       if left > wait then

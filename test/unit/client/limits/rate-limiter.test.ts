@@ -143,17 +143,14 @@ describe.each(COUNTING)('a %s', (algorithm) => {
 it.each([
   ['sliding-window', 50_000],
   ['fixed-window', 35_000],
-  ['token-bucket', 26_000],
+  ['token-bucket', 2_000],
 ] as const)('a %s reports when it resets', async (algorithm, resetMs) => {
   const limiter = open({ max: 10, perMs: MINUTE, algorithm });
   await clock.advance(15_000);
   await limiter.take('ann', { cost: 5 });
   await clock.advance(10_000);
   const result = await limiter.take('ann');
-  // A bucket counts whole tokens.
-  expect(result.resetMs).toBe(
-    algorithm === 'token-bucket' ? 6_000 * Math.ceil(resetMs / 6_000) : resetMs,
-  );
+  expect(result.resetMs).toBe(resetMs);
 });
 
 it('a token bucket holds its burst', async () => {
