@@ -1,7 +1,10 @@
 // The dashboard's Keys and Activity views in Chromium.
 
+import { Redis } from 'ioredis';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { RedisJobStore } from '../../src/client/jobs/store.js';
+import { RateLimiter } from '../../src/client/limits/rate-limiter.js';
 import {
   HAS_BROWSER,
   navigate,
@@ -60,6 +63,34 @@ describe.skipIf(!HAS_BROWSER)('the Keys and Activity views', () => {
   function firstLink(page: Page, card: string): Locator {
     return page.getByRole('region', { name: card, exact: true }).locator('tbody a').first();
   }
+
+  it('shows and lifts the lockout of a user', async () => {
+    const redis = new Redis({ port: daemon.port, password: 'pw' });
+    onTestFinished(async () => {
+      await redis.del(await redis.keys('helios:limits:*'));
+      redis.disconnect();
+    });
+    const rule = { max: 1, perMs: 3_600_000, lockoutMs: 3_600_000 };
+    const limiter = new RateLimiter(new RedisJobStore(redis), 'login', rule);
+    await limiter.take(MARKUP);
+    expect((await limiter.take(MARKUP)).reason).toBe('lockout');
+    const page = await logIn('default');
+    await navigate(page, 'Rate limits');
+    await page.getByLabel('Name of the limit').fill('lgoin');
+    await page.getByLabel('Client, user or key').fill(MARKUP);
+    await page.keyboard.press('Enter');
+    await page.getByText('no limit named lgoin').waitFor();
+    await page.getByLabel('Name of the limit').fill('login');
+    await page.keyboard.press('Enter');
+    const row = page.getByRole('row', { name: MARKUP });
+    await row.getByText('1 of 1').waitFor();
+    expect(await row.locator('time').count()).toBe(1);
+    expect(await seriousViolations(page)).toEqual([]);
+    await row.getByRole('button', { name: 'Reset' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Reset' }).click();
+    await row.getByText('0 of 1').waitFor();
+    expect((await limiter.take(MARKUP)).allowed).toBe(true);
+  });
 
   it.each([
     ['default', 'billing:', 'billing:invoice:'],

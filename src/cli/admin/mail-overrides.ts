@@ -3,8 +3,6 @@
 
 import { isIP } from 'node:net';
 import { actionText } from '../../base/audit-text.js';
-import { lookAtCluster } from '../../client/coordination/cluster.js';
-import { policyPrefix } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { InvalidValue } from '../../config/problem.js';
@@ -13,6 +11,7 @@ import { hasFileLogin, targetsOfLogin } from '../../mail/access/file-logins.js';
 import type { Limit } from '../../mail/limits/limit.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { applyOverride, type Override, parseTarget } from '../../mail/limits/override-table.js';
+import { runningLimits } from '../../mail/limits/stored-counters.js';
 import type { LoginSummary } from '../../mail/list-types.js';
 import { ListSummaries } from '../../mail/lists/summaries.js';
 import { CliError } from './errors.js';
@@ -142,18 +141,13 @@ async function findLimit(
   namespace: string,
   name: string,
 ): Promise<{ row: Limit; nodes: ClusterNode[] }> {
-  const store = await session.store();
-  const views = await Promise.all(
-    [namespace, policyPrefix(namespace)].map((prefix) => lookAtCluster(store, prefix)),
-  );
-  const nodes = views.flatMap((view) => view.nodes).filter(({ isRunning }) => isRunning);
-  const limitsOf = ({ facts }: ClusterNode) => (facts.limits ?? []) as readonly Limit[];
-  const rows = nodes.flatMap(limitsOf);
+  const running = await runningLimits(await session.store(), namespace);
+  const rows = running.map(({ row }) => row);
   const row = rows.find((one) => one.name === name);
   if (row === undefined) {
     const names = [...new Set(rows.map((one) => one.name))].join(', ');
     const hint = names === '' ? 'start a node with it' : `expected ${names}`;
     throw new CliError(`no running node has a limit named ${name}; ${hint}`);
   }
-  return { row, nodes: nodes.filter((node) => limitsOf(node).some((one) => one.name === name)) };
+  return { row, nodes: running.filter((one) => one.row.name === name).map(({ node }) => node) };
 }

@@ -31,6 +31,7 @@ import { INIT_SUBCOMMANDS } from './init.js';
 import { JOB_CHANGE_SUBCOMMANDS } from './job-changes.js';
 import { JOB_SCHEDULE_SUBCOMMANDS } from './job-schedules.js';
 import { JOB_SUBCOMMANDS } from './jobs.js';
+import { LIMIT_SUBCOMMANDS } from './limits.js';
 import { MAIL_LIMITS_SUBCOMMAND } from './mail-limits.js';
 import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
 import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
@@ -66,6 +67,7 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
   ['Sharding:', SHARD_SUBCOMMANDS],
   ['Backups:', [...BACKUP_SUBCOMMANDS, RESTORE_SUBCOMMAND, LOG_SUBCOMMAND]],
   ['Keys:', [...DATA_SUBCOMMANDS, ...FEED_SUBCOMMANDS, IMPORT_SUBCOMMAND]],
+  ['Rate limits:', LIMIT_SUBCOMMANDS],
   ['Mail queue:', QUEUE_SUBCOMMANDS],
   [
     'SMTP nodes:',
@@ -203,6 +205,7 @@ const PARENT_HELP: Readonly<Record<string, string>> = {
   shards: 'list, add, rebalance, drain and remove shards',
   backup: 'create, list and verify backups',
   feeds: 'create, list and delete change feeds',
+  limits: 'show and reset the usage of a rate limit',
   queue: 'inspect and manage queued mail',
   jobs: 'inspect and manage queued jobs',
   smtp: 'manage SMTP nodes, logins, domains, suppressions and rate limits',

@@ -6,8 +6,8 @@
 //   _step:<caller>               the last call of a process, and its reply (limit-steps.ts)
 //   _settled:<id>                marks a refund
 //   _nodes                       the processes that use the limiter (node-count.ts)
+//   _rules                       its limits, for an operator's tools (stored-limiter.ts)
 
-import { hash } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import { kindOf, type OptionKinds, requireNoOptions, wholeFrom } from '../../base/options.js';
 import { callPathOf } from '../calls/call-path.js';
@@ -26,6 +26,7 @@ import {
 } from './options.js';
 import { type KeyedCharge, type RateLimitResult, refusalOfCost, resultOf } from './result.js';
 import { lifetimeOf } from './rule.js';
+import { keyDigest, limiterPrefix, publishRules } from './stored-limiter.js';
 
 /** Any text. If the limits have `by`, an object with a key for each limit that is to apply. */
 export type RateLimitKey = string | number | Readonly<Record<string, string | number>>;
@@ -42,16 +43,18 @@ interface SharedLimiter {
   warnsAt: number;
   /** Until then it may know something that an outage needs, in monotonic ms. */
   keptUntil: number;
+  /** When the rules are due to be published again, by the ids of their limits. */
+  readonly publishAt: Map<string, number>;
 }
 
 const COST_KINDS: OptionKinds<CostOptions> = { cost: wholeFrom(0) };
 /** A sliding window stores each unit of a cost. */
 const WINDOW_COST_MAX = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
-const DIGEST_LENGTH = 32;
 /** A limiter that is forgotten and used again needs new step keys, so that must be rare. */
 const IDLE_MS_MIN = 3_600_000;
 const SWEEP_INTERVAL_MS = 60_000;
+const PUBLISH_RETRY_MS = 10_000;
 
 const limitersByStore = new WeakMap<
   JobStore,
@@ -65,6 +68,7 @@ export class RateLimiter {
   readonly #prefix: string;
   /** How long a call can affect later ones. */
   readonly #keepMs: number;
+  readonly #limitIds: string;
   #shared: SharedLimiter;
 
   /**
@@ -87,12 +91,13 @@ export class RateLimiter {
     this.name = name;
     this.#store = store;
     this.#options = checkLimiterOptions(options);
-    this.#prefix = `${this.#options.prefix}limits:{${name}}:`;
+    this.#prefix = limiterPrefix(this.#options.prefix, name);
     const times = this.#options.limits.flatMap((limit) => [
       lifetimeOf(limit, limit.burst, 0),
       limit.lockoutMs,
     ]);
     this.#keepMs = Math.max(IDLE_MS_MIN, ...times);
+    this.#limitIds = this.#options.limits.map(({ id }) => id).join();
     this.#shared = this.#findShared();
   }
 
@@ -152,6 +157,7 @@ export class RateLimiter {
   ): Promise<RateLimitResult> {
     const { limiter } = this.#shared;
     const { timeoutMs } = this.#options;
+    if (action === 'charge') this.#publishRules();
     const check = await limiter.ask({ action, units, amount }, timeoutMs);
     const verdict = limiter.decide(check);
     if (typeof verdict.decision === 'string') {
@@ -161,6 +167,22 @@ export class RateLimiter {
       this.#warn(`decides without the store (onStoreError: ${policy}): ${reasonOf(cause)}`);
     }
     return resultOf(verdict, units, action === 'charge' ? amount : 0, timeoutMs);
+  }
+
+  /** At most once an hour, and for long enough to outlast every counter until the next time. */
+  #publishRules(): void {
+    const { limits, timeoutMs } = this.#options;
+    const { publishAt } = this.#shared;
+    const id = this.#limitIds;
+    const clock = clockOf(this.#store);
+    const now = clock.monotonic();
+    if (now < (publishAt.get(id) ?? now)) return;
+    publishAt.set(id, now + IDLE_MS_MIN);
+    const ttlMs = Math.ceil(this.#keepMs) + 2 * IDLE_MS_MIN;
+    const store = callPathOf(this.#store).waitingFor(timeoutMs);
+    publishRules(store, this.#prefix, limits, ttlMs).catch(() =>
+      publishAt.set(id, clock.monotonic() + PUBLISH_RETRY_MS),
+    );
   }
 
   #unitsOf(key: RateLimitKey): KeyedCharge[] {
@@ -221,7 +243,7 @@ export class RateLimiter {
       hasExactTimes: true,
       onRefundFailed: (reason) => this.#warn(`could not refund a call: ${reason}`),
     });
-    return { limiter, warnsAt: Number.NEGATIVE_INFINITY, keptUntil: 0 };
+    return { limiter, warnsAt: Number.NEGATIVE_INFINITY, keptUntil: 0, publishAt: new Map() };
   }
 
   #warn(text: string): void {
@@ -244,5 +266,5 @@ function digestOf(what: string, key: unknown): string {
   if (typeof key !== 'string' && !Number.isFinite(key)) {
     throw limiterError(`${what} is ${kindOf(key)}; expected a string`);
   }
-  return hash('sha256', String(key)).slice(0, DIGEST_LENGTH);
+  return keyDigest(String(key));
 }

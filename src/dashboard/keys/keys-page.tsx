@@ -1,6 +1,7 @@
-// The Keys view: the key browser, and memory by prefix.
+// The Keys view: the key browser, memory by prefix, and the usage of rate limits.
 
 import { Sections, type ViewSection } from '../components/controls.js';
+import { LimitLookup } from '../components/limit-lookup.js';
 import { KeyDrawer } from './key-drawer.js';
 import { KeyMemory } from './key-memory.js';
 import { KeySearch } from './key-search.js';
@@ -8,6 +9,7 @@ import { KeySearch } from './key-search.js';
 const SECTIONS: readonly ViewSection[] = [
   { name: '', title: 'Browse', Page: KeySearch },
   { name: 'memory', title: 'Memory', Page: KeyMemory },
+  { name: 'limits', title: 'Rate limits', Page: LimitLookup },
 ];
 
 export function KeysPage() {

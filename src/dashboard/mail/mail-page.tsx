@@ -1,6 +1,7 @@
 // The Mail view.
 
 import { Sections, type ViewSection } from '../components/controls.js';
+import { LimitLookup } from '../components/limit-lookup.js';
 import { DeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
 import { Limits } from './limits.js';
@@ -16,12 +17,21 @@ const SECTIONS: readonly ViewSection[] = [
   { name: 'logins', title: 'Logins', Page: Logins },
   { name: 'domains', title: 'Domains', Page: Domains },
   { name: 'suppressions', title: 'Suppressions', Page: Suppressions },
-  { name: 'limits', title: 'Limits', Page: Limits },
+  { name: 'limits', title: 'Limits', Page: LimitsPage },
   { name: 'nodes', title: 'Nodes', Page: MailNodes },
 ];
 
 export function MailPage() {
   return <Sections sections={SECTIONS} />;
+}
+
+function LimitsPage() {
+  return (
+    <>
+      <Limits />
+      <LimitLookup />
+    </>
+  );
 }
 
 function History() {

@@ -102,7 +102,7 @@ export function usePoll<Data>(
           const keepsData = before.scope === scope && !hasStatus(error, 401, 403, 404);
           return { ...(keepsData ? before : {}), scope, error: error as Error };
         });
-        return retryDelay(error);
+        return everyMs === 0 && hasStatus(error, 404) ? 0 : retryDelay(error);
       } finally {
         clearTimeout(watchdog);
       }

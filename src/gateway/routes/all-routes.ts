@@ -10,6 +10,7 @@ import { documentRoutes } from './documents.js';
 import { jobRoutes } from './jobs.js';
 import { keyRoutes } from './keys.js';
 import { kvRoutes } from './kv.js';
+import { limitRoutes } from './limits.js';
 import { mailRoutes } from './mail.js';
 import { mailHistoryRoutes } from './mail-history.js';
 import { mailListRoutes } from './mail-lists.js';
@@ -32,6 +33,7 @@ const apiRoutes: readonly Route[] = [
   ...rebalanceRoutes,
   ...adminRoutes,
   ...mailRoutes,
+  ...limitRoutes,
   ...mailQueueRoutes,
   ...mailHistoryRoutes,
   ...mailListRoutes,

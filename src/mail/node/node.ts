@@ -318,6 +318,7 @@ export class SmtpNode {
           load: load(),
           refused: this.service.refusals.counts,
           limits: this.#config.limits,
+          rate_limit_prefix: this.#config.ratePrefix,
           file_logins: this.service.reception.hasCustomServer ? null : this.#fileLogins,
           lists: this.service.lists.facts,
           problems: this.service.problems,

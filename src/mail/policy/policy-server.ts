@@ -227,6 +227,7 @@ export class PolicyServer {
         refused: this.#refusals.counts,
         would_refuse: this.#dryRunRefusals.counts,
         limits: this.#deps.config.limits,
+        rate_limit_prefix: config.ratePrefix,
         problems: [this.#limits.problem].filter(Boolean),
         stale_store_hosts: this.#calls.store.staleHosts,
         ...configStatusFields(configStatus()),

@@ -229,6 +229,12 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
     cli: (key) => ['expire', key, '5000'],
     seen: (key) => ask(daemon.port, `PERSIST ${key}`),
   },
+  resetLimit: {
+    users: BY_USER,
+    given: async () => '192.0.2.1',
+    input: (key) => ({ name: 'logins', key }),
+    cli: (key) => ['limits', 'reset', 'logins', key],
+  },
   leaveService: {
     users: BY_USER,
     given: smtpCommand('return'),
@@ -361,6 +367,7 @@ it('a read-only user sees the same information with helios-cli', async () => {
     ['doctor'],
     ['smtp'],
     ['smtp', 'limits'],
+    ['limits', 'show', 'logins', '192.0.2.1'],
     ['queue'],
     ['queue', 'summary'],
     ['jobs'],

@@ -51,10 +51,10 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
     mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
-    mail/address/suppression-entry service ${SHARED}`,
+    mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/advice-commands base/internal-names
-    base/inspection base/rebalance-status gateway/api-types mail/history/history-types
+    base/inspection base/limit-usage base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
   cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base

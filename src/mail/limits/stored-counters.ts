@@ -1,0 +1,85 @@
+// Finds the counters of a mail limit for a client, user or domain that an operator has typed. The
+// rules come from the heartbeats of the mail nodes and policy servers.
+
+import { clientNetwork } from '../../base/ip-address.js';
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import type { StoredCounter } from '../../client/limits/stored-limiter.js';
+import { InvalidValue, quoted } from '../../config/problem.js';
+import { domainOf } from '../address/domains.js';
+import { parseLooseNetwork } from '../address/networks.js';
+import { limitPrefix } from '../keys.js';
+import type { Limit } from './limit.js';
+import { OverrideStore } from './override-store.js';
+import { OverrideTable } from './override-table.js';
+import { applicableLimits } from './uses.js';
+
+export interface RunningLimit {
+  readonly row: Limit;
+  readonly node: ClusterNode;
+}
+
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+/** The limits of all running mail nodes and policy servers. */
+export async function runningLimits(store: JobStore, namespace: string): Promise<RunningLimit[]> {
+  const views = await Promise.all(
+    [namespace, policyPrefix(namespace)].map((prefix) => lookAtCluster(store, prefix)),
+  );
+  return views
+    .flatMap(({ nodes }) => nodes.filter(({ isRunning }) => isRunning))
+    .flatMap((node) => ((node.facts.limits ?? []) as Limit[]).map((row) => ({ row, node })));
+}
+
+/** One for each node. Nodes of 0.11.0 do not publish their prefix, so `ratePrefix` stands in. */
+export async function mailCounters(
+  store: JobStore,
+  namespace: string,
+  limits: readonly RunningLimit[],
+  who: string,
+  ratePrefix = 'elemta:ratelimit:',
+): Promise<(StoredCounter | InvalidValue)[]> {
+  if (limits.length === 0) return [];
+  const overrides = await new OverrideStore(store, namespace).list();
+  return limits.map(({ row, node }) => {
+    const spellings = spellingsOf(row, who.trim());
+    if (spellings instanceof InvalidValue) return spellings;
+    const own = overrides.filter(({ limit }) => limit === row.name);
+    const table = new OverrideTable(row, own);
+    const lookup = { limitFor: (_: Limit, subject: string) => table.limitFor(subject) };
+    const prefix = String(node.facts.rate_limit_prefix ?? ratePrefix);
+    // After a store becomes sharded, a counter keeps its old key until its next use.
+    const uses = [false, true].flatMap((isCluster) =>
+      spellings.flatMap((text) => {
+        const caller = { client: text, user: text, senderDomain: text, recipientDomain: text };
+        const begin = limitPrefix(prefix, { isCluster });
+        return applicableLimits([row], begin, [row.of], caller, lookup);
+      }),
+    );
+    const { limit = { ...row, max: UNLIMITED, burst: UNLIMITED }, subject = who } = uses[0] ?? {};
+    return { by: row.by, subject, rule: limit, keys: uses.map(({ key }) => key) };
+  });
+}
+
+function spellingsOf({ name, by, ipv6Prefix }: Limit, who: string): string[] | InvalidValue {
+  const invalid = (expected: string) =>
+    new InvalidValue(`${name} counts by ${by}: expected ${expected}, not ${quoted(who)}`);
+  if (by === 'cluster') return who === 'all' ? [who] : invalid('"all"');
+  if (by === 'user') {
+    if (/^(?:$|@|\*)/.test(who)) return invalid('one login');
+    return [...new Set([who.normalize('NFC'), who.normalize('NFD'), who])];
+  }
+  if (by !== 'client') {
+    const domain = domainOf(`@${who}`);
+    return /^[^.*]/.test(domain) ? [domain] : invalid('one domain');
+  }
+  const network = parseLooseNetwork(who);
+  if (!(network instanceof InvalidValue)) {
+    const address = String(network.address);
+    const isOneClient = clientNetwork(address, ipv6Prefix).endsWith(`/${network.prefixLength}`);
+    if (network.isHost || isOneClient) return [address];
+  }
+  return invalid(`an IP address or an IPv6 /${ipv6Prefix}`);
+}
