@@ -2,7 +2,7 @@
 // that an operator's tools can find and read its counters.
 
 import { hash } from 'node:crypto';
-import { isIP } from 'node:net';
+import ipaddr from 'ipaddr.js';
 import { clientNetwork } from '../../base/ip-address.js';
 import { script } from '../jobs/lua.js';
 import type { JobStore } from '../jobs/store.js';
@@ -120,7 +120,8 @@ function counterOf(prefix: string, rule: StoredRule, subject: string): StoredCou
 /** The middleware counts an address by its network, and marks one that stands in for a key. */
 function digestsOf(subject: string): string[] {
   const address = subject.replace(`/${IPV6_PREFIX}`, '');
-  if (isIP(address) === 0) return [keyDigest(subject)];
+  const isAddress = ipaddr.IPv4.isValidFourPartDecimal(address) || ipaddr.IPv6.isValid(address);
+  if (!isAddress) return [keyDigest(subject)];
   const network = clientNetwork(address, IPV6_PREFIX);
   return [...new Set([subject, network, `\n${network}`])].map(keyDigest);
 }
