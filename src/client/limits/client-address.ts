@@ -21,7 +21,7 @@ interface RequestOrigin {
   readonly env?: { readonly incoming?: RequestOrigin };
 }
 
-const IPV6_PREFIX = 64;
+export const IPV6_PREFIX = 64;
 const FORGED_CLIENT = '192.0.2.1';
 /** More hops than any real chain of proxies has. */
 const FORGED_CHAIN = FORGED_CLIENT + ', 192.0.2.2'.repeat(32);

@@ -6,6 +6,7 @@ import ipaddr from 'ipaddr.js';
 import { clientNetwork } from '../../base/ip-address.js';
 import { script } from '../jobs/lua.js';
 import type { JobStore } from '../jobs/store.js';
+import { IPV6_PREFIX } from './client-address.js';
 import * as lua from './lua/texts.js';
 import type { CheckedLimit } from './options.js';
 import { ALGORITHMS, COUNTER_SUFFIXES, type LimitRule } from './rule.js';
@@ -22,7 +23,6 @@ export interface StoredCounter {
 type StoredRule = Omit<CheckedLimit, 'whenStoreIsAway'>;
 
 const DIGEST_LENGTH = 32;
-const IPV6_PREFIX = 64;
 const SCAN_COUNT = 2_000;
 const SCAN_CALLS_MAX = 500;
 const SCAN_IN_SHARD = "return redis.call('SCAN', unpack(ARGV))";

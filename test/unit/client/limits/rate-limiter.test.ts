@@ -41,9 +41,11 @@ function connect() {
   const link = {
     loses: null as 'requests' | 'replies' | null,
     scripts: [] as string[],
+    publications: 0,
     ...traitsOf(store),
     async script(...[script, ...rest]: Parameters<JobStore['script']>) {
-      link.scripts.push(script.name);
+      if (script.name === 'limits_publish') link.publications += 1;
+      else link.scripts.push(script.name);
       const reply = link.loses === 'requests' ? null : await store.script(script, ...rest);
       if (link.loses !== null) throw new Error('the connection broke');
       return reply;
@@ -385,6 +387,18 @@ it('concurrent calls keep their own action, cost and limits', async () => {
   expect(stored.map(({ remaining }) => remaining)).toEqual([4, 5, 5, 3, 2]);
 });
 
+it('publishes its rules once an hour, even with a new limiter for each call', async () => {
+  const link = connect();
+  const limit = { max: 10, perMs: MINUTE };
+  await open(limit, link).peek('ann');
+  expect(link.publications).toBe(0);
+  for (let minute = 0; minute < 90; minute += 10) {
+    await open(limit, link).take('ann');
+    await clock.advance(10 * MINUTE);
+  }
+  expect(link.publications).toBe(2);
+});
+
 it('keeps any text apart, and stores none of it', async () => {
   const limiter = open({ max: 1, perMs: MINUTE, lockoutMs: MINUTE });
   const long = 'x'.repeat(1_000_000);
@@ -411,7 +425,8 @@ it('leaves no key without an expiry, even with a new limiter for each call', asy
     if (call % 4 === 0) await result.refund();
   }
   await clock.advance(3 * MINUTE);
-  expect(await store.command('keys', '*')).toEqual([expect.stringContaining('_step:')]);
+  const left = ((await store.command('keys', '*')) as string[]).sort();
+  expect(left).toEqual([expect.stringContaining('_rules'), expect.stringContaining('_step:')]);
   await clock.advance(24 * 60 * MINUTE);
   expect(await store.command('keys', '*')).toEqual([]);
 });
