@@ -92,7 +92,7 @@ it('Fastify runs the route once for an allowed request, and never for a refused 
 
 it("Hono limits by the key, or else by the socket's address", async () => {
   const app = new Hono();
-  app.use('/plain', rateLimit(newLimiter()));
+  app.use('/plain', rateLimit<Context>(newLimiter()));
   app.get('/plain', (c) => c.text('served'));
   app.use(
     rateLimit<Context>(newLimiter(), {
@@ -100,7 +100,7 @@ it("Hono limits by the key, or else by the socket's address", async () => {
       onRefused: (c) => c.json({ error: 'slow down' }, 429),
     }),
   );
-  app.get('/', () => Response.redirect('http://app.example/home'));
+  app.get('/', () => Response.redirect('http://app.example/home', 302));
   const get = await clientOf(serve({ fetch: app.fetch, port: 0, hostname: '127.0.0.1' }));
   for (const user of ['ann', 'bob', '']) {
     const allowed = await get('127.0.0.1', '/', user);

@@ -137,7 +137,7 @@ it('states no window that is not a whole number of seconds', async () => {
 it('wraps a fetch handler, even one whose response is immutable', async () => {
   const key = (request: Request) => request.headers.get('user');
   const limit = rateLimit(newLimiter(1), { key });
-  const handler = vi.fn(() => Response.redirect('http://app.example/home'));
+  const handler = vi.fn(() => Response.redirect('http://app.example/home', 302));
   const send = (headers = {}) => limit(new Request('http://app.example', { headers }), handler);
   const [first, second] = [await send({ user: 'ann' }), await send({ user: 'ann' })];
   expect([first.status, first.headers.get('ratelimit')]).toEqual([302, '"api";r=0;t=60']);
