@@ -8,6 +8,8 @@ import { RateLimiter } from '../../../src/client/limits/rate-limiter.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { systemClock } from '../../../src/platform/clock.js';
+import { SmtpClient } from '../../e2e/smtp/client.js';
+import { startNode, testYaml } from '../../e2e/smtp/node.js';
 import { removeStore, startRedis, urlOf } from '../../e2e/smtp/store.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, http } from '../../harness/http-api.js';
@@ -146,6 +148,26 @@ describe('on Helios', () => {
   });
   itShowsAndResets();
 
+  it('lifts a lockout on a mail node, and does not reset open connections', async () => {
+    const limits = `[{ name: ip, of: connections, by: client, max: 1, per: 1h, lockout: 1h },
+      { name: open, of: open-connections, by: client, max: 9 }]`;
+    const yaml = testYaml({ limits });
+    const node = await startNode({ id: 'smtp', storeUrl: urlOf(store), nextHopPort: 1, yaml });
+    onTestFinished(() => node.stop());
+    const greeting = async () => {
+      const client = SmtpClient.open(node.smtpPort);
+      onTestFinished(() => client.end());
+      return client.reply();
+    };
+    expect(await greeting()).toMatch(/^220 /);
+    expect(await greeting()).toMatch(/^421 /);
+    const open = await eventually('its heartbeat is stored', () => show('open', '127.0.0.1'));
+    expect(open).toMatchObject([{ used: 1, rule: '9 at once' }]);
+    expect((await reset('open', '127.0.0.1')).error).toContain('cannot be reset');
+    expect((await reset('ip', '::ffff:127.0.0.1')).out).toContain('Reset 1 counter');
+    expect(await greeting()).toMatch(/^220 /);
+  });
+
   it('resets only one of the limits that have counted a key', async () => {
     const limits = ['user', 'tenant'].map((by) => ({ by, max: 5, perMs: DAY_MS }));
     await (await limiterOf('api', { limits })).take({ user: 42, tenant: 42 });
@@ -161,7 +183,11 @@ describe('on Helios', () => {
     await (await limiterOf('web', { max: 9, perMs: DAY_MS })).take('2001:db8::/64');
     await showPublished('web', '2001:db8::1');
     await (await limiterOf('web', { max: 5, perMs: DAY_MS })).take('2001:db8::/64');
-    await expect.poll(() => show('web', '2001:DB8::1')).toMatchObject([{ used: 2, max: 5 }]);
+    await eventually(
+      'the new quota is published',
+      async () => (await show('web', 'x'))[0]!.max === 5,
+    );
+    expect(await show('web', '2001:DB8::1')).toMatchObject([{ used: 2, max: 5 }]);
   });
 
   it('writes nothing to show a limit, and audits a reset without its secret key', async () => {
