@@ -175,6 +175,7 @@ export class NodeLifecycle {
         this.#unsentPops?.endTurn();
       },
       onGap: () => this.#server?.noteGap(),
+      isProtectedMode: () => this.values.protectedMode,
       acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,
       onReturn: (absentMs) => {
         this.#server?.noteReturn(absentMs);

@@ -39,8 +39,8 @@ export interface AcceptedLink {
 }
 
 export interface AcceptorEvents {
-  /** Returns a refusal, or null to accept the peer. */
-  checkHello(hello: Hello): HandshakeRefusal | null;
+  /** Returns a refusal, or null to accept the peer. `remote` is its source address. */
+  checkHello(hello: Hello, remote: string): HandshakeRefusal | null;
   onOpen(link: AcceptedLink): void;
   onFrame(link: AcceptedLink, kind: number, body: Buffer): void;
   onClose(link: AcceptedLink): void;
@@ -179,7 +179,7 @@ export class Acceptor {
     const fields = kind === FrameKind.hello ? decodeHello(body) : MISSING_HELLO_REFUSAL;
     const hello =
       'reason' in fields ? fields : { ...fields, ...this.#net.examine(proof, fields, 'dialer') };
-    const refusal = 'reason' in hello ? hello : this.#events.checkHello(hello);
+    const refusal = 'reason' in hello ? hello : this.#events.checkHello(hello, connection.remote);
     if (refusal !== null || 'reason' in hello) {
       this.#events.onFault(connection.remote, refusal!.cause, refusal!.reason);
       connection.write(encodeRefusal(refusal!));

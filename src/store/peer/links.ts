@@ -79,8 +79,8 @@ export interface LinkEvents {
   /** A connection was lost: `in` is the one this node receives on, `out` the one it sends on. */
   onDown(nodeId: string, way: 'in' | 'out'): void;
   onUnreachable(nodeId: string): void;
-  /** Returns a refusal, or null to accept the connection. */
-  checkHello(hello: Hello): HandshakeRefusal | null;
+  /** Returns a refusal, or null to accept the connection. `remote` is its source address. */
+  checkHello(hello: Hello, remote: string): HandshakeRefusal | null;
   /** Returns a refusal, or null if the expected member answered. */
   checkMember(member: AuthenticatedPeer): HandshakeRefusal | null;
   /** Whether the roster has the sender's id with the sender's UUID. */
@@ -150,8 +150,9 @@ export class PeerLinks {
     this.#liveness = new LivenessSender(options);
     this.#faults = new PeerFaults(options.clock);
     this.#acceptor = new Acceptor(options.self, options.net, options.clock, {
-      checkHello: (hello) =>
-        this.#faults.checkClone(hello, this.#dialers.get(hello.nodeId)) ?? events.checkHello(hello),
+      checkHello: (hello, remote) =>
+        this.#faults.checkClone(hello, this.#dialers.get(hello.nodeId)) ??
+        events.checkHello(hello, remote),
       onOpen: (link) => {
         const { nodeId: from, kind } = link.hello;
         // A `join` connection may be unauthenticated.

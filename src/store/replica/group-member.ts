@@ -74,6 +74,8 @@ export interface GroupMemberOptions {
   readonly onReturn: (absentMs: number) => void;
   /** The number of client connections that this node has accepted. */
   readonly acceptedConnections: () => number;
+  /** The current value of `protected_mode`, which CONFIG SET can change. */
+  readonly isProtectedMode: () => boolean;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;
   readonly reloadBackoff: ReloadBackoff;
@@ -174,6 +176,7 @@ export class GroupMember {
       timelines: this.#timelines,
       fence: this.#fence,
       requiresCredentials,
+      isProtectedMode: options.isProtectedMode,
       logger: logger.child('peer'),
       leaveCluster: (reason) => restart({ reason, kind: 'forget' }),
     });

@@ -3,6 +3,7 @@
 
 import { standingOf } from '../../base/conditions.js';
 import { FLOOR_LEVEL } from '../../base/feature-levels.js';
+import { isLoopback, splitHostPort } from '../../base/host-port.js';
 import type { TermHistory } from '../../base/term-history.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AcceptedLink } from '../peer/acceptor.js';
@@ -34,7 +35,7 @@ import {
 } from './membership/join-answer.js';
 import { levelRefusal } from './membership/level-offer.js';
 import { hasData } from './membership/own-cluster.js';
-import { type PeerCheck, untrusted } from './membership/peer-check.js';
+import { type PeerCheck, protectedModeRefusal, untrusted } from './membership/peer-check.js';
 import { asksToWipe } from './membership/returning-member.js';
 import type { TimelineGuard } from './membership/timeline-guard.js';
 
@@ -45,6 +46,7 @@ export interface PeerPortParts {
   readonly fence: Fence;
   /** True if a cluster secret or a CA is configured. */
   readonly requiresCredentials: () => boolean;
+  readonly isProtectedMode: () => boolean;
   readonly logger: Logger;
   /** Discards this node's data and membership, so that it can join a cluster. */
   readonly leaveCluster: (reason: string) => void;
@@ -216,8 +218,11 @@ export class PeerPort implements LinkEvents {
     return this.#parts.peerCheck.check(member);
   }
 
-  checkHello(hello: Hello): HandshakeRefusal | null {
+  checkHello(hello: Hello, remote: string): HandshakeRefusal | null {
     const { running } = this;
+    if (this.#isProtectedFrom(remote) && this.#isUpForRecruitment(hello)) {
+      return protectedModeRefusal(this.#parts.nodeId);
+    }
     const mayLeave = hello.trusted || !this.#parts.requiresCredentials();
     if (hello.kind === 'join' && !mayLeave) return untrusted(hello, this.#parts.nodeId);
     if (hello.kind === 'join' && hello.level < FLOOR_LEVEL) return levelRefusal(hello, 0);
@@ -246,6 +251,21 @@ export class PeerPort implements LinkEvents {
     if (answer?.refusal?.code === 'again') return this.#applyJoinAnswer(answer);
     const applied = mayLeave ? running.applicants.refused(hello) : null;
     return answer?.refusal ?? applied ?? refusal;
+  }
+
+  /** Without a cluster secret or a CA, protected mode trusts only this machine. */
+  #isProtectedFrom(remote: string): boolean {
+    const { isProtectedMode, requiresCredentials } = this.#parts;
+    return isProtectedMode() && !requiresCredentials() && !isLoopback(splitHostPort(remote).host);
+  }
+
+  /** True if this node would form or join a cluster with the peer, whatever key the peer has. */
+  #isUpForRecruitment(hello: Hello): boolean {
+    const { peerCheck } = this.#parts;
+    if (!peerCheck.hasCluster) return peerCheck.invitedBy === null;
+    if (this.running === null) return false;
+    const self = this.#ownStanding(this.running);
+    return self.alone && !self.hasData && hello.clusterId !== self.clusterId;
   }
 
   #mustWipe(hello: Hello, running: GroupParts): boolean {

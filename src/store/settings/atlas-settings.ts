@@ -191,7 +191,7 @@ export const atlasSettings = {
     'atlas.protected_mode',
     boolean(),
     'true',
-    'without a password, accept connections only from this machine',
+    'without a password, accept only local clients; without a cluster secret, form or join only local clusters',
     { set: 'live' },
   ),
   migrateTo: setting(

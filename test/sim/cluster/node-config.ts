@@ -54,7 +54,7 @@ export function configOf(
     `-raft-heartbeat-timeout=${options.heartbeatMs}ms`,
     `-raft-election-timeout=${options.electionMs}ms`,
     `-write-timeout=${options.writeTimeoutMs}ms`,
-    ...(options.secret ? ['-cluster-secret=simulated'] : []),
+    options.secret ? '-cluster-secret=simulated' : '-protected-mode=no',
     ...(options.layout === undefined ? [] : placementFlags(options.layout, number)),
     `-raft-lease-reads=${options.leases}`,
     `-snapshot-interval-cmds=${options.snapshotWrites}`,

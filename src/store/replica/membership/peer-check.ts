@@ -81,6 +81,11 @@ export class PeerCheck {
     this.#parts = parts;
   }
 
+  /** True once this node knows its cluster, if only from an uncommitted roster. */
+  get hasCluster(): boolean {
+    return this.clusterId !== '' || this.#rosterOrStored(this.#parts.membership()).clusterId !== '';
+  }
+
   lastGreeting(id: string): LastGreeting | null {
     return this.#greetings.get(id) ?? null;
   }
@@ -343,6 +348,17 @@ export function untrusted(
   return refusalOf(
     `${id} and ${here} do not have the same secret: start the new one with the -cluster-secret ` +
       'of the cluster, or with a certificate from the same CA',
+    '',
+    'key',
+  );
+}
+
+/** Both nodes show this message. `here` is the node that refuses. */
+export function protectedModeRefusal(here: string): HandshakeRefusal {
+  return refusalOf(
+    `${here} has no cluster secret, so protected mode lets it form or join a cluster only with ` +
+      'nodes on loopback. Give all members the same -cluster-secret-file, or start ' +
+      `${here} with -protected-mode=no if you trust everybody who can reach its Raft port`,
     '',
     'key',
   );

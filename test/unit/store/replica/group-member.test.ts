@@ -34,6 +34,7 @@ function memberIn(directory: string): GroupMember {
     onGap: () => {},
     onReturn: () => {},
     acceptedConnections: () => 0,
+    isProtectedMode: () => true,
     restart: fail,
     fatal: fail,
   });
