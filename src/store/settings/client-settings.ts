@@ -36,7 +36,7 @@ export const clientSettings = {
   clientListScope: setting(
     'atlas.client_list_scope',
     choice(['node', 'shard']),
-    'node',
+    'shard',
     'whose connections CLIENT LIST shows: this node, or all members of its shard',
     { set: 'live' },
   ),

@@ -15,7 +15,6 @@ beforeAll(async () => {
     cluster.ports.map((port) => RespClient.connect('127.0.0.1', port, 30_000)),
   );
   for (const client of clients) await client.call(['CLIENT', 'SETNAME', 'app']);
-  await ask(cluster.ports[0]!, 'CONFIG SET client-list-scope shard');
 });
 afterAll(async () => {
   for (const client of clients) client.close();
@@ -33,13 +32,14 @@ it('does not confuse the client IDs of different members', async () => {
   await expect(call(2, `CLIENT TRACKING on REDIRECT ${id}`)).rejects.toThrow('does not exist');
 });
 
-it('lists and filters the clients of all members, only if enabled', async () => {
+it('lists and filters the clients of all members, unless the scope is node', async () => {
   const nodes = async (filter: string) =>
     (await call(0, `CLIENT LIST ${filter}`)).match(/(?<= node=).*/g)?.sort();
   expect(await nodes('NAME app')).toEqual(['node-1', 'node-2', 'node-3']);
   expect(await nodes('NAME app SKIPME yes')).toEqual(['node-2', 'node-3']);
   expect(await nodes(`ID ${await call(2, 'CLIENT ID')}`)).toEqual(['node-3']);
   await expect(nodes(`NAME ${'x'.repeat(1024)}`)).rejects.toThrow('too long');
+  await ask(cluster.ports[1]!, 'CONFIG SET client-list-scope node');
   expect(await call(1, 'CLIENT LIST NAME app')).toMatch(/^id=.* lib-ver=\n$/);
 });
 

@@ -82,7 +82,7 @@ it('runs a library worker in its own zone, including its blocking connection', a
   });
   await writeUntilLocal(store);
   await eventually('the worker waits locally', async () =>
-    /cmd=bzpopmin/.test(await ask(local.port, 'CLIENT LIST')),
+    new RegExp(`cmd=bzpopmin .* node=${local.id}$`, 'm').test(await ask(local.port, 'CLIENT LIST')),
   );
   await queue.enqueue({ payload: 'job' });
   await until(() => seen.length > 0);

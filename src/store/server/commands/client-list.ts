@@ -1,5 +1,5 @@
-// CLIENT LIST. With `client_list_scope: shard`, each reachable member applies the filters to its
-// own clients, and the node that received the command joins the results.
+// CLIENT LIST. Unless `client_list_scope` is `node`, each reachable member applies the filters to
+// its own clients, and the node that received the command joins the results.
 
 import { ErrorReply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
@@ -18,15 +18,15 @@ const REPORT_TIMEOUT_MS = 2000;
 export function clientList(client: Client, args: readonly string[], server: Server): ServerResult {
   const { group, settings } = server;
   const local = filtered(server, client, readFilter(args, server, 'list'));
+  const { nodeId, peers } = group.status();
   // A transaction cannot wait for other members.
-  if (settings.values.clientListScope === 'node' || client.inMulti) {
+  if (settings.values.clientListScope === 'node' || peers.length === 0 || client.inMulti) {
     return new VerbatimReply('txt', formatClients(local, server));
   }
   const request = CLIENTS_REPORT + JSON.stringify(args);
   if (request.length > REQUEST_LENGTH_MAX) {
     return refusal('the filters are too long for client-list-scope shard');
   }
-  const { nodeId } = group.status();
   let text = formatClients(local, server, ` node=${nodeId}`);
   void group.reports.ask(request, REPORT_TIMEOUT_MS).then((reports) => {
     for (const [id, report] of reports) {

@@ -167,8 +167,7 @@ export const clientCommands: readonly ServerCommand[] = [
     docs: ['7.2.0', 'O(1)', 'Sets whether commands of this connection mark keys as used.'],
   }),
   row('client|list', -2, ADMIN, clientList, {
-    differs:
-      'Lists the clients of this node, or [of the whole shard](../use/clients.md#listing-clients).',
+    differs: 'Lists the clients [of the whole shard](../use/clients.md#listing-clients).',
     tips: ['nondeterministic_output'],
     docs: [
       '2.4.0',

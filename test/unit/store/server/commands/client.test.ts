@@ -15,6 +15,7 @@ let caller: FakeClient;
 beforeEach(() => {
   server = new FakeServer();
   caller = server.connect();
+  server.run(caller, 'config', 'set', 'client-list-scope', 'node');
 });
 
 const run = (...args: string[]): ReturnType<FakeServer['run']> => server.run(caller, ...args);
