@@ -1,5 +1,6 @@
 // Errors for a damaged or foreign data directory. Each message says what the operator can do.
 
+import { dirname } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
 
 const REPLACE =
@@ -51,12 +52,21 @@ export function damagedRing(path: string): DamageError {
   return new DamageError(
     'E_LOG_CORRUPT',
     `${path} is damaged, and may hold acknowledged writes that the log lacks`,
-    'Restore a backup, or delete that file to continue without those writes.',
+    `Restore a backup, or delete that file and ${continueWithoutRing(path)}`,
   );
 }
 
 export function detachedRing(path: string): DamageError {
-  return new DamageError('E_LOG_CORRUPT', `${path} is missing, or does not continue the log`);
+  return new DamageError(
+    'E_LOG_CORRUPT',
+    `${path} is missing or does not continue the log, which may lack acknowledged writes`,
+    `Put that file back, restore a backup, or ${continueWithoutRing(path)}`,
+  );
+}
+
+function continueWithoutRing(path: string): string {
+  const restore = `helios-cli restore --from ${dirname(path)} --data-dir NEW --accept-older`;
+  return `continue without those writes: ${restore}`;
 }
 
 export function damagedSnapshot(path: string, cause: Error): DamageError {

@@ -1,7 +1,15 @@
 // The commit ring in real processes: who reads it, who must not start without it, and copies of a
 // directory in use. The simulator's profile `ring` and the power-cut drill test its recovery.
 
-import { cpSync, existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -96,7 +104,7 @@ it('restore does not miss the ring after a clean shutdown', async () => {
   expect(await restore(node.dataDir)).toEqual({ output, count });
 });
 
-it('a damaged frame is reported, and the advice lets the node start', async () => {
+it('a damaged frame is reported, and the advice keeps the earlier writes', async () => {
   await cutPower();
   const bytes = readFileSync(ring);
   bytes[100]! ^= 1;
@@ -104,9 +112,18 @@ it('a damaged frame is reported, and the advice lets the node start', async () =
   node.launch();
   await expect(node.prints('Entering leader state')).rejects.toThrow(/ring is damaged.*delete/);
   rmSync(ring);
+  expect((await restore(`${log} --accept-older`)).count).toBeLessThan(count);
+});
+
+it('a single node does not start without its ring after a power cut', async () => {
+  await cutPower();
+  renameSync(ring, `${directory}/ring`);
+  node.launch();
+  const advice = `restore --from ${log} --data-dir NEW --accept-older`;
+  await expect(node.prints('Entering leader state')).rejects.toThrow(advice);
+  renameSync(`${directory}/ring`, ring);
   await node.start();
-  expect(Number(await ask(node.port, 'INCRBY n 0'))).toBeLessThan(count);
-  expect(node.output).toContain(DETACHED_RING_WARNING);
+  expect(await ask(node.port, 'GET n')).toBe(String(count));
 });
 
 it('a copy whose ring has wrapped meanwhile gives its segments, with a warning', async () => {

@@ -70,7 +70,8 @@ async function fill(port: number): Promise<void> {
 
 beforeAll(async () => {
   const cluster = await Cluster.start(3, ['-snapshot-min-interval=1h']);
-  const alone = await Cluster.start(1);
+  // This node has no commit ring, which would restore the records that a test cuts off.
+  const alone = await Cluster.start(1, ['-aof-fsync=interval']);
   await Promise.all([fill(cluster.ports[1]!), fill(alone.ports[0]!)]);
   await cluster.digests();
   await cluster.daemons[1]!.kill();
@@ -212,8 +213,6 @@ describe('files of a stopped node', () => {
   ])('keep whole records if cut at byte $shift of the last', async ({ shift, lost, cut }) => {
     const directory = join(root, `shift-${shift}`);
     cpSync(images.other, directory, { recursive: true });
-    // The ring would restore the records.
-    rmSync(join(directory, 'appendonlydir/helios.ring'), { force: true });
     const { entries } = healthy.get('other')!;
     const last = entries.at(-1)!;
     const read = (name: string): string => readFileSync(join(directory, name), 'latin1');

@@ -313,8 +313,10 @@ function logStoreOptions(
   owner: string,
 ): LogStoreOptions {
   const { config, platform, logger } = options;
-  // An operator may put a saved log back, unless other members rely on what this one acknowledged.
+  // An operator may put a saved log back after a clean shutdown, unless other members rely on what
+  // this one acknowledged.
   const { members } = parseRoster(state.membership);
+  const mayBeSavedLog = state.shutdown !== undefined && isAlone(config, state);
   const acceptSavedLog = (lastIndex: number): void =>
     logger.warn('The log was replaced since the last shutdown; later writes are lost', {
       lastIndex,
@@ -330,7 +332,7 @@ function logStoreOptions(
     onOtherEnd: members.length > 0 && isAlone(config, state) ? acceptSavedLog : undefined,
     expectsRing: state.usesRing,
     saveRingUse: (usesRing) => stable.saveRingUse(usesRing),
-    onDetachedRing: isAlone(config, state) ? () => logger.warn(DETACHED_RING_WARNING) : undefined,
+    onDetachedRing: mayBeSavedLog ? () => logger.warn(DETACHED_RING_WARNING) : undefined,
     fsync: config.aofFsync,
     segmentBytesMax: config.logSegmentSize,
     pieceBytes: options.logPieceBytes,
