@@ -4,7 +4,7 @@
 
 import { EventEmitter } from 'node:events';
 import { guardErrorCallback } from '../../base/error-callback.js';
-import { OperationalError } from '../../base/errors.js';
+import { OperationalError, reasonOf } from '../../base/errors.js';
 import {
   aFunction,
   anObject,
@@ -63,6 +63,7 @@ export interface ClusterOptions<Config = unknown, About = Facts> {
   /**
    * Called when the store is unreachable, another process has the same id, or the work of lead()
    * fails. It also gets the errors of asynchronous writes if `writeFailed` has no listener.
+   * By default Node.js prints a warning for failed work and failed writes.
    */
   readonly onError: (error: unknown) => void;
   /** Default: the store's clock */
@@ -83,6 +84,10 @@ const DEFAULTS: Omit<ClusterOptions, 'clock'> = {
   onWanted: () => {},
   onError: () => {},
 };
+
+function warnOfFailedWork(error: unknown): void {
+  process.emitWarning(`cluster: ${reasonOf(error)}`, 'HeliosWarning');
+}
 
 const OPTION_KINDS: OptionKinds<ClusterOptions> = {
   prefix: aString,
@@ -222,10 +227,12 @@ export class Cluster<Config = unknown, About = Facts> extends EventEmitter<
       throw new OperationalError('E_CLUSTER', text);
     }
     this.#store = callPathOf(store).waitingFor(failureMs);
-    this.#leaderTasks = new LeaderTasks(onError);
+    // Failed heartbeats show in the view, but nothing else reports a failed task or write.
+    const onFailedWork = given.onError === undefined ? warnOfFailedWork : onError;
+    this.#leaderTasks = new LeaderTasks(onFailedWork);
     this.locks = new Locks(store, this.#options.prefix, clock);
     const { prefix, copies } = this.#options;
-    this.shared = new SharedState(store, prefix, copies, clock, onError);
+    this.shared = new SharedState(store, prefix, copies, clock, onFailedWork);
   }
 
   /** The members and leader as of the last heartbeat. */

@@ -16,6 +16,7 @@ export class HeldLock {
   /** When the lock expires unless it is extended, in monotonic ms. */
   #until: number;
   #extensionCount = 0;
+  #isReleased = false;
   /** For each extension in flight, the time until which its success would secure the lock. */
   readonly #pending = new Map<number, number>();
   #onShortened: () => void = () => {};
@@ -52,7 +53,13 @@ export class HeldLock {
     }
   }
 
+  /** Throws if the lock was lost, or has expired while the event loop was blocked. */
+  requireKept(lost: AbortSignal): void {
+    if (!this.#isReleased && (lost.aborted || this.remainingMs <= 0)) throw this.#lostError();
+  }
+
   release(): Promise<void> {
+    this.#isReleased = true;
     return this.#calls.release(this.#claim, this.token);
   }
 
@@ -80,8 +87,12 @@ export class HeldLock {
     };
     const lose = (): void => {
       end();
-      lost.abort(new OperationalError('E_LOCK', `the lock ${this.#claim.resource} is lost`));
+      lost.abort(this.#lostError());
     };
     return end;
+  }
+
+  #lostError(): OperationalError {
+    return new OperationalError('E_LOCK', `the lock ${this.#claim.resource} is lost`);
   }
 }

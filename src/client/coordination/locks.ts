@@ -107,7 +107,8 @@ export class Locks {
    * Runs `work` under a lock, which is renewed until `work` finishes. The signal passed to `work`
    * is aborted if the lock is lost, for example during a long store outage.
    *
-   * @throws `E_LOCK` if the lock is not acquired within `waitMs`.
+   * @throws `E_LOCK` if the lock is not acquired within `waitMs`, or is lost before `work` has
+   * finished or released it.
    * @example
    * await cluster.locks.hold('report', (lock, signal) => writeReport(lock.token, signal));
    */
@@ -132,7 +133,9 @@ export class Locks {
     setMaxListeners(0, lost.signal);
     const endRenewal = held.keepRenewing(ttlMs, lost);
     try {
-      return await work(lock, lost.signal);
+      const result = await work(lock, lost.signal);
+      held.requireKept(lost.signal);
+      return result;
     } finally {
       endRenewal();
       // A release that fails is repeated in the background.

@@ -1,7 +1,7 @@
 // Locks in single situations: who gets one, and what ordinary users pay for the guards.
 
 import { expect, it, vi } from 'vitest';
-import { Locks } from '../../../src/client/coordination/locks.js';
+import { type Lock, Locks } from '../../../src/client/coordination/locks.js';
 import { pause } from '../../../src/platform/deadline.js';
 import { AppHost, type AppRun, type AppWorld, simulateApps } from './app-host.js';
 
@@ -191,13 +191,29 @@ it(
   'aborts the work before a lock expires that cannot be renewed',
   scenario(async (world) => {
     const [{ locks, link }] = (await start(world, 1)) as [LockApp];
-    const work = (_lock: unknown, signal: AbortSignal): Promise<unknown> => {
+    let existsAtAbort: unknown;
+    const work = async (_lock: unknown, signal: AbortSignal): Promise<void> => {
       link.state = 'silent';
-      return new Promise((resolve) => {
+      existsAtAbort = await new Promise((resolve) => {
         signal.addEventListener('abort', () => resolve(world.server.call('exists', KEY)));
       });
     };
-    expect(await world.loop.finish(locks.hold('x', work, { ttlMs: 1_000 }), 10_000)).toBe(1);
+    const outcome = locks.hold('x', work, { ttlMs: 1_000 }).catch(({ message }) => message);
+    expect(await world.loop.finish(outcome, 10_000)).toContain('the lock x is lost');
+    expect(existsAtAbort).toBe(1);
+  }),
+);
+
+it(
+  'hold resolves if the work has released its lock early',
+  scenario(async (world) => {
+    const [{ locks, process }] = (await start(world, 1)) as [LockApp];
+    const work = async (lock: Lock): Promise<string> => {
+      await lock.release();
+      await pause(process, 3_000);
+      return 'done';
+    };
+    expect(await world.loop.finish(locks.hold('x', work, { ttlMs: 1_000 }), 10_000)).toBe('done');
   }),
 );
 

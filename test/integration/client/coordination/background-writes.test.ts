@@ -60,6 +60,16 @@ it('keeps the writes of a key in order, and skips superseded values', async () =
   expect(server.store.script).toHaveBeenCalledTimes(3);
 });
 
+it('prints a warning about a failure that has no listener and no onError', async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const { shared } = new Cluster(server.store, 'b');
+  await server.store.redis.acl('SETUSER', 'default', '-evalsha');
+  await shared.set('k', 'v', ASYNC);
+  await shared.flush();
+  await server.store.redis.acl('SETUSER', 'default', '+@all');
+  expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('NOPERM'), 'HeliosWarning');
+});
+
 it('reports a failure as an event, or to onError without a listener', async () => {
   await server.store.redis.acl('SETUSER', 'default', '-evalsha');
   const listener = vi.fn();
