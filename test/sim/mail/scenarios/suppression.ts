@@ -70,10 +70,13 @@ async function lateOverruling(world: MailWorld): Promise<void> {
   }
   world.node(2).start();
   await world.advance('3s');
-  world.submit({ to: ['ann@b.test'], node: 1 });
-  await world.until('both nodes are refused', () =>
-    ['listed', 'greylisted'].every((cause) => world.ledger.counts.has(cause)),
-  );
+  // Either node may lease a message, and a greylisted message stays with mx2.
+  for (let sent = 0; !world.ledger.counts.has('listed'); sent++) {
+    assert(sent < 20, 'mx1 leases none of the messages');
+    world.submit({ to: ['ann@b.test'], node: 1 });
+    await world.advance('1s');
+  }
+  await world.until('mx2 is refused too', () => world.ledger.counts.has('greylisted'));
   await world.advance('3s');
   const suppressed = await world.finish(world.operator.suppressed());
   assert.deepEqual(suppressed, ['dead-after@b.test', 'dead-before@b.test']);
