@@ -1,7 +1,11 @@
 // Recovers from queue keys that another program has overwritten.
 
 import type { QueueKeys } from './keys.js';
+import * as lua from './lua/texts.js';
+import { script } from './lua.js';
 import type { JobStore } from './store.js';
+
+const renameForeign = script('rename_foreign', lua.renameForeign);
 
 /** Renames keys that have an unexpected type. Returns their original names. */
 export async function renameWrongTypeKeys(
@@ -9,14 +13,12 @@ export async function renameWrongTypeKeys(
   keys: ReturnType<QueueKeys['typesOf']>,
 ): Promise<string[]> {
   const types = await Promise.all(keys.map(([key]) => store.command('type', key)));
-  const foreign = keys
-    .filter(([, type], at) => types[at] !== 'none' && types[at] !== type)
-    .map(([key]) => key);
-  for (const key of foreign) {
+  const foreign = keys.filter(([, type], at) => types[at] !== 'none' && types[at] !== type);
+  for (const [key, type] of foreign) {
     const [seconds] = (await store.command('time')) as [string];
-    await store.command('rename', key, `${key}:foreign:${seconds}`);
+    await store.script(renameForeign, [key, `${key}:foreign:${seconds}`], [type]);
   }
-  return foreign;
+  return foreign.map(([key]) => key);
 }
 
 /** Calls `run` with the ids of all jobs, in batches. */

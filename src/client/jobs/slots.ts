@@ -180,7 +180,10 @@ export class JobSlots {
   /** Deletes a schedule; false if it is unknown. A running JobSchedule registers itself again. */
   async forget(name: string): Promise<boolean> {
     const fields = [PLAN_PREFIX + name, ...slotFields(name)];
-    return Number(await this.#store.command('hdel', this.#settingsKey, ...fields)) > 0;
+    // HDEL cannot tell, because a repeat finds nothing to delete.
+    const values = (await this.#store.command('hmget', this.#settingsKey, ...fields)) as unknown[];
+    await this.#store.command('hdel', this.#settingsKey, ...fields);
+    return values.some((value) => value !== null);
   }
 
   async #read(name: string): Promise<Omit<ScheduleSlot, 'isOver'> & { known: string | null }> {
