@@ -33,4 +33,16 @@ export const TIMES = {
   connect: 3_000,
   /** Members and zones change rarely, and each refresh costs an INFO. */
   refresh: 5_000,
+  /** The default command timeout of connectStore(). It leaves a failover time for a repeat. */
+  command: 5_000,
+  /** The command timeout of a blocking connection, which must outlast the longest block. */
+  blockingCommand: 10_000,
+  /** A short command timeout must not cut off a handshake or a reload of the slots. */
+  connectMin: 1_000,
+  /** The pause before a reconnection grows by this much with each round of the hosts. */
+  reconnectStep: 50,
+  /** The longest pause before a reconnection, which adds to the length of an outage. */
+  reconnectMax: 1_000,
+  /** TCP keepalive finds a dead peer on an idle connection, and keeps NAT entries alive. */
+  keepAlive: 5_000,
 } as const;

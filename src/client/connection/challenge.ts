@@ -14,9 +14,9 @@ import {
   verifyAnswer,
 } from '../../platform/discovery-proof.js';
 import { remoteAddressOf } from '../../platform/net.js';
+import { TIMES } from '../calls/times.js';
 import type { StoreHost } from './store-url.js';
 
-const TIMEOUT_MS = 3_000;
 const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
 const DISCONNECT_TIMEOUT_MS = 2_000;
@@ -46,7 +46,7 @@ export async function challengeNode(
     };
     socket.write(`HELLO 2 CHALLENGE ${challenge.nonce} ${clientProofs(secrets, challenge)}\r\n`);
   });
-  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), TIMEOUT_MS);
+  const timer = setTimeout(() => socket.destroy(new Error('no answer in time')), TIMES.connect);
   try {
     const line = await readLine(socket);
     const identity = challenge === null ? null : verifyAnswer(secrets, challenge, line.slice(1));

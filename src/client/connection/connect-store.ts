@@ -100,7 +100,7 @@ export async function connectStore(
     zone = '',
     tls = {},
     connectTimeoutMs = TIMES.failover,
-    commandTimeoutMs = 5_000,
+    commandTimeoutMs = TIMES.command,
   } = options;
   const address = parseStoreUrl(url);
   if (typeof address === 'string') throw new TypeError(address);

@@ -64,7 +64,6 @@ type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 /** Error replies that make the client fail over to another host. */
 const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
 const LOOKUP_RETRY_MS = 500;
-const CONNECT_TIMEOUT_MS_MIN = 1_000;
 
 export class StoreClients {
   readonly hosts: StoreHosts;
@@ -92,7 +91,7 @@ export class StoreClients {
   }
 
   get connectTimeoutMs(): number {
-    return Math.max(this.#options.commandTimeoutMs, CONNECT_TIMEOUT_MS_MIN);
+    return Math.max(this.#options.commandTimeoutMs, TIMES.connectMin);
   }
 
   /** Opens a socket with the TLS checks of a client, but without a login. */
@@ -175,7 +174,7 @@ export class StoreClients {
       retryStrategy: (times) => {
         void hosts.refresh();
         setTarget(next());
-        return Math.min(50 * Math.ceil(times / hosts.all.length), 1_000);
+        return reconnectDelayMs(Math.ceil(times / hosts.all.length));
       },
     });
     this.#supplyCredentials(client, () => this.#hostTls(current));
@@ -206,10 +205,10 @@ export class StoreClients {
       // The check would fail while any shard is down, although the others can be used.
       enableReadyCheck: false,
       maxRedirections: 16,
-      slotsRefreshTimeout: Math.max(timeoutMs, 1_000),
+      slotsRefreshTimeout: Math.max(timeoutMs, TIMES.connectMin),
       clusterRetryStrategy: (times) => {
         void this.hosts.refresh().then(() => seeds.splice(0, seeds.length, ...known()));
-        return Math.min(50 * times, 1_000);
+        return reconnectDelayMs(times);
       },
     });
     return cluster.on('+node', (node: Redis) => {
@@ -246,14 +245,14 @@ export class StoreClients {
       db: address.db,
       connectionName: clientName,
       commandTimeout: Math.max(timeoutMs, busyTimeoutMs ?? 0),
-      connectTimeout: Math.max(timeoutMs, CONNECT_TIMEOUT_MS_MIN),
+      connectTimeout: Math.max(timeoutMs, TIMES.connectMin),
       // If a host accepts the connection but does not respond, try the next one.
       socketTimeout: busyTimeoutMs === undefined ? timeoutMs * 2 : timeoutMs,
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,
       maxLoadingRetryTime: 200,
-      keepAlive: 5_000,
+      keepAlive: TIMES.keepAlive,
     };
     if (address.discoveryNames !== undefined) {
       const secrets = (): readonly string[] => this.#options.discoverySecrets ?? [];
@@ -273,6 +272,10 @@ export class StoreClients {
     if (name !== undefined && !/^[\d.]+$|:/.test(name)) tls.servername = name;
     return tls;
   }
+}
+
+function reconnectDelayMs(round: number): number {
+  return Math.min(TIMES.reconnectStep * round, TIMES.reconnectMax);
 }
 
 /** True if the client's current connection attempt succeeds within `ms`. */

@@ -12,6 +12,7 @@ import { type Entropy, systemEntropy } from '../../platform/entropy.js';
 import { callPathOf } from '../calls/call-path.js';
 import { isTemporary, StoreUnavailableError } from '../calls/store-errors.js';
 import { StoreLifecycle } from '../calls/store-lifecycle.js';
+import { TIMES } from '../calls/times.js';
 import type { Script } from '../jobs/lua.js';
 import {
   createWaiter,
@@ -54,8 +55,6 @@ export interface StoreOptions extends StoreClientOptions {
 
 /** Errors that reveal a sharded store. The command was not executed. */
 const SHARDED_CODES: readonly ErrorCode[] = ['MOVED', 'CROSSSLOT'];
-
-const BLOCKING_TIMEOUT_MS = 10_000;
 
 const CREDENTIAL_KINDS: OptionKinds<StoreCredentials> = {
   username: anyValue,
@@ -324,8 +323,8 @@ export class Store implements JobStore {
     const main = this.#client;
     const client =
       main instanceof Cluster
-        ? clients.cluster(this.#zonePreference?.routes ?? new Map(), BLOCKING_TIMEOUT_MS)
-        : clients.single(this.#isUp ? clients.hostOf(main) : undefined, BLOCKING_TIMEOUT_MS);
+        ? clients.cluster(this.#zonePreference?.routes ?? new Map(), TIMES.blockingCommand)
+        : clients.single(this.#isUp ? clients.hostOf(main) : undefined, TIMES.blockingCommand);
     return { main, client, waiter: createWaiter(client as RedisClient, this.clock) };
   }
 
