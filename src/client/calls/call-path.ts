@@ -10,10 +10,10 @@
 //   advisory         hints, polls and statistics         fails at once        fails at once
 //
 // Any call may arrive late, and all but advisory calls may run twice. A call that is not idempotent
-// therefore needs a step number (jobs/lua/step.lua). During an outage only its probe is sent. Calls
-// that are in flight together may run in any order.
+// therefore needs a step number (jobs/lua/step.lua). During an outage only its probe is sent, unless
+// the shard still serves reads. Calls that are in flight together may run in any order.
 
-import { settledWithin } from '../../platform/deadline.js';
+import { SharedTimeouts } from '../../platform/deadline.js';
 import { clockOf, type JobStore, type StoreValue, traitsOf } from '../jobs/store.js';
 import { ShardStates, type TransitionListener } from './shard-states.js';
 import { type CallKind, StoreCall, type StoreCallParts } from './store-call.js';
@@ -43,24 +43,26 @@ export class CallPath {
   readonly owed: JobStore;
   readonly owedCalls = new Set<Promise<unknown>>();
   readonly #parts: StoreCallParts;
+  readonly #timeouts: SharedTimeouts;
   readonly #shardKeyIn: (args: readonly StoreValue[]) => string;
 
   constructor(store: JobStore, options: CallPathOptions = {}) {
     const { failoverMs = TIMES.failover, silenceMs, shardKeyIn, onTransition } = options;
     this.shards = new ShardStates(store, failoverMs, onTransition);
     this.#parts = { store, shards: this.shards, clock: clockOf(store), failoverMs, silenceMs };
+    this.#timeouts = new SharedTimeouts(clockOf(store));
     this.#shardKeyIn = shardKeyIn ?? ((args) => String(args[0] ?? ''));
-    this.waiting = this.view({ repeatMs: failoverMs });
+    this.waiting = this.view({ repeatMs: failoverMs, mayBeRead: true });
     this.owed = this.owedFor(Number.POSITIVE_INFINITY);
     paths.set(store, this);
   }
 
   waitingFor(ms: number): JobStore {
-    return this.view({ repeatMs: ms, isStrict: true });
+    return this.view({ repeatMs: ms, isStrict: true, mayBeRead: true });
   }
 
   within(ms: number): JobStore {
-    return this.view({ repeatMs: ms, outlastsDowntime: true, isStrict: true });
+    return this.view({ repeatMs: ms, outlastsDowntime: true, isStrict: true, mayBeRead: true });
   }
 
   owedFor(ms: number): JobStore {
@@ -124,12 +126,13 @@ export class CallPath {
     withinMs = this.#parts.failoverMs,
   ): Promise<boolean> {
     const { clock, failoverMs } = this.#parts;
-    const until = clock.monotonic() + withinMs;
-    for (;;) {
+    const startedAt = clock.monotonic();
+    const until = startedAt + withinMs;
+    for (let now = startedAt; ; now = clock.monotonic()) {
       const since = this.shards.outageOf(key)?.since ?? until;
-      const leftMs = Math.min(until, since + Math.max(failoverMs, withinMs)) - clock.monotonic();
+      const leftMs = Math.min(until, since + Math.max(failoverMs, withinMs)) - now;
       if (leftMs < 1) break;
-      if (await settledWithin(clock, work, leftMs)) return true;
+      if (await this.#timeouts.settledWithin(work, leftMs, now)) return true;
     }
     // The answer may be in the socket of a busy process, and a loop of calls must let it be read.
     return new Promise((resolve) => {

@@ -10,7 +10,7 @@ import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Clock, Timer } from '../../platform/clock.js';
 import { clockOf, type JobStore, lifecycleOf } from '../jobs/store.js';
-import { isTemporary } from './store-errors.js';
+import { isTemporary, isWriteRefusal } from './store-errors.js';
 import { TIMES } from './times.js';
 
 export type ShardState = 'up' | 'failing over' | 'down';
@@ -31,9 +31,16 @@ export interface ShardOutage {
   error: unknown;
   /** When a call last met this outage, in monotonic ms. */
   askedAt: number;
-  /** Called when the outage ends, in the order in which they began to wait. */
-  readonly waiters: Set<() => void>;
+  /** Called after each round of probing and when the outage ends, oldest first. */
+  readonly waiters: Set<(now: number) => void>;
   readonly timers: Set<Timer>;
+}
+
+interface WaitOptions {
+  /** The wait has no timer that keeps the process alive. It expires with a round of probing. */
+  readonly isOwed?: boolean | undefined;
+  /** The wait also ends once the shard serves reads. */
+  readonly mayBeRead?: boolean | undefined;
 }
 
 export type TransitionListener = (from: ShardState, to: ShardState, reason: string) => void;
@@ -98,18 +105,31 @@ export class ShardStates {
   }
 
   /** True if the outage ends, or the store is closed, before the monotonic time `until`. */
-  endsBy({ state, waiters }: ShardOutage, until: number): Promise<boolean> {
+  endsBy(outage: ShardOutage, until: number, options: WaitOptions = {}): Promise<boolean> {
+    const { isOwed = false, mayBeRead = false } = options;
+    const isOver = (): boolean =>
+      outage.state === 'up' || (mayBeRead && isWriteRefusal(outage.error));
     const ms = until - this.#clock.monotonic();
-    if (state === 'up' || ms <= 0) return Promise.resolve(state === 'up');
+    if (isOver() || ms <= 0) return Promise.resolve(isOver());
     return new Promise((resolve) => {
-      const finish = (isOver = true): void => {
+      const finish = (hasEnded: boolean): void => {
         timer?.cancel();
-        waiters.delete(finish);
-        resolve(isOver);
+        outage.waiters.delete(check);
+        resolve(hasEnded);
       };
-      const timer = Number.isFinite(ms) ? this.#clock.after(ms, () => finish(false)) : null;
-      waiters.add(finish);
+      const check = (now: number): void => {
+        if (isOwed && now >= until) finish(false);
+        else if (isOver()) finish(true);
+      };
+      const hasTimer = Number.isFinite(ms) && !isOwed;
+      const timer = hasTimer ? this.#clock.after(ms, () => finish(false)) : null;
+      outage.waiters.add(check);
     });
+  }
+
+  #checkWaiters({ waiters }: ShardOutage): void {
+    const now = this.#clock.monotonic();
+    for (const check of waiters) check(now);
   }
 
   #enter(outage: ShardOutage, state: ShardState): void {
@@ -123,7 +143,7 @@ export class ShardStates {
       this.#onTransition?.(from, state, reasonOf(outage.error));
     if (state !== 'up') return;
     for (const timer of outage.timers) timer.cancel();
-    for (const wake of outage.waiters) wake();
+    this.#checkWaiters(outage);
   }
 
   async #probeUntilUp(outage: ShardOutage): Promise<void> {
@@ -131,7 +151,10 @@ export class ShardStates {
       const idleMs = outage.waiters.size > 0 ? 0 : this.#clock.monotonic() - outage.askedAt;
       if (idleMs > TIMES.forget || lifecycleOf(this.#store).isClosed)
         return this.#enter(outage, 'up');
-      await Promise.race([this.#probe(outage), this.#pause(outage, TIMES.probe)]);
+      // In a long outage, the probes would pile up in the client's offline queue.
+      if (outage.state !== 'down' || !this.#store.isReconnecting)
+        await Promise.race([this.#probe(outage), this.#pause(outage, TIMES.probe)]);
+      this.#checkWaiters(outage);
       await this.#pause(outage, pauseMs);
     }
   }

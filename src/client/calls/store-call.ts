@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.js';
 import { pause, settledWithin } from '../../platform/deadline.js';
 import { type JobStore, lifecycleOf } from '../jobs/store.js';
 import { nextRetryMs, type ShardOutage, type ShardStates } from './shard-states.js';
-import { isTemporary, StoreUnavailableError } from './store-errors.js';
+import { isTemporary, isWriteRefusal, StoreUnavailableError } from './store-errors.js';
 import { TIMES } from './times.js';
 
 export interface CallKind {
@@ -19,7 +19,9 @@ export interface CallKind {
   readonly outlastsDowntime?: boolean;
   /** The caller has chosen `repeatMs`, so it also cuts off an attempt that is in flight. */
   readonly isStrict?: boolean;
-  /** A shutdown waits for the call. */
+  /** The call is sent to a shard that only refuses writes, until it is refused itself. */
+  readonly mayBeRead?: boolean;
+  /** A shutdown waits for the call, but it does not keep the process alive. */
   readonly isOwed?: boolean;
 }
 
@@ -52,7 +54,8 @@ export class StoreCall {
     for (let pauseMs = 0; ; pauseMs = nextRetryMs(pauseMs)) {
       const key = shardKey();
       const outage = shards.outageOf(key);
-      if (outage && !(await this.#waitOut(outage))) throw this.#finalError(outage.error);
+      if (outage && !(await this.#waitOut(outage, this.#kind.mayBeRead)))
+        throw this.#finalError(outage.error);
       const sentAt = clock.monotonic();
       const attempt = send(key);
       const outcome = isWatched ? await this.#watch(attempt, key) : 'settled';
@@ -73,11 +76,14 @@ export class StoreCall {
     return this.#startedAt + this.#kind.repeatMs - this.#parts.clock.monotonic();
   }
 
-  #waitOut(outage: ShardOutage): Promise<boolean> {
+  #waitOut(outage: ShardOutage, mayBeRead = false): Promise<boolean> {
     const { shards, failoverMs } = this.#parts;
-    const { repeatMs, outlastsDowntime } = this.#kind;
+    const { repeatMs, outlastsDowntime, isOwed } = this.#kind;
     const downAt = outlastsDowntime ? Number.POSITIVE_INFINITY : outage.since + failoverMs;
-    return shards.endsBy(outage, Math.min(this.#startedAt + repeatMs, downAt));
+    return shards.endsBy(outage, Math.min(this.#startedAt + repeatMs, downAt), {
+      isOwed,
+      mayBeRead,
+    });
   }
 
   /**
@@ -91,6 +97,8 @@ export class StoreCall {
     if (await settledWithin(clock, attempt, ms)) return 'settled';
     if (ms === leftMs) return 'late';
     const outage = shards.noteFailure(key, clock.monotonic() - ms, 'no answer in time');
+    if (this.#kind.mayBeRead && isWriteRefusal(outage.error))
+      return (await settledWithin(clock, attempt, this.#leftMs)) ? 'settled' : 'late';
     const settled = Promise.allSettled([attempt]);
     if (!(await Promise.race([settled, this.#waitOut(outage)]))) return 'late';
     if (await settledWithin(clock, attempt, TIMES.retryMin)) return 'settled';
@@ -104,6 +112,7 @@ export class StoreCall {
     // A cluster client resends commands, and reports only the last error.
     const isRefused = !store.isCluster && classifyReply(cause) === 'not-executed';
     this.#mayHaveRun ||= code !== 'E_STORE_DOWN' && !isRefused;
+    if (isWriteRefusal(error)) this.#kind = { ...this.#kind, mayBeRead: false };
     const { unknownMs } = this.#kind;
     if (this.#mayHaveRun && unknownMs) this.#kind = { repeatMs: unknownMs, outlastsDowntime: true };
     // If the attempt took longer, the store was busy or this process was frozen.

@@ -15,6 +15,7 @@ export interface NodeRedisClient {
 
 interface NodeRedisVariants extends NodeRedisClient {
   sendCommand(...parameters: unknown[]): Promise<unknown>;
+  readonly isReady?: boolean;
   readonly slots?: readonly { readonly master: { readonly address: string } }[];
 }
 
@@ -44,6 +45,10 @@ export class NodeRedisStore implements JobStore {
       },
       onClose: () => {},
     };
+  }
+
+  get isReconnecting(): boolean {
+    return this.#client.isReady === false;
   }
 
   shardOf(key: string): string | undefined {

@@ -31,6 +31,8 @@ export interface JobStore {
   readonly isView?: boolean;
   /** True if the store is sharded. */
   readonly isCluster?: boolean;
+  /** True while the client reconnects by itself, and may queue commands without a limit. */
+  readonly isReconnecting?: boolean;
   /** Names the shard that has the key at the moment. */
   shardOf?(key: string): string | undefined;
   /** Tells the libraries to stop when the store is closed. */
@@ -145,6 +147,11 @@ export class RedisJobStore implements JobStore {
 
   get isCluster(): boolean {
     return 'slots' in this.#client;
+  }
+
+  get isReconnecting(): boolean {
+    const { status } = this.#client as { readonly status?: string };
+    return status === 'reconnecting' || status === 'connecting';
   }
 
   shardOf(key: string): string | undefined {

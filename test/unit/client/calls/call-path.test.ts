@@ -1,9 +1,13 @@
 // The states of a shard, on a client that reports nothing but the outcome of each command.
 
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { type CallPath, callPathOf } from '../../../../src/client/calls/call-path.js';
 import { TIMES } from '../../../../src/client/calls/times.js';
-import type { JobStore } from '../../../../src/client/jobs/store.js';
+import {
+  type JobStore,
+  type RedisClient,
+  RedisJobStore,
+} from '../../../../src/client/jobs/store.js';
 import { pause } from '../../../../src/platform/deadline.js';
 import { TestClock } from '../../../../src/testing/exports.js';
 
@@ -11,11 +15,13 @@ let clock: TestClock;
 let path: CallPath;
 let sent: string[];
 /** How the shard of each key answers. A key is its own shard. */
-let answer: (key: string) => Promise<unknown>;
+let answer: (key: string, name: string) => Promise<unknown>;
 
 const fail = (): Promise<never> => Promise.reject(new Error('the connection broke'));
 const hang = (): Promise<never> => new Promise(() => {});
 const succeed = async (): Promise<string> => 'OK';
+const reply = (text: string): Promise<never> =>
+  Promise.reject(Object.assign(new Error(text), { name: 'ReplyError' }));
 
 const stateOf = (key: string) => path.shards.outageOf(key)?.state ?? 'up';
 const outcomeOf = (view: JobStore, key = 'a') => view.command('set', key).catch(({ code }) => code);
@@ -25,7 +31,7 @@ beforeEach(() => {
   sent = [];
   const command: JobStore['command'] = (name, key) => {
     sent.push(name);
-    return answer(String(key));
+    return answer(String(key), name);
   };
   const store = { clock, command, isCluster: true, shardOf: (key: string) => key };
   path = callPathOf(store as Partial<JobStore> as JobStore);
@@ -86,4 +92,77 @@ it('the probes stop once nobody uses the store', async () => {
   sent = [];
   await clock.advance(TIMES.forget);
   expect(sent).toEqual([]);
+});
+
+it.each([
+  'NOPERM this user has no permissions to run the getex command',
+  'WRONGTYPE Operation against a key holding the wrong kind of value',
+  'OOM command not allowed when used memory > maxmemory',
+  'MISCONF Errors writing to the AOF file',
+])('a probe that gets %s ends the outage', async (text) => {
+  answer = fail;
+  void outcomeOf(path.waiting);
+  await clock.advance(TIMES.failover);
+  answer = (_, name) => (name === 'getex' ? reply(text) : succeed());
+  await clock.advance(TIMES.retryMax);
+  expect([stateOf('a'), await outcomeOf(path.waiting)]).toEqual(['up', 'OK']);
+});
+
+it.each([
+  "READONLY You can't write against a read only replica.",
+  'NOREPLICAS Not enough good replicas to write.',
+])('a shard that answers writes with %s keeps serving reads', async (text) => {
+  const read = () => path.waiting.command('get', 'a').catch(({ code }) => code);
+  answer = fail;
+  const interrupted = read();
+  await clock.advance(100);
+  answer = (_, name) => (name === 'get' ? succeed() : reply(text));
+  const write = outcomeOf(path.waiting);
+  await clock.advance(TIMES.failover);
+  expect([await interrupted, await write, await read()]).toEqual(['OK', 'E_STORE_UNKNOWN', 'OK']);
+  expect(sent.filter((name) => name === 'set')).toHaveLength(1);
+  expect(await outcomeOf(path.waiting)).toBe('E_STORE_UNKNOWN');
+
+  answer = (_, name) => (name === 'get' ? pause(clock, 3_000).then(succeed) : reply(text));
+  sent = [];
+  const slow = read();
+  await clock.advance(3_000);
+  expect([await slow, sent.filter((name) => name === 'get').length]).toEqual(['OK', 1]);
+});
+
+it("probes do not pile up in a client's offline queue", async () => {
+  const client = { status: 'reconnecting', on() {}, call: vi.fn<() => Promise<unknown>>(hang) };
+  const { owed } = callPathOf(new RedisJobStore(client as unknown as RedisClient, clock));
+  const call = outcomeOf(owed);
+  await clock.advance(TIMES.failover);
+  client.call.mockClear();
+  await clock.advance(TIMES.forget);
+  expect(client.call).not.toHaveBeenCalled();
+  client.status = 'ready';
+  client.call.mockImplementation(succeed);
+  await clock.advance(2 * TIMES.retryMax);
+  expect(await call).toBe('OK');
+});
+
+it('an owed call expires without a timer that would keep the process alive', async () => {
+  const { after } = clock;
+  const inBackground = (ms: number, run: () => void) => void after.call(clock, ms, run);
+  Object.assign(clock, { inBackground });
+  answer = fail;
+  void outcomeOf(path.waiting);
+  await clock.advance(TIMES.failover);
+  const foregroundTimers = vi.spyOn(clock, 'after');
+  const refund = outcomeOf(path.owedFor(30_000));
+  await clock.advance(30_000 + TIMES.retryMax);
+  expect([await refund, foregroundTimers.mock.calls]).toEqual(['E_STORE_DOWN', []]);
+});
+
+it('waits that begin together share a timer, and each keeps its own outcome', async () => {
+  const timers = vi.spyOn(clock, 'after');
+  const waits = [succeed(), hang(), hang()].map((work) => path.waitFor(work, 'a', 100));
+  expect(timers).toHaveBeenCalledTimes(1);
+  await clock.advance(50);
+  const later = path.waitFor(pause(clock, 80), 'a', 100);
+  await clock.advance(100);
+  expect(await Promise.all([...waits, later])).toEqual([true, false, false, true]);
 });
