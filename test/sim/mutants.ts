@@ -499,8 +499,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'frozen-values-change',
     file: 'store/keyspace/block-history.ts',
-    from: '    let bytes = Math.max(1, removed) * RECORD_BYTES;',
-    to: '    if (row >= 0) return;\n    let bytes = 0;',
+    from: '    const bytes = editBytes(block, row, removed);',
+    to: '    if (row >= 0) return;\n    const bytes = 0;',
     profile: 'snapshot',
   },
   {
