@@ -109,8 +109,9 @@ export class SocketConnection implements Connection {
   }
 
   get isBroken(): boolean {
-    const { errored, destroyed, writableFinished } = this.#socket;
-    return !this.#wasDrained && !writableFinished && (destroyed || errored !== null);
+    const socket = this.#socket;
+    const hasEnded = socket.destroyed || socket.errored !== null;
+    return hasEnded && !this.#wasDrained && !socket.writableFinished;
   }
 
   write(data: string | Uint8Array): boolean {

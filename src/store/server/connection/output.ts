@@ -80,8 +80,16 @@ export class Output {
 
   /** Bytes of replies not yet accepted by the kernel. */
   get bytes(): number {
-    const buffered = this.#stagedBytes + this.#pendingText.length + (this.#paused?.bytes ?? 0);
-    return buffered + this.#connection.pendingBytes;
+    return this.#bufferedBytes + this.#connection.pendingBytes;
+  }
+
+  /** The number of bytes of all replies so far, whether written or buffered. */
+  get offset(): number {
+    return this.sentBytes + this.#bufferedBytes;
+  }
+
+  get #bufferedBytes(): number {
+    return this.#stagedBytes + this.#pendingText.length + (this.#paused?.bytes ?? 0);
   }
 
   /** Keeps the buffered output, and all later output, from the socket. */

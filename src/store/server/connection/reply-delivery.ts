@@ -73,12 +73,12 @@ export class ReplyDelivery {
   }
 
   #progress(): ReplyOutcome {
-    const { closed, state, replies, connection, sentBytes, outputBytes } = this.#session;
+    const { closed, state, replies, connection, sentBytes, outputOffset } = this.#session;
     if (connection.isBroken === true) return 'lost';
     if (this.#endOffset === null) {
       if (replies.firstSlot <= this.#slot) return closed ? 'lost' : 'pending';
       if (closed && !state.wasFlushedAtClose) return 'lost';
-      this.#endOffset = sentBytes + outputBytes - connection.pendingBytes;
+      this.#endOffset = outputOffset;
     }
     if (sentBytes - connection.pendingBytes >= this.#endOffset) return 'sent';
     return closed && sentBytes < this.#endOffset ? 'lost' : 'pending';

@@ -227,6 +227,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     return this.#output.bytes;
   }
 
+  get outputOffset(): number {
+    return this.#output.offset;
+  }
+
   get sentBytes(): number {
     return this.#output.sentBytes;
   }

@@ -98,8 +98,8 @@ export class UnsentPops {
         this.#sinceAbsenceMs = this.#absence.msSinceUnnoticedEnds(this.#firstPopAt);
         this.#server.beforeFlush = this.#withholdAfterLongTurn;
       }
-      const startOffset = outputOffset(session);
-      const reply = { pops, session, slot: session.writeSlot, startOffset, withheld: null };
+      const { outputOffset: startOffset, writeSlot: slot } = session;
+      const reply = { pops, session, slot, startOffset, withheld: null };
       this.#newReplies.push(reply);
       const sinceMs = this.#sinceAbsenceMs;
       if (sinceMs < WATCH_MS && wasOpenInAbsence(session, sinceMs)) this.#withhold(reply);
@@ -155,16 +155,11 @@ export class UnsentPops {
       withheld.release();
     }
     if (isSent(reply)) return 'sent';
-    if (session.replies.firstSlot <= reply.slot) reply.startOffset = outputOffset(session);
+    if (session.replies.firstSlot <= reply.slot) reply.startOffset = session.outputOffset;
     return session.closed ? 'lost' : 'pending';
   }
 }
 
 function isSent({ session, slot, startOffset }: UnsentReply): boolean {
   return session.replies.firstSlot > slot && session.sentBytes > startOffset;
-}
-
-/** The number of bytes of all the connection's replies so far, whether written or buffered. */
-function outputOffset({ sentBytes, outputBytes, connection }: Session): number {
-  return sentBytes + outputBytes - connection.pendingBytes;
 }
