@@ -1,15 +1,17 @@
 // Finds the address by which a request is limited, and refuses one that would defeat the limit.
 
-import type { IncomingHttpHeaders } from 'node:http';
-import type { Socket } from 'node:net';
 import { clientNetwork } from '../../base/ip-address.js';
 import { warnOnce } from '../../base/options.js';
 import { limiterError } from './options.js';
 
 /** The parts of a request that show its sender. Each framework has some of them. */
 interface RequestOrigin {
-  readonly socket?: Socket;
-  readonly headers?: IncomingHttpHeaders;
+  readonly socket?: {
+    readonly remoteAddress?: string;
+    readonly localAddress?: string;
+    readonly destroyed?: boolean;
+  };
+  readonly headers?: { readonly 'x-forwarded-for'?: string };
   /** Express and Fastify derive this from their proxy settings. */
   readonly ip?: string;
   /** Express */
@@ -51,7 +53,7 @@ export function clientAddress(request: object): string {
   return clientNetwork(ipv6 ?? ipv4 ?? ip, IPV6_PREFIX);
 }
 
-function keyWithoutAddress(socket: Socket | undefined): string {
+function keyWithoutAddress(socket: RequestOrigin['socket']): string {
   // Any client can cause this by hanging up, so it must not throw into the application.
   if (socket?.destroyed || socket?.localAddress !== undefined) {
     warnOnce('a client disconnected before its address was read; such requests share one limit');

@@ -90,18 +90,13 @@ export function rateLimit<Req extends object = IncomingMessage, Res = ServerResp
     return false;
   }
 
-  async function refuseFetch(request: Req, result: RateLimitResult): Promise<unknown> {
-    const { status, text } = refusalOf(result);
-    const refusal = new Response(text, { status });
-    return (await onRefused?.(request, refusal as Res, result)) ?? refusal;
-  }
-
   async function serveFetch(request: Req, handler: () => unknown): Promise<Response> {
     const [result, decidedAt] = await check(request);
     // Hono's `next` returns no response. Hono copies the fields of `res` to the final one instead.
     const honoFields = (request as { readonly res?: Response }).res?.headers;
     if (honoFields) addFields(honoFields, limiter.name, result, decidedAt);
-    const answer = (await (result.allowed ? handler() : refuseFetch(request, result))) as Response;
+    const pending = result.allowed ? handler() : refuseFetch(request, result, onRefused);
+    const answer = (await pending) as Response;
     if (honoFields) return answer;
     // The fields of a redirect or of a fetched response are immutable.
     const response = new Response(answer.body, answer);
@@ -127,6 +122,16 @@ export function rateLimit<Req extends object = IncomingMessage, Res = ServerResp
     // Fastify would run the route once a returned promise resolves, even after a refusal.
     return 'raw' in second ? undefined : admitted;
   }) as RateLimitMiddleware<Req, Res>;
+}
+
+async function refuseFetch<Req, Res>(
+  request: Req,
+  result: RateLimitResult,
+  onRefused: RateLimitMiddlewareOptions<Req, Res>['onRefused'] | undefined,
+): Promise<unknown> {
+  const { status, text } = refusalOf(result);
+  const refusal = new Response(text, { status });
+  return (await onRefused?.(request, refusal as Res, result)) ?? refusal;
 }
 
 function completeKey(given: MaybeKey, request: object): RateLimitKey {

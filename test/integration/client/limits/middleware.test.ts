@@ -139,7 +139,8 @@ it('wraps a fetch handler, even one whose response is immutable', async () => {
   const limit = rateLimit(newLimiter(1), { key });
   const handler = vi.fn(() => Response.redirect('http://app.example/home', 302));
   const send = (headers = {}) => limit(new Request('http://app.example', { headers }), handler);
-  const [first, second] = [await send({ user: 'ann' }), await send({ user: 'ann' })];
+  const first = await send({ user: 'ann' });
+  const second = await send({ user: 'ann' });
   expect([first.status, first.headers.get('ratelimit')]).toEqual([302, '"api";r=0;t=60']);
   expect([second.status, second.headers.get('retry-after')]).toEqual([429, '60']);
   await expect(send()).rejects.toThrow('no client address');

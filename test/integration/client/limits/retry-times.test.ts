@@ -102,7 +102,8 @@ function randomLimit(random: RandomSource, algorithm: Algorithm, by: string): Ra
     return { by, algorithm, lockoutMs, max: 700, perMs: 10_000 + random.below(50) };
   }
   const burst = algorithm === 'token-bucket' ? 3 + random.below(4) : undefined;
-  const [max, perMs] = [3 + random.below(5), 20 + random.below(60)];
+  const max = 3 + random.below(5);
+  const perMs = 20 + random.below(60);
   return { by, algorithm, lockoutMs, burst, max, perMs };
 }
 
