@@ -268,9 +268,10 @@ export class SmtpNode {
     this.#proxyPort.close();
     await this.#maintenance.end();
     await this.service.stop();
-    await this.cluster.leave().catch((error: unknown) => {
+    const left = this.cluster.leave().catch((error: unknown) => {
       this.#log.debug('Failed to deregister; the lease will expire', { reason: reasonOf(error) });
     });
+    if (this.service.calls.isReady) await left;
     await this.#http?.close();
     await this.service.calls.close();
     this.#log.info('Stopped');

@@ -164,9 +164,10 @@ export class PolicyServer {
     this.#isStopping = true;
     log.info('Stopping');
     await this.#listener.stop();
-    await this.#cluster.leave().catch((error: unknown) => {
+    const left = this.#cluster.leave().catch((error: unknown) => {
       log.debug('Failed to deregister; the lease will expire', { reason: reasonOf(error) });
     });
+    if (this.#calls.isReady) await left;
     await this.#close();
     log.info('Stopped');
   }
