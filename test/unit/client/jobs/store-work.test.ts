@@ -122,10 +122,13 @@ it('group commit sends a lone job at once, and later jobs together after its rep
 it('group commit sends the next job after GROUP_WAIT_MS if the previous store call hangs', async () => {
   const queue = new JobQueue(store, 'q', {}, new GroupCommit(clock));
   store.latencyMs = 5_000;
-  void queue.enqueue({ payload: 'slow' });
+  const slow = queue.enqueue({ payload: 'slow' });
   await callsWithin(0);
-  void queue.enqueue({ payload: 'next' });
+  const next = queue.enqueue({ payload: 'next' });
   expect(await callsWithin(GROUP_WAIT_MS)).toEqual(['jobs_enqueue']);
+  store.latencyMs = 0;
+  await clock.advance(5_000);
+  await Promise.all([slow, next]);
 });
 
 it('a busy worker recreates the wake-up key for other workers while jobs are still waiting', async () => {
