@@ -199,7 +199,7 @@ export class IdTable {
         this.#chunks = oldChunks.restore(this.#chunks);
         this.#size = size;
       },
-      release: () => {
+      endUndo: () => {
         this.#oldChunks = null;
       },
     });

@@ -83,7 +83,7 @@ export class NameMap<T extends NamedItem> {
         this.#restore();
         onRestored?.();
       },
-      release: () => {
+      endUndo: () => {
         this.#undo = null;
         this.#toggled = null;
       },

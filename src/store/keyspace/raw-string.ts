@@ -99,7 +99,7 @@ export class RawString extends MutableValue {
         this.#length = old.length;
         this.#moveTo(Buffer.alloc(old.length));
       },
-      release: () => {
+      endUndo: () => {
         this.#old = null;
       },
     });

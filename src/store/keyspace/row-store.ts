@@ -7,7 +7,7 @@ import { type CopyMeter, copyOnWrite, share, unshare } from './copy-on-write.js'
 import { NAME, RowBlock, type RowLayout } from './row-block.js';
 import { OldBlock } from './undo/old-block.js';
 import { OldChunks } from './undo/old-chunks.js';
-import type { UndoLog } from './undo/undo-log.js';
+import type { UndoLog, UndoStep } from './undo/undo-log.js';
 
 /** Receives the rows [from, to) of a block. It must not change the collection. */
 export type RowVisitor = (block: RowBlock, from: number, to: number) => void;
@@ -17,7 +17,7 @@ export const UNINDEXED_ROWS_MAX = 128;
 /** A table drops its index below this size. */
 export const INDEXED_ROWS_MIN = 65;
 
-export abstract class RowStore {
+export abstract class RowStore implements UndoStep {
   /** The number of rows. */
   size = 0;
   /** The totals of the blocks' fields with the same names. */
@@ -71,17 +71,16 @@ export abstract class RowStore {
 
   /** Makes the savepoint's rollback restore the present rows. */
   saveTo(undo: UndoLog): void {
-    const oldBlocks = new OldChunks(undo, saveBlock);
-    this.#oldBlocks = oldBlocks;
-    undo.add({
-      rollBack: () => this.#restore(oldBlocks),
-      release: () => {
-        this.#oldBlocks = null;
-      },
-    });
+    this.#oldBlocks = new OldChunks(undo, saveBlock);
+    undo.add(this);
   }
 
-  #restore(oldBlocks: OldChunks<RowBlock>): void {
+  endUndo(): void {
+    this.#oldBlocks = null;
+  }
+
+  rollBack(): void {
+    const oldBlocks = this.#oldBlocks!;
     this.#oldBlocks = null;
     this.#blocks = oldBlocks.restore(this.#blocks);
     this.size = 0;

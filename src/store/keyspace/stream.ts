@@ -330,7 +330,7 @@ export class StreamValue extends MutableValue {
         this.#entryBytes = entryBytes;
         this.#memory.bytes = bytes;
       },
-      release: () => {
+      endUndo: () => {
         this.#oldNodes = null;
       },
     });

@@ -40,12 +40,12 @@ export class AtomicWrites implements Restorable {
   }
 
   /** Commits what `write` does, unless it returns a StopReply. */
-  run(write: () => Reply): Reply {
-    if (!this.isEnabled) return write();
+  run<A extends unknown[]>(write: (...args: A) => Reply, ...args: A): Reply {
+    if (!this.isEnabled) return write(...args);
     this.#savepoint.begin();
     let reply: Reply;
     try {
-      reply = write();
+      reply = write(...args);
     } catch (error) {
       // The member survives this error, and may load a snapshot into the same keyspace.
       if (error instanceof UnreadableValueError) this.#rollBack();

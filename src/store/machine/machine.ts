@@ -652,9 +652,13 @@ export class Machine {
     let stop: StopReply | null = null;
     for (let args = reader.nextInTransaction(); args !== null; args = reader.nextInTransaction()) {
       if (stop !== null) continue;
-      const reply = isSelect(args) ? OK : this.#applyCommand(args, true);
+      if (isSelect(args)) {
+        replies.push(OK);
+        continue;
+      }
+      const reply = this.#applyCommand(args, true);
       if (reply instanceof StopReply && this.#atomicWrites.isEnabled) stop = reply;
-      else replies.push(isSelect(args) ? reply : this.#holdReply(reply));
+      else replies.push(this.#holdReply(reply));
     }
     this.#atomicWrites.replies = null;
     return stop === null ? replies : execAbort(stop);
@@ -708,7 +712,7 @@ export class Machine {
     }
     if (context.outOfMemory && command.flags.includes('denyoom')) return OUT_OF_MEMORY;
     if (inExec && command.isWrite && context.memory.isUndoTooLarge) return UNDO_TOO_LARGE;
-    if (inExec && command.flags.includes('denyoom')) {
+    if (inExec && command.isDenyOom) {
       if (context.memory.isSpent) return OUT_OF_MEMORY;
       context.memory.allowFor(args);
     }
@@ -719,13 +723,13 @@ export class Machine {
         this.ownPops.noteOtherWrite();
       }
     }
-    if (command.runsScript && !inExec) return this.#runScript(command, args);
+    if (command.runsScript && !inExec)
+      return this.#atomicWrites.run(this.#runScript, command, args);
     return this.#runWrite(command, args, inExec);
   }
 
-  #runScript(command: Command, args: readonly string[]): Reply {
-    return this.#atomicWrites.run(() => this.#runWrite(command, args, false));
-  }
+  readonly #runScript = (command: Command, args: readonly string[]): Reply =>
+    this.#runWrite(command, args, false);
 
   #runWrite(command: Command, args: readonly string[], inExec: boolean): Reply {
     if (this.slots.map !== null) return this.#runInShard(command, args, inExec);

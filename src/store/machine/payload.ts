@@ -185,12 +185,19 @@ export class PayloadReader {
   }
 }
 
+const LOWER_CASE_BIT = 0x20;
+
 export function isSelect(args: readonly string[]): boolean {
   return equalsIgnoreCase(args[0]!, 'select');
 }
 
+/** `lower` has only the letters a to z. On the hot path, where `toLowerCase` would allocate. */
 function equalsIgnoreCase(word: string, lower: string): boolean {
-  return word.length === lower.length && word.toLowerCase() === lower;
+  if (word.length !== lower.length) return false;
+  for (let at = 0; at < lower.length; at++) {
+    if ((word.charCodeAt(at) | LOWER_CASE_BIT) !== lower.charCodeAt(at)) return false;
+  }
+  return true;
 }
 
 /** Validates a payload from another member. Returns the problem, or null if it is valid. */

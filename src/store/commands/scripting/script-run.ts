@@ -86,6 +86,10 @@ export class ScriptRun implements ScriptCalls {
   readonly #execute: Execute;
   #vm: LuaVm | null = null;
   #context: CommandContext | null = null;
+  #script: Runnable | null = null;
+  /** The database and the fuel with which the script has started. */
+  #startDb = 0;
+  #startFuel = 0;
   #optimistic: OptimisticRun | null = null;
   #readOnly = false;
   /** Commands that need memory are refused until the script has written something. */
@@ -185,7 +189,7 @@ export class ScriptRun implements ScriptCalls {
     start: (fuel: number, handlers: RunHandlers<Reply>) => Reply,
   ): Reply {
     assert(this.#context === null, 'a script does not run inside a script');
-    const { name, rights, readOnly, keys, args } = script;
+    const { rights, readOnly, keys, args } = script;
     const { vm } = engine;
     const { db, memory } = context;
     const { budget } = this;
@@ -205,6 +209,9 @@ export class ScriptRun implements ScriptCalls {
     vm.protectsScratch = context.level >= SAFE_FINALIZERS_LEVEL;
     this.#vm = vm;
     this.#context = context;
+    this.#script = script;
+    this.#startDb = db.index;
+    this.#startFuel = fuel;
     this.#readOnly = readOnly || rights.noWrites;
     this.#outOfMemory = context.outOfMemory && !rights.allowOom;
     this.#deniesAllWrites = memory.deniesAllWrites(keys);
@@ -212,48 +219,47 @@ export class ScriptRun implements ScriptCalls {
     engine.random.startFrom(() => context.rng.uint32());
     context.inScript = true;
     try {
-      const stop = (reason: StopReason): Reply =>
-        this.#stop(context, script, db.index, reason, fuel);
-      const result = start(fuel, {
-        value: (state) => {
-          const reply = replyOf(vm, state, this.resp, context.level);
-          this.#noteCompletion(context, script, db.index);
-          return reply;
-        },
-        failure: (state) => errorReplyOf(vm, state, name),
-        stopped: stop,
-      });
+      const result = start(fuel, this.#handlers);
       if (!(result instanceof ErrorReply && context.keyspace.savepoint.isOpen)) return result;
       // Lua code can catch these errors. If it fails after one, it is not the script's own fault.
       if (result instanceof StopReply) return result;
-      if (vm.wasOutOfMemory) return stop('memory');
+      if (vm.wasOutOfMemory) return this.#stop('memory');
       return this.#wasRefused ? new StopReply(result.text) : result;
     } finally {
-      if (vm.fuel < this.#longRunningFuelThreshold) this.#noteLongRun();
       budget.fuel = vm.fuel;
+      if (budget.fuel < this.#longRunningFuelThreshold) this.#noteLongRun();
       work.units = before + fuel + extraFuel - budget.extraFuel - budget.fuel;
       context.db = db;
       context.inScript = false;
       this.#context = null;
+      this.#script = null;
       if (vm.isOversized) memory.noteAllocation(engine.shrink());
     }
   }
 
-  /** `fuel` is what the script started with. */
-  #stop(
-    context: CommandContext,
-    script: Runnable,
-    db: number,
-    reason: StopReason,
-    fuel: number,
-  ): Reply {
-    const isExhausted = reason === 'fuel' && fuel >= WHOLE_BUDGET_SHARE * this.budget.regular;
+  readonly #handlers: RunHandlers<Reply> = {
+    value: (state) => {
+      const context = this.#context!;
+      const reply = replyOf(this.#vm!, state, this.resp, context.level);
+      this.#noteCompletion(context, this.#script!, this.#startDb);
+      return reply;
+    },
+    failure: (state) => errorReplyOf(this.#vm!, state, this.#script!.name),
+    stopped: (reason) => this.#stop(reason),
+  };
+
+  #stop(reason: StopReason): Reply {
+    const context = this.#context!;
+    const script = this.#script!;
+    const isExhausted =
+      reason === 'fuel' && this.#startFuel >= WHOLE_BUDGET_SHARE * this.budget.regular;
     // A rollback frees the memory again, so a client could repeat such a script forever.
     const isWasteful =
       reason !== 'fuel' &&
       context.keyspace.savepoint.isOpen &&
       (this.#isLongRunning || this.#vm!.fuel < this.#longRunningFuelThreshold);
-    if (isExhausted || isWasteful) this.#strike(context, script, db, reason === 'memory');
+    if (isExhausted || isWasteful)
+      this.#strike(context, script, this.#startDb, reason === 'memory');
     const outcome =
       context.level >= ATOMIC_SCRIPTS_LEVEL ? 'it changed nothing' : 'what it wrote before stays';
     return new StopReply(`${STOP_MESSAGES[reason]}; ${outcome}. script: ${script.name}`);

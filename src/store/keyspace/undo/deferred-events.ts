@@ -27,7 +27,7 @@ export class DeferredEvents {
   #page = newPage();
   #end = 0;
   #lastKey = '';
-  #lastEvent: EventName | null = null;
+  #lastEvent: EventName | '' = '';
   #lastBits = 0;
 
   addEvent(db: number, key: string, event: EventName, kind: EventKind): void {
@@ -61,7 +61,7 @@ export class DeferredEvents {
     if (this.#fullPages.length > 0) this.#fullPages.length = 0;
     this.#end = 0;
     this.#lastKey = '';
-    this.#lastEvent = null;
+    this.#lastEvent = '';
     this.bytes = 0;
   }
 

@@ -2,7 +2,7 @@
 // time: a chunk is saved before its first edit, and the array before its first change.
 
 import { copyOnWrite, type Shareable, unshare } from '../copy-on-write.js';
-import type { UndoLog, UndoStep } from './undo-log.js';
+import type { UndoLog } from './undo-log.js';
 
 export interface UndoableChunk<C> extends Shareable<C> {
   /** See `UndoLog.id`. */
@@ -47,7 +47,7 @@ export class OldChunks<C extends UndoableChunk<C>> {
     if (chunk.savedIn !== undo.id) {
       chunk.savedIn = undo.id;
       chunk.old = this.#save(chunk, undo);
-      undo.add(new SavedChunk(chunk));
+      undo.addChunk(chunk);
     }
     if (chunk.sharers === 0) return chunk;
     this.beforeSplice(chunks);
@@ -65,19 +65,5 @@ export class OldChunks<C extends UndoableChunk<C>> {
     });
     unshare(present);
     return restored;
-  }
-}
-
-class SavedChunk implements UndoStep {
-  readonly #chunk: { old: unknown };
-
-  constructor(chunk: { old: unknown }) {
-    this.#chunk = chunk;
-  }
-
-  rollBack(): void {}
-
-  release(): void {
-    this.#chunk.old = null;
   }
 }

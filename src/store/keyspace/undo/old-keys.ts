@@ -10,7 +10,8 @@ import { inlineValue, type KeyTable, type StoredKey } from '../key-table.js';
 import type { PackingLimits } from '../packing-limits.js';
 import type { RawString } from '../raw-string.js';
 import { KIND, type RecordKind } from '../record-pages.js';
-import { kindOf, openPacked, type Value, withRows } from '../value.js';
+import { RowStore } from '../row-store.js';
+import { kindOf, openPacked, type PackableValue, type Value, withRows } from '../value.js';
 import { type ArenaPage, aligned, ByteArena } from './byte-arena.js';
 import type { UndoLog } from './undo-log.js';
 
@@ -46,6 +47,9 @@ const HEADER_BYTES = 32;
 
 const stored: StoredKey = { kind: KIND.text, key: newSpan(), value: newSpan() };
 
+/** A value that the undo log restores in place, the rows of such a value, or a copy's opener. */
+type HeapValue = Value | NonNullable<PackableValue['rows']> | (() => Value);
+
 interface OldTable {
   readonly table: KeyTable;
   readonly restore: () => void;
@@ -55,10 +59,10 @@ export class OldKeys {
   readonly #owner: OldKeysOwner;
   readonly #undo: UndoLog;
   readonly #entries = new ByteArena();
-  /** Return the old values that were not inline, in the order of their entries. */
-  readonly #heapValues: (() => Value)[] = [];
-  /** The long string that was saved last. */
-  #lastText: { value: Value } | null = null;
+  /** The old values that were not inline, in the order of their entries. */
+  readonly #heapValues: HeapValue[] = [];
+  /** The position in `#heapValues` of the long string that was saved last, or -1. */
+  #lastTextAt = -1;
   /** By database, once any has been flushed or swapped. */
   #tables: readonly OldTable[] | null = null;
 
@@ -97,9 +101,8 @@ export class OldKeys {
 
   /** `raw` is an unedited copy of `text`, and can stand in for it, so that only one is kept. */
   noteEditableCopy(text: Value, raw: RawString): void {
-    const old = this.#lastText;
-    if (old?.value !== text) return;
-    old.value = raw;
+    if (this.#lastTextAt < 0 || this.#heapValues[this.#lastTextAt] !== text) return;
+    this.#heapValues[this.#lastTextAt] = raw;
     raw.saveTo(this.#undo);
   }
 
@@ -149,7 +152,7 @@ export class OldKeys {
       }
     }
     this.#entries.clear();
-    this.#lastText = null;
+    this.#lastTextAt = -1;
     while (this.#heapValues.length > 0) this.#heapValues.pop();
     if (this.#tables === null) return;
     for (const { table } of this.#tables) table.release();
@@ -177,37 +180,29 @@ export class OldKeys {
     }
   }
 
-  /** Returns a function that returns the old value once the undo log has been rolled back. */
-  #saveValue(value: Value): () => Value {
+  #saveValue(value: Value): HeapValue {
     if (typeof value !== 'object') {
-      const old = { value: value as Value };
-      this.#lastText = old;
-      return () => old.value;
+      this.#lastTextAt = this.#heapValues.length;
+      return value;
     }
-    const { limits, externalValues } = this.#owner;
     const undo = this.#undo;
     if (value instanceof ExternalString) {
-      externalValues.retain(value);
-      undo.add({ rollBack: () => {}, release: () => externalValues.release(value) });
-      return () => value;
+      retainUntilEnd(this.#owner.externalValues, value, undo);
+      return value;
     }
     switch (value.type) {
       case 'string':
       case 'stream':
         value.saveTo(undo);
-        return () => value;
+        return value;
       case 'hash':
       case 'list':
       case 'set':
       case 'zset': {
         const { rows } = value;
-        if (rows !== null) {
-          rows.saveTo(undo);
-          return () => withRows(limits, rows);
-        }
-        const kind = kindOf(value);
-        const { bytes, start, end } = undo.arena.copy(value.packed!);
-        return () => openPacked(kind, limits, bytes, start, end - start);
+        if (rows === null) return copyPacked(this.#owner.limits, value, undo);
+        rows.saveTo(undo);
+        return rows;
       }
       default:
         return assertNever(value, 'value type');
@@ -222,7 +217,7 @@ export class OldKeys {
     for (const { restore } of this.#tables) restore();
   }
 
-  #reload({ bytes, words, doubles }: ArenaPage, at: number, heap: Iterator<() => Value>): void {
+  #reload({ bytes, words, doubles }: ArenaPage, at: number, heap: Iterator<HeapValue>): void {
     const state = words[at + STATE]!;
     if (state === FREE || state === BEYOND_TABLE) return;
     const kind = state as RecordKind;
@@ -230,7 +225,7 @@ export class OldKeys {
     const end = start + words[at + KEY_LENGTH]!;
     const value =
       kind === KIND.reference
-        ? heap.next().value()
+        ? openHeapValue(this.#owner.limits, heap.next().value)
         : inlineValue(kind, this.#owner.limits, bytes, end, words[at + VALUE_LENGTH]!);
     const database = this.#owner.databases[words[at + DATABASE]!]!;
     const slot = words[at + SLOT]!;
@@ -238,6 +233,27 @@ export class OldKeys {
     assert(database.table.isUsed(slot), 'a rollback puts each key back into its slot');
     database.table.setAccess(slot, words[at + ACCESS]!);
   }
+}
+
+function retainUntilEnd(values: ExternalValues, value: ExternalString, undo: UndoLog): void {
+  values.retain(value);
+  undo.add({ rollBack: () => {}, endUndo: () => values.release(value) });
+}
+
+function copyPacked(
+  limits: Readonly<PackingLimits>,
+  value: PackableValue,
+  undo: UndoLog,
+): () => Value {
+  const kind = kindOf(value);
+  const { bytes, start, end } = undo.arena.copy(value.packed!);
+  return () => openPacked(kind, limits, bytes, start, end - start);
+}
+
+/** Call after the undo log has been rolled back. */
+function openHeapValue(limits: Readonly<PackingLimits>, old: HeapValue): Value {
+  if (typeof old === 'function') return old();
+  return old instanceof RowStore ? withRows(limits, old) : old;
 }
 
 function nextEntry(words: Int32Array, at: number): number {

@@ -8,7 +8,7 @@ export interface UndoStep {
   /** Steps are independent of each other, and run in no particular order. */
   rollBack(): void;
   /** Called when the savepoint ends either way, after every `rollBack`. */
-  release(): void;
+  endUndo(): void;
 }
 
 function doNothing(): void {}
@@ -24,6 +24,7 @@ export class UndoLog {
   id = 0;
   readonly arena = new ByteArena();
   readonly #steps: UndoStep[] = [];
+  readonly #chunks: { old: unknown }[] = [];
 
   begin(): void {
     this.id = ++lastId;
@@ -33,8 +34,13 @@ export class UndoLog {
     this.#steps.push(step);
   }
 
+  /** Clears the chunk's `old` when the savepoint ends. */
+  addChunk(chunk: { old: unknown }): void {
+    this.#chunks.push(chunk);
+  }
+
   onRollBack(rollBack: () => void): void {
-    this.add({ rollBack, release: doNothing });
+    this.add({ rollBack, endUndo: doNothing });
   }
 
   rollBack(): void {
@@ -42,7 +48,8 @@ export class UndoLog {
   }
 
   release(): void {
-    while (this.#steps.length > 0) this.#steps.pop()!.release();
+    while (this.#steps.length > 0) this.#steps.pop()!.endUndo();
+    while (this.#chunks.length > 0) this.#chunks.pop()!.old = null;
     this.arena.clear();
   }
 }
