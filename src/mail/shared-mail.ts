@@ -83,6 +83,16 @@ export class SharedMail {
   }
 
   /**
+   * Always throws. Spreading `undefined` into the options of an SMTPServer would give a server that
+   * accepts all mail and discards it.
+   *
+   * @deprecated Use createServer().
+   */
+  get serverOptions(): never {
+    throw new OperationalError('E_CONFIG', 'serverOptions has been removed; use createServer()');
+  }
+
+  /**
    * Joins the cluster and starts delivering queued mail. The server listens on `smtp.host` and
    * `smtp.port` unless it is already listening. The HTTP listener opens only if `metrics.port` is
    * set. If the store is unavailable, the node starts anyway and replies 451 until it is back.

@@ -8,6 +8,7 @@ import { systemDisk } from '../../platform/disk.js';
 import { isoTime } from '../../platform/iso-time.js';
 import { abortStaleUploads } from '../../store/backup/abandoned.js';
 import { listBackups, noBackupsError, type StoredBackup } from '../../store/backup/catalogue.js';
+import { clearTextRefusal } from '../../store/backup/lineage.js';
 import { backupName } from '../../store/backup/names.js';
 import { openTarget } from '../../store/backup/open-target.js';
 import { problemOfBackup } from '../../store/backup/restorable.js';
@@ -139,6 +140,10 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
     );
   }
   try {
+    if (recipients.length === 0) {
+      const refusal = clearTextRefusal((await listBackups(place)).backups, copy.facts.cluster);
+      if (refusal !== null) throw new CliError(refusal);
+    }
     const { title, about, last } = await writeBackup(place, copy, {
       now: Date.now,
       random: randomBytes,

@@ -15,6 +15,22 @@ export function shareLineage(cluster: string, other: string): boolean {
   return cluster.slice(-LINEAGE_LENGTH) === other.slice(-LINEAGE_LENGTH);
 }
 
+/**
+ * A restore does not carry `backup_recipients` over, and its absence must not expose the data.
+ * Returns why a cluster may not write clear text beside these backups, or null if it may.
+ */
+export function clearTextRefusal(backups: readonly StoredBackup[], cluster: string): string | null {
+  const related = backups.filter(({ about }) => shareLineage(about.cluster, cluster));
+  if (related.some(({ about }) => about.cluster === cluster)) return null;
+  const [source] = related.sort((a, b) => b.about.made - a.about.made);
+  if (source?.about.recipients === undefined) return null;
+  return (
+    `this cluster was restored from encrypted backups, such as ${source.title}. Set ` +
+    `backup_recipients to ${source.about.recipients.join()}, or for backups in clear text, ` +
+    'choose another location'
+  );
+}
+
 /** When a cluster took the first of these backups, as Unix time in ms. */
 export function firstBackupTime(backups: readonly StoredBackup[]): number {
   return Math.min(...backups.map(({ about }) => about.made));

@@ -14,7 +14,7 @@ import { listBackups, type StoredBackup } from '../backup/catalogue.js';
 import type { LogCopy } from '../backup/copy.js';
 import { CurrentMarkers } from '../backup/current-markers.js';
 import { haveSameKeys } from '../backup/encryption.js';
-import { shareLineage } from '../backup/lineage.js';
+import { clearTextRefusal } from '../backup/lineage.js';
 import { backupName } from '../backup/names.js';
 import { problemOfBackup } from '../backup/restorable.js';
 import type { BackupTarget } from '../backup/target.js';
@@ -267,20 +267,12 @@ export class ScheduledBackups {
     return { place, backup: backup?.truncatedFile === undefined ? backup : null, log: null };
   }
 
-  /** A restore does not carry backup_recipients over, and its absence must not expose the data. */
   async #refuseClearTextAfterRestore(place: BackupTarget): Promise<void> {
     const { server, recipients } = this.#options;
     if (recipients.length > 0) return;
-    const { clusterId } = server.group.membership();
-    const [source] = (await listBackups(place)).backups
-      .filter(({ about }) => shareLineage(about.cluster, clusterId))
-      .sort((a, b) => b.about.made - a.about.made);
-    if (source?.about.recipients === undefined) return;
-    throw new Error(
-      `this cluster was restored from encrypted backups, such as ${source.title}. Set ` +
-        `backup_recipients to ${source.about.recipients.join()}, or for backups in clear text, ` +
-        'set backup_to to another location',
-    );
+    const { backups } = await listBackups(place);
+    const refusal = clearTextRefusal(backups, server.group.membership().clusterId);
+    if (refusal !== null) throw new Error(refusal);
   }
 
   #closeCurrentRun(): void {

@@ -85,6 +85,7 @@ export const OTHER_DIRECTIVES: ReadonlyMap<string, DirectivePolicy> = new Map([
 export const HARMLESS_AT_START: ReadonlySet<string> = new Set([
   'activedefrag',
   'aof-load-truncated',
+  'databases',
   'enable-module-command',
   'enable-protected-configs',
   'oom-score-adj',

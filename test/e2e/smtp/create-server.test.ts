@@ -281,6 +281,12 @@ it('sends the data of a refused XOAUTH2 login in a challenge', async () => {
   expect(await client.say('')).toMatch(/^535 /);
 });
 
+it('stops a program that still builds its own server from serverOptions', () => {
+  const mail = startMail(store, {});
+  onTestFinished(() => mail.stop());
+  expect(() => new SMTPServer(mail.serverOptions)).toThrow('use createServer()');
+});
+
 async function occupyPort() {
   const other = createServer().listen(0, '127.0.0.1');
   onTestFinished(() => void other.close());

@@ -331,5 +331,10 @@ it('a restored cluster puts no clear text beside the encrypted backups of its so
   const restored = await startAlone(dataDir, schedule);
   onTestFinished(async () => void (await restored.kill()));
   await restored.prints('restored from encrypted');
+  expect(await at(restored, 'backup', '--to', location)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('restored from encrypted'),
+  });
+  expect(await at(restored, 'backup', '--to', newPath())).toMatchObject({ code: 0 });
   expect(await list(location)).toMatchObject([{ recipients: [first.recipient] }]);
 });

@@ -250,9 +250,11 @@ describe('options of redis-server', () => {
     ]);
   });
 
-  it('accept only 16 databases, and only as a Redis option', () => {
-    expect(problems(['--databases', '16'])).toEqual([]);
-    expect(problems(['--databases', '64'])).toEqual([expect.stringContaining('expected 16')]);
+  it('accept a number of databases only as a Redis option, which has no effect', () => {
+    expect(load(['--databases', '16']).notes).toEqual([]);
+    expect(load(['--databases', '64']).notes).toEqual([
+      '--databases: has no effect: there are always 16 databases',
+    ]);
     expect(problems([], { HELIOS_DATABASES: '16' })).toEqual([
       'HELIOS_DATABASES: has been removed; there are always 16 databases',
     ]);
