@@ -30,7 +30,9 @@ export class Router<Route extends Routable> {
   /** Null if no route matches. */
   async match(method: string, path: string): Promise<Match<Route> | null> {
     this.#tree ??= buildTree(this.#routes);
-    const found = (await this.#tree).find((method === 'HEAD' ? 'GET' : method) as HTTPMethod, path);
+    const verb = (method === 'HEAD' ? 'GET' : method) as HTTPMethod;
+    // The library would cut the path at a `#`, and so name another key or queue.
+    const found = (await this.#tree).find(verb, path.replaceAll('#', '%23'));
     return found && { route: found.store, fields: found.params as Record<string, string> };
   }
 

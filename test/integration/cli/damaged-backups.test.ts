@@ -15,7 +15,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
 import { systemDisk } from '../../../src/platform/disk.js';
 import { Directory } from '../../../src/store/backup/directory.js';
-import { isSizeMarker, parseSegmentFiles } from '../../../src/store/backup/names.js';
+import { isMarker, parseSegmentFiles } from '../../../src/store/backup/names.js';
 import { archiveLog, writeBackup } from '../../../src/store/backup/write-backup.js';
 import { tries } from '../../harness/scale.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
@@ -112,7 +112,7 @@ it.each(Array.from({ length: tries(160) }, (_, seed) => seed))(
     const damages = Array.from({ length: pick([1, 1, 2, 3]) }, () => {
       const [kind, damage] = pick(Object.entries(DAMAGES));
       const files = pathsIn(pick(pathsIn(location)));
-      const file = pick(files.filter((path) => !isSizeMarker(basename(path))));
+      const file = pick(files.filter((path) => !isMarker(basename(path))));
       damage(file, rng);
       return `${kind}: ${file}`;
     }).join('\n');

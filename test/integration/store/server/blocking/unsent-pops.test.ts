@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import { UNSENT_POPS_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { systemPlatform } from '../../../../../src/platform/platform.js';
 import { luaOf } from '../../../../../src/store/replica/boot/own-data.js';
+import { WATCH_MS } from '../../../../../src/store/server/connection/reply-delivery.js';
 import { RawClient, resp } from '../../../../harness/raw-client.js';
 import { ask } from '../../../../harness/resp-client.js';
 import { sleep, until } from '../../../../harness/waiting.js';
@@ -146,15 +147,27 @@ test('a client that half-closes during a stall gets an error instead of the elem
   expect(await call('LLEN k')).toBe('3');
 });
 
-test('a client that leaves while a slow command delays its reply loses nothing', async () => {
+function blockThread(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+test.each([
+  ['', 0],
+  [', even if the turn outlasts the wait for its end', 2 * WATCH_MS],
+])('a client that leaves during a slow command loses nothing%s', async (_, restOfTurnMs) => {
   await call(LIST);
   const client = await propose('LPOP k');
   await propose(`EVAL "redis.call('SET', 'a', 1) redis.call('PUBLISH', 'slow', 1)" 0`);
   node.group.machine.on('publish', () => {
     client.destroy();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    blockThread(300);
     return 0;
   });
+  node.group.onBatch = () => {
+    node.server.flushOutputs();
+    blockThread(restOfTurnMs);
+    node.unsentPops.endTurn();
+  };
   commitAll();
   await until(() => node.group.machine.keptPops.stats.returned === 1);
   expect(await call('LLEN k')).toBe('3');

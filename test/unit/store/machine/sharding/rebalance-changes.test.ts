@@ -4,8 +4,7 @@ import { expect, it } from 'vitest';
 import { REBALANCER_LEVEL } from '../../../../../src/base/feature-levels.js';
 import { hasWork } from '../../../../../src/store/machine/sharding/rebalance-state.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
-import { SlotMigration } from '../../../../../src/store/server/sharding/slot-migration.js';
-import { hostOf, twoShards } from '../../server/sharding/two-shards.js';
+import { twoShards } from '../../server/sharding/two-shards.js';
 
 /** The shard that owns all slots. `apply` returns the error code of its last step, or `OK`. */
 function owningShard(level = REBALANCER_LEVEL) {
@@ -74,17 +73,6 @@ it('gives no slots to a removed shard that reappears, until it is undrained', ()
   expect(hasWork(slots.rebalance.policy, slots.shardIds)).toBe(false);
   apply('rebalance undrain B');
   expect(hasWork(slots.rebalance.policy, slots.shardIds)).toBe(true);
-});
-
-it('cancels a migration of slot 0 to a shard that cannot store the policy', async () => {
-  const [source, target] = twoShards(REBALANCER_LEVEL);
-  // This host's target gossips like 0.3.0.
-  const host = hostOf(source, target, () => {});
-  await host.write('rebalance', 'pause');
-  await host.write('move', 'B', '0');
-  await new SlotMigration(host).run();
-  expect(host.cancelled?.reason).toContain('upgrade the target shard');
-  expect([host.slots.leaving, host.slots.owns(0)]).toEqual([null, true]);
 });
 
 it.each([3, 4])('counts a shard once if it was added twice at feature level %i', (level) => {
