@@ -9,6 +9,7 @@ import {
   REFUSES_WRITES,
 } from '../base/conditions.js';
 import { isOutOfConnections } from '../base/error-replies.js';
+import { FLOOR_LEVEL, FLOOR_VERSION, featureLevelOf } from '../base/feature-levels.js';
 import type { InfoName } from '../base/info-names.js';
 import { bytesText, countText, formatDuration } from '../base/quantities.js';
 import { compareVersions } from '../base/versions.js';
@@ -654,11 +655,16 @@ function checkMixedVersions({ members }: StoreView): Finding[] {
     const ids = found.filter(([one]) => one === version).map(([, id]) => id);
     return `${version} (${ids.join(', ')})`;
   });
+  const what = `members run ${text.join(' and ')}`;
+  const levels = all.map((version) => featureLevelOf(version) ?? FLOOR_LEVEL);
+  if (Math.min(...levels) < FLOOR_LEVEL && Math.max(...levels) > FLOOR_LEVEL) {
+    const advice = `A rolling upgrade starts only from ${FLOOR_VERSION}. Stop all members, then start them with the new version.`;
+    return [{ level: 'problem', member: '', what, advice }];
+  }
   const advice =
     'Finish the rolling upgrade: new features stay off until all members run the same version.';
   const deployedAdvice =
     'Finish the upgrade with helios-cli deploy, or undo it with helios-cli deploy --rollback.';
-  const what = `members run ${text.join(' and ')}`;
   return [{ level: 'warning', member: '', what, advice, deployedAdvice }];
 }
 

@@ -276,6 +276,18 @@ describe('findingsIn', () => {
     ]);
   });
 
+  it.each([
+    ['0.10.0', 'Stop all members'],
+    ['0.11.0', 'Finish the rolling upgrade'],
+  ])('advises members of %s and 0.12.0: %s', (older, advice) => {
+    const members = [older, older, '0.12.0'].map((version, i) =>
+      member(`node-${i}`, { helios_version: version }),
+    );
+    expect(findingsIn({ members, leader: 'node-0', term: 1, at: 0 })).toMatchObject([
+      { advice: expect.stringContaining(advice) },
+    ]);
+  });
+
   it('reports a missing leader and an even number of voters', () => {
     const members = ['a', 'b', 'c', 'd'].map((id) => member(id, {}));
     const texts = (leader: string): string[] =>
