@@ -50,6 +50,8 @@ export class UnsentPops {
   #firstPopAt = 0;
   /** The time from when a client could last leave unnoticed until that pop. */
   #sinceAbsenceMs = 0;
+  /** The sockets have been read since this time, in monotonic ms. */
+  #inputReadAt = 0;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -133,11 +135,15 @@ export class UnsentPops {
     }
     if (this.#slowReplies.length === 0 || this.#timer !== null || this.#isStopped) return;
     // Timers run before input is read, so the check waits for the end of the turn.
-    this.#timer = clock.after(WATCH_MS, () => clock.endOfTurn(() => this.#onTimer()));
+    this.#timer = clock.after(WATCH_MS, () => {
+      const firedAt = clock.monotonic();
+      clock.endOfTurn(() => this.#onTimer(firedAt));
+    });
   }
 
-  #onTimer(): void {
+  #onTimer(firedAt: number): void {
     this.#timer = null;
+    this.#inputReadAt = firedAt;
     if (this.#isStopped) return;
     this.#check(this.#slowReplies.splice(0));
     this.returns.send();
@@ -150,7 +156,7 @@ export class UnsentPops {
         session.close('now');
         return 'lost';
       }
-      if (this.#server.clock.monotonic() < withheld.until) return 'pending';
+      if (this.#inputReadAt < withheld.until) return 'pending';
       reply.withheld = null;
       withheld.release();
     }
