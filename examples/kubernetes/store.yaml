@@ -128,11 +128,12 @@ spec:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1
             failureThreshold: 60
+          # An endless script blocks every member for up to a minute, and would run again after a restart.
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
+            failureThreshold: 30
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2

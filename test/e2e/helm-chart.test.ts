@@ -249,6 +249,13 @@ describe.skipIf(!hasPrograms('helm'))('the chart', () => {
     expect(resourcesOf({ membership: { resources } })).toEqual(Array(6).fill(resources));
   });
 
+  it('lets a member outlast an endless script several times before it is restarted', () => {
+    const [store] = ofKind<WorkloadSpec>(render({}), 'StatefulSet');
+    const { periodSeconds, failureThreshold } =
+      store!.spec.template.spec.containers[0].livenessProbe!;
+    expect(periodSeconds * failureThreshold).toBeGreaterThanOrEqual(300);
+  });
+
   it('puts every object into the namespace of the release', () => {
     const namespaces = [...render(EVERYTHING), ...render({})].map(
       (each) => each.metadata.namespace,

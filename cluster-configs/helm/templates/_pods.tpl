@@ -71,13 +71,13 @@ sync creates. Only helm upgrade keeps requiring them, so that a misspelt name fa
     fieldRef: {fieldPath: metadata.namespace}
 {{- end }}
 
-{{/* Takes the path of the liveness probe. */}}
+{{/* Takes the `path` of the liveness probe, and the number of `failures` that restart the pod. */}}
 {{- define "helios.lifecycle" -}}
 livenessProbe:
-  httpGet: {path: {{ . }}, port: metrics}
+  httpGet: {path: {{ .path }}, port: metrics}
   periodSeconds: 10
   timeoutSeconds: 5
-  failureThreshold: 6
+  failureThreshold: {{ .failures }}
 readinessProbe:
   httpGet: {path: /readyz, port: metrics}
   periodSeconds: 2

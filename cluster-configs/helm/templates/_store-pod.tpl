@@ -138,7 +138,8 @@ spec:
         httpGet: {path: /livez, port: metrics}
         periodSeconds: 1
         failureThreshold: 60
-      {{- include "helios.lifecycle" "/livez" | nindent 6 }}
+      # An endless script blocks every member for up to a minute, and would run again after a restart.
+      {{- include "helios.lifecycle" (dict "path" "/livez" "failures" 30) | nindent 6 }}
       resources: {{- toYaml .Values.resources | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /data}

@@ -132,7 +132,7 @@ spec:
             {{- end }}
             - {name: metrics, containerPort: 8080}
           # Liveness ignores store outages, because a restart would not help.
-          {{- include "helios.lifecycle" "/healthz" | nindent 10 }}
+          {{- include "helios.lifecycle" (dict "path" "/healthz" "failures" 6) | nindent 10 }}
           resources: {{- toYaml $mail.resources | nindent 12 }}
           volumeMounts:
             - {name: config, mountPath: /etc/helios-config, readOnly: true}

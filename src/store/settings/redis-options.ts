@@ -196,7 +196,7 @@ function keepDurability(
   { notes }: AtlasSources,
 ): void {
   const ignore = (label: string): void => {
-    notes.push(`${label}: has no effect: only -aof-fsync lowers durability`);
+    notes.push(`${label}: has no effect: to lower durability, set -aof-fsync`);
   };
   const appendOnly = named.get('appendonly');
   if (appendOnly !== undefined && parseBoolean(appendOnly.text) === false) {

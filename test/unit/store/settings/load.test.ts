@@ -267,7 +267,7 @@ describe('options of redis-server', () => {
   ])('keep durability despite %s %s, with a note', (option, value) => {
     const config = load([option, value]);
     expect(config.aofFsync).toBe('every');
-    expect(config.notes).toEqual([`${option}: has no effect: only -aof-fsync lowers durability`]);
+    expect(config.notes).toEqual([`${option}: has no effect: to lower durability, set -aof-fsync`]);
     expect(load([option, value, '-aof-fsync=interval']).aofFsync).toBe('interval');
   });
 
