@@ -96,7 +96,7 @@ it.each([
   const files = parseSegmentFiles(await new Directory(systemDisk, from).files(''));
   for (const { name } of files.slice(-lost)) rmSync(join(from, name));
   expect(await restores(from)).toBe(isIntact);
-  expect(existsSync(join(root, 'restored/appendonlydir'))).toBe(true);
+  expect(existsSync(join(root, 'restored/appendonlydir'))).toBe(isIntact);
   expect((await cli(['backup', 'verify', '--from', from], env)).code).toBe(isIntact ? 0 : 1);
 });
 

@@ -1,5 +1,6 @@
 // The history's journal, index, bounds and webhooks, on Helios and on Redis or Valkey.
 
+import { ReplyError } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseInfo } from '../../../../src/base/info-reply.js';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
@@ -218,7 +219,7 @@ for (const { name, start, isMissing } of STORES) {
       const run = store.command.bind(store);
       vi.spyOn(store, 'command').mockImplementation((command, ...args) =>
         command === 'getrange'
-          ? Promise.reject(new Error('ERR unreadable'))
+          ? Promise.reject(new ReplyError('ERR unreadable'))
           : run(command, ...args),
       );
       expect(await control.change('delete', ['m1', 'm2'])).toEqual([true, true]);
