@@ -120,7 +120,7 @@ export function queueTests(member: () => Daemon): void {
       expect((await at(member(), 'queue', 'delete', id)).code).toBe(0);
     });
 
-    it('escapes untrusted text on a terminal, and writes it unchanged to a pipe', async () => {
+    it('escapes untrusted text, except in stored bytes that go to a pipe', async () => {
       const body = `Subject: ${CONTROL_TEXT}\r\n\r\n${CONTROL_TEXT}\r\n`;
       const sent = await sendOne(node.smtpPort, { body: Buffer.from(body).toString('latin1') });
       const id = queueIdOf(sent);
@@ -146,7 +146,9 @@ export function queueTests(member: () => Daemon): void {
         const { out } = await cli(args, {}, true);
         expect(out).not.toMatch(/(?![\t\n])[\p{Cc}\u202e]/u);
         if (words !== 'queue') expect(out).toContain(ESCAPED);
-        if (words !== 'queue') expect((await cli(args)).out).toContain(CONTROL_TEXT);
+        const piped = (await cli(args)).out;
+        if (/^(?:queue cat|get) /.test(words)) expect(piped).toContain(CONTROL_TEXT);
+        else expect(piped).not.toMatch(/(?![\t\n])[\p{Cc}\u202e]/u);
       }
       await redis.del('evil');
       await redis.srem('helios:jobs:queues', 'evil');
