@@ -47,7 +47,7 @@ describe('invalid settings', () => {
   it.each([
     [['-no-such-flag=1'], /-no-such-flag/],
     [['-config=/no/such/file.yaml'], /no\/such\/file.*ENOENT/],
-    [['-maxmemory=lots', '-databases=0'], /-maxmemory[\s\S]*-databases/],
+    [['-maxmemory=lots', '-maxclients=0'], /-maxmemory[\s\S]*-maxclients/],
   ])('%j exit with status 2 and leave nothing on disk', async (flags, message) => {
     expect(await expectStartFailure(2, ...flags)).toMatch(message);
     expect(readdirSync(directory)).toEqual([]);

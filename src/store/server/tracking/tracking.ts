@@ -137,8 +137,12 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
   #trackReadKeys(mark: string, command: Command, args: readonly string[]): void {
     // A script's reads are tracked through the commands that it calls.
     if (command.group === 'scripting') return;
-    for (const { at } of keysOf(command.keys, args)) this.#keys.add(args[at]!, mark);
-    this.#trimLater();
+    const keys = keysOf(command.keys, args).map(({ at }) => args[at]!);
+    // A transaction reports its changes when it commits, so its reads must keep their place among them.
+    this.#server.group.machine.keyspace.savepoint.deferLocally(() => {
+      for (const key of keys) this.#keys.add(key, mark);
+      this.#trimLater();
+    });
   }
 
   #trimLater(): void {
