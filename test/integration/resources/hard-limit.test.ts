@@ -73,13 +73,14 @@ test('the voter with the least memory sets the memory limit, and members keep eq
   await expectEqualDigests();
 
   expect(await ask(leader.port, 'DEL k0')).toBe('1');
+  const keysBeforeScript = await ask(leader.port, 'DBSIZE');
   const [reply] = await send(leader, ['EVAL', ALLOCATING_SCRIPT, '0', '1000']);
   expect(reply).toMatch(/^OOM script exceeded its memory reserve/);
   await small.kill();
   await small.start();
   await cluster.ready();
   await expectEqualDigests();
-  expect(await ask(small.port, 'DBSIZE')).toBe('40');
+  expect(await ask(small.port, 'DBSIZE')).toBe(keysBeforeScript);
   await ask(leader.port, 'CONFIG SET maxmemory 50mb');
   await small.prints('maxmemory exceeds the capacity of this node');
 });
