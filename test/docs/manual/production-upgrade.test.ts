@@ -1,10 +1,10 @@
 // Upgrades a cluster that the previous release generated and deployed, under load.
 
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { testLifecycle } from './deploy-lifecycle.js';
 import { CAN_RUN_SITE, IS_DRILL, ProductionSite } from './production-site.js';
 
-if (IS_DRILL) {
+describe.skipIf(!IS_DRILL)('upgrades with deploy', () => {
   testLifecycle();
 
   it.skipIf(!CAN_RUN_SITE)(
@@ -44,4 +44,4 @@ if (IS_DRILL) {
       await site.deploy(0);
     },
   );
-}
+});

@@ -1,3 +1,5 @@
+// The router reads each path segment as the text that the client meant.
+
 import { expect, it } from 'vitest';
 import { Router } from '../../../src/service/router.js';
 
