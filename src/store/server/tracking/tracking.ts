@@ -138,7 +138,7 @@ export class Tracking implements KeyspaceListener, TrackingCounts {
     // A script's reads are tracked through the commands that it calls.
     if (command.group === 'scripting') return;
     const keys = keysOf(command.keys, args).map(({ at }) => args[at]!);
-    // A transaction reports its changes when it commits, so its reads must keep their place among them.
+    // A transaction reports its changes at its commit, and a read must keep its place among them.
     this.#server.group.machine.keyspace.savepoint.deferLocally(() => {
       for (const key of keys) this.#keys.add(key, mark);
       this.#trimLater();
