@@ -131,7 +131,8 @@ export class Operator {
     site.mayStop = /--(?:restore|uninstall)/.test(flags);
     site.events.length = 0;
     const before = fingerprintOf(site, isDryRun);
-    const result = await cli(['deploy', `--dir=${directory}`, '--timeout=1m', ...wordsOf(flags)]);
+    const timeout = flags.includes('--timeout') ? [] : ['--timeout=1m'];
+    const result = await cli(['deploy', `--dir=${directory}`, ...timeout, ...wordsOf(flags)]);
     const { code, out, error } = result;
     this.trace.push(`$ deploy ${flags}`, error, out, `[${code}] ${this.events}\n`);
     await timers.setImmediate();
