@@ -10,6 +10,7 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { loginScopeOf, parseLoginScope } from '../access/login-scope.js';
 import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
 import { MailHistory } from '../history/reader.js';
@@ -507,8 +508,8 @@ function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boole
 
 function matchesLogin(content: MailPayload | null | undefined, { login }: MailFilter): boolean {
   if (login === undefined) return true;
-  const user = content?.facts.user ?? '';
-  return user !== '' && user.normalize().toLowerCase() === login.normalize().toLowerCase();
+  // The login of a damaged message is unknown.
+  return !!content && loginScopeOf(content.facts.user) === parseLoginScope(login);
 }
 
 function matchesAddress(address: string, wanted: string): boolean {
