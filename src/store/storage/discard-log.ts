@@ -1,6 +1,6 @@
 // Sets aside a log that must not be used any more, because it is damaged or belongs to a cluster
 // this node has left. If all members do that, these logs are the only copies of the data. So a log
-// moves in one step, and only a later log with data replaces it.
+// moves in one step, and only the operator deletes it. Earlier logs get a number.
 
 import { resolve } from 'node:path';
 import { OperationalError } from '../../base/errors.js';
@@ -31,11 +31,19 @@ export async function discardLog(disk: Disk, dataDirectory: string): Promise<str
     await disk.rename(`${dataDirectory}/${DUMP_NAME}`, `${from}/${DUMP_NAME}`);
   }
   await disk.syncDirectory(from);
-  const isKept = !(await disk.exists(to)) || (await hasData(disk, from));
-  await disk.removeDirectory(isKept ? to : from);
+  const hasEarlier = await disk.exists(to);
+  const isKept = !hasEarlier || (await hasData(disk, from));
+  if (isKept && hasEarlier) await moveToFreeNumber(disk, to);
   if (isKept) await disk.rename(from, to);
+  else await disk.removeDirectory(from);
   await disk.syncDirectory(dataDirectory);
   return isKept ? to : '';
+}
+
+async function moveToFreeNumber(disk: Disk, directory: string): Promise<void> {
+  let number = 1;
+  while (await disk.exists(`${directory}.${number}`)) number += 1;
+  await disk.rename(directory, `${directory}.${number}`);
 }
 
 async function hasData(disk: Disk, directory: string): Promise<boolean> {

@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../../../harness/temporary-directory.js';
 
 const FILES = [baseName(2), incrName(2), MANIFEST_NAME];
 
-it.each([1, 2])('survives a crash at rename %i, and a later empty log', async (crashAt) => {
+it.each([1, 2, 3])('survives a crash at rename %i, and a later empty log', async (crashAt) => {
   const root = temporaryDirectory();
   const write = (folder: string, names: readonly string[], text: string): void => {
     mkdirSync(`${root}/${folder}`, { recursive: true });
@@ -26,5 +26,17 @@ it.each([1, 2])('survives a crash at rename %i, and a later empty log', async (c
   write('appendonlydir', [incrName(1), MANIFEST_NAME], 'header\n');
   await discardLog(systemDisk, root);
   expect(readdirSync(`${root}/${DISCARDED_DIRECTORY}`).sort()).toEqual([...FILES, 'undo']);
-  expect(readdirSync(root)).toEqual([DISCARDED_DIRECTORY]);
+  expect(readdirSync(root).sort()).toEqual([DISCARDED_DIRECTORY, `${DISCARDED_DIRECTORY}.1`]);
+  expect(readdirSync(`${root}/${DISCARDED_DIRECTORY}.1`)).toEqual([incrName(9)]);
+});
+
+it('keeps every log with data, and the latest under the plain name', async () => {
+  const root = temporaryDirectory();
+  for (const seq of [1, 2, 3]) {
+    mkdirSync(`${root}/appendonlydir`);
+    writeFileSync(`${root}/appendonlydir/${incrName(seq)}`, 'header\nrecord');
+    await discardLog(systemDisk, root);
+  }
+  const kept = ['.1', '.2', ''].map((end) => readdirSync(`${root}/${DISCARDED_DIRECTORY}${end}`));
+  expect(kept).toEqual([[incrName(1)], [incrName(2)], [incrName(3)]]);
 });
