@@ -97,6 +97,28 @@ export function requireOptions<T extends object>(
   }
 }
 
+/**
+ * Like requireOptions(), for a call that deletes. A filter that is `undefined` by mistake would
+ * select everything, so that value is refused for `filter` and for every unknown option.
+ */
+export function requireDeletionOptions<T extends object>(
+  code: string,
+  call: string,
+  given: Partial<T>,
+  kinds: OptionKinds<T>,
+  filter?: keyof T,
+): void {
+  requireOptions(code, call, given, kinds);
+  for (const name in given) {
+    if (!Object.hasOwn(kinds, name)) {
+      throw new OperationalError(code, `${call} ${describeUnknown(name, kinds, NO_SYNONYMS)}`);
+    }
+    if (name === filter && given[name] === undefined) {
+      throw new OperationalError(code, `${name} is undefined; omit it to delete without a filter`);
+    }
+  }
+}
+
 /** Like requireOptions(), and returns the options rounded and without undefined values. */
 export function checkOptions<T extends object>(
   code: string,
@@ -141,7 +163,7 @@ export function argumentError(
 export function requireNoOptions(code: string, call: string, given: unknown): void {
   if (given === undefined) return;
   if (!isRecord(given)) throw argumentError(code, call, given, 'no further argument');
-  const [name] = Object.entries(given as object).find(([, value]) => value !== undefined) ?? [];
+  const [name] = Object.keys(given as object);
   if (name === undefined) return;
   throw new OperationalError(code, `${call} has no option ${formatValue(name)}; expected none`);
 }

@@ -5,10 +5,10 @@ import {
   anyValue,
   argumentError,
   type OptionKinds,
+  requireDeletionOptions,
   requireFunction,
   requireNoOptions,
   requireNumber,
-  requireOptions,
 } from '../../base/options.js';
 import { checkIdentifier, invalidJobError } from './job.js';
 import { JOURNAL, type Journaled } from './journal.js';
@@ -27,7 +27,7 @@ export interface RemoveOptions {
 
 export interface PurgeOptions {
   /** Deletes only jobs that have been dead for at least this long. Default: 0 */
-  readonly olderThanMs?: number | undefined;
+  readonly olderThanMs?: number;
   /** Also deletes the descendants of dead parents that could still run. Default: false */
   readonly withChildren?: boolean | undefined;
 }
@@ -154,7 +154,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
 
   /** Deletes jobs that have been dead for at least `olderThanMs`. Returns the number of jobs. */
   async purgeDead(options: PurgeOptions = {}): Promise<number> {
-    requireOptions('E_JOB', 'purgeDead(options)', options, PURGE_KINDS);
+    requireDeletionOptions('E_JOB', 'purgeDead(options)', options, PURGE_KINDS, 'olderThanMs');
     const { olderThanMs = 0, withChildren = false } = options;
     const ageMs = Math.ceil(requireNumber('E_JOB', 'purgeDead({ olderThanMs })', olderThanMs));
     if (ageMs < 0) throw invalidJobError(`olderThanMs is ${ageMs}; expected at least 0`);
@@ -215,7 +215,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     jobs?: readonly Journaled[],
   ): Promise<boolean[]> {
     requireIds(method, ids);
-    requireOptions('E_JOB', `${method}(options)`, options, REMOVE_KINDS);
+    requireDeletionOptions('E_JOB', `${method}(options)`, options, REMOVE_KINDS);
     const args = [DELETED_PLACES[method], options.withChildren === false ? '0' : '1'];
     // A batch may remove the jobs of another batch, as descendants.
     const removed = new Set(

@@ -13,6 +13,7 @@ import {
   checkOptions,
   numberFrom,
   type OptionKinds,
+  requireDeletionOptions,
   requireNoOptions,
   requireOptions,
   wholeFrom,
@@ -487,8 +488,9 @@ export class JobQueue<Payload = unknown, Result = unknown> {
    * Deletes the queue with its jobs and settings. With `onlyEmpty`, returns false instead if the
    * queue has jobs. The next enqueue recreates the queue.
    */
-  async delete(options: { onlyEmpty?: boolean | undefined } = {}): Promise<boolean> {
-    requireOptions('E_JOB', 'delete(options)', options, { onlyEmpty: aBoolean });
+  async delete(options: { onlyEmpty?: boolean } = {}): Promise<boolean> {
+    const kinds = { onlyEmpty: aBoolean };
+    requireDeletionOptions('E_JOB', 'delete(options)', options, kinds, 'onlyEmpty');
     const { onlyEmpty = false } = options;
     for (let attempt = 0; attempt < DELETE_ATTEMPTS_MAX; attempt += 1) {
       if (!onlyEmpty) await this.admin.removeAll();

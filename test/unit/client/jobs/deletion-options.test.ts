@@ -56,8 +56,27 @@ it.each<[keyof typeof CALLS, unknown]>([
   expect(await jobsLeft()).toBe(2);
 });
 
-it.each(Object.keys(CALLS))('%s ignores an option that is undefined', async (method) => {
-  await CALLS[method as keyof typeof CALLS]({ tenant: undefined } as never);
+it.each<[keyof typeof CALLS, string]>([
+  ['purgeDead', 'ids'],
+  ['purgeDead', 'olderThanMs'],
+  ['delete', 'tenant'],
+  ['delete', 'onlyEmpty'],
+  ['cancel', 'tenant'],
+  ['removeAll', 'tenant'],
+])('%s with an undefined %s throws and deletes nothing', async (method, name) => {
+  await expect(CALLS[method]({ [name]: undefined } as never)).rejects.toThrow(name);
+  expect(await jobsLeft()).toBe(2);
+});
+
+it.each<[keyof typeof CALLS, unknown]>([
+  ['purgeDead', undefined],
+  ['purgeDead', { olderThanMs: 0, withChildren: undefined }],
+  ['delete', {}],
+  ['delete', { onlyEmpty: false }],
+  ['cancel', { withChildren: undefined }],
+  ['removeAll', {}],
+])('%s with %o deletes', async (method, given) => {
+  await CALLS[method](given as never);
   expect(await jobsLeft()).toBeLessThan(2);
 });
 
