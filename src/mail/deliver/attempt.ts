@@ -99,7 +99,7 @@ export class DeliveryAttempt {
     const pauses: Deferral[] = [];
     const isLastAttempt = clock.now() - facts.receivedAt >= maxAgeMs;
     for (const [to, recipients] of await this.#transactions()) {
-      const request = { to, recipients, isLastAttempt };
+      const request = { to, recipients, user: facts.user, isLastAttempt };
       if (results.length > 0) {
         results.push(await this.#sendFurther(content, { ...request, job: null }));
         continue;

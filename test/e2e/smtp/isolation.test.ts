@@ -284,7 +284,7 @@ it.each([
     users.map(async (slot) => {
       const to = routing.destinationOf('ann@y.test', `${slot}@x.test`);
       const limits = routing.limits.limitsOf(to, 'smtp.office365.com');
-      const route = await new PauseScopes('node', systemClock).routeOf(to, [], '', []);
+      const route = await new PauseScopes('node', systemClock).routeOf(to, [], '', [], '');
       return slots.acquire({
         limits,
         route,

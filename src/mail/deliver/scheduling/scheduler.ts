@@ -79,6 +79,8 @@ export interface SchedulerOptions {
 export interface DeliveryRequest {
   readonly to: Destination;
   readonly recipients: readonly string[];
+  /** The login that submitted the message; empty if there is none. */
+  readonly user: string;
   /** Null once the attempt has begun, because the job can then no longer wait in the queue. */
   readonly job: Job | null;
   readonly isLastAttempt: boolean;
@@ -305,12 +307,12 @@ export class Scheduler {
   }
 
   async #planOf(request: DeliveryRequest, sender: string): Promise<DeliveryPlan> {
-    const { to, recipients, job, isLastAttempt } = request;
+    const { to, recipients, user, job, isLastAttempt } = request;
     const names = await this.#options.servers.namesOf(to);
     const { table, groupHints } = this.#options;
     const limits = table.limitsOf(to, names[0] ?? '');
     groupHints.note(table.groupOf(to), GROUP_PREFIX + limits.name);
-    const route = await this.#scopes.routeOf(to, names, sender, recipients);
+    const route = await this.#scopes.routeOf(to, names, sender, recipients, user);
     // A message must expire even if no other node ever takes it.
     const mayHandOver = job !== null && !(isLastAttempt && isHandedOver(job));
     return { job, limits, route, mayHandOver };

@@ -6,11 +6,15 @@
 // - Anything else is paused for one node and source address. A pause spreads only to nodes that
 //   fail too, because two blocked nodes say nothing about a third.
 //
+// The scopes of a sender belong to the login that submitted the mail, because logins often share
+// a return domain. A pause covers several logins only after a second one has failed.
+//
 // A failure after the server has seen the recipients first concerns only their mailbox. Each
 // mailbox counts once against the wider scopes, so it can neither begin nor prolong their pauses.
 
 import type { Clock } from '../../../platform/clock.js';
 import { type Hashing, systemHashing } from '../../../platform/hashing.js';
+import { type LoginScope, loginScopeOf } from '../../access/login-scope.js';
 import { domainOf } from '../../address/domains.js';
 import { mailboxKey } from '../../address/table-lookup.js';
 import { stableSender } from '../../address/tags.js';
@@ -27,8 +31,13 @@ export interface ScopedRoute {
   readonly servers: string;
   /** The TLS rule of a smarthost. With MX delivery, TLS depends on the domain. */
   readonly tls: string | undefined;
+  /** The login at a smarthost. */
   readonly login: string | undefined;
   readonly credentials: string | undefined;
+  /** The login that submitted the message. */
+  readonly user: LoginScope | undefined;
+  /** That login, or else the envelope sender's domain. */
+  readonly origin: string;
   /** The envelope sender's domain, and its address without tags. */
   readonly sender: string;
   readonly address: string;
@@ -43,7 +52,11 @@ type ScopeKind =
   | 'senderToDomain'
   | 'namedAddress'
   | 'namedSender'
+  | 'sharedAddress'
+  | 'sharedSender'
   | 'sender'
+  | 'userToDomain'
+  | 'user'
   | 'domain'
   | 'allMail'
   | 'tls'
@@ -54,7 +67,7 @@ type ScopeKind =
 interface SuspectScope {
   readonly kind: ScopeKind;
   /** The scope is paused only after failures that differ in each of these fields. */
-  readonly across: readonly ('sender' | 'domain' | 'mailbox')[];
+  readonly across: readonly ('origin' | 'sender' | 'domain' | 'mailbox')[];
 }
 
 export interface FailureScopes {
@@ -68,8 +81,10 @@ export interface FailureScopes {
 const SESSION_SCOPES: readonly ScopeKind[] = ['servers', 'tls', 'login', 'token'];
 const WIDER_SCOPES: readonly SuspectScope[] = [
   suspect('sender', 'domain'),
-  suspect('domain', 'sender'),
-  suspect('allMail', 'sender', 'domain'),
+  suspect('userToDomain', 'sender'),
+  suspect('user', 'sender', 'domain'),
+  suspect('domain', 'origin'),
+  suspect('allMail', 'origin', 'domain'),
 ];
 /** After a successful delivery, its sender and domain are not blamed as a whole for this long. */
 const SUCCESS_TTL_MS = 30_000;
@@ -94,7 +109,10 @@ export class PauseScopes {
     hosts: readonly string[],
     from: string,
     recipients: readonly string[],
+    user: string,
   ): Promise<ScopedRoute> {
+    const sender = sanitizeName(domainOf(from) || '<>');
+    const scope = user ? loginScopeOf(user) : undefined;
     return {
       node: this.#nodeId,
       path: `${this.#nodeId} ${to.sourceAddresses?.join() ?? ''}`,
@@ -102,7 +120,9 @@ export class PauseScopes {
       tls: to.host === null ? undefined : to.tls,
       login: to.login?.user,
       credentials: to.login === null ? undefined : await this.#fingerprintOf(to.login),
-      sender: sanitizeName(domainOf(from) || '<>'),
+      user: scope,
+      origin: scope ? `login ${scope}` : sender,
+      sender,
       address: sanitizeName(stableSender(from.toLowerCase()) || '<>'),
       domain: recipients.every((each) => domainOf(each) === to.domain) ? to.domain : undefined,
       mailbox: sanitizeName([...new Set(recipients.map(mailboxOf))].sort().join()),
@@ -138,9 +158,9 @@ export class PauseScopes {
   }
 
   #blameThrottling(route: ScopedRoute, feedback: Feedback): FailureScopes {
-    const kind = senderNamedIn(route, feedback.reason);
-    if (kind === null) return this.#blameTransaction(route, feedback);
-    return { healthy: SESSION_SCOPES, failed: [suspect(kind)], namesSender: true };
+    const failed = sendersNamedIn(route, feedback.reason);
+    if (failed.length === 0) return this.#blameTransaction(route, feedback);
+    return { healthy: SESSION_SCOPES, failed, namesSender: true };
   }
 
   #blameTransaction(route: ScopedRoute, { stage = 'mail', reason }: Feedback): FailureScopes {
@@ -180,8 +200,10 @@ function suspect(kind: ScopeKind, ...across: SuspectScope['across']): SuspectSco
 }
 
 function scopeKey(route: ScopedRoute, { kind }: SuspectScope): string {
-  const value = kind === 'sender' || kind === 'domain' ? route[kind] : '';
-  return `${route.servers} ${route.login} ${kind} ${value}`;
+  const user = kind === 'domain' || kind === 'allMail' ? '' : route.user;
+  const sender = kind === 'sender' ? route.sender : '';
+  const domain = kind === 'domain' || kind === 'userToDomain' ? route.domain : '';
+  return `${route.servers} ${route.login} ${kind} ${sender} ${domain} ${user}`;
 }
 
 function mailboxOf(address: string): string {
@@ -196,14 +218,20 @@ function namesMailbox({ mailbox }: ScopedRoute, reply: string): boolean {
   return wordsOf(reply).some((word) => mailboxOf(word) === mailbox);
 }
 
-/** The sender's address or domain, if the reply text blames it. */
-function senderNamedIn(route: ScopedRoute, reply: string): ScopeKind | null {
+/**
+ * The scopes of the sender's address or domain, if the reply text blames it. A reply that spells
+ * out the envelope sender may concern every login that uses it.
+ */
+function sendersNamedIn(route: ScopedRoute, reply: string): SuspectScope[] {
   const { address, sender, domain } = route;
-  if (concerns('sender domain', reply)) return 'namedSender';
-  // A limit for one pair of sender and recipient names both.
-  if (namesMailbox(route, reply)) return null;
   const words = wordsOf(reply);
-  if (words.some((word) => stableSender(word) === address)) return 'namedAddress';
+  const ownDomain = suspect('namedSender');
+  const sharedDomain = [ownDomain, suspect('sharedSender', 'origin')];
+  if (concerns('sender domain', reply)) return words.includes(sender) ? sharedDomain : [ownDomain];
+  // A limit for one pair of sender and recipient names both.
+  if (namesMailbox(route, reply)) return [];
+  if (words.some((word) => stableSender(word) === address))
+    return [suspect('namedAddress'), suspect('sharedAddress', 'origin')];
   const domains = words.map((word) => word.slice(word.lastIndexOf('@') + 1));
-  return sender !== domain && domains.includes(sender) ? 'namedSender' : null;
+  return sender !== domain && domains.includes(sender) ? sharedDomain : [];
 }

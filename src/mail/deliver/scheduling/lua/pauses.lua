@@ -14,11 +14,19 @@ local function loadPauses()
   end
   local at = ' at ' .. route.servers .. (route.login and ' as ' .. route.login or '')
   local forSender = at .. ' for sender '
-  add('mailbox', 'mailbox' .. forSender .. route.sender .. ' to ' .. route.mailbox)
-  if route.domain then add('senderToDomain', route.domain .. forSender .. route.sender) end
-  add('namedAddress', 'mail' .. forSender .. route.address, '*')
-  add('namedSender', 'mail' .. forSender .. route.sender, '*')
-  add('sender', 'mail' .. forSender .. route.sender)
+  local ofUser = route.user and ' (login ' .. route.user .. ')' or ''
+  local sender = route.sender .. ofUser
+  add('mailbox', 'mailbox' .. forSender .. sender .. ' to ' .. route.mailbox)
+  if route.domain then add('senderToDomain', route.domain .. forSender .. sender) end
+  add('namedAddress', 'mail' .. forSender .. route.address .. ofUser, '*')
+  add('namedSender', 'mail' .. forSender .. sender, '*')
+  add('sharedAddress', 'mail' .. forSender .. route.address .. ' (all logins)', '*')
+  add('sharedSender', 'mail' .. forSender .. route.sender .. ' (all logins)', '*')
+  add('sender', 'mail' .. forSender .. sender)
+  if route.user then
+    if route.domain then add('userToDomain', route.domain .. forSender .. '*' .. ofUser) end
+    add('user', 'mail' .. forSender .. '*' .. ofUser)
+  end
   if route.domain then add('domain', route.domain .. at) end
   add('allMail', 'mail' .. at)
   if route.tls then add('tls', 'TLS (' .. route.tls .. ')' .. at) end

@@ -31,6 +31,8 @@ function routeOf(node: string): ScopedRoute {
     tls: undefined,
     login: undefined,
     credentials: undefined,
+    user: undefined,
+    origin: 'example.org',
     sender: 'example.org',
     address: 'ann@example.org',
     domain: undefined,
