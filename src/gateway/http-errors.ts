@@ -5,6 +5,7 @@ import { OperationalError } from '../base/errors.js';
 import { StoreUnavailableError } from '../client/calls/store-errors.js';
 import { EnqueueLimitedError } from '../client/jobs/jobs.js';
 import { ConfigError } from '../config/problem.js';
+import { RefusedChangeError } from '../mail/admin/refusal.js';
 import { HttpError } from '../platform/http.js';
 import { RefusedError } from '../store/server/sharding/link.js';
 import { ReplyError } from './resp-pipeline.js';
@@ -35,6 +36,7 @@ export function toHttpError(error: unknown): unknown {
     const seconds = String(Math.ceil(error.retryAfterMs / 1000));
     return new HttpError(429, error.message, { 'retry-after': seconds });
   }
+  if (error instanceof RefusedChangeError) return new HttpError(error.httpStatus, error.message);
   if (error instanceof ConfigError) {
     return new HttpError(409, `nothing was changed: ${error.problems.join('; ')}`);
   }

@@ -15,6 +15,7 @@ import { jsonOf } from '../../client/jobs/json-text.js';
 import { REDACTED } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
 import { readSecret } from '../../config/secret-file.js';
+import { RefusedChangeError } from '../../mail/admin/refusal.js';
 import { commandLine, hideInProcessList, packageVersion } from '../../platform/process.js';
 import { runAudited } from './audit.js';
 import { BACKUP_SUBCOMMANDS, LOG_SUBCOMMAND } from './backup.js';
@@ -254,7 +255,10 @@ async function execute(
 function reportError(error: unknown, terminal: Terminal): number {
   const text = error instanceof Error ? error.message : String(error);
   const isKnown =
-    error instanceof CliError || error instanceof OperationalError || isErrorReply(error);
+    error instanceof CliError ||
+    error instanceof RefusedChangeError ||
+    error instanceof OperationalError ||
+    isErrorReply(error);
   if (!isKnown && !(error instanceof UnreachableError)) throw error;
   for (const line of text.split('\n')) terminal.error(`helios-cli: ${line.replace(/^ERR /, '')}`);
   const isUnknown =

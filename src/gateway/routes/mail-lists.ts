@@ -3,14 +3,12 @@
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
-import { isErrorReply } from '../../base/error-replies.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
 import { parseAddress } from '../../mail/address/mailbox.js';
 import { SUPPRESSION_SOURCES } from '../../mail/address/suppression-entry.js';
+import { prepareSuppressing } from '../../mail/admin/suppressions.js';
 import { parseQueryTime } from '../../mail/history/query.js';
-import { FlushMarkers } from '../../mail/lists/flush-markers.js';
-import { whyNotSuppressed } from '../../mail/lists/followers.js';
 import { ListSummaries } from '../../mail/lists/summaries.js';
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { HttpError } from '../../platform/http.js';
@@ -50,21 +48,19 @@ function suppressions(call: ListCall): SuppressionStore {
 
 async function addSuppressions(call: ListCall, addresses: readonly string[], reason: string) {
   const store = call.services.mail.storeForCaller(call);
+  const { namespace: prefix } = call.input;
   // The user of an unsubscribe link may lack access to the heartbeats.
-  const cluster = await lookAtCluster(store, call.input.namespace).catch(nullIfDenied);
-  const problem = whyNotSuppressed(cluster?.nodes ?? []);
-  if (problem !== null) throw new HttpError(409, problem);
-  const markers = new FlushMarkers(store, call.input.namespace, 0);
-  await markers.mark('suppressions').catch((error: unknown) => {
-    // A refusal must not prevent an opt-out. The mail nodes mark the list too.
-    if (!isErrorReply(error)) throw error;
-  });
+  const nodes = (await lookAtCluster(store, prefix).catch(nullIfDenied))?.nodes ?? [];
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const { clock } = call.server;
+  await prepareSuppressing({ store, db: 0, namespace: prefix, nodes, clock, warn });
   const addedAt = Math.floor(call.server.group.now());
   const { added, isFull } = await suppressions(call).add(
     addresses.map((address) => ({ address, source: 'manual', addedAt, expiresAt: null, reason })),
   );
   if (isFull) throw new HttpError(507, `the suppression list is full after adding ${added}`);
-  return { changed: added };
+  return { changed: added, ...(warnings.length > 0 && { warnings }) };
 }
 
 export const mailListRoutes: readonly Route[] = [

@@ -3,17 +3,17 @@
 import { isIPv6 } from 'node:net';
 import { canonicalIp } from '../../base/ip-address.js';
 import type { DnsResolver } from '../../platform/dns.js';
-import { isNoRecord, orNoRecords, type RecordVerdict, txtLine, txtRecords } from './dns-records.js';
+import {
+  isNoRecord,
+  orNoRecords,
+  type RecordVerdict,
+  spfValue,
+  txtLine,
+  txtRecords,
+} from './dns-records.js';
 import type { SendingAddress } from './sending-profile.js';
 
 const SPF_VERSION = /^v=spf1(?= |$)/i;
-
-/** Adds addresses to a record. They come first, because the first match decides. */
-export function spfValue(addresses: readonly string[], existing = 'v=spf1 ~all'): string {
-  const terms = existing.split(/ +/).slice(1);
-  const added = addresses.map((address) => `ip${isIPv6(address) ? 6 : 4}:${address}`);
-  return [...new Set(['v=spf1', ...added, ...terms])].join(' ');
-}
 
 /** `all` lists the addresses of every node, for the suggested record. Rejects if DNS fails. */
 export async function spfVerdict(

@@ -9,8 +9,9 @@ import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { DnsReport } from '../list-types.js';
 import { dkimRecord } from './dns-records.js';
-import { DomainChecker, sendingNodes } from './domain-checker.js';
+import { DomainChecker } from './domain-checker.js';
 import { type DomainRecord, keyInState } from './domain-record.js';
+import { sendingNodes } from './sending-nodes.js';
 import type { DomainMonitor, MonitorInput } from './shared-lists.js';
 import { isDnsFault, ListSummaries } from './summaries.js';
 

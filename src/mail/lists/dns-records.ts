@@ -1,6 +1,7 @@
 // Looks up and checks the DKIM and DMARC records of a sending domain.
 
 import { createPublicKey } from 'node:crypto';
+import { isIPv6 } from 'node:net';
 import { reasonOf } from '../../base/errors.js';
 import { type Dns, type DnsResolver, systemDns } from '../../platform/dns.js';
 import type { DnsCheck, PublicDkimKey } from '../list-types.js';
@@ -154,4 +155,11 @@ function tagsOf(record: string): [name: string, value: string][] {
     const [, name = '', value = ''] = /^([a-z]\w*)=(.*)$/i.exec(tag) ?? [];
     return [name, value];
   });
+}
+
+/** Adds addresses to an SPF record. They come first, because the first match decides. */
+export function spfValue(addresses: readonly string[], existing = 'v=spf1 ~all'): string {
+  const terms = existing.split(/ +/).slice(1);
+  const added = addresses.map((address) => `ip${isIPv6(address) ? 6 : 4}:${address}`);
+  return [...new Set(['v=spf1', ...added, ...terms])].join(' ');
 }

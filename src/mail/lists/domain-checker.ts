@@ -1,64 +1,16 @@
 // Runs the DNS checks of a sending domain for all mail nodes, since any node may deliver its mail.
 
-import { escapeControls } from '../../base/visible-text.js';
-import type { ClusterNode } from '../../client/coordination/view.js';
-import type { JobStore } from '../../client/jobs/store.js';
 import type { DnsResolver } from '../../platform/dns.js';
 import { findDomain } from '../address/domains.js';
 import type { DnsCheck, PublicDkimKey, SendingDomain } from '../list-types.js';
 import { heloProblem, ptrVerdict, spfVerdict } from './address-checks.js';
 import { checkDkim, checkDmarc, dnsCheck, type RecordVerdict } from './dns-records.js';
-import { listFactsOf } from './followers.js';
-import { isProven } from './profile-proof.js';
 import { mxVerdict } from './return-check.js';
-import type { SealedStore } from './sealed-store.js';
-import {
-  addressesFor,
-  readSendingProfile,
-  type SendingAddress,
-  type SendingProfile,
-} from './sending-profile.js';
-
-interface NodeSource {
-  readonly store: JobStore;
-  readonly namespace: string;
-  readonly nodes: readonly ClusterNode[];
-  /** Null without the secret. Profiles are then accepted without proof. */
-  readonly sealed: SealedStore | null;
-}
-
-export interface SendingNode {
-  readonly id: string;
-  readonly hasSecret: boolean;
-  /** Null if the node has not published or authenticated it. */
-  readonly profile: SendingProfile | null;
-}
+import { publicAddresses, type SendingNode } from './sending-nodes.js';
+import { addressesFor, type SendingAddress, type SendingProfile } from './sending-profile.js';
 
 const NO_PROFILE = 'its keys and addresses are unknown; it needs this lists.secret';
 const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
-
-export function sendingNodes(
-  { store, namespace, nodes, sealed }: NodeSource,
-  now: number,
-): Promise<SendingNode[]> {
-  return Promise.all(
-    nodes.map(async (node) => {
-      const facts = listFactsOf(node);
-      const isTrusted =
-        facts !== null &&
-        (sealed === null ||
-          isProven(sealed.sealer, [namespace, node.id, facts.profile], facts.proof, now));
-      const profile = isTrusted ? await readSendingProfile(store, namespace, facts.profile) : null;
-      return { id: escapeControls(node.id), hasSecret: Boolean(facts?.secrets.length), profile };
-    }),
-  );
-}
-
-/** The known addresses from which the nodes deliver a domain's mail directly. */
-export function publicAddresses(nodes: readonly SendingNode[], domain: string): string[] {
-  const all = nodes.flatMap(({ profile }) => (profile ? addressesFor(profile, domain) : []));
-  return [...new Set(all.map(({ address }) => address))].filter(Boolean);
-}
 
 export class DomainChecker {
   readonly #resolver: DnsResolver;

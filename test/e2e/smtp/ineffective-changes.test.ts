@@ -52,6 +52,17 @@ it('refuses an override that matches nobody', async () => {
   await rig.smtp('set-limit domain .example.org 5');
 });
 
+it('refuses an override for a name that is only blocked', async () => {
+  const rig = await ListsRig.open(urlOf(store));
+  await rig.smtp('logins disable before-any-node');
+  await rig.node({ smtp: withUsers('ann'), limits: LIMITS });
+  await rig.smtp('logins disable forced --force');
+  for (const who of ['before-any-node', 'forced'])
+    await expectRefusal(rig, `set-limit user ${who} 5`, 'no login');
+  await rig.smtp('logins disable ann');
+  await rig.smtp('set-limit user ann 5');
+});
+
 it('accepts an override for any user if a node has too many to publish', async () => {
   const rig = await ListsRig.open(urlOf(store));
   const users = Array.from({ length: 101 }, (_, at) => authUser('x', 'pw').replace('x', `u${at}`));
@@ -73,7 +84,8 @@ it('refuses records and suppressions that no running node would read', async () 
 it('fails to disable a misspelt login, and does not enable a login by removing it', async () => {
   const rig = await ListsRig.open(urlOf(store));
   const node = await rig.node({ smtp: withUsers('ann') });
-  await expectRefusal(rig, 'logins disable anne', 'no running node has a login anne');
+  await expectRefusal(rig, 'logins disable anne', 'no node has a login anne');
+  expect(await rig.smtp('logins list')).toMatchObject({ logins: [] });
   await rig.smtp('logins disable ann');
   await expectRefusal(rig, 'logins remove ann', 'could log in again');
   expect(await rig.loginCode(node, 'ann', 'pw')).toBe(535);

@@ -161,7 +161,7 @@ describe('a stored login', () => {
     onTestFinished(async () => void (await redis.config('SET', 'maxmemory', '0')));
     await expect(redis.set('a', 'b')).rejects.toThrow('OOM');
     await rig.smtp('logins disable last');
-    await rig.smtp('logins disable in-a-file');
+    await rig.smtp('logins disable in-a-file --force');
     expect(await rig.loginCode(node, 'last', password)).toBe(535);
   });
 });

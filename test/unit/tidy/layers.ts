@@ -50,7 +50,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
-    mail/lists/suppression-store mail/lists/flush-markers mail/address/mailbox diagnostics
+    mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/mailbox diagnostics
     mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
   dashboard: `base/advice-commands base/internal-names
@@ -144,6 +144,7 @@ const MAIL_PARTS = [
   /^lists\//,
   /^reports\//,
   /^settings\//,
+  /^admin\//,
   /^receive\/[\w-]+\.ts/,
   /^receive\/adapter\//,
   /^status\//,

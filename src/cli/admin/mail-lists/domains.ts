@@ -1,65 +1,43 @@
 // `smtp domains`: manages the DKIM keys that all mail nodes share, and checks the DNS records.
 
 import { readFileSync } from 'node:fs';
-import { isIP } from 'node:net';
 import { InvalidArgumentError } from 'commander';
 import pLimit from 'p-limit';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import { InvalidValue } from '../../../config/problem.js';
-import { parseDomainEntry } from '../../../mail/address/domains.js';
-import { registeredDomain } from '../../../mail/address/registered-domain.js';
+import {
+  addDomain,
+  parseSendingDomain,
+  removeDomain,
+  rotateKey,
+} from '../../../mail/admin/domains.js';
+import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import type { DnsCheck, DnsReport, SendingDomain } from '../../../mail/list-types.js';
-import { spfValue } from '../../../mail/lists/address-checks.js';
-import {
-  checkDkim,
-  createResolver,
-  DMARC_POLICIES,
-  dkimRecord,
-  dmarcRecord,
-  lookUpDmarc,
-  txtLine,
-} from '../../../mail/lists/dns-records.js';
-import {
-  DomainChecker,
-  publicAddresses,
-  sendingNodes,
-} from '../../../mail/lists/domain-checker.js';
-import {
-  type DomainKey,
-  generateDkimKey,
-  keyInState,
-  pendingKey,
-  summarizeDomain,
-} from '../../../mail/lists/domain-record.js';
+import { createResolver, DMARC_POLICIES, dkimRecord } from '../../../mail/lists/dns-records.js';
+import { DomainChecker } from '../../../mail/lists/domain-checker.js';
+import { keyInState, summarizeDomain } from '../../../mail/lists/domain-record.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { activateKey } from '../../../mail/lists/key-activation.js';
+import { sendingNodes } from '../../../mail/lists/sending-nodes.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
-import { EXPECTED_DKIM_KEY, parseSigningKey } from '../../../mail/settings/key-files.js';
 import { mailSettings } from '../../../mail/settings/settings.js';
-import type { DnsResolver } from '../../../platform/dns.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import {
-  type ListAccess,
   type ListFlags,
   NO_SECRET,
-  openForAdding,
-  openForChange,
+  type OpenedLists,
   openLists,
-  removeRecord,
+  openSealed,
   timeText,
 } from './list-access.js';
 
 const CONCURRENT_CHECKS = 8;
-/** Leaves room for the selector within the 253 characters of a DNS name. */
-const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;
-const SELECTOR = /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/;
-const KEEP_RECORD = 'Keep the old DNS record until the mail that is already signed is delivered.';
 const UNAUTHENTICATED =
   'helios-cli: without lists.secret, any store user can forge these keys and addresses; ' +
   "compare them with the nodes' own before you publish them";
@@ -78,7 +56,7 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
     options: [NAMESPACE],
     run: (session, _, given) => listDomains(session, given),
   },
-  change('add', 'create or import a DKIM key, and print the DNS records', addDomain, [
+  change('add', 'create or import a DKIM key, and print the DNS records', add, [
     { flags: '--key-file <path>', help: 'import this private key (PEM)' },
     { flags: '--selector <name>', help: 'the selector of the imported key' },
     {
@@ -88,8 +66,8 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
     },
     DNS_OPTION,
   ]),
-  change('rotate', 'create a key that takes over once DNS shows it', rotateKey),
-  change('remove', 'delete a domain and its keys', removeDomain),
+  change('rotate', 'create a key that takes over once DNS shows it', rotate),
+  change('remove', 'delete a domain and its keys', remove),
   {
     name: 'smtp domains check',
     args: '[domain...]',
@@ -102,7 +80,7 @@ export const DOMAIN_SUBCOMMANDS: readonly Subcommand[] = [
 function change(
   verb: string,
   help: string,
-  run: (session: CliSession, domain: string, given: ListFlags) => Promise<Answer>,
+  run: (access: SealedAccess, domain: string, given: ListFlags) => Promise<Answer>,
   options: readonly SubcommandOption[] = [],
 ): Subcommand {
   return {
@@ -111,14 +89,8 @@ function change(
     help,
     options: [...options, NAMESPACE],
     audit: ([name], given) => actionText(`${verb} mail domain ${name}`, given),
-    run: async (session, [name = ''], given) => run(session, parseDomain(name), given),
+    run: async (session, [name = ''], given) => run(await openSealed(session, given), name, given),
   };
-}
-
-function parseDomain(text: string): string {
-  const domain = parseDomainEntry(text.trim().replace(/^@|\.$/g, '')) ?? '';
-  if (DOMAIN_NAME.test(domain) && isIP(domain) === 0) return domain;
-  throw new CliError(`"${text}" is not a domain; expected a name such as example.org`);
 }
 
 function parseServers(text: string): readonly string[] {
@@ -132,11 +104,7 @@ function parsePolicy(text: string): string {
   throw new InvalidArgumentError(`expected ${DMARC_POLICIES.join(', ')}`);
 }
 
-function noSuchDomain(name: string): CliError {
-  return new CliError(`there is no stored domain ${name}; "smtp domains" lists them`);
-}
-
-async function readDomains({ store, namespace, sealed }: ListAccess) {
+async function readDomains({ store, namespace, sealed }: OpenedLists) {
   const domains: SendingDomain[] = [];
   const unreadable: string[] = [];
   if (sealed === null) {
@@ -174,116 +142,30 @@ function reportText(report: DnsReport | null): string {
   return `${timeText(report.at)} ${[...texts].join(', ') || 'ok'}`;
 }
 
-function importKey({ keyFile, selector }: ListFlags): DomainKey {
-  if (typeof keyFile !== 'string' || typeof selector !== 'string')
-    throw new CliError('importing a key needs both --key-file and --selector');
-  if (!SELECTOR.test(selector) || selector.includes('_domainkey'))
-    throw new CliError(`"${selector}" is not a selector; expected the name before ._domainkey`);
-  let pem: string;
+function readKey(file: string): string {
   try {
-    pem = asciiText(readFileSync(keyFile));
+    return asciiText(readFileSync(file));
   } catch (error) {
     throw new CliError(`cannot read the key: ${reasonOf(error)}`);
   }
-  const key = parseSigningKey(pem);
-  if (key === null) throw new CliError(`${keyFile} is not a usable key; ${EXPECTED_DKIM_KEY}`);
-  return pendingKey(selector, key, Date.now());
 }
 
-interface DmarcAdvice {
-  /** Safe to publish; null if no record is known to be. */
-  readonly record: ReturnType<typeof dmarcRecord> | null;
-  /** Why the operator need not simply publish the record; empty if they should. */
-  readonly note: string;
-}
-
-async function adviseDmarc(
-  resolver: DnsResolver,
-  domain: string,
-  policy?: string,
-): Promise<DmarcAdvice> {
-  const record = dmarcRecord(domain, policy);
-  if (policy !== undefined) return { record, note: '' };
-  const { status, detail, inForce } = await lookUpDmarc(resolver, domain);
-  if (status === 'missing' || (status === 'dns-error' && registeredDomain(domain) === domain))
-    return { record, note: '' };
-  const note = `DMARC ${status}: ${detail}`;
-  // A record with p=none would override the stricter policy of a parent domain.
-  if (status === 'dns-error') return { record: null, note };
-  return { record: { ...record, value: inForce ?? record.value }, note };
-}
-
-async function addDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
-  const access = await openForAdding(session, given);
-  const addresses = publicAddresses(await sendingNodes(access, Date.now()), name);
-  const isImport = 'keyFile' in given || 'selector' in given;
-  const pending = isImport ? importKey(given) : await generateDkimKey(Date.now());
+async function add(access: SealedAccess, name: string, given: ListFlags): Promise<Answer> {
+  const { keyFile, selector, dmarc } = given as Readonly<Record<string, string | undefined>>;
+  const options = { key: keyFile === undefined ? undefined : readKey(keyFile), selector, dmarc };
   const resolver = createResolver((given.dns ?? []) as string[]);
-  const [dmarc, published] = await Promise.all([
-    adviseDmarc(resolver, name, given.dmarc as string | undefined),
-    isImport ? checkDkim(resolver, name, pending) : null,
-  ]);
-  const key: DomainKey = published?.status === 'ok' ? { ...pending, state: 'active' } : pending;
-  await access.sealed.update(
-    'domain',
-    name,
-    (existing) => {
-      if (existing === null) return { name, keys: [key] };
-      throw new CliError(`${name} already exists; "smtp domains check" prints missing records`);
-    },
-    access.secretId,
-  );
-  const dkim = dkimRecord(name, key);
-  const dmarcs = dmarc.record === null ? [] : [dmarc.record];
-  const spfs = addresses.length === 0 ? [] : [{ name, value: spfValue(addresses) }];
-  const others = dmarc.note === '' ? [...dmarcs, ...spfs] : spfs;
-  if (dmarc.record === null && session.isJson)
-    session.terminal.error(`helios-cli: ${dmarc.note}. The DMARC record is omitted; see --dmarc`);
-  return {
-    lines: [
-      `Added ${name}. The nodes sign its mail ${key === pending ? 'once' : 'now, as'} DNS shows this record:`,
-      txtLine(dkim.name, dkim.value),
-      '',
-      ...(published?.status === 'wrong' ? [`DKIM wrong: ${published.detail}`] : []),
-      ...(dmarc.note === '' ? [] : [dmarc.note]),
-      ...(others.length === 0
-        ? []
-        : ['Also publish the following, unless the domain already has such a record:']),
-      ...others.map((record) => txtLine(record.name, record.value)),
-      '',
-      `Then run: helios-cli smtp domains check ${name}`,
-    ],
-    data: {
-      name,
-      records: [dkim, ...dmarcs, ...spfs].map((record) => ({ type: 'TXT', ...record })),
-    },
-  };
+  const { instructions, ...data } = await addDomain(access, name, options, resolver);
+  const next = `Then run: helios-cli smtp domains check ${data.name}`;
+  return { lines: [...instructions, '', next], data };
 }
 
-async function rotateKey(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
-  const { sealed } = await openForChange(session, given);
-  const fresh = await generateDkimKey(Date.now());
-  let key = fresh;
-  await sealed.update('domain', name, (domain) => {
-    if (domain === null) throw noSuchDomain(name);
-    // The record of a pending key may already be on its way into DNS.
-    key = keyInState(domain, 'pending') ?? fresh;
-    return key === fresh ? { ...domain, keys: [fresh, ...domain.keys] } : domain;
-  });
-  const record = dkimRecord(name, key);
-  return {
-    lines: [
-      `The nodes switch to the ${key === fresh ? 'new' : 'pending'} key once DNS shows this record:`,
-      txtLine(record.name, record.value),
-      KEEP_RECORD,
-    ],
-    data: { name, records: [{ type: 'TXT', ...record }] },
-  };
+async function rotate(access: SealedAccess, name: string): Promise<Answer> {
+  const { instructions, ...data } = await rotateKey(access, name);
+  return { lines: instructions, data };
 }
 
-async function removeDomain(session: CliSession, name: string, given: ListFlags): Promise<Answer> {
-  if (!(await removeRecord(session, given, 'domain', name))) throw noSuchDomain(name);
-  return { lines: [`Removed ${name}.`, KEEP_RECORD], data: 'OK' };
+async function remove(access: SealedAccess, name: string): Promise<Answer> {
+  return { lines: (await removeDomain(access, name)).instructions, data: 'OK' };
 }
 
 async function checkDomains(
@@ -291,7 +173,7 @@ async function checkDomains(
   args: readonly string[],
   given: ListFlags,
 ): Promise<Answer> {
-  const wanted = args.map(parseDomain);
+  const wanted = args.map(parseSendingDomain);
   const access = await openLists(session, given);
   const { domains: stored, unreadable } = await readDomains(access);
   // A forged summary or heartbeat would make the operator publish somebody else's key.
@@ -327,7 +209,7 @@ async function checkDomains(
 
 /** Activates a pending key that DNS shows, and saves the result for the dashboard. */
 async function recordResult(
-  { store, namespace, sealed }: ListAccess,
+  { store, namespace, sealed }: OpenedLists,
   domain: SendingDomain,
   checks: readonly DnsCheck[],
 ): Promise<string[]> {

@@ -2,13 +2,14 @@
 
 import { actionText } from '../../../base/audit-text.js';
 import { pluralize } from '../../../base/quantities.js';
+import { prepareChange } from '../../../mail/admin/list-access.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { LIST_KINDS } from '../../../mail/lists/sealed-store.js';
 import { CliError } from '../errors.js';
 import { NAMESPACE } from '../mail-nodes.js';
 import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
-import { type ListFlags, openForChange } from './list-access.js';
+import { type ListFlags, openSealed } from './list-access.js';
 
 const CONCURRENT_WRITES = 16;
 
@@ -22,7 +23,9 @@ export const RESEAL_SUBCOMMAND: Subcommand = {
 };
 
 async function reseal(session: CliSession, given: ListFlags): Promise<Answer> {
-  const { sealed, nodes } = await openForChange(session, given);
+  const access = await openSealed(session, given);
+  await prepareChange(access);
+  const { sealed, nodes } = access;
   const secretId = sealed.sealer.ids[0]!;
   const behind = nodes.filter((node) => {
     const ids = secretIdsOf(node);

@@ -1,0 +1,169 @@
+// The changes of the sending domains and DKIM keys that all mail nodes share.
+
+import { isIP } from 'node:net';
+import type { DnsResolver } from '../../platform/dns.js';
+import { parseDomainEntry } from '../address/domains.js';
+import { registeredDomain } from '../address/registered-domain.js';
+import {
+  checkDkim,
+  dkimRecord,
+  dmarcRecord,
+  lookUpDmarc,
+  spfValue,
+  txtLine,
+} from '../lists/dns-records.js';
+import { type DomainKey, generateDkimKey, keyInState, pendingKey } from '../lists/domain-record.js';
+import { publicAddresses, sendingNodes } from '../lists/sending-nodes.js';
+import { EXPECTED_DKIM_KEY, parseSigningKey } from '../settings/key-files.js';
+import {
+  noSuchRecord,
+  prepareAdding,
+  prepareChange,
+  removeRecord,
+  type SealedAccess,
+} from './list-access.js';
+import { RefusedChangeError } from './refusal.js';
+
+/** Leaves room for the selector within the 253 characters of a DNS name. */
+const DOMAIN_NAME = /^(?=.{1,225}$)(?:[^.]{1,63}\.)+[^.]{1,63}$/;
+const SELECTOR = /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/;
+const KEEP_RECORD = 'Keep the old DNS record until the mail that is already signed is delivered.';
+
+interface DomainChange {
+  readonly name: string;
+  /** The DNS records to publish. */
+  readonly records: readonly { type: 'TXT'; name: string; value: string }[];
+  /** What was done and what is left to do, as lines of text. */
+  readonly instructions: readonly string[];
+}
+
+interface DomainOptions {
+  /** A private key to import, as PEM. */
+  readonly key?: string | undefined;
+  readonly selector?: string | undefined;
+  /** Suggests a DMARC record with this policy, without a lookup. */
+  readonly dmarc?: string | undefined;
+}
+
+export function parseSendingDomain(text: string): string {
+  const domain = parseDomainEntry(text.trim().replace(/^@|\.$/g, '')) ?? '';
+  if (DOMAIN_NAME.test(domain) && isIP(domain) === 0) return domain;
+  const expected = 'a name such as example.org';
+  throw new RefusedChangeError('invalid', `"${text}" is not a domain; expected ${expected}`);
+}
+
+function importKey({ key: pem, selector }: DomainOptions, now: number): DomainKey {
+  if (pem === undefined || selector === undefined)
+    throw new RefusedChangeError('invalid', 'importing needs both the key and its selector');
+  if (!SELECTOR.test(selector) || selector.includes('_domainkey')) {
+    const why = `"${selector}" is not a selector; expected the name before ._domainkey`;
+    throw new RefusedChangeError('invalid', why);
+  }
+  const key = parseSigningKey(pem);
+  if (key !== null) return pendingKey(selector, key, now);
+  throw new RefusedChangeError('invalid', `this is not a usable key; ${EXPECTED_DKIM_KEY}`);
+}
+
+interface DmarcAdvice {
+  /** Safe to publish; null if no record is known to be. */
+  readonly record: ReturnType<typeof dmarcRecord> | null;
+  /** Why the operator need not simply publish the record; empty if they should. */
+  readonly note: string;
+}
+
+async function adviseDmarc(
+  resolver: DnsResolver,
+  domain: string,
+  policy?: string,
+): Promise<DmarcAdvice> {
+  const record = dmarcRecord(domain, policy);
+  if (policy !== undefined) return { record, note: '' };
+  const { status, detail, inForce } = await lookUpDmarc(resolver, domain);
+  if (status === 'missing' || (status === 'dns-error' && registeredDomain(domain) === domain))
+    return { record, note: '' };
+  const note = `DMARC ${status}: ${detail}`;
+  // A record with p=none would override the stricter policy of a parent domain.
+  if (status === 'dns-error') return { record: null, note };
+  return { record: { ...record, value: inForce ?? record.value }, note };
+}
+
+export async function addDomain(
+  access: SealedAccess,
+  text: string,
+  options: DomainOptions,
+  resolver: DnsResolver,
+): Promise<DomainChange> {
+  const name = parseSendingDomain(text);
+  const now = Math.floor(access.clock.now());
+  const secretId = await prepareAdding(access);
+  const addresses = publicAddresses(await sendingNodes(access, now), name);
+  const isImport = (options.key ?? options.selector) !== undefined;
+  const pending = isImport ? importKey(options, now) : await generateDkimKey(now);
+  const [dmarc, published] = await Promise.all([
+    adviseDmarc(resolver, name, options.dmarc),
+    isImport ? checkDkim(resolver, name, pending) : null,
+  ]);
+  const key: DomainKey = published?.status === 'ok' ? { ...pending, state: 'active' } : pending;
+  await access.sealed.update(
+    'domain',
+    name,
+    (existing) => {
+      if (existing === null) return { name, keys: [key] };
+      const advice = 'its DNS check shows the missing records';
+      throw new RefusedChangeError('conflict', `${name} already exists; ${advice}`);
+    },
+    secretId,
+  );
+  const dkim = dkimRecord(name, key);
+  const dmarcs = dmarc.record === null ? [] : [dmarc.record];
+  const spfs = addresses.length === 0 ? [] : [{ name, value: spfValue(addresses) }];
+  const others = dmarc.note === '' ? [...dmarcs, ...spfs] : spfs;
+  if (dmarc.record === null)
+    access.warn(`${dmarc.note}. The DMARC record is omitted unless you choose a policy`);
+  const when = key === pending ? 'once' : 'now, as';
+  return {
+    name,
+    records: [dkim, ...dmarcs, ...spfs].map((record) => ({ type: 'TXT', ...record })),
+    instructions: [
+      `Added ${name}. The nodes sign its mail ${when} DNS shows this record:`,
+      txtLine(dkim.name, dkim.value),
+      '',
+      ...(published?.status === 'wrong' ? [`DKIM wrong: ${published.detail}`] : []),
+      ...(dmarc.note === '' ? [] : [dmarc.note]),
+      ...(others.length === 0
+        ? []
+        : ['Also publish the following, unless the domain already has such a record:']),
+      ...others.map((record) => txtLine(record.name, record.value)),
+    ],
+  };
+}
+
+export async function rotateKey(access: SealedAccess, text: string): Promise<DomainChange> {
+  const name = parseSendingDomain(text);
+  await prepareChange(access);
+  const fresh = await generateDkimKey(Math.floor(access.clock.now()));
+  let key = fresh;
+  await access.sealed.update('domain', name, (domain) => {
+    if (domain === null) throw noSuchRecord('domain', name);
+    // The record of a pending key may already be on its way into DNS.
+    key = keyInState(domain, 'pending') ?? fresh;
+    return key === fresh ? { ...domain, keys: [fresh, ...domain.keys] } : domain;
+  });
+  const record = dkimRecord(name, key);
+  const which = key === fresh ? 'new' : 'pending';
+  return {
+    name,
+    records: [{ type: 'TXT', ...record }],
+    instructions: [
+      `The nodes switch to the ${which} key once DNS shows this record:`,
+      txtLine(record.name, record.value),
+      KEEP_RECORD,
+    ],
+  };
+}
+
+export async function removeDomain(access: SealedAccess, text: string): Promise<DomainChange> {
+  const name = parseSendingDomain(text);
+  if (!(await removeRecord(access, 'domain', name))) throw noSuchRecord('domain', name);
+  return { name, records: [], instructions: [`Removed ${name}.`, KEEP_RECORD] };
+}

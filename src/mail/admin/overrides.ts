@@ -1,0 +1,100 @@
+// The changes of rate limit overrides, which all mail nodes and policy servers share.
+
+import { isIP } from 'node:net';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { InvalidValue } from '../../config/problem.js';
+import { foldCase } from '../access/auth.js';
+import { hasFileLogin, targetsOfLogin } from '../access/file-logins.js';
+import type { Limit } from '../limits/limit.js';
+import { OverrideStore } from '../limits/override-store.js';
+import { applyOverride, type Override, parseTarget } from '../limits/override-table.js';
+import { runningLimits } from '../limits/stored-counters.js';
+import type { LoginSummary } from '../list-types.js';
+import { ListSummaries } from '../lists/summaries.js';
+import { RefusedChangeError } from './refusal.js';
+
+/** Refuses an override that could never apply. Resolves with the override as it is stored. */
+export async function setOverride(
+  store: JobStore,
+  namespace: string,
+  wanted: Override,
+): Promise<Override> {
+  const { row, nodes } = await findLimit(store, namespace, wanted.limit);
+  const refusal = (problem: string): RefusedChangeError =>
+    new RefusedChangeError('invalid', `${row.name} counts by ${row.by}: ${problem}`);
+  const target = parseTarget(row.by, wanted.target);
+  if (target instanceof InvalidValue) throw refusal(target.what);
+  const problem =
+    row.by === 'user'
+      ? await whyNoUserMatches(store, namespace, nodes, target)
+      : whyNoDomainMatches(row, target);
+  if (problem !== null) throw refusal(problem);
+  const override = { ...wanted, target };
+  const limit = applyOverride(row, override);
+  if (limit instanceof InvalidValue) throw new RefusedChangeError('invalid', limit.what);
+  await new OverrideStore(store, namespace).set(override);
+  return override;
+}
+
+/** Resolves with the removed override. */
+export async function removeOverride(
+  store: JobStore,
+  namespace: string,
+  name: string,
+  who: string,
+): Promise<Override> {
+  const stored = new OverrideStore(store, namespace);
+  const overrides = (await stored.list()).filter(({ limit }) => limit === name);
+  // The limit may no longer be configured, so its kind of target is unknown.
+  const found = (['user', 'client', 'sender-domain'] as const)
+    .map((by) => parseTarget(by, who))
+    .map((wanted) => overrides.find(({ target }) => target === wanted))
+    .find((override) => override !== undefined);
+  if (found === undefined)
+    throw new RefusedChangeError('missing', `${name} has no override for ${who}`);
+  await stored.delete(found);
+  return found;
+}
+
+/** Null if the target names a login, or if one of the nodes has logins that it does not publish. */
+async function whyNoUserMatches(
+  store: JobStore,
+  namespace: string,
+  nodes: readonly ClusterNode[],
+  target: string,
+): Promise<string | null> {
+  const expected = 'expected a login, or @example.org for the logins of a domain';
+  if (/^\*(?:@|$)/.test(target)) return `there are no wildcards; ${expected}`;
+  if (nodes.some((node) => hasFileLogin(node, target) !== false)) return null;
+  const summaries = new ListSummaries(store, namespace);
+  const stored = await summaries.logins({}).catch(nullIfDenied);
+  // A record without a password only disables a name in the nodes' files.
+  const matches = ({ name, passwordSetAt }: LoginSummary): boolean =>
+    passwordSetAt !== null && targetsOfLogin(name).includes(foldCase(target));
+  if (stored === null || stored.items.some(matches)) return null;
+  return `no login matches ${target}; ${expected}`;
+}
+
+function whyNoDomainMatches({ by }: Limit, target: string): string | null {
+  const isDomainLimit = by === 'sender-domain' || by === 'recipient-domain';
+  if (!isDomainLimit || (target !== 'all' && isIP(target) === 0)) return null;
+  return `"${target}" is not a domain`;
+}
+
+/** Finds a limit in the heartbeats, with the running nodes and policy servers that have it. */
+async function findLimit(
+  store: JobStore,
+  namespace: string,
+  name: string,
+): Promise<{ row: Limit; nodes: ClusterNode[] }> {
+  const running = await runningLimits(store, namespace);
+  const rows = running.map(({ row }) => row);
+  const row = rows.find((one) => one.name === name);
+  if (row === undefined) {
+    const names = [...new Set(rows.map((one) => one.name))].join(', ');
+    const hint = names === '' ? 'start a node with it' : `expected ${names}`;
+    throw new RefusedChangeError('missing', `no running node has a limit named ${name}; ${hint}`);
+  }
+  return { row, nodes: running.filter((one) => one.row.name === name).map(({ node }) => node) };
+}
