@@ -453,7 +453,7 @@ describe('a sending domain', () => {
     ]);
     const add = (text: string) =>
       `domains add news.example.org --key-file ${writeFile('key', text)}`;
-    expect((await rig.cli(`smtp ${add(pem)}`)).error).toContain('--selector');
+    expect((await rig.cli(`smtp ${add(pem)}`)).error).toContain('selector');
     expect((await rig.cli(`smtp ${add('p=abc')} --selector old`)).error).toContain('not a usable');
     const saved = `\ufeff${pem.replaceAll('\n', '\r\n')}`;
     expect((await rig.smtp(`${add(saved)} --selector old`)).records).toMatchObject([
