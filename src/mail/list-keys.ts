@@ -15,7 +15,7 @@ export interface ListKeys {
   readonly dnsChecks: string;
   /** Sorted set in lexical order (suppression-store.ts). */
   readonly suppressions: string;
-  /** Sorted set: automatic suppression -> expiry in ms. */
+  /** Sorted set: identity of an expiring suppression -> expiry in ms. */
   readonly expiries: string;
   /** Sorted sets: digest of an address -> its last delivery, or when a refusal was doubted. */
   readonly delivered: string;

@@ -58,6 +58,8 @@ export interface Suppression {
   /** Null for a permanent entry. */
   readonly expiresAt: number | null;
   readonly reason: string;
+  /** The login scope whose mail is refused. Absent if the entry applies to everybody. */
+  readonly login?: string | undefined;
 }
 
 export interface ListPage<Item> {

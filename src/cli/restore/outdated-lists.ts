@@ -9,6 +9,7 @@ import { decodeSuppression } from '../../mail/address/suppression-entry.js';
 import { mailKeys } from '../../mail/keys.js';
 import { OverrideStore, parseOverride } from '../../mail/limits/override-store.js';
 import { listKeys } from '../../mail/list-keys.js';
+import type { Suppression } from '../../mail/list-types.js';
 import type { MarkedData } from '../../mail/lists/flush-markers.js';
 import {
   LIST_KINDS,
@@ -121,23 +122,26 @@ export class OutdatedLists {
     const noted = Number(await this.#store.command('zscore', this.#notesKey, SUPPRESSIONS));
     const members = savedValue(this.#backup, listKeys(this.#namespace).suppressions);
     const saved = new Set(
-      Array.from(
-        members instanceof SortedSetValue ? members : [],
-        ([member]) => decodeSuppression(utf8(member)).address,
+      Array.from(members instanceof SortedSetValue ? members : [], ([member]) =>
+        labelOf(decodeSuppression(utf8(member))),
       ),
     );
     const list = new SuppressionStore(this.#store, this.#namespace, Date.now);
     const removed: string[] = [];
     for await (const page of list.scan({ until: Math.min(noted, this.#backupTime) })) {
-      removed.push(...page.map(({ address }) => address).filter((address) => !saved.has(address)));
+      removed.push(...page.map(labelOf).filter((label) => !saved.has(label)));
     }
     if (removed.length === 0) return [];
     const count = pluralize(removed.length, 'suppression');
     return [
       `  kept ${count} that had been removed before the flush; see "smtp suppressions remove"`,
-      ...removed.slice(0, ADDRESSES_SHOWN).map((address) => `    ${address}`),
+      ...removed.slice(0, ADDRESSES_SHOWN).map((label) => `    ${label}`),
     ];
   }
+}
+
+function labelOf({ address, login }: Suppression): string {
+  return login === undefined ? address : `${address} --login ${login}`;
 }
 
 function digestOf(value: string): string {

@@ -7,6 +7,7 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { loginScopeOf } from '../access/login-scope.js';
 import type { RelayPolicy } from '../access/relay-policy.js';
 import { domainOf } from '../address/domains.js';
 import type { AttemptVerdicts } from '../deliver/mailbox-verdicts.js';
@@ -51,9 +52,10 @@ export class SuppressionGuard {
     return [this.#lookupProblem, isRecent ? text : ''].filter(Boolean);
   }
 
-  async refusal(recipient: string): Promise<SmtpReply | null> {
+  /** `user` is empty without a login. */
+  async refusal(recipient: string, user: string): Promise<SmtpReply | null> {
     try {
-      const entry = await this.#parts.list.get(recipient);
+      const entry = await this.#parts.list.get(recipient, loginScopeOf(user));
       this.#lookupProblem = '';
       return entry && replyFor(entry);
     } catch (error) {
@@ -79,17 +81,18 @@ export class SuppressionGuard {
     return this.flush();
   }
 
-  /** Lists the recipient permanently. Rejects if a later attempt may succeed. */
-  async addComplaint(address: string, reason: string): Promise<void> {
+  /** Lists the recipient permanently for this login. Rejects if a later attempt may succeed. */
+  async addComplaint(address: string, user: string | undefined, reason: string): Promise<void> {
     const { list, relay, clock, log } = this.#parts;
     if (relay.isOurs(address)) return;
     const addedAt = clock.now();
+    const login = loginScopeOf(user);
     try {
       const { added, isFull } = await list.add([
-        { address, source: 'complaint', addedAt, expiresAt: null, reason },
+        { address, source: 'complaint', addedAt, expiresAt: null, reason, login },
       ]);
       if (isFull) throw new Error('the suppression list is full');
-      if (added > 0) log.info('Recipients suppressed', { to: [address] });
+      if (added > 0) log.info('Recipients suppressed', { to: [address], login });
     } catch (error) {
       if (error instanceof StoreUnavailableError || isOutOfMemory(error)) throw error;
       const failure = reasonOf(error);

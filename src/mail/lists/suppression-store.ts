@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import type { LoginScope } from '../access/login-scope.js';
 import { parseDomainEntry } from '../address/domains.js';
 import {
   addressOf,
@@ -11,6 +12,8 @@ import {
   decodeSuppression,
   encodeSuppression,
   findSuppression,
+  identityOf,
+  isInScope,
   nameOf,
 } from '../address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
@@ -20,6 +23,8 @@ import * as lua from './lua/texts.js';
 export interface SuppressionFilter {
   /** An address or a domain. */
   readonly find?: string | undefined;
+  /** Only the entries of this scope, which may be EVERYBODY. Default: all entries */
+  readonly login?: LoginScope | undefined;
   readonly source?: Suppression['source'] | undefined;
   readonly since?: number | undefined;
   readonly until?: number | undefined;
@@ -85,8 +90,9 @@ export class SuppressionStore {
     this.#now = now;
   }
 
-  get(address: string): Promise<Suppression | null> {
-    return findSuppression(this.#store, this.#entries, address, this.#now());
+  /** The entry that stops this login's mail to the address. */
+  get(address: string, login: LoginScope): Promise<Suppression | null> {
+    return findSuppression(this.#store, this.#entries, address, login, this.#now());
   }
 
   async count(): Promise<number> {
@@ -159,10 +165,19 @@ export class SuppressionStore {
   }
 
   /** Resolves with the number of entries removed. */
-  async remove(filter: SuppressionFilter): Promise<number> {
+  remove(filter: SuppressionFilter): Promise<number> {
+    return this.#removeIf(filter, (member) => this.#matching(member, filter) !== null);
+  }
+
+  /** Removes all entries of a login, even expired ones, and resolves with their number. */
+  removeLogin(login: LoginScope): Promise<number> {
+    return this.#removeIf({}, (member) => decodeSuppression(member).login === login);
+  }
+
+  async #removeIf(range: SuppressionFilter, matches: (member: string) => boolean): Promise<number> {
     let removed = 0;
-    for await (const page of this.#pages(filter, '')) {
-      const members = page.filter((member) => this.#matching(member, filter) !== null);
+    for await (const page of this.#pages(range, '')) {
+      const members = page.filter(matches);
       for (let from = 0; from < members.length; from += ENTRIES_PER_WRITE) {
         await this.#write(removeSuppressions, members.slice(from, from + ENTRIES_PER_WRITE));
       }
@@ -178,7 +193,10 @@ export class SuppressionStore {
     }
   }
 
-  /** Examines at most `scanMax` entries, so a page may be short although it is not the last. */
+  /**
+   * Examines at most `scanMax` entries, so a page may be short although it is not the last. A page
+   * includes all entries of its last address, even beyond `limit`.
+   */
   async search(
     filter: SuppressionFilter,
     { limit = 100, cursor = '', scanMax = Number.POSITIVE_INFINITY } = {},
@@ -187,14 +205,17 @@ export class SuppressionStore {
     const items: Suppression[] = [];
     let scanned = 0;
     let last = '';
+    let next: string | null = null;
     for await (const page of this.#pages(filter, cursor)) {
       for (const member of page) {
         const entry = this.#matching(member, filter);
-        if (scanned >= scanMax || (entry !== null && items.length >= limit))
-          return { total, items, next: last.split('\t', 1)[0]! };
+        const name = member.slice(0, member.indexOf('\t'));
+        const isFull = scanned >= scanMax || items.length >= limit;
+        if (isFull && name !== last) next ??= last;
+        if (next !== null && (entry !== null || scanned >= scanMax)) return { total, items, next };
         if (entry !== null) items.push(entry);
         scanned += 1;
-        last = member;
+        last = name;
       }
     }
     return { total, items, next: null };
@@ -213,9 +234,11 @@ export class SuppressionStore {
   }
 
   /** Null if the entry does not match or has expired. */
-  #matching(member: string, { source, since, until }: SuppressionFilter): Suppression | null {
+  #matching(member: string, filter: SuppressionFilter): Suppression | null {
+    const { login, source, since, until } = filter;
     const entry = decodeSuppression(member);
     if (entry.expiresAt !== null && entry.expiresAt <= this.#now()) return null;
+    if (login !== undefined && !isInScope(entry, login)) return null;
     if (source !== undefined && entry.source !== source) return null;
     if (since !== undefined && entry.addedAt < since) return null;
     return until !== undefined && entry.addedAt > until ? null : entry;
@@ -243,8 +266,11 @@ function encodeOutcome({ address, suppression, overruled = [], ...rest }: Mailbo
 }
 
 function withoutRepeats(sorted: readonly string[]): string[] {
-  const names = sorted.map((member) => member.slice(0, member.indexOf('\t')));
-  return sorted.filter((_, at) => names[at] !== names[at - 1]);
+  const seen = new Set<string>();
+  return sorted.filter((member) => {
+    const identity = identityOf(member);
+    return !seen.has(identity) && seen.add(identity);
+  });
 }
 
 function rangeOf(find: string | undefined): [from: string, to: string] {

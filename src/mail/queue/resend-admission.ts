@@ -3,6 +3,7 @@
 
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { loginScopeOf } from '../access/login-scope.js';
 import { findSuppression, storedReason } from '../address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
 import type { MailPayload } from './queue.js';
@@ -30,9 +31,10 @@ export class ResendAdmission {
     if (await this.#isDisabled(facts.user)) {
       return new Map(recipients.map((to) => [to, `the login ${facts.user} is disabled`]));
     }
+    const login = loginScopeOf(facts.user);
     const entries = await Promise.all(
       recipients.map((to) =>
-        findSuppression(this.#store, this.#keys.suppressions, to, this.#clock.now()),
+        findSuppression(this.#store, this.#keys.suppressions, to, login, this.#clock.now()),
       ),
     );
     const refusals = new Map<string, string>();

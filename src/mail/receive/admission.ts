@@ -242,7 +242,7 @@ export class ClientAdmission {
     const denied =
       relay.refusal(client, user, to) ?? (targets === null ? recipients.unlisted(to) : null);
     if (denied !== null) return denied;
-    if (this.isOwn(visitor)) return this.#suppression(targets ?? [to]);
+    if (this.isOwn(visitor)) return this.#suppression(targets ?? [to], user);
     if (this.#isAllowed(client, domainOf(from))) return null;
     return (await dnsLists.refusal(client)) ?? this.#checkGreylist(client, from, to);
   }
@@ -253,10 +253,10 @@ export class ClientAdmission {
   }
 
   /** An alias is refused only if all its targets are suppressed. None is dropped silently. */
-  async #suppression(mailboxes: readonly string[]): Promise<SmtpReply | null> {
+  async #suppression(mailboxes: readonly string[], user: string): Promise<SmtpReply | null> {
     let refusal: SmtpReply | null = null;
     for (const mailbox of mailboxes) {
-      refusal = (await this.#options.suppressions?.refusal(mailbox)) ?? null;
+      refusal = (await this.#options.suppressions?.refusal(mailbox, user)) ?? null;
       if (refusal === null) break;
     }
     return refusal;

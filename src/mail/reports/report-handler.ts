@@ -133,9 +133,10 @@ export class ReportHandler {
 
   async #recordComplaint({ event, maySuppress, routedTo }: Complaint): Promise<void> {
     const { config, history, suppressions, log } = this.#parts;
-    const { queueId: id, to, reply = '' } = event;
+    const { queueId: id, to, user, reply = '' } = event;
     // The event comes last, because it turns the reporter's next attempt into a repeat.
-    if (maySuppress) await history.withRoom(async () => suppressions?.addComplaint(to, reply));
+    if (maySuppress)
+      await history.withRoom(async () => suppressions?.addComplaint(to, user, reply));
     await history.writeReported({ ...event, node: config.nodeId });
     this.#parts.onRecorded({ ...event, to: routedTo });
     log.info('Complaint', { id, to, type: event.feedbackType });

@@ -807,13 +807,13 @@ describe('the suppression list', () => {
       );
     const later = Date.now() + 3_600_000;
     await add('expired', 2);
-    expect([await list.get('expired@b.test'), await list.count()]).toEqual([null, 0]);
+    expect([await list.get('expired@b.test', 'shop'), await list.count()]).toEqual([null, 0]);
     expect(await add('a', later)).toMatchObject({ added: 1, isFull: false });
     expect(await add('a', later - 1)).toMatchObject({ added: 0, isFull: false });
     expect(await add('b', later)).toMatchObject({ added: 0, isFull: true });
     await add('a', null);
     await add('a', later);
-    expect(await list.get('a@b.test')).toMatchObject({ expiresAt: null });
+    expect(await list.get('a@b.test', 'shop')).toMatchObject({ expiresAt: null });
     expect(await add('b', later)).toMatchObject({ added: 1, isFull: false });
     expect(await add('c', null)).toMatchObject({ added: 0, isFull: true });
   });

@@ -1,11 +1,12 @@
 // Interprets the fields beside the address in a row of a suppression file: reason, source, times
 // and scope. Field names are in lower case without punctuation.
 
+import { parseLoginScope } from '../../../mail/access/login-scope.js';
 import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import type { Suppression } from '../../../mail/list-types.js';
 
 export type SuppressionDetails = Pick<Suppression, 'reason'> &
-  Partial<Pick<Suppression, 'source' | 'addedAt' | 'expiresAt'>>;
+  Partial<Pick<Suppression, 'source' | 'addedAt' | 'expiresAt' | 'login'>>;
 
 export interface RowReading {
   readonly details: SuppressionDetails;
@@ -26,6 +27,8 @@ const FIELD_NAMES = {
   transactional: [/^transactional$/],
   nonTransactional: [/^nontransactional$/],
 };
+/** Only our export names an SMTP login. In another file, `login` is the recipient's user name. */
+const EXPORT_FIELDS = /^address,source,added(?:at)?,expires(?:at)?,reason,login(?:,|$)/;
 const MARKETING_SCOPE = /^(?:non.?transactional|marketing|broadcasts?)$/i;
 const YES = /^(?:true|yes|1)$/i;
 const NEVER = /^(?:|-|0|never|none|null|n\/a)$/i;
@@ -47,6 +50,7 @@ export function rowReader(
   const positions = new Map(
     Object.entries(FIELD_NAMES).map(([field, patterns]) => [field, findField(names, patterns)]),
   );
+  const loginAt = EXPORT_FIELDS.test(names.join()) ? names.indexOf('login') : -1;
   return (cells) => {
     const cell = (field: keyof typeof FIELD_NAMES): string => cells[positions.get(field)!] ?? '';
     const isMarketing = MARKETING_SCOPE.test(cell('scope')) || YES.test(cell('nonTransactional'));
@@ -55,11 +59,13 @@ export function rowReader(
     const hasExpiry = expiresAt !== null && expiresAt > DAY_MS;
     const source = SUPPRESSION_SOURCES.find((known) => known === cell('source'));
     const addedAt = parseTime(cell('added'));
+    const login = parseLoginScope(cells[loginAt] ?? '');
     const details = {
       reason: cell('reason'),
       ...(source !== undefined && { source }),
       ...(addedAt >= 0 && { addedAt }),
       ...(hasExpiry && { expiresAt }),
+      ...(typeof login === 'string' && { login }),
     };
     return {
       details,

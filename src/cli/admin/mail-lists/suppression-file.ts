@@ -50,11 +50,12 @@ const FORMULA = /^'*[=+@-]/;
 const TITLE_LINES_MAX = 20;
 const ZIP_SIGNATURE = '504b0304';
 
-export const CSV_HEADER = 'address,source,added,expires,reason';
+export const CSV_HEADER = 'address,source,added,expires,reason,login';
 
-export function csvLine({ address, source, addedAt, expiresAt, reason }: Suppression): string {
+export function csvLine(entry: Suppression): string {
+  const { address, source, addedAt, expiresAt, reason, login = '' } = entry;
   const times = [addedAt, expiresAt].map((ms) => (ms === null ? '' : new Date(ms).toISOString()));
-  return [address, source, ...times, reason]
+  return [address, source, ...times, reason, login]
     .map((cell) => (FORMULA.test(cell) ? `'${cell}` : cell))
     .map((cell) => (/[",;#]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell))
     .join(',');

@@ -7,8 +7,9 @@ import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { countText, pluralize } from '../../../base/quantities.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
+import { NO_LOGIN, parseLoginScope } from '../../../mail/access/login-scope.js';
 import { parseAddress } from '../../../mail/address/mailbox.js';
-import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
+import { EVERYBODY, SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import { parseQueryTime } from '../../../mail/history/query.js';
 import { formatWarnings } from '../../../mail/list-file.js';
 import type { Suppression } from '../../../mail/list-types.js';
@@ -38,6 +39,11 @@ const LIMIT_MAX = 10_000;
 
 const FILTER_OPTIONS: readonly SubcommandOption[] = [
   {
+    flags: '--login <login>',
+    help: `only the entries of this login, of ${NO_LOGIN} or of ${EVERYBODY}`,
+    read: readLogin,
+  },
+  {
     flags: '--since <time>',
     help: 'added since a UTC time, or an age such as 6h',
     read: checkTime,
@@ -46,6 +52,11 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
   { flags: '--source <source>', help: SUPPRESSION_SOURCES.join(', '), read: checkSource },
   NAMESPACE,
 ];
+const FOR_LOGIN: SubcommandOption = {
+  flags: '--login <login>',
+  help: `refuse only the mail of this login; ${NO_LOGIN}: mail without a login`,
+  read: readLogin,
+};
 const REASON: SubcommandOption = { flags: '--reason <text>', help: 'shown to refused senders' };
 
 export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
@@ -63,7 +74,7 @@ export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'smtp suppressions add',
     args: '<address...>',
     help: 'suppress addresses permanently',
-    options: [REASON, NAMESPACE],
+    options: [FOR_LOGIN, REASON, NAMESPACE],
     audit: (addresses, given) => actionText('add suppressions', given, addresses),
     run: addAddresses,
   },
@@ -78,6 +89,7 @@ export const SUPPRESSION_SUBCOMMANDS: readonly Subcommand[] = [
         flags: '--skip-invalid-expiry',
         help: 'skip rows whose expiry is unreadable, and exit with 1',
       },
+      FOR_LOGIN,
       REASON,
       NAMESPACE,
     ],
@@ -106,6 +118,12 @@ function checkTime(text: string): string {
   throw new InvalidArgumentError('expected a time such as 2026-05-01T14:00, or an age such as 6h');
 }
 
+function readLogin(text: string): string {
+  const login = parseLoginScope(text);
+  if (typeof login === 'string') return login;
+  throw new InvalidArgumentError(login.what);
+}
+
 function checkSource(text: string): string {
   if (SUPPRESSION_SOURCES.some((source) => source === text)) return text;
   throw new InvalidArgumentError(`expected ${SUPPRESSION_SOURCES.join(', ')}`);
@@ -113,7 +131,7 @@ function checkSource(text: string): string {
 
 function filterOf(
   find: string | undefined,
-  { since, until, source }: ListFlags,
+  { login, since, until, source }: ListFlags,
 ): SuppressionFilter {
   const timeOf = (text: unknown): number | undefined =>
     text === undefined ? undefined : parseQueryTime(String(text), Date.now())!;
@@ -122,6 +140,7 @@ function filterOf(
     throw new CliError(`"${find}" is not an address or a domain`);
   return {
     find,
+    login: login as string | undefined,
     since: timeOf(since),
     until: timeOf(until),
     source: source as SuppressionFilter['source'],
@@ -137,10 +156,10 @@ async function listEntries(session: CliSession, [find]: readonly string[], given
   if (limit > LIMIT_MAX)
     throw new CliError(`--limit is at most ${LIMIT_MAX}; use "export" for more`);
   const page = await (await openList(session, given)).search(filterOf(find, given), { limit });
-  const rows = page.items.map(({ address, source, addedAt, expiresAt, reason }) => {
-    return [address, source, timeText(addedAt), timeText(expiresAt), reason];
+  const rows = page.items.map(({ address, source, addedAt, expiresAt, reason, login }) => {
+    return [address, login ?? EVERYBODY, source, timeText(addedAt), timeText(expiresAt), reason];
   });
-  const heading = ['ADDRESS', 'SOURCE', 'ADDED', 'EXPIRES', 'REASON'];
+  const heading = ['ADDRESS', 'LOGIN', 'SOURCE', 'ADDED', 'EXPIRES', 'REASON'];
   const more = page.next === null ? '' : ' More match; use --limit or "export".';
   const count = `${countText(rows.length)} of ${pluralize(page.total, 'suppression')}.${more}`;
   return { lines: [...(rows.length === 0 ? [] : table(heading, rows)), count], data: page };
@@ -167,19 +186,20 @@ async function importFile(session: CliSession, [path = '']: readonly string[], g
     skipInvalidExpiry: given.skipInvalidExpiry === true,
   });
   for (const warning of formatWarnings(path, file.skipped)) session.terminal.error(warning);
-  for (const warning of [...file.warnings, ...doubtWarnings(file)])
+  for (const warning of [...file.warnings, ...doubtWarnings(file, given)])
     session.terminal.error(`${path}: ${warning}`);
   if (file.entries.length + file.ignored.expired + file.ignored.marketing === 0)
     throw new CliError(`${path} has no addresses`);
   return addEntries(session, file, 'import', given);
 }
 
-function doubtWarnings({ doubtful: { marketing, invalidExpiry } }: SuppressionFile): string[] {
+function doubtWarnings({ doubtful }: SuppressionFile, { login = EVERYBODY }: ListFlags): string[] {
+  const { marketing, invalidExpiry } = doubtful;
   const warnings: string[] = [];
-  if (marketing > 0) {
+  if (marketing > 0 && login === EVERYBODY) {
     warnings.push(
       `${pluralize(marketing, 'marketing opt-out')} will get no mail at all, not even a ` +
-        'password reset; --skip-marketing skips such rows',
+        'password reset; --login limits them to one login, and --skip-marketing skips such rows',
     );
   }
   if (invalidExpiry > 0) {
@@ -218,6 +238,7 @@ async function addEntries(
       expiresAt: null,
       ...entry,
       reason: String(given.reason ?? entry.reason),
+      login: (given.login as string | undefined) ?? entry.login,
     })),
     { ...SUPPRESSIONS_MAX, overflowIsPermanent: true },
     (done) => session.progress(`${countText(done)} of ${countText(entries.length)}`),
@@ -270,8 +291,9 @@ async function exportEntries(session: CliSession, [find]: readonly string[], giv
 }
 
 async function removeEntries(session: CliSession, targets: readonly string[], given: ListFlags) {
-  if (targets.length === 0 && !['since', 'until', 'source', 'all'].some((name) => name in given))
-    throw new CliError('expected addresses, domains, --since, --until, --source or --all');
+  const selectors = ['login', 'since', 'until', 'source', 'all'];
+  if (targets.length === 0 && !selectors.some((name) => name in given))
+    throw new CliError('expected addresses, domains, --login, --since, --until, --source or --all');
   const filters = (targets.length > 0 ? targets : [undefined]).map((find) => filterOf(find, given));
   const list = await openList(session, given);
   let changed = 0;

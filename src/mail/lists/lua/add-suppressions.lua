@@ -24,7 +24,7 @@ end
 for at = first, #ARGV do
   local member = ARGV[at]
   local name, expiry = parse(member)
-  local old = memberOf(name)
+  local old = memberOf(identityOf(member))
   if not old then
     local overflows = expiry ~= '' and redis.call('ZCARD', expiries) >= expiringMax
     if room <= 0 or (overflows and not overflowIsPermanent) then

@@ -76,7 +76,10 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
         '0',
         '-1',
       );
-      assert.match((entries as string[])[0]!, /^b.test ann\t\t\d+\tcomplaint\tabuse report$/);
+      assert.match(
+        (entries as string[])[0]!,
+        /^b.test ann\t\t\d+\tcomplaint\t\tshop\tabuse report$/,
+      );
       await assertSuppressed(world, ['ann@b.test', 'bob@b.test', 'cat@b.test']);
       await complain(world, await deliver(world, 'dan@b.test'), ['Feedback-Type: not-spam']);
       await world.advance('10s');
