@@ -103,6 +103,45 @@ function testConfirmations(): void {
     expect(await idsIn(queue, 'ready')).toEqual([...others, ...later].sort());
   });
 
+  it('lists and deletes the mail of one login, and finds it in the history', async () => {
+    await redis.flushall();
+    const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
+    const mailOf = (user: string) => {
+      const envelope = { from: 'a@b.test', to: [`${user || 'cron'}@to.test`] };
+      const facts = { envelope, user, receivedAt: 1000, isInHistory: true };
+      return { payload: { facts, failures: [], body: '' } };
+    };
+    await add(queue, 3, mailOf('News'));
+    await add(queue, 2, mailOf(''));
+    const others = await add(queue, 1, mailOf('shop'));
+    const page = await open(store, 'mail/queue');
+    const rowsOf = (text: string) => page.getByRole('row').filter({ hasText: text });
+    const searchFor = async (login: string): Promise<void> => {
+      await page.getByLabel('Login, or :none').fill(login);
+      await button(page, 'Search').click();
+    };
+    for (const [login, count] of [
+      ['NEWS', 3],
+      [':none', 2],
+    ] as const) {
+      await searchFor(login);
+      await rowsOf(login === 'NEWS' ? 'News@to.test' : 'cron@to.test')
+        .first()
+        .waitFor();
+      await rowsOf('shop@to.test').waitFor({ state: 'detached' });
+      const confirm = await ask(page, 'Delete all', `Delete ${count} messages login ${login}`);
+      await confirm();
+      await page.getByText(`${count} messages deleted.`).waitFor();
+    }
+    expect(await idsIn(queue, 'ready')).toEqual(others);
+    await page.getByRole('link', { name: 'History', exact: true }).click();
+    await rowsOf('cron@to.test').first().waitFor();
+    await searchFor('news');
+    await expect
+      .poll(() => rowsOf('@to.test').allTextContents())
+      .toEqual(Array(3).fill(expect.stringContaining('News@to.test')));
+  });
+
   it('keeps a queue that has received jobs since they were counted', async () => {
     const queue = queueNamed('busy');
     await add(queue, 3);

@@ -21,6 +21,7 @@ import { QueueControl } from '../../mail/queue/queue-control.js';
 import { systemClock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
+import { MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';
@@ -41,8 +42,7 @@ export const HISTORY_SUBCOMMAND: Subcommand = {
   args: '',
   help: 'search what happened to messages, the newest first',
   options: [
-    { flags: '--to <address>', help: 'filter by recipient address or domain' },
-    { flags: '--from <address>', help: 'filter by sender address or domain' },
+    ...MESSAGE_FILTER_OPTIONS,
     { flags: '--domain <domain>', help: 'filter by sender or recipient domain' },
     { flags: '--message-id <id>', help: 'filter by Message-ID' },
     { flags: '--id <id>', help: 'filter by queue ID' },
@@ -124,14 +124,14 @@ async function printEvents(
 }
 
 /** A line for the message, and one for each recipient's outcome. */
-export function summaryLines({ id, from, messageId, recipients }: MessageHistory): string[] {
+export function summaryLines({ id, from, user, messageId, recipients }: MessageHistory): string[] {
   const outcomeLine = ({ to, outcome, events }: RecipientHistory): string => {
     const { at, reply, type, late } =
       events.findLast((event) => event.type === outcome) ?? events.at(-1)!;
     const reason = reply !== undefined && type === outcome ? `: ${reply}` : '';
     return `    ${timeText(at)}  ${to && `${recipientText(events[0]!)} `}${outcome}${late ? ' late' : ''}${reason}`;
   };
-  const heading = `${id || 'NOQUEUE'}  from <${from}>${messageId && `, Message-ID <${messageId}>`}`;
+  const heading = `${id || 'NOQUEUE'}  from <${from}>${user && `, login ${user}`}${messageId && `, Message-ID <${messageId}>`}`;
   return [heading, ...recipients.map(outcomeLine)];
 }
 

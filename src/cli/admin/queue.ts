@@ -7,6 +7,9 @@ import { describeReach } from '../../mail/history/reader.js';
 import type { MailDetails, MailEntry, MailList } from '../../mail/queue/mail-entry.js';
 import {
   AGES_MINUTES,
+  bulkFilterOf,
+  changeText,
+  filterOf,
   MAIL_STATES,
   type MailChange,
   type MailFilter,
@@ -16,6 +19,7 @@ import { describeRefusal, type ResendRefusal } from '../../mail/queue/resend.js'
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
 import { overviewLines, restrictionLines } from './mail-destinations.js';
+import { LOGIN_FILTER, MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
 import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
@@ -31,9 +35,7 @@ const FILTER_OPTIONS: readonly SubcommandOption[] = [
     help: `one or more of ${MAIL_STATES.join(', ')} (default: all but failed)`,
     read: wordListParser(MAIL_STATES),
   },
-  { flags: '--from <address>', help: 'filter by sender address or domain' },
-  { flags: '--to <address>', help: 'filter by recipient address or domain' },
-  { flags: '--login <name>', help: 'filter by SMTP login' },
+  ...MESSAGE_FILTER_OPTIONS,
   { flags: '--unreported', help: 'only kept mail whose bounce was undeliverable' },
   { flags: '--older <age>', help: 'minimum age, such as 30m or 2d', read: parseDurationMs },
   NAMESPACE,
@@ -107,7 +109,7 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'queue flush',
     args: '',
     help: 'deliver all deferred messages now',
-    options: [NAMESPACE],
+    options: [LOGIN_FILTER, NAMESPACE],
     audit: (_, given) => actionText('retry mail all', given),
     run: (session, _, given) => changeAll(session, 'retry', 'to be delivered now', given),
   },
@@ -119,37 +121,22 @@ function bulkSubcommand(what: MailChange, help: string, done: string): Subcomman
     args: '[id...]',
     help,
     options: [...FILTER_OPTIONS, ALL_OPTION],
-    audit: (ids, { older, ...given }) =>
-      actionText(`${what} mail`, { ...given, older: older && `${Number(older) / 1000}s` }, ids),
+    audit: (ids, given) => changeText(what, given, ids),
     run: async (session, ids, given) => {
-      const isChosen = ['state', 'from', 'to', 'login', 'older', 'unreported', 'all'].some(
-        (name) => name in given,
-      );
-      // An unset shell variable must not select mail: the empty sender is that of all bounces.
-      const empty = ['from', 'to', 'login'].find((name) => given[name] === '');
-      if (empty !== undefined) throw new CliError(`--${empty} is empty; nothing was changed`);
+      const isChosen = bulkFilterOf(given, given.all === true) !== null;
       if (ids.length > 0 && isChosen)
         throw new CliError('expected queue IDs or filter options, not both');
       if (ids.length > 0) return changeByIds(session, what, done, ids, given);
       if (isChosen) return changeAll(session, what, done, given);
-      throw new CliError('which messages? expected ids, --from, --to, --state, --older or --all');
+      throw new CliError(
+        'which messages? expected ids, --from, --to, --login, --state, --older or --all',
+      );
     },
   };
 }
 
 async function openQueue(session: CliSession, given: Flags): Promise<QueueControl> {
   return new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
-}
-
-function filterOf({ state, from, to, login, older, unreported }: Flags): MailFilter {
-  return {
-    ...(unreported === true && { unreported }),
-    ...(state === undefined ? {} : { states: state as MailFilter['states'] & object }),
-    ...(from === undefined ? {} : { from: String(from) }),
-    ...(to === undefined ? {} : { to: String(to) }),
-    ...(login === undefined ? {} : { login: String(login) }),
-    ...(older === undefined ? {} : { olderThanMs: Number(older) }),
-  };
 }
 
 async function listMessages(
@@ -173,10 +160,10 @@ const RECENT_MESSAGES_SHOWN = 5;
 
 /** Mail for an address that is not in the queue has usually been delivered or bounced. */
 async function emptyListLines({ history }: QueueControl, filter: MailFilter): Promise<string[]> {
-  const { from, to, ...others } = filter;
-  const isByAddress = (from ?? to) !== undefined && Object.keys(others).length === 0;
-  const page = isByAddress
-    ? await history.search({ from, to }, RECENT_MESSAGES_SHOWN).catch(nullIfDenied)
+  const { from, to, login, ...others } = filter;
+  const isSearch = (from ?? to ?? login) !== undefined && Object.keys(others).length === 0;
+  const page = isSearch
+    ? await history.search({ from, to, login }, RECENT_MESSAGES_SHOWN).catch(nullIfDenied)
     : null;
   if (page === null || page.messages.length === 0) return ['No messages.'];
   return [
@@ -188,12 +175,12 @@ async function emptyListLines({ history }: QueueControl, filter: MailFilter): Pr
 const RECIPIENTS_SHOWN = 3;
 
 function entryLines(entry: MailEntry, now: number): string[] {
-  const { id, state, from, to, bytes, receivedAt, attempts, reason } = entry;
+  const { id, state, from, to, user, bytes, receivedAt, attempts, reason } = entry;
   const more = to.length > RECIPIENTS_SHOWN ? ` and ${to.length - RECIPIENTS_SHOWN} more` : '';
   const recipients = to.slice(0, RECIPIENTS_SHOWN).join(', ') + more;
   const tried = attempts === 0 ? '' : ` after ${pluralize(attempts, 'attempt')}`;
   const lines = [
-    `${id}  ${state}${tried}${nextAttemptText(entry, now)}`,
+    `${id}  ${state}${tried}${nextAttemptText(entry, now)}${user && `, login ${user}`}`,
     `    <${from}> to ${recipients}, ${bytesText(bytes)}, ${formatDuration(now - receivedAt)} old`,
   ];
   const notes = [reason, keptText(entry)].filter(Boolean).map((text) => `    ${text}`);

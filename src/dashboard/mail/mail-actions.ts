@@ -10,6 +10,7 @@ export const WAITING_STATES = 'active,incoming,deferred,hold';
 export const SCAN_TIMEOUT_MS = 20_000;
 /** The approximate number of messages that one request examines. */
 export const SCAN_SIZE = 5000;
+export const LOGIN_LABEL = 'Login, or :none';
 
 export function messagePath(id: string): string {
   return `v1/mail/queue/${encodeURIComponent(id)}`;

@@ -23,7 +23,7 @@ import { bytes, dateAndTime, shortList, type Tone } from '../format.js';
 import { linkWith, setParams, useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
 import { withQuery } from '../shell/url.js';
-import { SCAN_TIMEOUT_MS } from './mail-actions.js';
+import { LOGIN_LABEL, SCAN_TIMEOUT_MS } from './mail-actions.js';
 
 const PATH = 'v1/mail/history';
 /** A search reads many events, so it is not polled. */
@@ -100,16 +100,17 @@ function outcomesCell({ recipients }: MessageHistory) {
 const columns: readonly TableColumn<MessageHistory>[] = [
   { name: 'To', cell: recipientsCell },
   { name: 'From', cell: ({ id, from, client }) => from || (id === '' ? client : '<>') },
+  { name: 'Login', cell: ({ user }) => user || '–' },
   { name: 'Outcome', kind: 'short', cell: outcomesCell },
   { name: 'Time', kind: 'short', cell: (message) => <Time ms={latestEvent(message)?.at ?? 0} /> },
   { name: 'Reply', cell: replyOf },
 ];
 
 export function MailHistory() {
-  const { by, find, outcome, since, cursor, message } = useUrl().params;
+  const { by, find, login, outcome, since, cursor, message } = useUrl().params;
   const [field] = FIELDS.find(([name]) => name === by) ?? FIELDS[0]!;
   const result = useApi<HistoryPage>(
-    withQuery(PATH, { [field]: find?.trim(), outcome, since, cursor }),
+    withQuery(PATH, { [field]: find?.trim(), login: login?.trim(), outcome, since, cursor }),
     ONCE,
   );
   const { next, oldestAt } = result.data ?? {};
@@ -117,6 +118,7 @@ export function MailHistory() {
     <SearchForm resets={['cursor']}>
       <SearchSelect name="by" label="Search field" choices={FIELDS} />
       <SearchInput name="find" label="Address, domain or ID" />
+      <SearchInput name="login" label={LOGIN_LABEL} />
       <SearchSelect name="outcome" label="Outcome" choices={OUTCOMES} />
       <SearchSelect name="since" label="Period" choices={PERIODS} />
     </SearchForm>

@@ -21,6 +21,7 @@ import { useApi } from '../shell/polling.js';
 import { withQuery } from '../shell/url.js';
 import {
   download,
+  LOGIN_LABEL,
   MAIL_ACTIONS,
   messagePath,
   SCAN_SIZE,
@@ -61,6 +62,7 @@ function stateBadge({ state, at, kept }: MailEntry) {
 const columns: readonly TableColumn<MailEntry>[] = [
   { name: 'To', cell: ({ to }) => shortList(to, RECIPIENTS_SHOWN) || '–' },
   { name: 'From', cell: ({ from }) => from || NULL_SENDER },
+  { name: 'Login', cell: ({ user }) => user || '–' },
   { name: 'Age', kind: 'short', cell: ({ receivedAt }) => age(receivedAt) },
   { name: 'State', kind: 'short', cell: stateBadge },
   { name: 'Tries', kind: 'number', cell: ({ attempts }) => count(attempts) },
@@ -88,7 +90,12 @@ export function MailQueue() {
   const { params } = useUrl();
   const [state, tabName] = TABS.find(([name]) => name === params.state) ?? TABS[0]!;
   const find = params.find?.trim();
-  const filter = find ? { [params.by === 'from' ? 'from' : 'to']: find } : {};
+  const login = params.login?.trim();
+  const filter = {
+    ...(find && { [params.by === 'from' ? 'from' : 'to']: find }),
+    ...(login && { login }),
+  };
+  const isSearch = Boolean(find || login);
   const query = { state, ...filter, scan: String(SCAN_SIZE) };
   const pages = usePages(JSON.stringify(query));
   const scope = withQuery('v1/mail/queue', { ...query, cursor: pages.cursors.at(-1) });
@@ -97,29 +104,29 @@ export function MailQueue() {
     timeoutMs: SCAN_TIMEOUT_MS,
   });
   const page = polled.data;
-  const isPartialSearch = Boolean(find && page?.is_partial);
+  // A 0.11.0 node ignores the filter. An operator must not get other logins' mail to select.
+  const isUnfiltered = login && page?.messages.some(({ user }) => user === undefined);
   // With a filter, only the current tab's count is known.
   const counts =
     page &&
-    (find ? { [state]: page.total } : { ...page.counts, [WAITING_STATES]: waitingIn(page) });
+    (isSearch ? { [state]: page.total } : { ...page.counts, [WAITING_STATES]: waitingIn(page) });
   const search = (
     <SearchForm resets={['limit']}>
       <SearchSelect name="by" label="Search field" choices={SEARCH_FIELDS} />
       <SearchInput name="find" label="Address or domain" />
+      <SearchInput name="login" label={LOGIN_LABEL} />
     </SearchForm>
   );
-  const empty = find ? (
-    <Empty title={isPartialSearch ? 'No match in this part of the queue.' : 'No message matches.'}>
-      {page?.next && 'Select Next to continue the search.'}
-    </Empty>
-  ) : (
-    <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
-      Mail leaves the queue once it is delivered. The History section shows it.
-    </Empty>
-  );
+  if (isUnfiltered) {
+    return (
+      <Card title="Mail queue" tools={search}>
+        <Empty title="This node cannot filter by login until it is upgraded." />
+      </Card>
+    );
+  }
   return (
     <Card title="Mail queue" tools={search}>
-      {page && <p class="quiet">{summaryText(page, state, Boolean(find))}</p>}
+      {page && <p class="quiet">{summaryText(page, state, isSearch)}</p>}
       <WorkList
         id="mail-queue"
         noun="message"
@@ -132,11 +139,24 @@ export function MailQueue() {
         columns={columns}
         actions={MAIL_ACTIONS}
         link={({ id }) => linkWith({ message: id })}
-        empty={empty}
+        empty={<NoMessages page={page} isSearch={isSearch} tabName={tabName} />}
       />
       <Pager pages={pages} next={page?.next ?? null} />
       {params.message && <QueuedMessage id={params.message} />}
     </Card>
+  );
+}
+
+function NoMessages(props: { page: MailPage | undefined; isSearch: boolean; tabName: string }) {
+  const { page, isSearch, tabName } = props;
+  return isSearch ? (
+    <Empty title={page?.is_partial ? 'No match in this part of the queue.' : 'No message matches.'}>
+      {page?.next && 'Select Next to continue the search.'}
+    </Empty>
+  ) : (
+    <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
+      Mail leaves the queue once it is delivered. The History section shows it.
+    </Empty>
   );
 }
 

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import {
   hoursField,
+  loginField,
   searchFields,
   searchHistory,
   showHistory,
@@ -27,9 +28,9 @@ export const mailHistoryRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/mail/history/{id}',
       summary: 'Returns the timeline of a message',
-      input: z.object({ id: z.string(), namespace }),
+      input: z.object({ id: z.string(), namespace, login: loginField }),
     },
-    async (call) => showHistory((await call.services.mail.read(call)).history, call.input.id),
+    async (call) => showHistory((await call.services.mail.read(call)).history, call.input),
   ),
   route(
     {

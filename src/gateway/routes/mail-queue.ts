@@ -1,18 +1,23 @@
 // The gateway's routes for the mail queue API (mail/queue/queue-api.ts).
 
 import { z } from 'zod';
-import { actionText } from '../../base/audit-text.js';
+import { loginField } from '../../mail/history/history-api.js';
 import {
-  bulkFilterOf,
   changeMessages,
   downloadMessage,
   filterFields,
-  filterOf,
   limitField,
   showMessage,
   summaryByField,
 } from '../../mail/queue/queue-api.js';
-import { MAIL_CHANGES, MAIL_STATES, type MailChange } from '../../mail/queue/queue-control.js';
+import {
+  bulkFilterOf,
+  changeText,
+  filterOf,
+  MAIL_CHANGES,
+  MAIL_STATES,
+  type MailChange,
+} from '../../mail/queue/queue-control.js';
 import { QueueScan } from '../../mail/queue/queue-scan.js';
 import { HttpError } from '../../platform/http.js';
 import type { IdPage } from '../api-types.js';
@@ -32,7 +37,7 @@ const scanShape = {
 };
 const QUEUE_PATH = '/v1/mail/queue';
 const readSpec = { method: 'GET', permission: 'hget' } as const;
-const messageInput = z.object({ id: z.string(), namespace });
+const messageInput = z.object({ id: z.string(), namespace, login: loginField });
 
 const readRoutes: readonly Route[] = [
   route(
@@ -86,7 +91,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Returns the envelope, header and last SMTP reply of a message',
       input: messageInput,
     },
-    async (call) => showMessage(await call.services.mail.read(call), call.input.id),
+    async (call) => showMessage(await call.services.mail.read(call), call.input),
   ),
   route(
     {
@@ -95,7 +100,7 @@ const readRoutes: readonly Route[] = [
       summary: 'Downloads a message as it was received',
       input: messageInput,
     },
-    async (call) => downloadMessage(await call.services.mail.read(call), call.input.id),
+    async (call) => downloadMessage(await call.services.mail.read(call), call.input),
   ),
 ];
 
@@ -115,7 +120,7 @@ function changeRoute(action: MailChange): Route {
       permission: 'evalsha',
       summary: SUMMARIES[action],
       bodyMax: IDS_BODY_MAX,
-      audit: ({ ids, ...filter }) => actionText(`${action} mail`, filter, ids),
+      audit: ({ ids, ...filter }) => changeText(action, filter, ids),
       input: z.object({
         ...filterShape,
         state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
@@ -133,7 +138,7 @@ function changeRoute(action: MailChange): Route {
         return { changed: await mail.change(call).changeAll(action, filter) };
       }
       if (ids !== undefined) return changeMessages(mail.change(call), action, ids);
-      throw new HttpError(400, 'expected ids or a filter (from, to, state, older or all)');
+      throw new HttpError(400, 'expected ids or a filter (from, to, login, state, older or all)');
     },
   );
 }

@@ -7,7 +7,7 @@
 // reads five fields, so it applies a login's entry to everybody, and cannot show its reason.
 
 import type { JobStore } from '../../client/jobs/store.js';
-import type { LoginScope } from '../access/login-scope.js';
+import type { LoginScope } from '../address/login-scope.js';
 import type { Suppression } from '../list-types.js';
 import { domainOf } from './domains.js';
 

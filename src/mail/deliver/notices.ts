@@ -5,6 +5,7 @@ import type { Clock } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
 import type { RecipientAliases } from '../address/aliases.js';
 import { domainOf } from '../address/domains.js';
+import { loginScopeOf } from '../address/login-scope.js';
 import type { DkimKeys } from '../message/dkim.js';
 import { type NotifyCondition, wantsNotice } from '../message/dsn.js';
 import { type MailQueue, type MessageFacts, type NewMessage, newQueueId } from '../queue/queue.js';
@@ -78,8 +79,8 @@ export async function noticeFor(
 /** Only for own mail, since any other client can claim any sender. */
 function usesWebhook({ webhookLogins, webhookSenders }: NoticeParts, facts: MessageFacts): boolean {
   if (!facts.isOwn) return false;
-  const login = facts.user.normalize().toLowerCase();
-  if (webhookLogins.some((name) => name.normalize().toLowerCase() === login)) return true;
+  const login = loginScopeOf(facts.user);
+  if (webhookLogins.some((name) => loginScopeOf(name) === login)) return true;
   const senders = new Map(webhookSenders.map((key) => [key, true]));
   return findSender(senders, facts.envelope.from) === true;
 }

@@ -67,7 +67,8 @@ export function decodeEvents(entries: readonly HistoryEntry[]): MailEvent[] {
     try {
       const data = JSON.parse(text) as MailEventData & Record<string, unknown>;
       const isEvent = REQUIRED_FIELDS.every((name) => typeof data[name] === 'string');
-      return isEvent ? Object.assign(data, { id, at: timeOf(id) }) : [];
+      const hasValidUser = typeof (data.user ?? '') === 'string';
+      return isEvent && hasValidUser ? Object.assign(data, { id, at: timeOf(id) }) : [];
     } catch {
       return [];
     }

@@ -1,10 +1,13 @@
 // The history's HTTP API: parameters, limits and errors. The gateway and the mail nodes expose it.
 
 import { z } from 'zod';
+import { InvalidValue } from '../../config/problem.js';
 import { systemClock } from '../../platform/clock.js';
 import { HttpError } from '../../platform/http.js';
+import { NO_LOGIN, parseLoginScope } from '../address/login-scope.js';
 import { COUNTED_HOURS_MAX } from './counts.js';
 import type { HistoryPage, MessageHistory } from './history-types.js';
+import { parseAddressFilter } from './message-filter.js';
 import { EXPECTED_TIME, OUTCOMES, parseQueryTime } from './query.js';
 import { describeReach, type MailHistory } from './reader.js';
 import { CURSOR_PATTERN } from './search.js';
@@ -17,9 +20,29 @@ const timeField = z
   .optional()
   .describe('An age such as 6h, or an ISO 8601 time');
 
+function parsedField(parse: (text: string) => string | InvalidValue) {
+  const field = z.string().transform((text, context) => {
+    const value = parse(text);
+    if (!(value instanceof InvalidValue)) return value;
+    context.addIssue(value.what);
+    return z.NEVER;
+  });
+  return field.optional();
+}
+
+export const loginField = parsedField(parseLoginScope).describe(
+  `Only mail of this login; ${NO_LOGIN} for mail without a login`,
+);
+
+/** The fields of a MessageFilter. */
+export const messageFilterFields = {
+  from: parsedField(parseAddressFilter).describe('Address or domain of the sender'),
+  to: parsedField(parseAddressFilter).describe('Address or domain of a recipient'),
+  login: loginField,
+};
+
 export const searchFields = {
-  to: textField.describe('Address or domain of a recipient'),
-  from: textField.describe('Address or domain of the sender'),
+  ...messageFilterFields,
   domain: textField.describe('Domain of the sender or a recipient'),
   message_id: textField,
   id: textField.describe('Queue ID'),
@@ -35,6 +58,12 @@ export const searchFields = {
   cursor: z.string().regex(CURSOR_PATTERN).optional().describe('`next` of the previous page'),
 };
 
+/** With `login`, the message of another login counts as missing. */
+export interface MessageReference {
+  readonly id: string;
+  readonly login?: string | undefined;
+}
+
 export const hoursField = z.coerce.number().int().min(1).max(COUNTED_HOURS_MAX).default(24);
 
 export function searchHistory(
@@ -45,8 +74,11 @@ export function searchHistory(
   return history.search({ ...query, messageId, outcomes }, limit, cursor);
 }
 
-export async function showHistory(history: MailHistory, id: string): Promise<MessageHistory> {
-  const message = await history.message(id);
+export async function showHistory(
+  history: MailHistory,
+  { id, login }: MessageReference,
+): Promise<MessageHistory> {
+  const message = await history.message(id, login);
   if (message !== null) return message;
   throw new HttpError(404, `${id} was not found; ${describeReach(await history.oldestAt())}`);
 }

@@ -2,17 +2,20 @@
 // so the index and the events are matched by the same rules.
 
 import { parseDuration } from '../../config/duration.js';
-import { spellingsOf } from '../address/domains.js';
 import { FINAL_TYPES, safeText, withoutBrackets } from './events.js';
 import type { MailEvent, MailEventData, MailEventType, RecipientOutcome } from './history-types.js';
+import {
+  addressTerms,
+  filterConditions,
+  type MessageFilter,
+  meetsConditions,
+  messageTerms,
+  type TermConditions,
+} from './message-filter.js';
 
 export const OUTCOMES = ['pending', 'deferred', 'held', ...FINAL_TYPES, 'unrecorded'] as const;
 
-export interface HistoryQuery {
-  /** An address or a domain. */
-  readonly to?: string | undefined;
-  /** An address, a domain, or `<>`. */
-  readonly from?: string | undefined;
+export interface HistoryQuery extends MessageFilter {
   /** The domain of the sender or the recipient. */
   readonly domain?: string | undefined;
   readonly messageId?: string | undefined;
@@ -23,9 +26,6 @@ export interface HistoryQuery {
   readonly since?: number | undefined;
   readonly until?: number | undefined;
 }
-
-/** A match has at least one term of each inner list. */
-export type TermConditions = readonly (readonly string[])[];
 
 export const EXPECTED_TIME =
   'expected an age such as 30m or 2d, or a time such as 2026-05-01T12:00Z';
@@ -41,36 +41,26 @@ export function parseQueryTime(text: string, now: number): number | null {
 
 /** Stored indexes depend on the spelling of these terms. */
 export function termsOf(event: MailEventData): string[] {
-  const { type, queueId, from, to, originalTo, messageId } = event;
-  const terms = [
-    `type:${type}`,
-    `id:${queueId}`,
-    `from:${from}`,
-    `from:${from.slice(from.lastIndexOf('@') + 1)}`,
-    `to:${to}`,
-    `to:${to.slice(to.lastIndexOf('@') + 1)}`,
-  ];
-  for (const given of Array.isArray(originalTo) ? originalTo.map(String) : [])
-    terms.push(`to:${given}`, `to:${given.slice(given.lastIndexOf('@') + 1)}`);
-  if (messageId !== undefined) terms.push(`message-id:${messageId}`);
-  return terms.map((term) => term.toLowerCase());
+  const { type, queueId, from, to, originalTo, messageId, user } = event;
+  // Another program may have added the event.
+  const given = Array.isArray(originalTo) ? originalTo.map(String) : [];
+  const terms = messageTerms({ from, to: [to, ...given], user });
+  terms.push(`type:${type}`.toLowerCase(), `id:${queueId}`.toLowerCase());
+  if (messageId !== undefined) terms.push(`message-id:${messageId}`.toLowerCase());
+  return terms;
 }
 
 export function conditionsOf(query: HistoryQuery): TermConditions {
-  const { to, from, domain, messageId, id, outcomes } = query;
-  const addressTerms = (field: string, text: string): string[] =>
-    spellingsOf(text.trim().replace(/^<|>$|^@/g, '')).map((each) => `${field}:${safeText(each)}`);
-  const conditions: string[][] = [];
-  if (id !== undefined) conditions.push([`id:${id.replace(/\.\d+$/, '')}`]);
+  const { domain, messageId, id, outcomes } = query;
+  const conditions = filterConditions(query);
+  if (id !== undefined) conditions.push([`id:${id.replace(/\.\d+$/, '')}`.toLowerCase()]);
   if (messageId !== undefined)
-    conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`]);
-  if (to !== undefined) conditions.push(addressTerms('to', to));
-  if (from !== undefined) conditions.push(addressTerms('from', from));
+    conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`.toLowerCase()]);
   if (domain !== undefined)
     conditions.push([...addressTerms('to', domain), ...addressTerms('from', domain)]);
   if (outcomes !== undefined)
     conditions.push(outcomes.flatMap(typesFor).map((type) => `type:${type}`));
-  return conditions.map((terms) => terms.map((term) => term.toLowerCase()));
+  return conditions;
 }
 
 /** The events that can lead to an outcome. */
@@ -82,9 +72,6 @@ function typesFor(outcome: RecipientOutcome): MailEventType[] {
 export function eventMatcher(query: HistoryQuery): (event: MailEvent) => boolean {
   const { since = 0, until = Number.POSITIVE_INFINITY } = query;
   const conditions = conditionsOf(query);
-  return (event) => {
-    if (event.at < since || event.at > until) return false;
-    const terms = termsOf(event);
-    return conditions.every((wanted) => wanted.some((term) => terms.includes(term)));
-  };
+  return (event) =>
+    event.at >= since && event.at <= until && meetsConditions(termsOf(event), conditions);
 }

@@ -73,9 +73,9 @@ export class MailHistory {
   }
 
   /** `id` is a queue ID, or the ID of one of its queue entries. */
-  async message(id: string): Promise<MessageHistory | null> {
+  async message(id: string, login?: string): Promise<MessageHistory | null> {
     if (id.startsWith('.') || id === '') return null;
-    return (await this.search({ id }, 1)).messages[0] ?? null;
+    return (await this.search({ id, login }, 1)).messages[0] ?? null;
   }
 
   /** The time of the oldest event; null if there is none. */

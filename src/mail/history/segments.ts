@@ -3,7 +3,8 @@
 // message, where a sorted set would cost 100 bytes and a command for each term.
 
 import type { MailEvent } from './history-types.js';
-import { type TermConditions, termsOf } from './query.js';
+import { LOGIN_TERM, type TermConditions } from './message-filter.js';
+import { termsOf } from './query.js';
 import type { HistoryEntry } from './streams.js';
 
 export const SEGMENT_EVENTS = 128;
@@ -11,6 +12,7 @@ export const SEGMENT_EVENTS = 128;
 const HASH_BYTES = 3;
 /** Memory that a stream needs for an entry besides its text. */
 const ENTRY_OVERHEAD_BYTES = 45;
+const HAS_LOGINS = 'logins';
 
 export interface IndexSegment {
   readonly firstId: string;
@@ -20,6 +22,8 @@ export interface IndexSegment {
   readonly startBytes: number;
   readonly endBytes: number;
   readonly hashes: Buffer;
+  /** False for a segment of 0.11.0 or earlier, which may contain any login. */
+  readonly hasLogins: boolean;
 }
 
 /** `events` are the decoded `entries`. */
@@ -33,28 +37,43 @@ export function buildSegment(
   for (const [at, hash] of sorted.entries()) hashes.writeUIntBE(hash, at * HASH_BYTES, HASH_BYTES);
   let endBytes = startBytes + (hashes.length * 4) / 3;
   for (const { text } of entries) endBytes += Buffer.byteLength(text) + ENTRY_OVERHEAD_BYTES;
-  return { firstId: entries[0]!.id, lastId: entries.at(-1)!.id, startBytes, endBytes, hashes };
+  return {
+    firstId: entries[0]!.id,
+    lastId: entries.at(-1)!.id,
+    startBytes,
+    endBytes,
+    hashes,
+    hasLogins: true,
+  };
 }
 
 export function encodeSegment({ firstId, startBytes, endBytes, hashes }: IndexSegment): string {
-  return `${firstId} ${startBytes} ${endBytes} ${hashes.toString('base64')}`;
+  return `${firstId} ${startBytes} ${endBytes} ${hashes.toString('base64')} ${HAS_LOGINS}`;
 }
 
 export function decodeSegment({ id, text }: HistoryEntry): IndexSegment {
-  const [firstId = id, start, end, hashes = ''] = text.split(' ');
+  const [firstId = id, start, end, hashes = '', mark] = text.split(' ');
   return {
     firstId,
     lastId: id,
     startBytes: Number(start),
     endBytes: Number(end),
     hashes: Buffer.from(hashes, 'base64'),
+    hasLogins: mark === HAS_LOGINS,
   };
 }
 
 /** The test has false positives, but no false negatives. */
 export function segmentMatcher(conditions: TermConditions): (segment: IndexSegment) => boolean {
-  const hashed = conditions.map((terms) => terms.map(hashOf));
-  return ({ hashes }) => hashed.every((wanted) => wanted.some((hash) => contains(hashes, hash)));
+  const hashed = conditions.map((terms) => ({
+    wanted: terms.map(hashOf),
+    isLogin: terms.some((term) => term.startsWith(LOGIN_TERM)),
+  }));
+  return ({ hashes, hasLogins }) =>
+    hashed.every(
+      ({ wanted, isLogin }) =>
+        (isLogin && !hasLogins) || wanted.some((hash) => contains(hashes, hash)),
+    );
 }
 
 function contains(hashes: Buffer, wanted: number): boolean {

@@ -39,7 +39,7 @@ export function timelineOf(
   events: readonly MailEvent[],
   waiting: ReadonlyMap<string, WaitingState> = new Map(),
 ): MessageHistory {
-  const { queueId: id, from, messageId = '' } = events[0]!;
+  const { queueId: id, from, messageId = '', user = '' } = events[0]!;
   const origin = events.find(({ type }) => ['accepted', 'refused', 'unmatched'].includes(type));
   const byRecipient = new Map<string, MailEvent[]>();
   for (const event of events) {
@@ -61,7 +61,7 @@ export function timelineOf(
     receivedAt: origin?.at ?? null,
     node: origin?.node ?? '',
     client: origin?.client ?? '',
-    user: origin?.user ?? '',
+    user,
     recipients: [...byRecipient].map(([to, own]) => recipientOf(own, waiting.get(to))),
   };
 }

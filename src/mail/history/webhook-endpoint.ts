@@ -11,6 +11,7 @@ import {
   REQUEST_TIMEOUT_MS,
   type WebhookResult,
   type WebhookTarget,
+  wantsEvent,
 } from './webhook-request.js';
 
 export interface WebhookEndpointOptions {
@@ -58,8 +59,8 @@ export class WebhookEndpoint {
     return this.#stopping.signal.aborted;
   }
 
-  wants({ type }: MailEvent): boolean {
-    return this.#target.events.includes(type);
+  wants(event: MailEvent): boolean {
+    return wantsEvent(this.#target, event);
   }
 
   /** Aborts open requests. */

@@ -4,13 +4,19 @@ import { createHmac } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { httpRequest } from '../../platform/http-client.js';
+import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import type { MailEvent, MailEventType } from './history-types.js';
 
-export interface WebhookTarget {
+export interface WebhookFilter {
+  readonly events: readonly MailEventType[];
+  /** Default: all. */
+  readonly logins?: readonly LoginScope[] | undefined;
+}
+
+export interface WebhookTarget extends WebhookFilter {
   readonly url: string;
   /** The signing key in base64. */
   readonly key: string;
-  readonly events: readonly MailEventType[];
 }
 
 export interface WebhookResult {
@@ -24,6 +30,13 @@ export interface WebhookResult {
 export const REQUEST_TIMEOUT_MS = 15_000;
 const UNAVAILABLE_STATUSES = [408, 429, 502, 503, 504];
 const GONE = 410;
+
+export function wantsEvent(
+  { events, logins }: WebhookFilter,
+  { type, user }: Pick<MailEvent, 'type' | 'user'>,
+): boolean {
+  return events.includes(type) && (logins?.includes(loginScopeOf(user)) ?? true);
+}
 
 /** Never rejects. */
 export async function postEvent(

@@ -4,8 +4,8 @@
 import { createHash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
-import type { LoginScope } from '../access/login-scope.js';
 import { parseDomainEntry } from '../address/domains.js';
+import type { LoginScope } from '../address/login-scope.js';
 import {
   addressOf,
   addressRange,

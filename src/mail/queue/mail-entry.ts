@@ -10,6 +10,8 @@ export interface MailEntry {
   readonly from: string;
   /** The pending recipients; for a failed message, those that failed. */
   readonly to: readonly string[];
+  /** The login that submitted the message; empty if there was none. */
+  readonly user: string;
   readonly bytes: number;
   /** Unix time in ms. */
   readonly receivedAt: number;
@@ -26,7 +28,6 @@ export interface MailEntry {
 export interface MailDetails extends MailEntry {
   readonly client: string;
   readonly helo: string;
-  readonly user: string;
   /** The node that accepted it. */
   readonly node: string;
   readonly failures: readonly { readonly to: string; readonly reason: string }[];

@@ -5,13 +5,9 @@ import { z } from 'zod';
 import { parseDuration } from '../../config/duration.js';
 import { HttpError } from '../../platform/http.js';
 import { Response } from '../../service/response.js';
+import { type MessageReference, messageFilterFields } from '../history/history-api.js';
 import type { MailDetails } from './mail-entry.js';
-import {
-  MAIL_STATES,
-  type MailChange,
-  type MailFilter,
-  type QueueControl,
-} from './queue-control.js';
+import { MAIL_STATES, type MailChange, type QueueControl } from './queue-control.js';
 
 const PAGE_SIZE_MAX = 10_000;
 
@@ -22,16 +18,13 @@ export const filterFields = {
     .pipe(z.array(z.enum(MAIL_STATES)))
     .optional()
     .describe(`One or more of ${MAIL_STATES.join(', ')}; all but failed by default`),
-  from: z.string().min(1).optional().describe('Address or domain of the sender'),
-  to: z.string().min(1).optional().describe('Address or domain of a recipient'),
+  ...messageFilterFields,
   older: z
     .string()
-    .refine((text) => parseDuration(text) !== null, 'expected a duration such as 30m or 6h')
+    .transform(parseDuration)
+    .pipe(z.number('expected a duration such as 30m or 6h'))
     .optional(),
   unreported: z.literal('true').optional().describe('Only kept mail whose bounce has failed'),
-};
-type FilterInput = Omit<z.output<z.ZodObject<typeof filterFields>>, 'unreported'> & {
-  readonly unreported?: 'true' | true | undefined;
 };
 
 export const summaryByField = z.enum(['from', 'to']).default('to');
@@ -40,23 +33,29 @@ export function limitField(fallback: number): z.ZodDefault<z.ZodCoercedNumber> {
   return z.coerce.number().int().min(1).max(PAGE_SIZE_MAX).default(fallback);
 }
 
-export function filterOf({ state: states, from, to, older, unreported }: FilterInput): MailFilter {
-  const olderThanMs = older === undefined ? undefined : parseDuration(older)!;
-  const given = Object.entries({ states, from, to, olderThanMs, unreported: unreported && true });
-  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+/** Throws 404 unless the message belongs to `login`, if that is given. */
+export async function checkLogin(
+  queue: QueueControl,
+  { id, login }: MessageReference,
+): Promise<void> {
+  if (login === undefined) return;
+  const { total } = await queue.list({ ids: [id], login, states: MAIL_STATES }, 1);
+  if (total === 0) throw new HttpError(404, `${id} is not in the queue for the login ${login}`);
 }
 
-/** The filter of a bulk change. Null if the request has neither a filter nor `all`. */
-export function bulkFilterOf(input: FilterInput, all: boolean): MailFilter | null {
-  const filter = filterOf(input);
-  return all || Object.keys(filter).length > 0 ? filter : null;
-}
-
-export async function showMessage(queue: QueueControl, id: string): Promise<MailDetails> {
+export async function showMessage(
+  queue: QueueControl,
+  { id, login }: MessageReference,
+): Promise<MailDetails> {
+  await checkLogin(queue, { id, login });
   return (await queue.show(id)) ?? throwNotQueued(id);
 }
 
-export async function downloadMessage(queue: QueueControl, id: string): Promise<Response> {
+export async function downloadMessage(
+  queue: QueueControl,
+  { id, login }: MessageReference,
+): Promise<Response> {
+  await checkLogin(queue, { id, login });
   const parts = (await queue.body(id)) ?? throwNotQueued(id);
   const bytes: Buffer[] = [];
   for await (const part of parts) bytes.push(part);

@@ -2,6 +2,7 @@
 // request.
 
 import pLimit from 'p-limit';
+import { actionText } from '../../base/audit-text.js';
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
@@ -10,9 +11,8 @@ import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { loginScopeOf, parseLoginScope } from '../access/login-scope.js';
-import { spellingsOf } from '../address/domains.js';
 import { encodeEvent } from '../history/events.js';
+import { type MessageFilter, messageMatcher } from '../history/message-filter.js';
 import { MailHistory } from '../history/reader.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
@@ -49,20 +49,35 @@ const JOB_STATES = Object.keys(TO_MAIL_STATE) as readonly JobState[];
 
 export const MAIL_STATES: readonly MailState[] = Object.values(TO_MAIL_STATE);
 
-export interface MailFilter {
+export interface MailFilter extends MessageFilter {
   /** Default: every state except `failed`. */
   readonly states?: readonly MailState[];
-  /** The sender's address or domain. */
-  readonly from?: string;
-  /** The address or domain of any recipient. */
-  readonly to?: string;
   readonly olderThanMs?: number;
-  /** The SMTP login that submitted the message. */
-  readonly login?: string;
   /** Only kept mail whose bounce has failed, by default in any state. */
   readonly unreported?: boolean;
   /** Only these messages. */
   readonly ids?: readonly string[];
+}
+
+/** The options of helios-cli, or the fields of a request. */
+interface MailFilterInput extends MessageFilter {
+  readonly state?: readonly MailState[] | undefined;
+  /** In ms. */
+  readonly older?: number | undefined;
+  readonly unreported?: 'true' | true | undefined;
+}
+
+/** Has a property only for each condition that was given. */
+export function filterOf(input: MailFilterInput): MailFilter {
+  const { state: states, from, to, login, older: olderThanMs, unreported } = input;
+  const given = { states, from, to, login, olderThanMs, unreported: unreported && true };
+  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+}
+
+/** The filter of a bulk change. Null if the input has neither a condition nor `all`. */
+export function bulkFilterOf(input: MailFilterInput, all: boolean): MailFilter | null {
+  const filter = filterOf(input);
+  return all || Object.keys(filter).length > 0 ? filter : null;
 }
 
 /** Upper bounds of the buckets in DomainSummary.ages. */
@@ -70,6 +85,19 @@ export const AGES_MINUTES = [5, 10, 20, 40, 80, 160, 320, 640, 1280] as const;
 
 export const MAIL_CHANGES = ['retry', 'hold', 'release', 'delete', 'resend'] as const;
 export type MailChange = (typeof MAIL_CHANGES)[number];
+
+/** Describes a change for the audit log. */
+export function changeText(
+  what: MailChange,
+  input: MailFilterInput,
+  ids?: readonly string[],
+): string {
+  return actionText(
+    `${what} mail`,
+    { ...input, older: input.older && `${input.older / 1000}s` },
+    ids,
+  );
+}
 
 const PENDING_STATES: readonly MailState[] = ['incoming', 'active', 'deferred', 'hold'];
 const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
@@ -175,7 +203,7 @@ export class QueueControl {
     const found = await this.#find(id);
     if (found === null) return null;
     const { job, content, body } = found;
-    const { clientIp: client = '', helo = '', user = '', node = '' } = content?.facts ?? {};
+    const { clientIp: client = '', helo = '', node = '' } = content?.facts ?? {};
     const first = await body?.next();
     const header =
       first === undefined || first.done === true ? '' : headerOf(first.value).toString('utf8');
@@ -188,7 +216,6 @@ export class QueueControl {
       ...(rule && { handover: rule }),
       client,
       helo,
-      user,
       node,
       failures,
       header,
@@ -349,13 +376,17 @@ export class QueueControl {
   async *#scanPages(filter: MailFilter, scan = new QueueScan()): AsyncGenerator<MailEntry[]> {
     const states = filter.states ?? (filter.unreported ? MAIL_STATES : PENDING_STATES);
     const now = this.#clock.now();
+    const matches = messageMatcher(filter);
     for await (const page of this.#jobPages(filter, scan)) {
       const wanted = page.filter((job) => states.includes(stateOf(job, now)));
       const { jobs, contents } = await this.#withPayloads(wanted);
       const entries = await this.#entriesOf(jobs, contents, now);
-      yield entries.filter(
-        (entry, at) => matchesFilter(entry, filter, now) && matchesLogin(contents[at], filter),
-      );
+      yield entries.filter((entry, at) => {
+        // The login of a damaged message is unknown.
+        if (filter.login !== undefined && contents[at] === null) return false;
+        if (filter.unreported && !entry.kept?.isUnreported) return false;
+        return now - entry.receivedAt >= (filter.olderThanMs ?? 0) && matches(entry);
+      });
     }
   }
 
@@ -476,11 +507,11 @@ function stateOf({ place, at }: JobSummary, now: number): MailState {
 
 function entryOf(job: JobSummary, content: MailPayload | null, now: number): MailEntry {
   const { id, tries, at, reason } = job;
-  const { envelope, sizeBytes = 0, receivedAt = 0 } = content?.facts ?? {};
+  const { envelope, sizeBytes = 0, receivedAt = 0, user = '' } = content?.facts ?? {};
   const { from = '', to: pending = [] } = envelope ?? {};
   const failures = job.place === 'dead' ? (content?.failures ?? []) : [];
   const to = failures.length > 0 ? failures.map((failure) => failure.to) : pending;
-  const rest = { bytes: sizeBytes, receivedAt, attempts: tries, at };
+  const rest = { user, bytes: sizeBytes, receivedAt, attempts: tries, at };
   const damage = content === null ? 'its data in the store is missing or damaged' : reason;
   return { id, state: stateOf(job, now), from, to, ...rest, reason: damage };
 }
@@ -494,29 +525,8 @@ function withKept(entry: MailEntry, batches: readonly KeptBatch[]): MailEntry {
   };
 }
 
-function isKeptFor({ kept }: MailEntry, { to }: MailFilter): boolean {
-  return kept?.to.some((address) => to === undefined || matchesAddress(address, to)) ?? false;
-}
-
-function matchesFilter(entry: MailEntry, filter: MailFilter, now: number): boolean {
-  const { from, to, olderThanMs = 0 } = filter;
-  if (filter.unreported && !entry.kept?.isUnreported) return false;
-  if (now - entry.receivedAt < olderThanMs) return false;
-  if (from !== undefined && !matchesAddress(entry.from, from)) return false;
-  return to === undefined || entry.to.some((address) => matchesAddress(address, to));
-}
-
-function matchesLogin(content: MailPayload | null | undefined, { login }: MailFilter): boolean {
-  if (login === undefined) return true;
-  // The login of a damaged message is unknown.
-  return !!content && loginScopeOf(content.facts.user) === parseLoginScope(login);
-}
-
-function matchesAddress(address: string, wanted: string): boolean {
-  const one = address.toLowerCase();
-  return spellingsOf(wanted.toLowerCase()).some(
-    (other) => one === other || domainOf(one) === other.replace(/^@/, ''),
-  );
+function isKeptFor(entry: MailEntry, { to }: MailFilter): boolean {
+  return entry.kept !== undefined && messageMatcher({ to })({ ...entry, to: entry.kept.to });
 }
 
 /** Empty for the sender of a bounce. */

@@ -3,7 +3,7 @@
 
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
-import { loginScopeOf } from '../access/login-scope.js';
+import { loginScopeOf } from '../address/login-scope.js';
 import { findSuppression, storedReason } from '../address/suppression-entry.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
 import type { MailPayload } from './queue.js';

@@ -14,6 +14,7 @@ import {
 } from '../../config/sources.js';
 import { externalAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
+import { wantsEvent } from '../history/webhook-request.js';
 import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
 import { isSubmission } from './ports.js';
@@ -171,14 +172,21 @@ function checkReturnDomains({ values, origins, problems }: LoadedConfig): void {
 }
 
 function checkFailureWebhook({ values, origins, problems }: LoadedConfig): void {
-  if (
-    values.webhooks.some(({ events }) => events.includes('bounced') && events.includes('expired'))
-  )
-    return;
+  const reportsFailuresOf = (user: string): boolean =>
+    values.webhooks.some(
+      (one) =>
+        wantsEvent(one, { type: 'bounced', user }) && wantsEvent(one, { type: 'expired', user }),
+    );
+  const isReported = {
+    webhookLogins: values.webhookLogins.every(reportsFailuresOf),
+    // Any login may use such a sender.
+    webhookSenders: values.webhooks.some(({ logins }) => reportsFailuresOf(logins?.[0] ?? '')),
+  };
   for (const key of ['webhookLogins', 'webhookSenders'] as const) {
-    if (values[key].length === 0) continue;
+    if (values[key].length === 0 || isReported[key]) continue;
     const what =
-      'needs a webhook; expected one in history.webhooks with the events bounced and expired';
+      'needs a webhook; expected one in history.webhooks with the events bounced and expired ' +
+      'that does not filter out this mail';
     problems.add(origins[key].label, what);
   }
 }

@@ -13,6 +13,7 @@ import {
 } from '../../config/kinds.js';
 import { InvalidValue } from '../../config/problem.js';
 import { setting } from '../../config/setting.js';
+import { parseLoginScope } from '../address/login-scope.js';
 import { parseFields } from '../deliver/routing/item-fields.js';
 import { DELIVERY_EVENT_TYPES } from '../history/events.js';
 import type { WebhookTarget } from '../history/webhook-request.js';
@@ -30,19 +31,21 @@ const WEBHOOK_FIELDS = {
   secret: text('secret', '24 to 64 bytes in base64', /^(?:whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$/),
   // A request's body has the type with this prefix.
   events: words({ ...eventType, parse: (name) => eventType.parse(name.replace(/^mail\./i, '')) }),
+  login: list(kind('login', 'a login', parseLoginScope)),
 };
 
 const webhook: Kind<WebhookTarget> = kind(
   'webhook',
-  'url, secret, and optionally events',
+  'url, secret, and optionally events and login',
   (value) => {
     const fields = parseFields(value, WEBHOOK_FIELDS);
     if (fields instanceof InvalidValue) return fields;
-    const { url, secret, events = DEFAULT_EVENTS } = fields;
+    const { url, secret, events = DEFAULT_EVENTS, login: logins } = fields;
     if (url === undefined) return new InvalidValue('has no url');
     if (secret === undefined) return new InvalidValue('has no secret');
     if (events.length === 0) return new InvalidValue('has no events');
-    return { url, key: secret.replace(/^whsec_/, ''), events };
+    if (logins?.length === 0) return new InvalidValue('has an empty login');
+    return { url, key: secret.replace(/^whsec_/, ''), events, logins };
   },
   { optionalKeys: Object.keys(WEBHOOK_FIELDS) },
 );
@@ -71,7 +74,7 @@ export const historySettings = {
     'history.webhooks',
     list(webhook, false),
     '',
-    'HTTP endpoints that receive events: url, secret, events',
+    'HTTP endpoints that receive events: url, secret, events, login',
     { secret: true },
   ),
 };

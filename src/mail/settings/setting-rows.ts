@@ -29,6 +29,8 @@ export interface DeliveryRows {
     readonly secret: string;
     /** Event types, separated by commas. */
     readonly events?: string;
+    /** Only the events of these logins, separated by commas. `:none` is mail without a login. */
+    readonly login?: string;
   }>;
   readonly oauth: ListOf<{
     readonly host?: string;

@@ -375,7 +375,7 @@ export interface SharedMailSettings {
     readonly max_size?: number | string | undefined;
     /** Also record subjects. Default: false */
     readonly subjects?: boolean | undefined;
-    /** HTTP endpoints that receive events: url, secret, events. */
+    /** HTTP endpoints that receive events: url, secret, events, login. */
     readonly webhooks?: DeliveryRows['webhooks'] | undefined;
     /** A file with history.webhooks. */
     readonly webhooks_file?: string | undefined;

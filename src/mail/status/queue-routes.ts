@@ -1,6 +1,6 @@
 // An SMTP node's routes for the mail queue API (mail/queue/queue-api.ts).
 //
-//   GET    /queue/messages            the oldest; ?state= from= to= older= limit=
+//   GET    /queue/messages            the oldest; ?state= from= to= login= older= limit=
 //   GET    /queue/messages/ID         envelope, header and last reply
 //   GET    /queue/messages/ID/body    the message as it was received
 //   POST   /queue/messages/ID/retry   also hold, release and resend
@@ -10,6 +10,8 @@
 //   POST   /queue/retry               all that fit the filters or ?all=true; other changes too
 //   GET    /queue/history             searches the history (mail/history/history-api.ts)
 //   GET    /queue/history/ID          the timeline of a message
+//
+// With ?login=, a route for one ID answers 404 for the message of another login.
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
@@ -17,21 +19,26 @@ import { StoreUnavailableError } from '../../client/connection/store.js';
 import { HttpError, type HttpRequest, type HttpResponse } from '../../platform/http.js';
 import { responseOf } from '../../service/response.js';
 import { type Routable, Router } from '../../service/router.js';
-import { searchFields, searchHistory, showHistory } from '../history/history-api.js';
+import { loginField, searchFields, searchHistory, showHistory } from '../history/history-api.js';
 import {
-  bulkFilterOf,
+  checkLogin,
   downloadMessage,
   filterFields,
-  filterOf,
   limitField,
   showMessage,
   summaryByField,
 } from '../queue/queue-api.js';
-import { MAIL_CHANGES, type MailChange, type QueueControl } from '../queue/queue-control.js';
+import {
+  bulkFilterOf,
+  filterOf,
+  MAIL_CHANGES,
+  type MailChange,
+  type QueueControl,
+} from '../queue/queue-control.js';
 import { describeRefusal } from '../queue/resend.js';
 import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
-import { NO_PARAMETERS, parseChange, parseQuery } from './request-fields.js';
+import { parseChange, parseQuery } from './request-fields.js';
 
 export const QUEUE_PATH = '/queue/';
 const MESSAGE_PATH = '/queue/messages/{id}';
@@ -79,18 +86,21 @@ const ROUTER = new Router<ReadRoute | ChangeRoute>([
   {
     method: 'GET',
     path: '/queue/destinations',
-    answer: (queue, input) => queue.overview(input.limit),
+    async answer(queue, { login, limit }) {
+      if (login !== undefined) throw new HttpError(400, 'login: all logins share the destinations');
+      return queue.overview(limit);
+    },
   },
-  { method: 'GET', path: MESSAGE_PATH, answer: (queue, { id }) => showMessage(queue, id) },
+  { method: 'GET', path: MESSAGE_PATH, answer: showMessage },
   {
     method: 'GET',
     path: `${MESSAGE_PATH}/body`,
-    answer: (queue, { id }) => downloadMessage(queue, id),
+    answer: downloadMessage,
   },
   {
     method: 'GET',
     path: `${HISTORY_PATH}/{id}`,
-    answer: (queue, { id }) => showHistory(queue.history, id),
+    answer: (queue, input) => showHistory(queue.history, input),
   },
   ...CHANGE_ROUTES,
 ]);
@@ -145,15 +155,16 @@ function singleChangeRoute(change: MailChange): ChangeRoute {
     method: change === 'delete' ? 'DELETE' : 'POST',
     path: change === 'delete' ? MESSAGE_PATH : `${MESSAGE_PATH}/${change}`,
     change,
-    query: NO_PARAMETERS,
-    async apply(queue, { id }) {
+    query: z.strictObject({ login: loginField }),
+    async apply(queue, { id, login }) {
+      await checkLogin(queue, { id, login });
       const refusals: string[] = [];
       const [isChanged] = await queue.change(change, [id], (one) =>
         refusals.push(describeRefusal(one)),
       );
       if (isChanged) return { changed: 1 };
       if (refusals.length > 0) throw new HttpError(409, refusals.join('; '));
-      const { state } = await showMessage(queue, id);
+      const { state } = await showMessage(queue, { id });
       throw new HttpError(
         409,
         change === 'resend' ? `${id} has no kept copy` : `${id} is ${state}`,
@@ -173,7 +184,7 @@ function bulkChangeRoute(change: MailChange): ChangeRoute {
       if (filter !== null) return { changed: await queue.changeAll(change, filter) };
       throw new HttpError(
         400,
-        'a filter is required; expected from, to, state, older, or all=true',
+        'a filter is required; expected from, to, login, state, older, or all=true',
       );
     },
   };

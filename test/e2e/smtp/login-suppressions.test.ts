@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { NO_LOGIN } from '../../../src/mail/access/login-scope.js';
+import { NO_LOGIN } from '../../../src/mail/address/login-scope.js';
 import { EVERYBODY } from '../../../src/mail/address/suppression-entry.js';
 import { listKeys } from '../../../src/mail/list-keys.js';
 import type { ListPage, Suppression } from '../../../src/mail/list-types.js';

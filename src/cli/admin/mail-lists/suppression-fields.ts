@@ -1,7 +1,7 @@
 // Interprets the fields beside the address in a row of a suppression file: reason, source, times
 // and scope. Field names are in lower case without punctuation.
 
-import { parseLoginScope } from '../../../mail/access/login-scope.js';
+import { parseLoginScope } from '../../../mail/address/login-scope.js';
 import { SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import type { Suppression } from '../../../mail/list-types.js';
 

@@ -7,7 +7,7 @@ import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { countText, pluralize } from '../../../base/quantities.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
-import { NO_LOGIN, parseLoginScope } from '../../../mail/access/login-scope.js';
+import { NO_LOGIN, parseLoginScope } from '../../../mail/address/login-scope.js';
 import { parseAddress } from '../../../mail/address/mailbox.js';
 import { EVERYBODY, SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
 import { parseQueryTime } from '../../../mail/history/query.js';

@@ -14,8 +14,8 @@
 
 import type { Clock } from '../../../platform/clock.js';
 import { type Hashing, systemHashing } from '../../../platform/hashing.js';
-import { type LoginScope, loginScopeOf } from '../../access/login-scope.js';
 import { domainOf } from '../../address/domains.js';
+import { type LoginScope, loginScopeOf } from '../../address/login-scope.js';
 import { mailboxKey } from '../../address/table-lookup.js';
 import { stableSender } from '../../address/tags.js';
 import type { Feedback } from '../replies/feedback.js';

@@ -8,7 +8,8 @@ import { encodeEvent } from '../../../../src/mail/history/events.js';
 import type { MailEventData, MailEventType } from '../../../../src/mail/history/history-types.js';
 import type { HistoryQuery } from '../../../../src/mail/history/query.js';
 import { HistoryRecorder, REFUSALS_MAX } from '../../../../src/mail/history/recorder.js';
-import { historyKeys } from '../../../../src/mail/history/streams.js';
+import { buildSegment } from '../../../../src/mail/history/segments.js';
+import { BEFORE_ALL, historyKeys, readAfter } from '../../../../src/mail/history/streams.js';
 import { HistoryUpkeep } from '../../../../src/mail/history/upkeep.js';
 import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
 import { MailQueue } from '../../../../src/mail/queue/queue.js';
@@ -296,6 +297,24 @@ for (const { name, start, isMissing } of STORES) {
       expect(
         commands.mock.calls.filter(([, key]) => key === historyKeys(namespace).events),
       ).toHaveLength(4);
+    });
+
+    it('finds a login by the index, and also in segments that 0.11.0 has indexed', async () => {
+      await write([{ ...eventOf('delivered', 0), user: 'Shop' }, ...eventsOf('delivered', 639, 1)]);
+      await openRecorder().maintain();
+      const { index, events } = historyKeys(namespace);
+      const commands = vi.spyOn(store, 'command');
+      expect(await find({ login: 'shop' })).toEqual(['m0']);
+      // The unindexed end, the message's segment, and the oldest event.
+      expect(commands.mock.calls.filter(([, key]) => key === events).length).toBeLessThan(5);
+      const segments = await readAfter(store, index, BEFORE_ALL, 10);
+      await store.command('del', index);
+      for (const { id, text } of segments) {
+        const hashes = buildSegment([{ id, text }], [{ ...eventOf('delivered', 0), id, at: 0 }], 0);
+        const old = `${text.split(' ', 3).join(' ')} ${hashes.hashes.toString('base64')}`;
+        await store.command('xadd', index, id, 'segment', old);
+      }
+      expect([await find({ login: 'shop' }), await find({ login: '' })]).toEqual([['m0'], []]);
     });
 
     it('keeps a message on its page when it gets a new event between pages', async () => {

@@ -19,10 +19,20 @@ it.each([
   ['url is not an http', `[{ url: "ftp://app.test", secret: "${KEY}" }]`],
   ['without a login', `[{ url: "https://a:b@app.test", secret: "${KEY}" }]`],
   ['events is not', `[{ ${HOOK}, events: opened }]`],
+  ['has an empty login', `[{ ${HOOK}, login: "" }]`],
+  ['login', `[{ ${HOOK}, login: }]`],
   ['has a URL twice', `[{ ${HOOK} }, { ${HOOK} }]`],
   ['expected history.enabled: true', `[{ ${HOOK} }], enabled: false`],
 ])('reports "%s" without quoting the secret', (problem, webhooks) => {
   const load = () => mailConfigOf(`history: { webhooks: ${webhooks} }`);
   expect(load).toThrow(problem);
   expect(load).not.toThrow(KEY.slice(0, 12));
+});
+
+it('lets a webhook replace bounces only for the logins that it receives', () => {
+  const load = (login: string) => () =>
+    mailConfigOf(`history: { webhooks: [{ ${HOOK}, login: Shop }] }
+bounces: { webhook_logins: [${login}] }`);
+  expect(load('shop')).not.toThrow();
+  expect(load('news')).toThrow('does not filter out this mail');
 });

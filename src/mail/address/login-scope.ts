@@ -2,7 +2,6 @@
 // case-folded SMTP login. All mail without a login, such as that of smtp.mynetworks, is one scope.
 
 import { InvalidValue } from '../../config/problem.js';
-import { foldCase } from './auth.js';
 
 /** Never empty, and spelled as an operator types it. Compare scopes with `===`. */
 export type LoginScope = string;
@@ -12,12 +11,12 @@ export const NO_LOGIN: LoginScope = ':none';
 
 /** `user` is the login that submitted a message, and is empty or absent if there was none. */
 export function loginScopeOf(user: string | undefined): LoginScope {
-  return user ? foldCase(user) : NO_LOGIN;
+  return user ? user.normalize('NFC').toLowerCase() : NO_LOGIN;
 }
 
 /** Parses an operator's input. An empty value, as from an unset shell variable, is invalid. */
 export function parseLoginScope(text: string): LoginScope | InvalidValue {
   const name = text.trim();
-  if (/^\P{Cc}+$/u.test(name)) return foldCase(name);
+  if (/^\P{Cc}+$/u.test(name)) return loginScopeOf(name);
   return new InvalidValue(`expected a login, or ${NO_LOGIN} for mail without a login`);
 }

@@ -6,7 +6,7 @@ import {
   loginScopeOf,
   NO_LOGIN,
   parseLoginScope,
-} from '../../../../src/mail/access/login-scope.js';
+} from '../../../../src/mail/address/login-scope.js';
 
 describe('a login scope', () => {
   it('ignores case, Unicode composition and spaces around typed text', () => {
