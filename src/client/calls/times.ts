@@ -45,4 +45,16 @@ export const TIMES = {
   reconnectMax: 1_000,
   /** TCP keepalive finds a dead peer on an idle connection, and keeps NAT entries alive. */
   keepAlive: 5_000,
+  /** The wait for a node to close its side of a connection, as in ioredis. */
+  disconnect: 2_000,
+  /** A DNS query may be lost, and its repeat must still fit into a failover. */
+  dns: 1_000,
+  /** The pause between lookups that find no host, which delays a program's start. */
+  lookupRetry: 500,
+  /** A node's zone and resolv.conf rarely change, and reading either costs a file descriptor. */
+  cache: 60_000,
+  /** The first pause after a failed login check, in which the store may reload its users. */
+  loginRetryMin: 1_000,
+  /** The longest such pause, so that a wrong password does not flood the store's log. */
+  loginRetryMax: 30_000,
 } as const;

@@ -19,7 +19,6 @@ import type { StoreHost } from './store-url.js';
 
 const ANSWER_BYTES_MAX = 16_384;
 const ERROR_LENGTH_MAX = 120;
-const DISCONNECT_TIMEOUT_MS = 2_000;
 
 /** The node's reply shows that it does not belong to this cluster. */
 export class ChallengeFailedError extends Error {}
@@ -92,7 +91,7 @@ export function challengingConnector(
     readonly #options: RedisOptions;
 
     constructor(options: unknown) {
-      super(DISCONNECT_TIMEOUT_MS);
+      super(TIMES.disconnect);
       this.#options = options as RedisOptions;
     }
 

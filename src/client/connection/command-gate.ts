@@ -1,27 +1,23 @@
-// Follows the commands in flight on a connection. It reports when one has waited unusually long.
-// While the store changes its connection, it holds new commands until the old ones have finished.
+// Keeps the order of commands while a store changes its connection: new commands are held until
+// those in flight have finished.
 
 import type { Clock } from '../../platform/clock.js';
-import { TIMES } from '../calls/times.js';
 
 export class CommandGate {
   readonly #clock: Clock;
-  readonly #onOverdue: () => void;
-  /** Oldest first, so that one timer serves all commands. */
+  /** Oldest first. */
   readonly #inFlight = new Set<{ readonly sentAt: number }>();
-  #isWatching = false;
   /** Null while the gate is open. */
   #waiters: (() => void)[] | null = null;
 
-  /** `onOverdue` is called at intervals while a command is overdue. */
-  constructor(clock: Clock, onOverdue: () => void) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#onOverdue = onOverdue;
   }
 
-  get hasOverdue(): boolean {
+  /** How long the oldest command has been in flight. Null if there is none. */
+  get longestWaitMs(): number | null {
     const [oldest] = this.#inFlight;
-    return oldest !== undefined && this.#clock.monotonic() - oldest.sentAt >= TIMES.silentNode;
+    return oldest === undefined ? null : this.#clock.monotonic() - oldest.sentAt;
   }
 
   async run<T>(send: () => Promise<T>): Promise<T> {
@@ -29,7 +25,6 @@ export class CommandGate {
     if (held !== null) return new Promise((resolve) => held.push(() => resolve(this.run(send))));
     const command = { sentAt: this.#clock.monotonic() };
     this.#inFlight.add(command);
-    if (!this.#isWatching) this.#watch();
     try {
       return await send();
     } finally {
@@ -44,12 +39,6 @@ export class CommandGate {
       this.#waiters = [() => resolve(change()), ...(this.#waiters ?? [])];
       this.#releaseWaitersIfIdle();
     });
-  }
-
-  #watch(): void {
-    this.#isWatching = this.#inFlight.size > 0;
-    if (this.#isWatching) this.#clock.after(TIMES.search, () => this.#watch());
-    if (this.hasOverdue) this.#onOverdue();
   }
 
   #releaseWaitersIfIdle(): void {

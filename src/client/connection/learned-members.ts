@@ -6,22 +6,13 @@ import { hasErrorCode } from '../../base/error-replies.js';
 import { splitHostPort } from '../../base/host-port.js';
 import { type InfoReply, parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
-import { TIMES } from '../calls/times.js';
+import type { NodeProbes } from './node-probes.js';
 import type { StoreClient, StoreClients } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
 export interface LearnedMember extends StoreHost {
   /** See identityIn(). */
   readonly identity: string;
-}
-
-export interface LearnedMembersParts {
-  readonly clients: StoreClients;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly reader: () => StoreClient;
-  readonly isReady: (host: StoreHost) => Promise<boolean>;
 }
 
 /** Identifies a member and its cluster. The default is the node that sent this reply to INFO. */
@@ -49,49 +40,39 @@ export class LearnedMembers {
   others: readonly LearnedMember[] = [];
   /** The hosts in the URL that have failed two checks in a row. */
   staleHosts: readonly string[] = [];
-  readonly #parts: LearnedMembersParts;
-  readonly #timer: Timer;
+  readonly #clients: StoreClients;
+  readonly #probes: NodeProbes;
+  readonly #log: Logger;
   #suspectHosts: readonly string[] = [];
   /** The members when the URL's hosts were last checked. */
   #checkedMembers = '';
-  #isRefreshing = false;
   /** The server is not Helios, or the user may not run INFO. */
   #isUnsupported = false;
 
-  constructor(parts: LearnedMembersParts) {
-    this.#parts = parts;
-    this.#timer = parts.clock.every(TIMES.refresh, () => void this.#refresh());
+  constructor(clients: StoreClients, probes: NodeProbes, log: Logger) {
+    this.#clients = clients;
+    this.#probes = probes;
+    this.#log = log;
   }
 
   /** Call for each new connection. */
   connected(): void {
     this.#checkedMembers = '';
     this.#isUnsupported = false;
-    void this.#refresh();
   }
 
-  close(): void {
-    this.#timer.cancel();
-  }
-
-  async #refresh(): Promise<void> {
-    if (this.#isRefreshing || this.#isUnsupported) return;
-    this.#isRefreshing = true;
-    const infos = await this.#readInfos();
+  async refresh(client: StoreClient): Promise<void> {
+    if (this.#isUnsupported || client.status !== 'ready') return;
+    const infos = await this.#readInfos(client);
     const members = infos.flatMap(membersIn);
     // The address of a node that was always alone is only another route, which nobody has chosen.
-    if (members.length > (this.others.length > 0 ? 0 : 1)) {
-      this.others = members.filter((member) => this.#parts.clients.hosts.indexOf(member) < 0);
-      const isDegraded = infos.some(hasDisconnectedPeer);
-      await this.#checkHosts(members.map(describeHost).sort(), isDegraded);
-    }
-    this.#isRefreshing = false;
+    if (members.length <= (this.others.length > 0 ? 0 : 1)) return;
+    this.others = members.filter((member) => this.#clients.hosts.indexOf(member) < 0);
+    await this.#checkHosts(members.map(describeHost).sort(), infos.some(hasDisconnectedPeer));
   }
 
   /** Empty unless every shard has a leader, since other nodes may have an outdated membership. */
-  async #readInfos(): Promise<InfoReply[]> {
-    const client = this.#parts.reader();
-    if (client.status !== 'ready') return [];
+  async #readInfos(client: StoreClient): Promise<InfoReply[]> {
     const nodes = client instanceof Cluster ? client.nodes('master') : [client];
     try {
       const infos = (await Promise.all(nodes.map((node) => node.info('raft')))).map(parseInfo);
@@ -108,15 +89,15 @@ export class LearnedMembers {
     const state = `${members} ${isDegraded}`;
     if (this.#checkedMembers === state && this.#suspectHosts.length === 0) return;
     this.#checkedMembers = state;
-    const { clients, isReady, log } = this.#parts;
-    const ready = await Promise.all(clients.hosts.all.map(isReady));
-    const failing = clients.hosts.all.filter((_, at) => !ready[at]).map(describeHost);
+    const hosts = this.#clients.hosts.all;
+    const ready = await Promise.all(hosts.map((host) => this.#probes.isReadyWithoutLogin(host)));
+    const failing = hosts.filter((_, at) => !ready[at]).map(describeHost);
     // A member that is down will return. It matters only if no other host works.
     const mayBeMember = (host: string): boolean => isDegraded || members.includes(host);
     const suspects = ready.includes(true) ? failing.filter((host) => !mayBeMember(host)) : failing;
     const stale = suspects.filter((host) => this.#suspectHosts.includes(host));
     if (stale.some((host) => !this.staleHosts.includes(host))) {
-      log.warn('The store URL lists hosts that are not working members', { hosts: stale });
+      this.#log.warn('The store URL lists hosts that are not working members', { hosts: stale });
     }
     this.staleHosts = stale;
     this.#suspectHosts = suspects;

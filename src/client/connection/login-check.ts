@@ -1,14 +1,12 @@
 // Tests new credentials on a separate connection. Open connections stay logged in, so a wrong
 // password would otherwise go unnoticed until the next reconnection.
 
-import type { Redis } from 'ioredis';
 import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Timer } from '../../platform/clock.js';
-import { type StoreClientOptions, type StoreClients, waitForReady } from './store-clients.js';
-
-const FIRST_RETRY_MS = 1_000;
-const RETRY_MS_MAX = 30_000;
+import { TIMES } from '../calls/times.js';
+import { NodeProbes } from './node-probes.js';
+import type { StoreClientOptions, StoreClients } from './store-clients.js';
 
 /** Retries with exponential backoff until any host accepts the login. */
 export class LoginCheck {
@@ -16,25 +14,24 @@ export class LoginCheck {
   problem = '';
   readonly #clients: StoreClients;
   readonly #options: StoreClientOptions;
-  #probe: Redis | null = null;
+  readonly #probes: NodeProbes;
   #timer: Timer | null = null;
-  #isCancelled = false;
 
   constructor(clients: StoreClients, options: StoreClientOptions) {
     this.#clients = clients;
     this.#options = options;
+    this.#probes = new NodeProbes(clients, options.clock);
     void this.#check(0);
   }
 
   cancel(): void {
-    this.#isCancelled = true;
     this.#timer?.cancel();
-    this.#probe?.disconnect();
+    this.#probes.close();
   }
 
   /** Call when the store is reachable again, so that its outage is not taken for a wrong login. */
   retryNow(): void {
-    if (this.#timer === null || this.#isCancelled) return;
+    if (this.#timer === null || this.#probes.isClosed) return;
     this.#timer.cancel();
     void this.#check(1);
   }
@@ -43,7 +40,7 @@ export class LoginCheck {
     const { clock, log } = this.#options;
     this.#timer = null;
     const reason = await this.#tryHosts();
-    if (this.#isCancelled) return;
+    if (this.#probes.isClosed) return;
     if (reason === null) {
       this.problem = '';
       log.info('Store credentials verified');
@@ -53,23 +50,18 @@ export class LoginCheck {
     if (attempt >= 1 && this.problem === '')
       log.warn('Store login fails with the reloaded credentials', { reason });
     if (attempt >= 1) this.problem = `the store login fails since the last reload: ${reason}`;
-    const delay = nextBackoffMs(lastDelayMs, FIRST_RETRY_MS, RETRY_MS_MAX);
+    const delay = nextBackoffMs(lastDelayMs, TIMES.loginRetryMin, TIMES.loginRetryMax);
     this.#timer = clock.after(delay, () => void this.#check(attempt + 1, delay));
   }
 
   /** Resolves with null on success, or with the reasons for the failure. */
   async #tryHosts(): Promise<string | null> {
-    const { clock, commandTimeoutMs } = this.#options;
     const reasons = new Set<string>();
     await this.#clients.hosts.refresh();
     for (const host of this.#clients.entryHosts) {
-      if (this.#isCancelled) break;
-      const probe = this.#clients.single(host).on('error', (error) => reasons.add(reasonOf(error)));
-      this.#probe = probe;
-      const isReady = await waitForReady(probe, clock, commandTimeoutMs);
-      this.#probe = null;
-      probe.disconnect();
-      if (isReady) return null;
+      const failure = await this.#probes.ask(host, async () => null).catch(reasonOf);
+      if (failure === null) return null;
+      reasons.add(failure);
     }
     return [...reasons].join('; ') || 'no node completed the login';
   }

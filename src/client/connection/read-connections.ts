@@ -4,10 +4,10 @@
 
 import { Cluster, type Redis } from 'ioredis';
 import { isErrorReply } from '../../base/error-replies.js';
-import { parseInfo } from '../../base/info-reply.js';
 import type { Clock } from '../../platform/clock.js';
 import { TIMES } from '../calls/times.js';
 import { primaryOf } from '../jobs/store.js';
+import { infoOf } from './node-probes.js';
 import type { StoreClient } from './store-clients.js';
 
 /** The reads that the mail programs send often. Any other command uses the main connection. */
@@ -28,7 +28,7 @@ function nodeOf(client: StoreClient, key: string): Redis | undefined {
 
 /** Undefined if the node does not say, as for a user who may not run INFO. */
 async function processIdOf(node: Redis): Promise<string | undefined> {
-  return parseInfo(await node.info('server').catch(() => '')).run_id;
+  return (await infoOf(node, 'server')).run_id;
 }
 
 interface MainConnection {

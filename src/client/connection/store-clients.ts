@@ -63,7 +63,6 @@ type ClientOptions = RedisOptions & { replyMapping: 'legacy' };
 
 /** Error replies that make the client fail over to another host. */
 const FAILOVER_CODES: readonly NotExecutedCode[] = ['READONLY', 'CLUSTERDOWN', 'MASTERDOWN'];
-const LOOKUP_RETRY_MS = 500;
 
 export class StoreClients {
   readonly hosts: StoreHosts;
@@ -182,7 +181,7 @@ export class StoreClients {
     const connect = async (): Promise<void> => {
       while (hosts.all.length === 0 && client.status !== 'end') {
         await hosts.refresh();
-        if (hosts.all.length === 0) await pause(clock, LOOKUP_RETRY_MS);
+        if (hosts.all.length === 0) await pause(clock, TIMES.lookupRetry);
       }
       setTarget(first ?? next());
       // The client reports failures as events, and retries by itself.
@@ -251,7 +250,7 @@ export class StoreClients {
       maxRetriesPerRequest: 0,
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,
-      maxLoadingRetryTime: 200,
+      maxLoadingRetryTime: TIMES.retryMax,
       keepAlive: TIMES.keepAlive,
     };
     if (address.discoveryNames !== undefined) {

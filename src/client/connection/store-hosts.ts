@@ -5,13 +5,11 @@ import { Resolver } from 'node:dns/promises';
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
+import { TIMES } from '../calls/times.js';
 import { describeStore, type StoreAddress, type StoreHost } from './store-url.js';
 
-const RESOLVER_OPTIONS = { timeout: 1_000, tries: 2 };
-const RESOLVER_LIFETIME_MS = 60_000;
-
 function createResolver(dns: readonly string[]): Resolver {
-  const resolver = new Resolver(RESOLVER_OPTIONS);
+  const resolver = new Resolver({ timeout: TIMES.dns, tries: 2 });
   if (dns.length > 0) resolver.setServers([...dns]);
   return resolver;
 }
@@ -30,7 +28,7 @@ export function createSrvLookup(
   return async () => {
     const now = clock.monotonic();
     if (current === null || now >= current.expiresAt) {
-      current = { resolver: createResolver(dns), expiresAt: now + RESOLVER_LIFETIME_MS };
+      current = { resolver: createResolver(dns), expiresAt: now + TIMES.cache };
     }
     return resolveSrvHosts(service, dns, current.resolver);
   };

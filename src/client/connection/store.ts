@@ -24,9 +24,8 @@ import {
   type Waiter,
   waiterWhileOpen,
 } from '../jobs/store.js';
-import { CommandGate } from './command-gate.js';
 import { LoginCheck } from './login-check.js';
-import { MemberFailover } from './member-failover.js';
+import { NodeHealth } from './node-health.js';
 import { ReadConnections } from './read-connections.js';
 import {
   type StoreClient,
@@ -37,7 +36,6 @@ import {
   waitForReady,
 } from './store-clients.js';
 import { describeHost, describeStore } from './store-url.js';
-import { ZonePreference } from './zone-preference.js';
 
 export { type StoreClient, type StoreCredentials, type StoreTls, StoreUnavailableError };
 
@@ -76,10 +74,8 @@ export class Store implements JobStore {
   readonly lifecycle = new StoreLifecycle();
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
-  #zonePreference: ZonePreference | null = null;
-  #memberFailover!: MemberFailover;
+  #health!: NodeHealth;
   readonly #reads: ReadConnections;
-  readonly #gate: CommandGate;
   #loginCheck: LoginCheck | null = null;
   #client!: StoreClient;
   /** The cluster client, while it connects. */
@@ -103,38 +99,23 @@ export class Store implements JobStore {
     this.entropy = options.entropy ?? systemEntropy;
     this.#clients = new StoreClients(options);
     this.#reads = new ReadConnections(options.clock);
-    this.#gate = new CommandGate(this.clock, () => this.#memberFailover.noteOverdue());
     this.#open(Boolean(options.cluster));
   }
 
   #open(isCluster: boolean): void {
     const { clock, log, learnsMembers, address, zone = '' } = this.#options;
     const clients = this.#clients;
-    const current = (): StoreClient => this.#client;
-    const move = (from: StoreClient, to: StoreClient): Promise<boolean> =>
-      this.#gate.whenIdle(() => this.#trySwitchClient(from, to));
     this.#client = this.#attachListeners(isCluster ? clients.cluster(new Map()) : clients.single());
-    this.#memberFailover = new MemberFailover({
+    this.#health = new NodeHealth({
       clients,
       learnsMembers: learnsMembers === true && address.hosts.length > 0,
+      zone,
       clock,
+      entropy: this.entropy,
       log,
-      current,
-      hasOverdue: () => this.#gate.hasOverdue,
+      current: () => this.#client,
       reader: () => this.#reads.forAllKeys(this.#client),
       replace: (from, to) => this.#trySwitchClient(from, to),
-      move,
-    });
-    if (zone === '') return;
-    const { entropy } = this;
-    this.#zonePreference = new ZonePreference({
-      zone,
-      entropy,
-      clients,
-      clock,
-      log,
-      current,
-      move,
     });
   }
 
@@ -151,7 +132,7 @@ export class Store implements JobStore {
     before.disconnect();
     // A frozen node never completes the close, and pending commands would wait for their timeout.
     if (!(before instanceof Cluster || client instanceof Cluster)) before.stream?.destroy();
-    if (this.#isUp) this.#memberFailover.noteConnected();
+    if (this.#isUp) this.#health.noteConnected();
     else this.#onConnected();
   }
 
@@ -165,8 +146,8 @@ export class Store implements JobStore {
     on('ready', () => this.#onConnected());
     on('close', () => {
       // The first reconnection usually succeeds without a search.
-      if (this.#isUp) this.#onDisconnected('connection closed');
-      else this.#memberFailover.noteFailure();
+      if (this.#isUp) this.#onDisconnected();
+      else this.#health.failOver(client);
     });
     on('error', (error) => this.#noteConnectionError(error));
     return client;
@@ -183,7 +164,7 @@ export class Store implements JobStore {
 
   /** The hosts in the URL that no longer lead to a member. Empty without `learnsMembers`. */
   get staleHosts(): readonly string[] {
-    return this.#memberFailover.staleHosts;
+    return this.#health.learned?.staleHosts ?? [];
   }
 
   shardOf(key: string): string | undefined {
@@ -220,7 +201,7 @@ export class Store implements JobStore {
 
   /** Resolves once the store has left its first node, if that one was removed from the cluster. */
   get nodeChecked(): Promise<void> {
-    return this.#memberFailover.nodeChecked;
+    return this.#health.nodeChecked;
   }
 
   /** Sends a command once. Rejects with StoreUnavailableError or the store's error reply. */
@@ -232,19 +213,16 @@ export class Store implements JobStore {
       if (!this.#isUp)
         throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
       const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
-      const reply = await this.#gate.run(attempt);
+      const reply = await this.#health.send(attempt);
       failed = false;
-      const ms = this.clock.monotonic() - started;
-      this.#clients.silenceLimit?.noteReply(ms);
-      this.#memberFailover.noteReply(ms);
+      this.#health.noteReply(this.clock.monotonic() - started);
       return reply;
     } catch (error) {
-      if (isTemporary(error)) {
-        this.#clients.silenceLimit?.noteFailure(this.clock.monotonic() - started);
-        this.#zonePreference?.fallBack();
-        if (client === this.#client) this.#memberFailover.noteFailure();
-      }
-      throw classifyError(name, error);
+      if (!isTemporary(error)) throw error;
+      this.#health.noteFailure(client, this.clock.monotonic() - started);
+      if (error instanceof StoreUnavailableError) throw error;
+      const message = `${name}: ${describeFailure(error)}`;
+      throw new StoreUnavailableError('E_STORE_UNKNOWN', message, { cause: error });
     } finally {
       this.#options.observe(name, this.clock.monotonic() - started, failed);
     }
@@ -323,7 +301,7 @@ export class Store implements JobStore {
     const main = this.#client;
     const client =
       main instanceof Cluster
-        ? clients.cluster(this.#zonePreference?.routes ?? new Map(), TIMES.blockingCommand)
+        ? clients.cluster(this.#health.zone?.routes ?? new Map(), TIMES.blockingCommand)
         : clients.single(this.#isUp ? clients.hostOf(main) : undefined, TIMES.blockingCommand);
     return { main, client, waiter: createWaiter(client as RedisClient, this.clock) };
   }
@@ -332,7 +310,7 @@ export class Store implements JobStore {
   #isOutdated({ main, client }: BlockingConnection): boolean {
     if (main !== this.#client) return true;
     if (!this.#isUp || this.isCluster) return false;
-    if (this.#zonePreference === null && client.status === 'ready') return false;
+    if (this.#health.zone === undefined && client.status === 'ready') return false;
     const hostOf = (each: StoreClient): string => describeHost(this.#clients.hostOf(each as Redis));
     return hostOf(client) !== hostOf(main);
   }
@@ -392,8 +370,7 @@ export class Store implements JobStore {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#loginCheck?.cancel();
-    this.#zonePreference?.close();
-    this.#memberFailover.close();
+    this.#health.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Pending waits have timers that would keep the process alive.
@@ -414,19 +391,18 @@ export class Store implements JobStore {
   #onConnected(): void {
     this.#isUp = true;
     this.#loggedErrors.clear();
-    this.#zonePreference?.connected();
-    this.#memberFailover.noteConnected();
+    this.#health.noteConnected();
     this.#loginCheck?.retryNow();
     callPathOf(this).shards.probeNow();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });
     for (const finish of this.#connectWaiters) finish();
   }
 
-  #onDisconnected(reason: string): void {
+  #onDisconnected(): void {
     this.#isUp = false;
     if (this.#isClosed) return;
     const store = describeStore(this.#options.address);
-    this.#options.log.warn('Store lost', { store, reason });
+    this.#options.log.warn('Store lost', { store, reason: 'connection closed' });
   }
 }
 
@@ -449,12 +425,4 @@ function describeFailure(error: unknown): string {
   if (isCommandTimeout(error)) return 'no answer in time';
   const reason = reasonOf(error);
   return reason.includes('maxRetriesPerRequest') ? 'the connection broke' : reason;
-}
-
-/** Distinguishes error replies from failures of the connection. */
-function classifyError(name: string, error: unknown): unknown {
-  if (error instanceof StoreUnavailableError || !isTemporary(error)) return error;
-  return new StoreUnavailableError('E_STORE_UNKNOWN', `${name}: ${describeFailure(error)}`, {
-    cause: error,
-  });
 }

@@ -4,17 +4,13 @@
 
 import { Cluster, type Redis } from 'ioredis';
 import { reasonOf } from '../../base/errors.js';
-import { type InfoReply, parseInfo } from '../../base/info-reply.js';
+import { parseInfo } from '../../base/info-reply.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Clock, Timer } from '../../platform/clock.js';
+import type { Clock } from '../../platform/clock.js';
 import type { Entropy } from '../../platform/entropy.js';
 import { TIMES } from '../calls/times.js';
-import {
-  type ShardRoutes,
-  type StoreClient,
-  type StoreClients,
-  waitForReady,
-} from './store-clients.js';
+import { infoOf, type NodeProbes, readinessOf } from './node-probes.js';
+import type { ShardRoutes, StoreClient, StoreClients } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 
 export interface ZonePreferenceParts {
@@ -25,78 +21,64 @@ export interface ZonePreferenceParts {
   readonly log: Logger;
   /** The client in use. */
   readonly current: () => StoreClient;
-  /** Replaces `from` with the connected client `to`. False if `to` was not adopted. */
-  readonly move: (from: StoreClient, to: StoreClient) => Promise<boolean>;
 }
 
+/** Replaces `from` with the connected client `to`. False if `to` was not adopted. */
+type Move = (from: StoreClient, to: StoreClient) => Promise<boolean>;
 type SlotRange = [first: number, last: number, ...members: [host: string, port: number][]];
-
-/** How long to cache that a node is in another zone. */
-const REMOTE_ZONE_CACHE_MS = 60_000;
 
 export class ZonePreference {
   /** In cluster mode: the routes of the client in use. */
   routes: ShardRoutes = new Map();
   readonly #deps: ZonePreferenceParts;
-  readonly #checkTimer: Timer;
+  readonly #probes: NodeProbes;
+  readonly #move: Move;
   /** For each node found in another zone, when that cached result expires, in monotonic ms. */
   readonly #remoteUntil = new Map<string, number>();
   /** The local nodes that were healthy at the previous check; null before the first check. */
   #healthyNodes: ReadonlySet<string> | null = null;
-  #isChecking = false;
-  #isClosed = false;
   #hasWarned = false;
 
-  constructor(parts: ZonePreferenceParts) {
+  constructor(parts: ZonePreferenceParts, probes: NodeProbes, move: Move) {
     this.#deps = parts;
-    this.#checkTimer = parts.clock.every(TIMES.refresh, () => void this.#checkZone());
+    this.#probes = probes;
+    this.#move = move;
   }
 
-  /** Called when the store connects. The first check does not wait for the timer. */
-  connected(): void {
-    if (this.#healthyNodes === null) void this.#checkZone();
+  get hasChecked(): boolean {
+    return this.#healthyNodes !== null;
   }
 
   /** In cluster mode, sends commands to the leaders again until the local nodes prove healthy. */
   fallBack(): void {
     const client = this.#deps.current();
-    if (this.routes.size === 0 || !(client instanceof Cluster) || this.#isClosed) return;
+    if (this.routes.size === 0 || !(client instanceof Cluster) || this.#probes.isClosed) return;
     this.routes.clear();
     this.#healthyNodes = new Set();
     client.refreshSlotsCache();
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.#checkTimer.cancel();
-  }
-
-  async #checkZone(): Promise<void> {
+  /** Moves the store to nodes in its zone, if some are healthy. Never rejects. */
+  async check(): Promise<void> {
     const client = this.#deps.current();
-    if (this.#isChecking || client.status !== 'ready') return;
-    this.#isChecking = true;
+    if (client.status !== 'ready') return;
     try {
       await (client instanceof Cluster ? this.#checkShards(client) : this.#checkNode(client));
     } catch (error) {
       this.#deps.log.debug('Zone check failed', { reason: reasonOf(error) });
-    } finally {
-      this.#isChecking = false;
     }
   }
 
   async #checkNode(client: Redis): Promise<void> {
-    const { clients, zone } = this.#deps;
-    const info = parseInfo(await client.info('server').catch(() => ''));
-    if (zoneIn(info) === zone) {
+    const { clients, zone, entropy } = this.#deps;
+    if ((await infoOf(client, 'server')).availability_zone === zone) {
       this.#healthyNodes = new Set();
       return;
     }
     await clients.hosts.refresh();
-    const target = pickRandom(
-      await this.#stableLocalNodes(clients.hosts.all, false),
-      this.#deps.entropy,
-    );
-    if (target !== undefined) await this.#switchTo(client, clients.single(target), [target]);
+    const target = pickRandom(await this.#stableLocalNodes(clients.hosts.all, false), entropy);
+    if (target === undefined) return;
+    if (await this.#probes.ask(target, (next) => this.#move(client, next))) this.#logUse([target]);
   }
 
   async #checkShards(client: Cluster): Promise<void> {
@@ -112,31 +94,24 @@ export class ZonePreference {
         local.find((member) => used.has(nodeKey(member))) ?? pickRandom(local, this.#deps.entropy);
       if (target !== undefined) for (const member of members) routes.set(nodeKey(member), target);
     }
-    if (serializeRoutes(routes) === serializeRoutes(this.routes) || this.#isClosed) return;
+    if (serializeRoutes(routes) === serializeRoutes(this.routes)) return;
     const targets = [...new Set(routes.values())];
-    const next = clients.cluster(routes);
-    if (!(await this.#switchTo(client, next, targets))) return;
-    this.routes = routes;
-    next.on('-node', (node: Redis) => {
-      const lost = nodeKey(clients.hostOf(node));
-      if (next === this.#deps.current() && targets.map(nodeKey).includes(lost)) this.fallBack();
-    });
+    const adopt = async (next: Cluster): Promise<void> => {
+      if (!(await this.#move(client, next))) return;
+      this.routes = routes;
+      this.#logUse(targets);
+      next.on('-node', (node: Redis) => {
+        const lost = nodeKey(clients.hostOf(node));
+        if (next === this.#deps.current() && targets.map(nodeKey).includes(lost)) this.fallBack();
+      });
+    };
+    await this.#probes.use(() => clients.cluster(routes), adopt);
   }
 
-  async #switchTo(
-    from: StoreClient,
-    to: StoreClient,
-    targets: readonly StoreHost[],
-  ): Promise<boolean> {
-    const { clock, move, log, zone } = this.#deps;
-    to.on('error', () => {});
-    if (!((await waitForReady(to, clock, TIMES.connect)) && (await move(from, to)))) {
-      to.disconnect();
-      return false;
-    }
+  #logUse(targets: readonly StoreHost[]): void {
+    const { log, zone } = this.#deps;
     const nodes = targets.map(describeHost).join(',');
     if (nodes !== '') log.info('Using store nodes in the local zone', { zone, nodes });
-    return true;
   }
 
   /** The local nodes that passed two checks in a row, so that a flapping node attracts no client. */
@@ -146,7 +121,7 @@ export class ZonePreference {
       if (until <= clock.monotonic()) this.#remoteUntil.delete(key);
     }
     const results = await Promise.all(hosts.map((host) => this.#isLocalWritable(host, isSharded)));
-    if (this.#isClosed) return [];
+    if (this.#probes.isClosed) return [];
     const healthy = hosts.filter((_, at) => results[at]);
     if (healthy.length === 0 && !this.#hasWarned) {
       log.warn('No healthy store node in the local zone; using other zones', { zone });
@@ -159,30 +134,20 @@ export class ZonePreference {
 
   /** True if the node is in the client's zone and accepts writes. */
   async #isLocalWritable(host: StoreHost, isSharded: boolean): Promise<boolean> {
-    const { clients, clock, zone } = this.#deps;
-    if (this.#isClosed || this.#remoteUntil.has(nodeKey(host))) return false;
-    const probe = clients.single(host).on('error', () => {});
-    probe.options.retryStrategy = () => null;
-    try {
-      if (!(await waitForReady(probe, clock, TIMES.connect))) return false;
-      const info = parseInfo(await probe.info());
-      if (zoneIn(info) !== zone) {
-        this.#remoteUntil.set(nodeKey(host), clock.monotonic() + REMOTE_ZONE_CACHE_MS);
+    const { clock, zone } = this.#deps;
+    if (this.#remoteUntil.has(nodeKey(host))) return false;
+    const question = async (node: Redis): Promise<boolean> => {
+      const info = parseInfo(await node.info());
+      if (info.availability_zone !== zone) {
+        this.#remoteUntil.set(nodeKey(host), clock.monotonic() + TIMES.cache);
         return false;
       }
-      if (info.server_name === 'helios') return (await probe.call('raft.ready')) === 'OK';
+      if (info.server_name === 'helios') return (await readinessOf(node)) === 'OK';
       // Valkey accepts writes only at a primary, which a cluster client uses anyway.
       return !isSharded && info.role === 'master';
-    } catch {
-      return false;
-    } finally {
-      if (probe.status !== 'end') probe.disconnect();
-    }
+    };
+    return this.#probes.ask(host, question).catch(() => false);
   }
-}
-
-function zoneIn(info: InfoReply): string {
-  return info.availability_zone ?? '';
 }
 
 /** The form in which ioredis names a node. */

@@ -5,7 +5,7 @@ import { CommandGate } from '../../../../src/client/connection/command-gate.js';
 import { TestClock } from '../../../../src/testing/exports.js';
 
 it('a whenIdle callback runs after the commands in flight and before commands submitted later', async () => {
-  const gate = new CommandGate(new TestClock(), () => {});
+  const gate = new CommandGate(new TestClock());
   const events: string[] = [];
   let fail = (): void => {};
   const running = gate.run(
