@@ -20,7 +20,8 @@ import { type CallKind, StoreCall, type StoreCallParts } from './store-call.js';
 import { StoreUnavailableError } from './store-errors.js';
 import { TIMES } from './times.js';
 
-export interface CallPathOptions extends Partial<Pick<StoreCallParts, 'failoverMs' | 'silenceMs'>> {
+export interface CallPathOptions extends Pick<StoreCallParts, 'silenceMs'> {
+  readonly failoverMs?: number;
   /** A key in the shard to which a call with these arguments goes. Default: the first argument */
   readonly shardKeyIn?: (args: readonly StoreValue[]) => string;
   readonly onTransition?: TransitionListener;
@@ -43,13 +44,15 @@ export class CallPath {
   readonly owed: JobStore;
   readonly owedCalls = new Set<Promise<unknown>>();
   readonly #parts: StoreCallParts;
+  readonly #failoverMs: number;
   readonly #timeouts: SharedTimeouts;
   readonly #shardKeyIn: (args: readonly StoreValue[]) => string;
 
   constructor(store: JobStore, options: CallPathOptions = {}) {
     const { failoverMs = TIMES.failover, silenceMs, shardKeyIn, onTransition } = options;
     this.shards = new ShardStates(store, failoverMs, onTransition);
-    this.#parts = { store, shards: this.shards, clock: clockOf(store), failoverMs, silenceMs };
+    this.#parts = { store, shards: this.shards, clock: clockOf(store), silenceMs };
+    this.#failoverMs = failoverMs;
     this.#timeouts = new SharedTimeouts(clockOf(store));
     this.#shardKeyIn = shardKeyIn ?? ((args) => String(args[0] ?? ''));
     this.waiting = this.view({ repeatMs: failoverMs, mayBeRead: true });
@@ -123,14 +126,14 @@ export class CallPath {
   async waitFor(
     work: Promise<unknown>,
     key: string,
-    withinMs = this.#parts.failoverMs,
+    withinMs = this.#failoverMs,
   ): Promise<boolean> {
-    const { clock, failoverMs } = this.#parts;
+    const { clock } = this.#parts;
     const startedAt = clock.monotonic();
     const until = startedAt + withinMs;
     for (let now = startedAt; ; now = clock.monotonic()) {
       const since = this.shards.outageOf(key)?.since ?? until;
-      const leftMs = Math.min(until, since + Math.max(failoverMs, withinMs)) - now;
+      const leftMs = Math.min(until, since + Math.max(this.#failoverMs, withinMs)) - now;
       if (leftMs < 1) break;
       if (await this.#timeouts.settledWithin(work, leftMs, now)) return true;
     }

@@ -26,6 +26,8 @@ export interface ShardOutage {
   readonly key: string;
   /** When the shard stopped answering, in monotonic ms. */
   readonly since: number;
+  /** When the failover time ends, in monotonic ms. */
+  readonly downAt: number;
   state: ShardState;
   /** The latest failure. */
   error: unknown;
@@ -85,6 +87,7 @@ export class ShardStates {
     const outage: ShardOutage = {
       key,
       since,
+      downAt: since + this.#failoverMs,
       state: 'up',
       error,
       askedAt,
@@ -92,7 +95,7 @@ export class ShardStates {
       timers: new Set(),
     };
     this.#enter(outage, 'failing over');
-    void this.#pause(outage, since + this.#failoverMs - askedAt).then(() => {
+    void this.#pause(outage, outage.downAt - askedAt).then(() => {
       if (outage.state !== 'up') this.#enter(outage, 'down');
     });
     void this.#probeUntilUp(outage);

@@ -29,7 +29,6 @@ export interface StoreCallParts {
   readonly store: JobStore;
   readonly shards: ShardStates;
   readonly clock: Clock;
-  readonly failoverMs: number;
   /** Set if the connection itself fails the calls of a node that is silent for this long. */
   readonly silenceMs?: number | undefined;
 }
@@ -77,13 +76,10 @@ export class StoreCall {
   }
 
   #waitOut(outage: ShardOutage, mayBeRead = false): Promise<boolean> {
-    const { shards, failoverMs } = this.#parts;
     const { repeatMs, outlastsDowntime, isOwed } = this.#kind;
-    const downAt = outlastsDowntime ? Number.POSITIVE_INFINITY : outage.since + failoverMs;
-    return shards.endsBy(outage, Math.min(this.#startedAt + repeatMs, downAt), {
-      isOwed,
-      mayBeRead,
-    });
+    const downAt = outlastsDowntime ? Number.POSITIVE_INFINITY : outage.downAt;
+    const until = Math.min(this.#startedAt + repeatMs, downAt);
+    return this.#parts.shards.endsBy(outage, until, { isOwed, mayBeRead });
   }
 
   /**

@@ -68,17 +68,14 @@ export class CallPolicy {
 
   /** Stays true during a failover. False before the store's first answer, and while it is down. */
   get isReady(): boolean {
-    return (
-      this.#hasAnswered && this.path.shards.outageOf(this.#options.homeKey())?.state !== 'down'
-    );
+    return this.#hasAnswered && this.#homeOutage()?.state !== 'down';
   }
 
   /** Waits out a failover. False if the store is down, or does not answer within `withinMs`. */
   async isAvailable(withinMs = Number.POSITIVE_INFINITY): Promise<boolean> {
-    const { homeKey, deadlineMs, store } = this.#options;
-    const outage = this.path.shards.outageOf(homeKey());
+    const outage = this.#homeOutage();
     if (outage === undefined) return true;
-    const until = Math.min(outage.since + deadlineMs, store.clock.monotonic() + withinMs);
+    const until = Math.min(outage.downAt, this.store.clock.monotonic() + withinMs);
     return this.path.shards.endsBy(outage, until);
   }
 
@@ -103,9 +100,11 @@ export class CallPolicy {
     this.store.close();
   }
 
+  readonly #homeOutage = () => this.path.shards.outageOf(this.#options.homeKey());
+
   #view(kind: CallKind): StoreCalls {
     const { store, path } = this;
-    const { homeKey } = this.#options;
+    const homeOutage = this.#homeOutage;
     return {
       ...path.view(kind),
       command: (name, ...args) =>
@@ -121,7 +120,7 @@ export class CallPolicy {
           isFrequentRead(name) ? store.read(name, null, send) : store.run(name, send),
         ),
       get up() {
-        return path.shards.outageOf(homeKey()) === undefined;
+        return homeOutage() === undefined;
       },
     };
   }

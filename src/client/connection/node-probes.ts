@@ -19,6 +19,13 @@ export function readinessOf(node: Redis): Promise<string> {
   return node.call('raft.ready').then(String, reasonOf);
 }
 
+/** After a failed attempt, the client would look up the hosts and try the next one. */
+function withOneAttempt(node: Redis): Redis {
+  const { retryStrategy = null } = node.options;
+  node.options.retryStrategy = () => null;
+  return node.once('ready', () => (node.options.retryStrategy = retryStrategy));
+}
+
 export class NodeProbes {
   isClosed = false;
   readonly #clients: StoreClients;
@@ -36,7 +43,7 @@ export class NodeProbes {
 
   /** Rejects with the cause if the connection or the login fails. */
   ask<T>(host: StoreHost, question: (node: Redis) => Promise<T>): Promise<T> {
-    return this.use(() => this.#clients.single(host), question);
+    return this.use(() => withOneAttempt(this.#clients.single(host)), question);
   }
 
   /** Like ask(), for any client. */
@@ -49,7 +56,8 @@ export class NodeProbes {
     let cause: unknown;
     client.on('error', (error: unknown) => (cause ??= error));
     const close = (): void => {
-      if (this.#open.delete(close) && client !== this.#current?.()) client.disconnect();
+      const isOpen = this.#open.delete(close) && client.status !== 'end';
+      if (isOpen && client !== this.#current?.()) client.disconnect();
     };
     this.#open.add(close);
     try {

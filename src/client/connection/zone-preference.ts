@@ -2,6 +2,7 @@
 // of its shard, so the choice does not affect consistency. After a failure the client connects to
 // any node; the periodic check here brings it back.
 
+import { isDeepStrictEqual } from 'node:util';
 import { Cluster, type Redis } from 'ioredis';
 import { reasonOf } from '../../base/errors.js';
 import { parseInfo } from '../../base/info-reply.js';
@@ -94,7 +95,7 @@ export class ZonePreference {
         local.find((member) => used.has(nodeKey(member))) ?? pickRandom(local, this.#deps.entropy);
       if (target !== undefined) for (const member of members) routes.set(nodeKey(member), target);
     }
-    if (serializeRoutes(routes) === serializeRoutes(this.routes)) return;
+    if (isDeepStrictEqual(routes, this.routes)) return;
     const targets = [...new Set(routes.values())];
     const adopt = async (next: Cluster): Promise<void> => {
       if (!(await this.#move(client, next))) return;
@@ -164,11 +165,4 @@ function pickRandom(hosts: readonly StoreHost[], entropy: Entropy): StoreHost | 
 function shardsOf(ranges: readonly SlotRange[]): StoreHost[][] {
   const lists = ranges.map(([, , ...members]) => members.map(([host, port]) => ({ host, port })));
   return [...new Map(lists.map((members) => [members.map(nodeKey).join(), members])).values()];
-}
-
-function serializeRoutes(routes: ShardRoutes): string {
-  return [...routes]
-    .map(([from, to]) => `${from}>${nodeKey(to)}`)
-    .sort()
-    .join();
 }

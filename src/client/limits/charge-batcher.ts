@@ -3,6 +3,7 @@
 
 import { reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
+import type { CallPath } from '../calls/call-path.js';
 import type { LimitSteps } from './limit-steps.js';
 import type { NodeCount } from './node-count.js';
 import type { LimitCharge } from './rule.js';
@@ -51,8 +52,9 @@ export interface LimitDecision<Unit extends LimitCharge = LimitCharge> {
 export type ChargeAnswer<Unit extends LimitCharge = LimitCharge> = LimitDecision<Unit> | string;
 
 export interface BatcherParts {
-  readonly steps: LimitSteps;
-  readonly afterOutage: () => Promise<void>;
+  readonly calls: Pick<CallPath, 'owed' | 'owedFor' | 'waitFor' | 'afterOutage'>;
+  /** The current key prefix of the counters. */
+  readonly prefix: () => string;
   readonly clock: Clock;
   /**
    * Exact retry and reset times cost a read per sliding window. They also rule out CL.THROTTLE,
@@ -95,6 +97,7 @@ const UNCHARGED_EVENTS_MAX = 10_000;
 
 export class ChargeBatcher<Unit extends LimitCharge> {
   readonly #parts: BatcherParts;
+  readonly #steps: LimitSteps;
   readonly #queued = new Map<ChargeRequest<Unit>, SentCharge<Unit>['resolve']>();
   /** Includes the calls that still collect their events. */
   #callsInFlight = 0;
@@ -102,8 +105,9 @@ export class ChargeBatcher<Unit extends LimitCharge> {
   /** CL.THROTTLE is assumed to exist until a reply says otherwise. */
   #usesThrottle: boolean;
 
-  constructor(parts: BatcherParts) {
+  constructor(parts: BatcherParts, steps: LimitSteps) {
     this.#parts = parts;
+    this.#steps = steps;
     this.#usesThrottle = !parts.hasExactTimes;
   }
 
@@ -128,7 +132,7 @@ export class ChargeBatcher<Unit extends LimitCharge> {
   async #drainQueue(): Promise<void> {
     this.#callsInFlight += 1;
     while (this.#queued.size > 0) {
-      await this.#parts.afterOutage();
+      await this.#parts.calls.afterOutage(this.#parts.prefix());
       const events = this.#nextBatch();
       if (events.length === 0) continue;
       this.#callsSent += 1;
@@ -160,7 +164,7 @@ export class ChargeBatcher<Unit extends LimitCharge> {
   }
 
   async #sendBatch(events: readonly SentCharge<Unit>[]): Promise<void> {
-    const { steps, hasExactTimes, nodes } = this.#parts;
+    const { hasExactTimes, nodes } = this.#parts;
     const keys: string[] = [];
     const args: (string | number)[] = [
       Number(this.#usesThrottle),
@@ -178,7 +182,7 @@ export class ChargeBatcher<Unit extends LimitCharge> {
     }
     if (nodes) keys.push(nodes.key);
     try {
-      const reply = await steps.run(takeUnits, keys, args);
+      const reply = await this.#steps.run(takeUnits, keys, args);
       const [hasThrottle, nodeCount, now, ...answers] = JSON.parse(reply) as CallReply;
       this.#usesThrottle = hasThrottle === 1;
       if (nodes) nodes.count = nodeCount;

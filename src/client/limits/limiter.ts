@@ -3,7 +3,6 @@
 // policy, and the counters are corrected afterwards to match that decision.
 
 import { reasonOf } from '../../base/errors.js';
-import type { CallPath } from '../calls/call-path.js';
 import {
   type BatcherParts,
   type ChargeAnswer,
@@ -16,13 +15,9 @@ import { LocalShares, type ShareState } from './local-shares.js';
 import type { LimitCharge } from './rule.js';
 import { refundUnits } from './scripts.js';
 
-export interface LimiterParts<Unit extends LimitCharge>
-  extends Omit<BatcherParts, 'steps' | 'afterOutage'> {
-  readonly calls: Pick<CallPath, 'owed' | 'owedFor' | 'waitFor' | 'afterOutage'>;
+export interface LimiterParts<Unit extends LimitCharge> extends BatcherParts {
   /** Unique to this process. */
   readonly owner: string;
-  /** The current key prefix of the counters. */
-  readonly prefix: () => string;
   /** The current prefix of the step keys, in the shard of the counters. */
   readonly stepPrefix: () => string;
   /** How many nodes share the limits. */
@@ -110,17 +105,10 @@ export class Limiter<Unit extends LimitCharge> {
   #sequence = 0;
 
   constructor(parts: LimiterParts<Unit>) {
-    const { calls, clock, owner, prefix, stepPrefix, hasExactTimes, nodes } = parts;
-    const afterOutage = (): Promise<void> => calls.afterOutage(prefix());
+    const { calls, clock, owner, stepPrefix } = parts;
     this.#parts = parts;
     this.steps = new LimitSteps(calls.owed, () => `${stepPrefix()}${owner}`);
-    this.#batcher = new ChargeBatcher({
-      steps: this.steps,
-      afterOutage,
-      clock,
-      hasExactTimes,
-      nodes,
-    });
+    this.#batcher = new ChargeBatcher(parts, this.steps);
     this.#shares = new LocalShares(clock);
   }
 
