@@ -25,7 +25,7 @@ import {
   waiterWhileOpen,
 } from '../jobs/store.js';
 import { LoginCheck } from './login-check.js';
-import { NodeHealth } from './node-health.js';
+import { NodeMonitor } from './node-monitor.js';
 import { ReadConnections } from './read-connections.js';
 import {
   type StoreClient,
@@ -74,7 +74,7 @@ export class Store implements JobStore {
   readonly lifecycle = new StoreLifecycle();
   readonly #options: StoreOptions;
   readonly #clients: StoreClients;
-  #health!: NodeHealth;
+  #monitor!: NodeMonitor;
   readonly #reads: ReadConnections;
   #loginCheck: LoginCheck | null = null;
   #client!: StoreClient;
@@ -106,7 +106,7 @@ export class Store implements JobStore {
     const { clock, log, learnsMembers, address, zone = '' } = this.#options;
     const clients = this.#clients;
     this.#client = this.#attachListeners(isCluster ? clients.cluster(new Map()) : clients.single());
-    this.#health = new NodeHealth({
+    this.#monitor = new NodeMonitor({
       clients,
       learnsMembers: learnsMembers === true && address.hosts.length > 0,
       zone,
@@ -132,7 +132,7 @@ export class Store implements JobStore {
     before.disconnect();
     // A frozen node never completes the close, and pending commands would wait for their timeout.
     if (!(before instanceof Cluster || client instanceof Cluster)) before.stream?.destroy();
-    if (this.#isUp) this.#health.noteConnected();
+    if (this.#isUp) this.#monitor.noteConnected();
     else this.#onConnected();
   }
 
@@ -147,7 +147,7 @@ export class Store implements JobStore {
     on('close', () => {
       // The first reconnection usually succeeds without a search.
       if (this.#isUp) this.#onDisconnected();
-      else this.#health.failOver(client);
+      else this.#monitor.failOver(client);
     });
     on('error', (error) => this.#noteConnectionError(error));
     return client;
@@ -164,7 +164,7 @@ export class Store implements JobStore {
 
   /** The hosts in the URL that no longer lead to a member. Empty without `learnsMembers`. */
   get staleHosts(): readonly string[] {
-    return this.#health.learned?.staleHosts ?? [];
+    return this.#monitor.learned?.staleHosts ?? [];
   }
 
   shardOf(key: string): string | undefined {
@@ -201,7 +201,7 @@ export class Store implements JobStore {
 
   /** Resolves once the store has left its first node, if that one was removed from the cluster. */
   get nodeChecked(): Promise<void> {
-    return this.#health.nodeChecked;
+    return this.#monitor.nodeChecked;
   }
 
   /** Sends a command once. Rejects with StoreUnavailableError or the store's error reply. */
@@ -213,13 +213,13 @@ export class Store implements JobStore {
       if (!this.#isUp)
         throw new StoreUnavailableError('E_STORE_DOWN', 'the store is not connected');
       const attempt = (): Promise<T> => this.#withClusterFallback(() => send(this.#corkedClient()));
-      const reply = await this.#health.send(attempt);
+      const reply = await this.#monitor.send(attempt);
       failed = false;
-      this.#health.noteReply(this.clock.monotonic() - started);
+      this.#monitor.noteReply(this.clock.monotonic() - started);
       return reply;
     } catch (error) {
       if (!isTemporary(error)) throw error;
-      this.#health.noteFailure(client, this.clock.monotonic() - started);
+      this.#monitor.noteFailure(client, this.clock.monotonic() - started);
       if (error instanceof StoreUnavailableError) throw error;
       const message = `${name}: ${describeFailure(error)}`;
       throw new StoreUnavailableError('E_STORE_UNKNOWN', message, { cause: error });
@@ -301,7 +301,7 @@ export class Store implements JobStore {
     const main = this.#client;
     const client =
       main instanceof Cluster
-        ? clients.cluster(this.#health.zone?.routes ?? new Map(), TIMES.blockingCommand)
+        ? clients.cluster(this.#monitor.zone?.routes ?? new Map(), TIMES.blockingCommand)
         : clients.single(this.#isUp ? clients.hostOf(main) : undefined, TIMES.blockingCommand);
     return { main, client, waiter: createWaiter(client as RedisClient, this.clock) };
   }
@@ -310,7 +310,7 @@ export class Store implements JobStore {
   #isOutdated({ main, client }: BlockingConnection): boolean {
     if (main !== this.#client) return true;
     if (!this.#isUp || this.isCluster) return false;
-    if (this.#health.zone === undefined && client.status === 'ready') return false;
+    if (this.#monitor.zone === undefined && client.status === 'ready') return false;
     const hostOf = (each: StoreClient): string => describeHost(this.#clients.hostOf(each as Redis));
     return hostOf(client) !== hostOf(main);
   }
@@ -370,7 +370,7 @@ export class Store implements JobStore {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#loginCheck?.cancel();
-    this.#health.close();
+    this.#monitor.close();
     this.#nextClient?.disconnect();
     this.#client.disconnect();
     // Pending waits have timers that would keep the process alive.
@@ -391,7 +391,7 @@ export class Store implements JobStore {
   #onConnected(): void {
     this.#isUp = true;
     this.#loggedErrors.clear();
-    this.#health.noteConnected();
+    this.#monitor.noteConnected();
     this.#loginCheck?.retryNow();
     callPathOf(this).shards.probeNow();
     this.#options.log.info('Store connected', { store: describeStore(this.#options.address) });

@@ -37,7 +37,7 @@ export class ZonePreference {
   /** For each node found in another zone, when that cached result expires, in monotonic ms. */
   readonly #remoteUntil = new Map<string, number>();
   /** The local nodes that were healthy at the previous check; null before the first check. */
-  #healthyNodes: ReadonlySet<string> | null = null;
+  #monitoryNodes: ReadonlySet<string> | null = null;
   #hasWarned = false;
 
   constructor(parts: ZonePreferenceParts, probes: NodeProbes, move: Move) {
@@ -47,7 +47,7 @@ export class ZonePreference {
   }
 
   get hasChecked(): boolean {
-    return this.#healthyNodes !== null;
+    return this.#monitoryNodes !== null;
   }
 
   /** In cluster mode, sends commands to the leaders again until the local nodes prove healthy. */
@@ -55,7 +55,7 @@ export class ZonePreference {
     const client = this.#deps.current();
     if (this.routes.size === 0 || !(client instanceof Cluster) || this.#probes.isClosed) return;
     this.routes.clear();
-    this.#healthyNodes = new Set();
+    this.#monitoryNodes = new Set();
     client.refreshSlotsCache();
   }
 
@@ -73,7 +73,7 @@ export class ZonePreference {
   async #checkNode(client: Redis): Promise<void> {
     const { clients, zone, entropy } = this.#deps;
     if ((await infoOf(client, 'server')).availability_zone === zone) {
-      this.#healthyNodes = new Set();
+      this.#monitoryNodes = new Set();
       return;
     }
     await clients.hosts.refresh();
@@ -128,8 +128,8 @@ export class ZonePreference {
       log.warn('No healthy store node in the local zone; using other zones', { zone });
     }
     this.#hasWarned = healthy.length === 0;
-    const before = this.#healthyNodes;
-    this.#healthyNodes = new Set(healthy.map(nodeKey));
+    const before = this.#monitoryNodes;
+    this.#monitoryNodes = new Set(healthy.map(nodeKey));
     return healthy.filter((host) => before?.has(nodeKey(host)) ?? true);
   }
 

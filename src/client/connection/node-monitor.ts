@@ -25,7 +25,7 @@ import type { StoreClient, StoreClients } from './store-clients.js';
 import { describeHost, type StoreHost } from './store-url.js';
 import { ZonePreference } from './zone-preference.js';
 
-export interface NodeHealthParts {
+export interface NodeMonitorParts {
   readonly clients: StoreClients;
   readonly learnsMembers: boolean;
   /** Empty for no preference. */
@@ -46,12 +46,12 @@ type CheckCause = 'slow' | 'overdue' | 'failure' | 'members' | 'zone';
 /** While calls are overdue, the pause between checks grows by a quarter of their time so far. */
 const OVERDUE_BACKOFF = 0.25;
 
-export class NodeHealth {
+export class NodeMonitor {
   /** Resolves once the client has left the node of its latest connection, if that was removed. */
   nodeChecked: Promise<void> = Promise.resolve();
   readonly learned: LearnedMembers | undefined;
   readonly zone: ZonePreference | undefined;
-  readonly #parts: NodeHealthParts;
+  readonly #parts: NodeMonitorParts;
   readonly #probes: NodeProbes;
   readonly #gate: CommandGate;
   readonly #refreshTimer: Timer | undefined;
@@ -66,7 +66,7 @@ export class NodeHealth {
   /** The socket on which a command has failed, unless one has succeeded since. */
   #failedSocket: Redis['stream'] | null = null;
 
-  constructor(parts: NodeHealthParts) {
+  constructor(parts: NodeMonitorParts) {
     const { clients, clock, current, learnsMembers, zone } = parts;
     this.#parts = parts;
     this.#probes = new NodeProbes(clients, clock, current);
