@@ -5,6 +5,7 @@ export type { JobEvent, JobEventName, JobEvents } from './events.js';
 export type { Job, Lease, NewJob } from './job.js';
 export { JsonText } from './json-text.js';
 export type { Limits } from './limits.js';
+export { type EnqueueOutcome, PartialEnqueueError } from './producer.js';
 export {
   EnqueueLimitedError,
   type Failure,

@@ -1,6 +1,7 @@
 // Adds jobs to a queue, and keeps the queue in the list of all queues.
 
-import { OperationalError } from '../../base/errors.js';
+import { isStoreFull } from '../../base/error-replies.js';
+import { OperationalError, reasonOf } from '../../base/errors.js';
 import type { Clock } from '../../platform/clock.js';
 import { unlessAborted } from '../../platform/deadline.js';
 import { writeEvenIfFull } from './full-store.js';
@@ -29,6 +30,29 @@ export class EnqueueLimitedError extends OperationalError {
     );
     this.retryAfterMs = retryAfterMs;
   }
+}
+
+export interface EnqueueOutcome {
+  readonly id: string;
+  /** `unknown`: the job was sent, but not confirmed. Enqueue it again under this `id`. */
+  readonly state: 'added' | 'not-added' | 'unknown';
+}
+
+/** `E_JOB_PARTIAL`: enqueueAll() failed after it had added some jobs. `cause` has the reason. */
+export class PartialEnqueueError extends OperationalError {
+  /** One for each job of the call, in the same order. */
+  readonly outcomes: readonly EnqueueOutcome[];
+
+  constructor(outcomes: readonly EnqueueOutcome[], cause: unknown) {
+    const added = outcomes.filter(({ state }) => state === 'added').length;
+    const message = `added ${added} of ${outcomes.length} jobs, then failed: ${reasonOf(cause)}`;
+    super('E_JOB_PARTIAL', message, { cause });
+    this.outcomes = outcomes;
+  }
+}
+
+function outcomeOf([root]: readonly PreparedJob[], state: EnqueueOutcome['state']): EnqueueOutcome {
+  return { id: root!.id, state };
 }
 
 export function missingPartError(id: string): OperationalError {
@@ -80,20 +104,50 @@ export class JobProducer {
     return this.#parseReply(own, await unlessAborted(adding, signal));
   }
 
-  async enqueueAll(jobs: readonly NewJob[], { signal, evenIfFull }: AddOptions): Promise<string[]> {
+  async enqueueAll(jobs: readonly NewJob[], options: AddOptions): Promise<string[]> {
     const families = jobs.map((job) => this.#prepare(job));
-    const ids: string[] = [];
-    for (const step of splitIntoSteps(families)) {
-      signal?.throwIfAborted();
-      const adding = this.#send(step.flat(), { isAtomic: true, evenIfFull });
-      const words = await unlessAborted(adding, signal);
-      let at = 0;
-      for (const family of step) {
-        ids.push(this.#parseReply(family[0]!, words[at]!));
-        at += family.length;
+    const outcomes: EnqueueOutcome[] = [];
+    let confirmedSteps = 0;
+    try {
+      for (const step of splitIntoSteps(families)) {
+        options.signal?.throwIfAborted();
+        await this.#addStep(step, options, outcomes);
+        confirmedSteps += 1;
       }
+    } catch (error) {
+      if (confirmedSteps === 0) throw error;
+      const unsent = families
+        .slice(outcomes.length)
+        .map((family) => outcomeOf(family, 'not-added'));
+      throw new PartialEnqueueError([...outcomes, ...unsent], error);
     }
-    return ids;
+    return outcomes.map(({ id }) => id);
+  }
+
+  /** Appends an outcome for each flow, even if it rejects. */
+  async #addStep(
+    step: readonly PreparedJob[][],
+    { signal, evenIfFull }: AddOptions,
+    outcomes: EnqueueOutcome[],
+  ): Promise<void> {
+    const adding = this.#send(step.flat(), { isAtomic: true, evenIfFull });
+    const words = await unlessAborted(adding, signal).catch((error: unknown) => {
+      const state = isStoreFull(error) ? 'not-added' : 'unknown';
+      outcomes.push(...step.map((family) => outcomeOf(family, state)));
+      throw error;
+    });
+    const refusals: unknown[] = [];
+    let at = 0;
+    for (const family of step) {
+      try {
+        outcomes.push({ id: this.#parseReply(family[0]!, words[at]!), state: 'added' });
+      } catch (error) {
+        outcomes.push(outcomeOf(family, 'not-added'));
+        refusals.push(error);
+      }
+      at += family.length;
+    }
+    if (refusals.length > 0) throw refusals[0];
   }
 
   /** Lists the queue, unless this producer has done so before. */

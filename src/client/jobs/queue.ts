@@ -322,8 +322,8 @@ export class JobQueue<Payload = unknown, Result = unknown> {
   }
 
   /**
-   * Adds jobs in atomic batches of up to 1,000, and returns their ids. Throws like enqueue().
-   * Earlier batches stay in the queue if one fails, so set job ids to make a retry safe.
+   * Adds jobs in atomic batches of up to 1,000 jobs and 1 MB, and returns their ids. Throws like
+   * enqueue(), or PartialEnqueueError if a batch after the first fails.
    */
   async enqueueAll(jobs: readonly NewJob<Payload>[], options: AddOptions = {}): Promise<string[]> {
     requireOptions('E_JOB', 'enqueueAll(jobs, options)', options, ADD_KINDS, ADD_SYNONYMS);
