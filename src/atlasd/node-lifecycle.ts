@@ -123,6 +123,8 @@ export class NodeLifecycle {
   readonly #member: GroupMember;
   /** Shared with the member, and updated in place when the placement or the level cap changes. */
   readonly #profile: MemberProfile;
+  /** True if only a redis.conf turns protected mode off. */
+  #keepsRaftPortProtected: boolean;
   readonly #configuredUsers: ConfiguredUsers;
   #server: RespServer | null = null;
   /** Holds the clients that connect while the data is loading; null afterwards. */
@@ -149,6 +151,7 @@ export class NodeLifecycle {
 
   constructor(options: LifecycleOptions) {
     this.#options = options;
+    this.#keepsRaftPortProtected = options.config.origins.protectedMode.isCopied === true;
     this.#configuredUsers = new ConfiguredUsers(options.config.users, {
       disk: options.platform.disk,
       clock: options.platform.clock,
@@ -175,7 +178,7 @@ export class NodeLifecycle {
         this.#unsentPops?.endTurn();
       },
       onGap: () => this.#server?.noteGap(),
-      isProtectedMode: () => this.values.protectedMode,
+      isProtectedMode: () => this.values.protectedMode || this.#keepsRaftPortProtected,
       acceptedConnections: () => this.#server?.stats.connectionsReceived ?? 0,
       onReturn: (absentMs) => {
         this.#server?.noteReturn(absentMs);
@@ -384,6 +387,7 @@ export class NodeLifecycle {
     this.#sharedSettings?.reload(reload);
     this.#loadingServer?.settings.reload(config, reload.changed);
     this.#configuredUsers.reload(config.users);
+    this.#keepsRaftPortProtected = config.origins.protectedMode.isCopied === true;
     this.reloadCertificates(config);
   }
 

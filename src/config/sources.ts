@@ -27,6 +27,8 @@ export interface SettingSource {
   readonly text: string;
   /** The file that a secret was read from. */
   readonly file?: string;
+  /** True for a directive that was written for Redis, and applies only to what Redis has. */
+  readonly isCopied?: boolean;
   /** True if the YAML file used the setting's RivetQ name. */
   readonly isRivetq?: boolean;
 }

@@ -1,6 +1,6 @@
 // Protected mode on the Raft port, with each node on a host of its own in a private network.
 
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ATLASD, Daemon } from '../harness/daemon.js';
@@ -47,7 +47,9 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('without a s
       '-requirepass=pw',
     ];
     const command = [...hosts[number - 1]!.enter, ATLASD];
-    const daemon = new Daemon(place, [...common, ...flags], { command });
+    const file = flags.filter((flag) => flag.endsWith('.conf'));
+    const options = flags.filter((flag) => !file.includes(flag));
+    const daemon = new Daemon(place, [...file, ...common, ...options], { command });
     daemons.push(daemon);
     daemon.launch();
     return daemon;
@@ -73,6 +75,17 @@ describe.skipIf(!hasPrivateNetworks() || !hasPrograms('redis-cli'))('without a s
       await node.prints(refusalBy('node-2'));
     }
     expect(await ask(1, 'RAFT.READY')).not.toBe('OK');
+  });
+
+  it('protected-mode no in a redis.conf opens the Raft port only with the flag', async () => {
+    const file = join(directory, 'redis.conf');
+    writeFileSync(file, 'protected-mode no\n');
+    launch(1, PEERS, file, UNPROTECTED);
+    const copied = launch(2, PEERS, file);
+    await copied.prints(refusalBy('node-2'));
+    await copied.kill();
+    launch(2, PEERS, file, UNPROTECTED);
+    await answers(2, 'SET key value', 'OK');
   });
 
   it('a cluster forms with protected mode off, and restarts with it on', async () => {

@@ -74,7 +74,7 @@ export interface GroupMemberOptions {
   readonly onReturn: (absentMs: number) => void;
   /** The number of client connections that this node has accepted. */
   readonly acceptedConnections: () => number;
-  /** The current value of `protected_mode`, which CONFIG SET can change. */
+  /** Whether protected mode covers the Raft port. CONFIG SET can change that. */
   readonly isProtectedMode: () => boolean;
   /** Calls abandon(), then starts another member on the same directories. */
   readonly restart: (order: RestartRequest) => void;

@@ -69,6 +69,7 @@ export function takeRedisOptions(
   takeOverrides(named, options);
   const redisFiles = redisFilesIn(named, file);
   keepDurability(named, options, sources);
+  keepRaftPortProtected(named, sources);
   const bind = takeListenParts(named, options, sources);
   for (const [name, given] of named) applyDirective(ATLASD.byOption.get(name)!, given, sources);
   sources.takeOptions(options);
@@ -212,6 +213,15 @@ function keepDurability(
     options.delete('appendfsync');
     ignore('--appendfsync');
   }
+}
+
+/** Redis has no Raft port, so `protected-mode no` in its file is not a decision to open one. */
+function keepRaftPortProtected(named: OptionMap, sources: AtlasSources): void {
+  const directive = named.get('protected-mode');
+  if (directive?.source !== 'file' || parseBoolean(directive.text) !== false) return;
+  const isOffAlready = parseBoolean(sources.textOf(atlasSettings.protectedMode)) === false;
+  if (isOffAlready) named.delete('protected-mode');
+  else named.set('protected-mode', { ...directive, isCopied: true });
 }
 
 function skipsSyncs(policy: string): boolean {

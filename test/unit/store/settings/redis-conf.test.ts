@@ -49,6 +49,13 @@ it('lets options override the file, and the file override the environment', () =
   expect(load(conf, ['-listen=:3'])).toMatchObject({ listen: { host: '', port: 3 }, bind: [] });
 });
 
+it('protected-mode no counts as copied unless the environment says so too', () => {
+  const copied = load('protected-mode no');
+  expect([copied.protectedMode, copied.origins.protectedMode.isCopied]).toEqual([false, true]);
+  const meant = load('protected-mode no', [], { HELIOS_PROTECTED_MODE: 'no' });
+  expect([meant.protectedMode, meant.origins.protectedMode.isCopied]).toEqual([false, undefined]);
+});
+
 it.each(['appendonly no\nappendfsync everysec\nsave ""', 'appendonly yes\nappendfsync no'])(
   'only aof_fsync lowers durability, and %j does not',
   (conf) => {
