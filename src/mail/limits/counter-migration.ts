@@ -1,7 +1,6 @@
-// When a store becomes sharded, limit counters need a common hash tag. Each counter is copied to
-// its new key on first use.
+// When a store becomes sharded, limit counters need a common hash tag. Each counter and lockout is
+// copied to its new key on first use.
 
-import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { Logger } from '../../observe/logger.js';
@@ -13,6 +12,9 @@ export interface CounterRename {
   /** How long the old counter stays relevant. */
   readonly ms: number;
 }
+
+/** Forgetting a migration costs only another look at the old key. */
+const REMEMBERED_MAX = 100_000;
 
 export class CounterMigration {
   readonly #calls: CallPolicy;
@@ -33,7 +35,7 @@ export class CounterMigration {
     if (spreadAt === null) return;
     const now = this.#clock.monotonic();
     const recent = counters.filter(({ ms }) => now < spreadAt + ms);
-    if (recent.length === 0) this.#migrations.clear();
+    if (recent.length === 0 || this.#migrations.size > REMEMBERED_MAX) this.#migrations.clear();
     await Promise.all(recent.map((counter) => this.#migrateOnce(counter)));
   }
 
@@ -48,19 +50,29 @@ export class CounterMigration {
     return carried;
   }
 
-  /** Safe to race: a slower node finds that the new key exists or that the old key is gone. */
-  async #moveCounter({ before, key }: CounterRename): Promise<void> {
+  /**
+   * Safe to race: a slower node finds that the new key exists or that the old key is gone. It does
+   * not use RESTORE, which is in `@dangerous` and so denied to the usual mail user.
+   */
+  async #moveCounter({ before, key, ms }: CounterRename): Promise<void> {
     const store = this.#calls.waiting;
-    const [value, ms] = await Promise.all([
-      store.run('dump', (client) => client.dumpBuffer(before)),
+    const [type, left] = await Promise.all([
+      store.run('type', (client) => client.type(before)),
       store.run('pttl', (client) => client.pttl(before)),
     ]);
-    if (value === null) return;
-    await store
-      .run('restore', (client) => client.restore(key, Math.max(ms, 0), value))
-      .catch((error: unknown) => {
-        if (!hasErrorCode(error, 'BUSYKEY')) throw error;
-      });
+    if (type === 'string') {
+      const value = await store.run('get', (client) => client.get(before));
+      if (value === null || left <= 0) return;
+      await store.run('set', (client) => client.set(key, value, 'PX', left, 'NX'));
+    } else if (type === 'zset') {
+      const entries = await store.run('zrange', (client) =>
+        client.zrange(before, 0, '-1', 'WITHSCORES'),
+      );
+      if (entries.length === 0) return;
+      // Reversing turns the pairs of member and score into ZADD's order.
+      await store.run('zadd', (client) => client.call('zadd', [key, ...entries.toReversed()]));
+      await store.run('pexpire', (client) => client.pexpire(key, Math.ceil(ms)));
+    } else return;
     await store.run('unlink', (client) => client.unlink(before));
   }
 }

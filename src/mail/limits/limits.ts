@@ -291,8 +291,10 @@ export class RateLimits {
     const { prefix, ratePrefix } = this.#options;
     this.#leases.rename(this.#currentKey);
     await this.#counterMigration.carry(
-      units.map(({ key, limit }) => {
-        return { key, before: ratePrefix + key.slice(prefix().length), ms: 2 * limit.perMs };
+      units.flatMap(({ key, limit }) => {
+        const before = ratePrefix + key.slice(prefix().length);
+        const lockout = { key: `${key}:lockout`, before: `${before}:lockout`, ms: limit.lockoutMs };
+        return [{ key, before, ms: 2 * limit.perMs }, lockout];
       }),
     );
   }
