@@ -2,6 +2,7 @@
 
 import { formatEndpoint } from '../../config/endpoint.js';
 import type { ClusterStanding, ProvenIdentity } from '../../platform/discovery-proof.js';
+import { seeksCluster } from '../replica/boot/seed-nodes.js';
 import type { GroupMember } from '../replica/group-member.js';
 import type { Config } from '../settings/load.js';
 
@@ -17,7 +18,11 @@ export function identityOf(member: GroupMember, config: Config): ProvenIdentity 
 
 function standingOf({ parts, contact }: GroupMember, config: Config): ClusterStanding {
   const none = { clusterId: '', members: [], hasReplicationFactor: false };
-  if (contact !== null) return { ...none, state: config.raftBootstrap ? 'founder' : 'outside' };
+  if (contact !== null)
+    return {
+      ...none,
+      state: config.raftBootstrap && !seeksCluster(config) ? 'founder' : 'outside',
+    };
   if (parts === null) return { ...none, state: 'loading' };
   if (parts.members.removed) return { ...none, state: 'removed' };
   const { clusterId, members, replication } = parts.core.membership.roster;

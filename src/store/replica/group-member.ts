@@ -27,7 +27,7 @@ import {
   refuseFirstRelease,
   refuseOutdatedMembers,
 } from './boot/outdated-members.js';
-import { asksSeeds, SeedNodes, seeksCluster } from './boot/seed-nodes.js';
+import { SeedNodes, seeksCluster } from './boot/seed-nodes.js';
 import { configuredMembers, type SettledMembers, settleMembers } from './boot/settle-members.js';
 import { SpaceWait } from './boot/space-wait.js';
 import { type ReplicationLimits, tickMsOf } from './boot/start-core.js';
@@ -211,7 +211,7 @@ export class GroupMember {
     if (config.raftEnabled) {
       await listenOrExplain(config.raftAddr, '-raft-addr', (at) => links.listen(at));
     }
-    if (asksSeeds(config) && hasNoCluster(opened)) this.#seeds = this.#askSeeds();
+    if (seeksCluster(config) && hasNoCluster(opened)) this.#seeds = this.#askSeeds();
     const settled = await settleMembers(opened, config, logger, () => this.#awaitContact());
     if (!settled?.joining) this.#seeds?.stop();
     if (config.raftEnabled && bootstrapsAlone(opened, settled)) await this.#fence.noteBootstrap();
@@ -408,8 +408,7 @@ export class GroupMember {
   async #awaitContact(): Contact['result'] {
     const { config, platform } = this.#options;
     const graceMs = seeksCluster(config) || config.discoveryMdns ? null : config.raftBootstrapGrace;
-    const found = async (): Promise<boolean> => (await this.#seeds?.foundCluster()) ?? false;
-    const contact = new Contact(config.raftNodeId, graceMs, platform.clock, found);
+    const contact = new Contact(config.raftNodeId, graceMs, platform.clock);
     this.#peerPort.contact = contact;
     const result = await contact.result;
     this.#peerPort.contact = null;

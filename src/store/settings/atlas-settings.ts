@@ -511,7 +511,7 @@ export const atlasSettings = {
     'atlas.raft.bootstrap',
     boolean(),
     'false',
-    'start a new cluster if this node has no data and no peers; others use it as a seed node',
+    'start a new cluster if this node has no data, and lists no peers or other seed nodes',
     { rivetq: 'cluster.bootstrap' },
   ),
   raftSeedNodes: setting(

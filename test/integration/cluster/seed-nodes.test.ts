@@ -74,10 +74,11 @@ it('a node with seed_nodes joins only the cluster that proves it knows the passw
   await other.start();
   await joining.prints('is not the password of the cluster');
   expect(await addPeer(other, joining)).toContain('node3 is not a member of the cluster that');
+  // A bootstrap node may share the others' seed list if that names only itself.
   const founder = await prepare(
     'node1',
     first,
-    `bootstrap: true\n  seed_nodes: ["127.0.0.1:${second}"]`,
+    `bootstrap: true\n  seed_nodes: ["127.0.0.1:${first}"]`,
     PASSWORD,
   );
   await founder.start();
@@ -90,11 +91,13 @@ it('a node with seed_nodes joins only the cluster that proves it knows the passw
   expect(unexpectedErrors(daemons)).toEqual([]);
 });
 
-it('a bootstrap node joins the cluster of a seed node instead of starting another', async () => {
+it('a bootstrap node waits for an unreachable seed node instead of starting a cluster', async () => {
   const [first = 0, second = 0] = await freePorts(2);
   const seed = await prepare('seed', first, 'bootstrap: true', PASSWORD);
-  await seed.start();
   const more = `bootstrap: true\n  seed_nodes: ["127.0.0.1:${first}"]`;
-  await (await prepare('wiped', second, more, PASSWORD)).start();
+  const wiped = await prepare('wiped', second, more, PASSWORD);
+  wiped.launch();
+  await wiped.prints('if the cluster does not exist yet');
+  await seed.start();
   await eventually('both are voters', async () => (await votersAt(first)) === 'seed,wiped');
 });

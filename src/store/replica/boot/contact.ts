@@ -17,17 +17,10 @@ export class Contact {
   readonly result: Promise<Invitation | 'none' | 'stopped'>;
   readonly #nodeId: string;
   readonly #graceTimer: Timer | null;
-  readonly #seedsFoundCluster: () => Promise<boolean>;
   #resolveResult: (result: Invitation | 'none' | 'stopped') => void = () => {};
 
-  /** The node waits indefinitely if `graceMs` is null, or if a seed node is in a cluster. */
-  constructor(
-    nodeId: string,
-    graceMs: number | null,
-    clock: Clock,
-    seedsFoundCluster = async () => false,
-  ) {
-    this.#seedsFoundCluster = seedsFoundCluster;
+  /** The node waits indefinitely if `graceMs` is null. */
+  constructor(nodeId: string, graceMs: number | null, clock: Clock) {
     this.#nodeId = nodeId;
     this.result = new Promise((resolve) => {
       this.#resolveResult = resolve;
@@ -38,9 +31,7 @@ export class Contact {
   /** Ends the grace period early, so that the node forms a single-node cluster. */
   giveUp(): void {
     this.#graceTimer?.cancel();
-    void this.#seedsFoundCluster().then((found) => {
-      if (!found) this.#resolveResult('none');
-    });
+    this.#resolveResult('none');
   }
 
   stopWaiting(): void {

@@ -16,7 +16,6 @@ import type { Config } from '../../settings/load.js';
 
 /** Long, because the cluster answers a join request only after the membership change. */
 const POST_TIMEOUT_MS = 20_000;
-/** A bootstrap node waits this long for each unreachable seed node. */
 const GET_TIMEOUT_MS = 5000;
 const CA_BYTES_MAX = 1024 * 1024;
 

@@ -2,7 +2,7 @@
 // (contact.ts) is not enough, because the membership change may fail. With a password, the node
 // first fetches the members' keys, so that it joins only the seeds' cluster.
 
-import { formatEndpoint } from '../../../config/endpoint.js';
+import { type Endpoint, formatEndpoint, isLoopback, isWildcard } from '../../../config/endpoint.js';
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
 import type { Entropy } from '../../../platform/entropy.js';
@@ -13,6 +13,8 @@ import type { Config } from '../../settings/load.js';
 import { SeedNode } from './seed-node.js';
 
 const RETRY_DELAY_MS = 1000;
+const BOOTSTRAP_ADVICE =
+  'if the cluster does not exist yet, start this node once with an empty -raft-seed-nodes=';
 
 export interface SeedNodesParts {
   readonly config: Config;
@@ -32,14 +34,21 @@ interface MemberKey {
   readonly key: string;
 }
 
-/** A bootstrap node asks too, because it may be a member that has lost its disk. */
-export function asksSeeds({ raftSeedNodes, raftMembers }: Config): boolean {
-  return raftSeedNodes.length > 0 && raftMembers.length === 0;
+/**
+ * True if a new node must join through a seed node, and never starts a cluster. That includes a
+ * bootstrap node that lists others: it may be a wiped member, and its cluster may be unreachable.
+ */
+export function seeksCluster(config: Config): boolean {
+  const { raftSeedNodes, raftMembers, raftBootstrap } = config;
+  const seeds = raftSeedNodes.filter((seed) => !raftBootstrap || !isOwnApi(seed, config));
+  return seeds.length > 0 && raftMembers.length === 0;
 }
 
-/** True if a new node must join through a seed node, and never starts a cluster. */
-export function seeksCluster(config: Config): boolean {
-  return asksSeeds(config) && !config.raftBootstrap;
+function isOwnApi({ host, port }: Endpoint, config: Config): boolean {
+  const { gatewayListen, advertiseAddr, raftAdvertiseAddr, raftNodeId } = config;
+  const names = [gatewayListen?.host, advertiseAddr.host, raftAdvertiseAddr.host, raftNodeId];
+  if (port !== gatewayListen?.port) return false;
+  return names.includes(host) || (isLoopback(host) && isWildcard(gatewayListen.host));
 }
 
 export class SeedNodes {
@@ -47,20 +56,12 @@ export class SeedNodes {
   readonly #keys = new PasswordKeys();
   #retryTimer: Timer | null = null;
   #stopped = false;
-  #hasFoundCluster = false;
-  readonly #firstRound: Promise<void>;
   /** The last problem logged, to suppress repeats. */
   #lastProblem = '';
 
   constructor(parts: SeedNodesParts) {
     this.#parts = parts;
-    this.#firstRound = this.#tryAllSeeds();
-  }
-
-  /** Waits until every seed node has been tried. True if one of them is in a cluster. */
-  async foundCluster(): Promise<boolean> {
-    await this.#firstRound;
-    return this.#hasFoundCluster;
+    void this.#tryAllSeeds();
   }
 
   stop(): void {
@@ -96,7 +97,6 @@ export class SeedNodes {
     const members = JSON.parse(await seed.ask('GET', '/v1/cluster/members', '')) as MemberKey[];
     const keys = members.map((member) => member.key);
     if (this.#stopped) return;
-    this.#hasFoundCluster = true;
     if (config.requirepass !== '') invited(keys);
     const self = {
       node_id: config.raftNodeId,
@@ -110,6 +110,8 @@ export class SeedNodes {
   #logProblem(problem: string): void {
     if (problem === this.#lastProblem) return;
     this.#lastProblem = problem;
-    this.#parts.logger.warn('No seed node has accepted this node yet', { problem });
+    const { config, logger } = this.#parts;
+    const advice = config.raftBootstrap ? { next: BOOTSTRAP_ADVICE } : {};
+    logger.warn('No seed node has accepted this node yet', { problem, ...advice });
   }
 }
