@@ -361,6 +361,7 @@ export class NodeLifecycle {
       intervalMs: config.backupInterval,
       keep: config.backupKeep,
       recipients: config.backupRecipients,
+      allowsClearText: config.backupClearText,
       logIntervalMs: config.backupLogInterval,
     });
     server.backups = this.#backups.status;

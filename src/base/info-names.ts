@@ -57,6 +57,7 @@ export const INFO_NAMES = [
   'helios_disk_free_bytes',
   'helios_directory_deleted',
   'backup_recipients',
+  'backup_clear_text',
   'backup_last_status',
   'backup_last_error',
   'backup_restore_problem',

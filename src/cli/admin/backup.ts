@@ -140,8 +140,8 @@ async function backUpShard(session: CliSession, given: Flags): Promise<Answer> {
     );
   }
   try {
-    if (recipients.length === 0) {
-      const refusal = clearTextRefusal((await listBackups(place)).backups, copy.facts.cluster);
+    if (recipients.length === 0 && !copy.allowsClearText) {
+      const refusal = clearTextRefusal(copy.facts.cluster);
       if (refusal !== null) throw new CliError(refusal);
     }
     const { title, about, last } = await writeBackup(place, copy, {

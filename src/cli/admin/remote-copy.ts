@@ -19,6 +19,8 @@ export interface RemoteCopy extends DataCopy {
   readonly isCurrent: boolean;
   /** The members' `backup_recipients`. */
   readonly recipients: readonly string[];
+  /** The member's `backup_clear_text`. */
+  readonly allowsClearText: boolean;
 }
 
 /** Starts a copy, from a follower if one is reachable. */
@@ -43,7 +45,8 @@ export async function remoteCopy(session: CliSession): Promise<RemoteCopy> {
     const keys = [member, ...members].map(({ info }) => info?.get('backup_recipients'));
     const recipients = keys.find(Boolean)?.split(',') ?? [];
     const isCurrent = facts.current === 1;
-    return { ...streamingCopy(client, facts), isOfLeader, isCurrent, recipients };
+    const allowsClearText = member.info?.get('backup_clear_text') === '1';
+    return { ...streamingCopy(client, facts), isOfLeader, isCurrent, recipients, allowsClearText };
   } catch (error) {
     client.close();
     throw error;

@@ -14,6 +14,7 @@ import { withKeys } from '../../store/backup/encryption.js';
 import { isBucket } from '../../store/backup/open-target.js';
 import { planRestore } from '../../store/backup/restorable.js';
 import type { BackupKey, BackupTarget } from '../../store/backup/target.js';
+import { atlasSettings } from '../../store/settings/atlas-settings.js';
 import { readBackupKeys } from '../admin/backup-keys.js';
 import { withBackupSource, withNodeBackups } from '../admin/backup-source.js';
 import type { ClusterRestoreOptions } from '../admin/deploy-restore.js';
@@ -224,10 +225,11 @@ export class BackupLoader {
 function refuseClearText({ name, listed }: DeployedShard, recipients: readonly string[]): void {
   const takesBackups = listed.some(({ backupTo }) => backupTo !== '');
   if (recipients.length === 0 || !takesBackups || listed.some(isEncrypting)) return;
+  if (listed.every(({ settings }) => settings.value(atlasSettings.backupClearText))) return;
   throw new CliError(
     `the backup is encrypted, but ${name} would write its backups in clear text. Add ` +
       `"backup_recipients: [${recipients.join(', ')}]" to each node's etc/atlasd.yaml. ` +
-      'To stop encrypting, remove that setting after the restored cluster has taken a backup',
+      'To stop encrypting, add "backup_clear_text: true" instead',
   );
 }
 

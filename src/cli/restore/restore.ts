@@ -39,7 +39,7 @@ export async function restore(request: RestoreRequest, warn: Warn): Promise<read
   const { contents, lines, isGroup, recipients } = await restoreData({ ...request, cluster }, warn);
   if (recipients.length > 0) {
     warn(
-      "The backup is encrypted. To encrypt the new cluster's backups too, give its nodes " +
+      'The backup is encrypted. The new cluster takes no backups until you give its nodes ' +
         `-backup-recipients=${recipients.join()}`,
     );
   }

@@ -46,6 +46,7 @@ export interface BackupScheduleOptions {
   readonly logIntervalMs: number;
   /** Public keys to encrypt to; empty for clear text. */
   readonly recipients: readonly string[];
+  readonly allowsClearText?: boolean;
 }
 
 /** How often the idle loop checks for shutdown, and how long shutdown waits for a running round. */
@@ -258,20 +259,19 @@ export class ScheduledBackups {
 
   /** Resumes from the newest backup in the target, whichever member wrote it. */
   async #resume(): Promise<BackupRun> {
+    this.#refuseClearTextAfterRestore();
     const place = await this.#options.openTarget();
     const backup = (await this.#ownBackups(place)).at(-1) ?? null;
-    if (backup === null) await this.#refuseClearTextAfterRestore(place);
     if (backup !== null) this.#age.learn(backup.about.made, backup.last.time);
     this.#watch.invalidate();
     // Segments after a truncated file could not be restored.
     return { place, backup: backup?.truncatedFile === undefined ? backup : null, log: null };
   }
 
-  async #refuseClearTextAfterRestore(place: BackupTarget): Promise<void> {
-    const { server, recipients } = this.#options;
-    if (recipients.length > 0) return;
-    const { backups } = await listBackups(place);
-    const refusal = clearTextRefusal(backups, server.group.membership().clusterId);
+  #refuseClearTextAfterRestore(): void {
+    const { server, recipients, allowsClearText } = this.#options;
+    if (recipients.length > 0 || allowsClearText) return;
+    const refusal = clearTextRefusal(server.group.membership().clusterId);
     if (refusal !== null) throw new Error(refusal);
   }
 

@@ -2,7 +2,7 @@
 
 import { locationProblem } from '../../base/backup-location.js';
 import { ageRecipient } from '../../config/age-recipient.js';
-import { choice, duration, integer, text, words } from '../../config/kinds.js';
+import { boolean, choice, duration, integer, text, words } from '../../config/kinds.js';
 import { setting } from '../../config/setting.js';
 
 export const backupSettings = {
@@ -25,6 +25,12 @@ export const backupSettings = {
     '',
     'public keys of age to which backups are encrypted; empty: no encryption',
     { isRepeatable: true },
+  ),
+  backupClearText: setting(
+    'atlas.backup_clear_text',
+    boolean(),
+    'false',
+    'allow unencrypted backups of a cluster that was restored from an encrypted backup',
   ),
   backupInterval: setting(
     'atlas.backup_interval',

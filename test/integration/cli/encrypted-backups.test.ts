@@ -322,19 +322,26 @@ describe('backup_recipients', () => {
   });
 });
 
-it('a restored cluster puts no clear text beside the encrypted backups of its source', async () => {
+it('a restored cluster of an encrypted source writes clear text only if told to', async () => {
   const location = newPath();
   const dataDir = newPath();
   await at(node, 'backup', '--to', location, '--recipient', first.recipient);
   await cli(['restore', '--from', location, '--data-dir', dataDir, '--identity', first.file]);
-  const schedule = [`-backup-to=${location}`, '-backup-log-interval=20ms'];
+  const target = newPath();
+  const schedule = [`-backup-to=${target}`, '-backup-log-interval=20ms'];
   const restored = await startAlone(dataDir, schedule);
   onTestFinished(async () => void (await restored.kill()));
   await restored.prints('restored from encrypted');
-  expect(await at(restored, 'backup', '--to', location)).toMatchObject({
+  expect(await at(restored, 'backup', '--to', target)).toMatchObject({
     code: 1,
     error: expect.stringContaining('restored from encrypted'),
   });
-  expect(await at(restored, 'backup', '--to', newPath())).toMatchObject({ code: 0 });
-  expect(await list(location)).toMatchObject([{ recipients: [first.recipient] }]);
+  const encrypted = await at(restored, 'backup', '--to', target, '--recipient', first.recipient);
+  expect(encrypted).toMatchObject({ code: 0 });
+  expect(await list(target)).toMatchObject([{ recipients: [first.recipient] }]);
+  await restored.kill();
+  const allowed = await startAlone(dataDir, [...schedule, '-backup-clear-text']);
+  onTestFinished(async () => void (await allowed.kill()));
+  await eventually('a scheduled backup', async () => (await list(target)).length === 2);
+  expect(await at(allowed, 'backup', '--to', newPath())).toMatchObject({ code: 0 });
 });

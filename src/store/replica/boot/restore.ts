@@ -117,7 +117,7 @@ async function restoreWith(machine: Machine, options: RestoreOptions): Promise<R
   if (options.alone === true) slots.standAlone();
   else slots.disown();
   const keys = machine.keyspace.size;
-  await writeDirectory(options, machine, sourceCluster);
+  await writeDirectory(options, machine, sourceCluster, loaded.recipients !== undefined);
   const left = machine.keyspace.size;
   const { appliedIndex: index } = machine;
   const isGroup = slots.map !== null;
@@ -230,6 +230,7 @@ async function writeDirectory(
   options: RestoreOptions,
   machine: Machine,
   sourceCluster: string | undefined,
+  isEncrypted: boolean,
 ): Promise<void> {
   const { dataDir: directory, nodeId, platform, logger } = options;
   const { disk, clock, entropy, openKeyValue } = platform;
@@ -250,7 +251,7 @@ async function writeDirectory(
       const onFatal = (): void => {};
       const store = { disk, clock, directory, owner: uuid, fsync: 'every', onFatal } as const;
       const random = entropy.uuid();
-      const clusterId = restoredClusterId(random, sourceCluster ?? random);
+      const clusterId = restoredClusterId(random, sourceCluster ?? random, isEncrypted);
       await writeFirstSnapshot(machine, { nodeId, clusterId, store, stable, now: clock.now() });
     } finally {
       await stable.close();

@@ -285,6 +285,7 @@ export function persistenceFields(server: Server): InfoField[] {
     ['log_history_size', disk.historyBytes],
     ['snapshot_failures', disk.snapshotFailures],
     ['backup_recipients', server.settings.values.backupRecipients.join()],
+    ['backup_clear_text', server.settings.values.backupClearText ? 1 : 0],
     ...backupFields(server),
   ];
 }
