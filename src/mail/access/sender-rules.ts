@@ -7,7 +7,7 @@ import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, parseDomainEntry } from '../address/domains.js';
 import { readPath } from '../address/path.js';
 import { tagPrefixes } from '../address/tags.js';
-import { visibleMailboxes } from '../message/visible-mailboxes.js';
+import { spellOutAt, visibleMailboxes } from '../message/visible-mailboxes.js';
 import { SmtpReply } from '../smtp-reply.js';
 
 export interface SenderRule {
@@ -97,7 +97,7 @@ function authorsIn(field: string): string[] {
 
 /** An entry without an address appears with its name, without any `@`, so that no user owns it. */
 function parsedAuthorsIn(field: string): string[] {
-  const entries = parseAddresses(field, { flatten: true });
+  const entries = parseAddresses(spellOutAt(field), { flatten: true });
   return entries.map(({ address, name }) => address || name.replaceAll('@', ' at '));
 }
 

@@ -17,8 +17,8 @@ const ADDRESS_LENGTH_MAX = 254;
 
 /** An address in angle brackets, or a single word. Quoted strings may contain any character. */
 const PATH = /^\s*(?:<((?:"(?:[^"\\]|\\.)*"|[^">])*)>+|((?:"(?:[^"\\]|\\.)*"|[^\s"<>])+))(?=\s|$)/;
-/** The name in `Bob Smith <bob@example.org>`. */
-const DISPLAY_NAME = /^(?:"(?:[^"\\]|\\.)*"|[^"<>@,;=\p{Cc}])+(?=<[^<>@]+@)/u;
+/** The name in `Bob Smith <bob@example.org>`. A device may put brackets around all of that. */
+const DISPLAY_NAME = /^(?:\s*<)?(?:"(?:[^"\\]|\\.)*"|[^"<>@,;=\p{Cc}])+(?=<[^<>@]+@)/u;
 const KNOWN_PARAMETER = /^(?:(?:SIZE|BODY|AUTH|RET|ENVID|NOTIFY|ORCPT)=|(?:SMTPUTF8|REQUIRETLS)$)/i;
 /** A word that cannot be a second address. */
 const ANY_PARAMETER = /^(?:[a-z\d-]+=|[^<>@]*$)/i;

@@ -6,25 +6,38 @@ const ENCODED_WORD = /=\?[^\s?]+\?[bq]\?([^\s?]*)\?=/gi;
 const QUOTED = '"';
 const WORD = /(?:@\[[^\s[\]]*\]|[^\s<>[\],;:])+/g;
 const IN_ANGLE_BRACKETS = /<([^<>]*)>/g;
-/** Scripts do not quote such a name, and `Support @ Acme` in it is not an address. */
-const NAME_OF_ONE_MAILBOX = /^[^<>,;:]*(?=<[^<>]*> ?$)/;
+/** Scripts do not quote such a name, even if it has a comma or a colon. */
+const BEFORE_ONLY_BRACKETS = /^[^<>]*(?=<[^<>]*>\s*$)/;
+/** The word "at" in `Ann @ St. Mary` or `Backup @ 03:00`: no domain follows it. */
+const AT_AS_A_WORD = /(?: @|@(?= ))(?! ?(?:\[|[^\s,;:]+(?:(?: ?\.| \. )\p{L}|\. \p{Ll})))/gu;
 const COMPLETE_ADDRESS = /.@(?:\[|[^.]*\.[^.])/;
 
 /** `field` is the value of the field. The result may have duplicates, and invalid addresses. */
 export function visibleMailboxes(field: string): string[] {
-  const text = (withoutNames(field) ?? field.replace(/["()\\]/g, ' '))
+  const plain = (withoutNames(field) ?? field.replace(/["()\\]/g, ' '))
     .replace(ENCODED_WORD, ' $1 ')
-    .replace(/\s+/g, ' ')
-    // The obsolete syntax allows spaces and comments between the parts of an address.
-    .replace(/ ?([.@]) ?/g, '$1');
-  const name = NAME_OF_ONE_MAILBOX.exec(text)?.[0] ?? '';
-  const inName = wordsWithAt(name).filter((word) => COMPLETE_ADDRESS.test(word));
-  const words = [...inName, ...wordsWithAt(text.slice(name.length))];
+    .replace(/\s+/g, ' ');
+  // The obsolete syntax allows spaces and comments between the parts of an address.
+  const text = spellOutAt(plain).replace(/ ?([.@]) ?/g, '$1');
+  const before = BEFORE_ONLY_BRACKETS.exec(text)?.[0] ?? '';
+  const items = before.split(/[,;:]/);
+  // Only directly before the brackets do all readers take `root@web01` for a name.
+  const inName = wordsWithAt(items.pop()!).filter((word) => COMPLETE_ADDRESS.test(word));
+  const words = [
+    ...items.flatMap(wordsWithAt),
+    ...inName,
+    ...wordsWithAt(text.slice(before.length)),
+  ];
   // A server completes `<bob>` with its own domain.
   const bare = [...text.matchAll(IN_ANGLE_BRACKETS)]
     .map(([, inner = '']) => inner.trim())
     .filter((inner) => inner !== '' && !inner.includes('@'));
   return [...words, ...bare];
+}
+
+/** Replaces each `@` that is only a word of the display name. */
+export function spellOutAt(field: string): string {
+  return field.replace(BEFORE_ONLY_BRACKETS, (name) => name.replace(AT_AS_A_WORD, ' at '));
 }
 
 /** Outlook puts an address in single quotes to use it as a display name, and people use others. */
