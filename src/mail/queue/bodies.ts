@@ -20,6 +20,8 @@ export interface LargeBody {
   readonly jobs: number;
   /** Size of the message. Absent in mail that early releases stored. */
   readonly bytes?: number;
+  /** Whose share of the queue it uses (sender-lane.ts). Absent in mail from before 0.12.0. */
+  readonly scope?: string;
 }
 
 export class PartMissingError extends Error {}

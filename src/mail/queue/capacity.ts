@@ -1,7 +1,8 @@
 // Backpressure for incoming mail. New mail gets 452 while the queue is at queue.max_size, or while
 // the store is out of memory or disk space. Both are measured in the background, so that MAIL needs
-// no round trip to the store. A reserve above the limit stays open for destinations that hold
-// little of the queue, so that one dead destination does not stop all mail.
+// no round trip to the store. Reserves above the limit stay open for the destinations and the
+// logins that have not filled the queue, so that neither a dead destination nor one login stops
+// all mail.
 
 import { hasErrorCode, isOutOfMemory } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
@@ -14,6 +15,7 @@ import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';
 import { KeptMail } from './kept-mail.js';
 import { bytesByGroup, EMPTY_QUEUE, queueSize } from './queue-size.js';
+import { scopeDigestOf } from './sender-lane.js';
 
 export const NO_STORAGE = new SmtpReply(
   452,
@@ -24,6 +26,8 @@ export const NO_STORAGE = new SmtpReply(
 const MEASURE_EVERY_MS = 2_500;
 /** A node also measures after it has accepted this share of the limit. */
 const MEASURE_SHARE = 1 / 32;
+/** Otherwise several nodes together would overrun the reserves. */
+const MEASURE_SHARE_IF_FULL = 1 / 128;
 /** A full queue accepts mail again below this share of the limit. */
 const RESUME_SHARE = 0.9;
 /** Small destinations are refused from 110% of the limit, and accepted again below 105%. */
@@ -31,6 +35,12 @@ const RESERVE_SHARE = 1.1;
 const RESERVE_RESUME_SHARE = 1.05;
 /** A destination that holds less than this share of the limit may use the reserve. */
 const SMALL_DESTINATION_SHARE = 0.05;
+/**
+ * A login may exceed the limit while it holds less than four times the room that is left below
+ * 120%. The largest login therefore stops first, and always leaves room for the smaller ones.
+ */
+const LOGIN_RESERVE_SHARE = 1.2;
+const LOGIN_ROOM_FACTOR = 4;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
 /** Kept mail may use the room that the queue leaves, within these shares of the limit. */
@@ -60,7 +70,7 @@ export interface QueueUsage {
   readonly maxBytes: number;
   /** Why some or all new mail is refused; empty if it is accepted. */
   readonly refusal: string;
-  /** True if mail is refused whatever its destination. */
+  /** True if mail is refused whatever its login and destination. */
   readonly refusesAll: boolean;
 }
 
@@ -68,6 +78,11 @@ export interface QueueUsage {
 export function storageShortageOf(error: unknown): string {
   if (isOutOfMemory(error)) return 'the store is out of memory';
   return hasErrorCode(error, 'MISCONF') ? 'the store cannot write to its disk' : '';
+}
+
+/** A login's mail counts as its own, even with the null sender. */
+function isIncomingBounce(user: string, sender: string): boolean {
+  return sender === '' && user === '';
 }
 
 export class QueueCapacity {
@@ -116,22 +131,27 @@ export class QueueCapacity {
       maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,
       refusal:
         this.#storageProblem || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
-      refusesAll: this.#storageProblem !== '' || this.#isReserveFull,
+      refusesAll: this.#storageProblem !== '' || this.#loginBytesMax <= 0,
     };
   }
 
   /** The reply to MAIL if there is no room. `sender` is empty for a bounce. */
-  refuse(sender: string): SmtpReply | null {
+  refuse(user: string, sender: string): SmtpReply | null {
     // A program can use the SMTP callbacks without starting the node.
     if (this.#timer === null) void this.measure();
-    const isFull =
-      sender === '' ? this.#queueBytes >= BOUNCE_SHARE * this.#maxBytes : this.#isReserveFull;
+    const isFull = isIncomingBounce(user, sender)
+      ? this.#queueBytes >= BOUNCE_SHARE * this.#maxBytes
+      : this.#isReserveFull && !this.#hasLoginReserve(user);
     return isFull || this.#storageProblem !== '' ? NO_STORAGE : null;
   }
 
-  /** The reply to RCPT if the queue is full and the recipient may not use the reserve. */
-  async refuseRecipient(sender: string, recipient: string): Promise<SmtpReply | null> {
-    if (sender === '' || !this.#isFull) return null;
+  /** The reply to RCPT if the queue is full and the recipient may not use a reserve. */
+  async refuseRecipient(
+    user: string,
+    sender: string,
+    recipient: string,
+  ): Promise<SmtpReply | null> {
+    if (!this.#isFull || isIncomingBounce(user, sender) || this.#hasLoginReserve(user)) return null;
     const { store, namespace, groupsOf } = this.#options;
     try {
       this.#groupBytes ??= bytesByGroup(store, namespace);
@@ -146,7 +166,8 @@ export class QueueCapacity {
 
   noteAccepted(bytes: number): void {
     this.#acceptedBytes += bytes;
-    if (this.#acceptedBytes >= MEASURE_SHARE * this.#maxBytes) void this.measure();
+    const share = this.#isFull ? MEASURE_SHARE_IF_FULL : MEASURE_SHARE;
+    if (this.#acceptedBytes >= share * this.#maxBytes) void this.measure();
   }
 
   /** Never rejects. If a measurement fails, its previous value is kept. */
@@ -173,6 +194,18 @@ export class QueueCapacity {
   get #isReserveFull(): boolean {
     const share = this.#wasReserveFull ? RESERVE_RESUME_SHARE : RESERVE_SHARE;
     return this.#queueBytes >= share * this.#maxBytes;
+  }
+
+  get #loginBytesMax(): number {
+    const limit = this.#maxBytes;
+    if (!Number.isFinite(limit)) return limit;
+    return LOGIN_ROOM_FACTOR * (LOGIN_RESERVE_SHARE * limit - Math.max(limit, this.#queueBytes));
+  }
+
+  /** Mail that has not been measured yet may be this login's. */
+  #hasLoginReserve(user: string): boolean {
+    const measured = this.#measuredSize.bytesByScope.get(scopeDigestOf(user)) ?? 0;
+    return measured + this.#acceptedBytes < this.#loginBytesMax;
   }
 
   async #measure(): Promise<void> {

@@ -8,6 +8,7 @@ import type { JobStore } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import { PART_BYTES } from './queue.js';
+import { isBounceLane, scopeDigestIn } from './sender-lane.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -26,15 +27,29 @@ export interface QueueSize {
   readonly diskBytes: number;
 }
 
-export const EMPTY_QUEUE: QueueSize = { bytes: 0, memoryBytes: 0, diskBytes: 0 };
+export interface MeasuredQueue extends QueueSize {
+  /** By the digest of the login scope (sender-lane.ts). Bounces belong to no scope. */
+  readonly bytesByScope: ReadonlyMap<string, number>;
+}
+
+export const EMPTY_QUEUE: MeasuredQueue = {
+  bytes: 0,
+  memoryBytes: 0,
+  diskBytes: 0,
+  bytesByScope: new Map(),
+};
 
 /** Failed messages are not counted: they have no body, and delivery cannot remove them. */
-export async function queueSize(store: Commands, namespace: string): Promise<QueueSize> {
+export async function queueSize(store: Commands, namespace: string): Promise<MeasuredQueue> {
   const [messages, bodies] = await Promise.all([
     sampleJobs(store, new QueueLayout(namespace).messages),
     sampleJobs(store, new QueueLayout(namespace).bodies),
   ]);
-  const total = { ...EMPTY_QUEUE };
+  const bytesByScope = new Map<string, number>();
+  const total = { ...EMPTY_QUEUE, bytesByScope };
+  const charge = (scope: string, scale: number, bytes: number): void => {
+    bytesByScope.set(scope, (bytesByScope.get(scope) ?? 0) + scale * (JOB_OVERHEAD_BYTES + bytes));
+  };
   const add = (scale: number, { data }: JobRecord, bytes: number, valueKeys: number): void => {
     const blocks = valueKeys === 0 ? 0 : Math.ceil(bytes / DISK_BLOCK_BYTES);
     const residentBytes = (data?.length ?? 0) + valueKeys * HANDLE_BYTES;
@@ -44,8 +59,13 @@ export async function queueSize(store: Commands, namespace: string): Promise<Que
   };
   for (const { state } of messages.jobs) {
     add(messages.scale, state, state.size, state.data === null ? 1 : 0);
+    if (!isBounceLane(state.lane)) charge(scopeDigestIn(state.lane), messages.scale, state.size);
   }
-  for (const { state } of bodies.jobs) add(bodies.scale, state, bodyBytes(state), state.job.parts);
+  for (const { state } of bodies.jobs) {
+    const bytes = bodyBytes(state);
+    add(bodies.scale, state, bytes, state.job.parts);
+    charge(/"scope":"(\d+)"/.exec(state.data ?? '')?.[1] ?? '', bodies.scale, bytes);
+  }
   return { ...total, bytes: Math.round(total.bytes) };
 }
 

@@ -26,7 +26,7 @@ import { type KeptBatch, KeptMail } from './kept-mail.js';
 import { LastDeliveries } from './last-deliveries.js';
 import { LeaseCheck } from './lease-check.js';
 import type { RetryProgress } from './retry.js';
-import { senderLane } from './sender-lane.js';
+import { scopeDigestOf, senderLane } from './sender-lane.js';
 
 /** Size of a body part, and the limit for all inline copies of a body together. */
 export const PART_BYTES = 64 * 1024;
@@ -291,9 +291,7 @@ export class MailQueue {
     );
     const lost = { large: { id, parts: 1, jobs: groups.length } };
     const stored =
-      body === null
-        ? lost
-        : await this.#storeBody(id, body, groups.length, facts.sizeBytes, storing);
+      body === null ? lost : await this.#storeBody(id, body, groups.length, facts, storing);
     return groups.map(([group, to], at) =>
       buildJob(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
     );
@@ -308,7 +306,7 @@ export class MailQueue {
     id: string,
     body: Buffer | number,
     jobs: number,
-    bytes: number,
+    { sizeBytes: bytes, user }: Pick<MessageFacts, 'sizeBytes' | 'user'>,
     storing?: Promise<unknown>,
   ): Promise<BodyLocation> {
     if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
@@ -317,7 +315,8 @@ export class MailQueue {
     const parts = typeof body === 'number' ? storing : this.putPart(id, 0, body);
     const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
     const { orphanTtlMs, commitTimeoutMs } = this.#settings;
-    await this.#bodies.keep({ ...large, bytes }, orphanTtlMs + commitTimeoutMs, parts);
+    const record = { ...large, bytes, scope: scopeDigestOf(user) };
+    await this.#bodies.keep(record, orphanTtlMs + commitTimeoutMs, parts);
     return { large };
   }
 
@@ -442,7 +441,8 @@ export class MailQueue {
     const bytes = Buffer.from(body, 'base64');
     try {
       await this.putPart(job.id, 0, bytes);
-      return { ...rest, ...(await this.#storeBody(job.id, 1, 1, bytes.length)) };
+      const facts = { sizeBytes: bytes.length, user: content.facts.user };
+      return { ...rest, ...(await this.#storeBody(job.id, 1, 1, facts)) };
     } catch {
       // A full store refuses the copy, but still has to record the deferral.
       return content;

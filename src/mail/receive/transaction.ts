@@ -82,7 +82,7 @@ export class InboundTransaction {
     const refusal =
       this.#session.refuseRevoked() ??
       lists.logins.refuseSender(identity.user, sender.address) ??
-      capacity.refuse(sender.address);
+      capacity.refuse(identity.user, sender.address);
     if (refusal !== null) return refusal;
     const verdict = admission.sender(identity, sender.address, this.#charges);
     this.#checkPipelined(sender.address, [], verdict);
@@ -128,7 +128,7 @@ export class InboundTransaction {
             from,
             recipient,
             this.#charges,
-            () => capacity.refuseRecipient(from, targets?.[0] ?? full),
+            () => capacity.refuseRecipient(this.#identity.user, from, targets?.[0] ?? full),
             early,
           );
     // A report is read even if it cannot be forwarded, as when the sender has no mailbox.

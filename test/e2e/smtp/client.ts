@@ -111,7 +111,7 @@ export class SmtpClient {
 /** Sends one message on a new connection. Returns the last reply, or '' after a disconnect. */
 export async function sendOne(
   port: number,
-  options: MessageOptions & { readonly host?: string } = {},
+  options: MessageOptions & { readonly host?: string; readonly login?: readonly string[] } = {},
 ): Promise<string> {
   const client = SmtpClient.open(port, options.host);
   try {
@@ -119,6 +119,10 @@ export async function sendOne(
     if (!greeting.startsWith('220')) return greeting;
     const hello = await client.say('EHLO client.test');
     if (!hello.startsWith('250')) return hello;
+    if (options.login !== undefined) {
+      const reply = await client.say(`AUTH PLAIN ${btoa(['', ...options.login].join('\0'))}`);
+      if (!reply.startsWith('235')) return reply;
+    }
     return await client.message(options);
   } finally {
     client.end();

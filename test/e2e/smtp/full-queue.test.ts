@@ -9,8 +9,9 @@ import { queueSize } from '../../../src/mail/queue/queue-size.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { HAS_REDIS } from '../../harness/redis-server.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { eventually } from '../../harness/waiting.js';
-import { largeMessage, queueIdOf, SmtpClient, sendOne } from './client.js';
+import { largeMessage, type MessageOptions, queueIdOf, SmtpClient, sendOne } from './client.js';
 import { refuse, type Sink, startSink } from './next-hop.js';
 import { httpJson, startNode, testYaml } from './node.js';
 import { removeStore, startRedis, startStore, storeClient, urlOf } from './store.js';
@@ -24,12 +25,12 @@ let redis: Redis;
 let sink: Sink;
 const nodes: SmtpNode[] = [];
 
-async function startWith(queue: string): Promise<SmtpNode> {
+async function startWith(queue: string, more = {}): Promise<SmtpNode> {
   const node = await startNode({
     id: `smtp-${nodes.length + 1}`,
     storeUrl: urlOf(store),
     nextHopPort: sink.port,
-    yaml: testYaml({ queue }),
+    yaml: testYaml({ queue, ...more }),
   });
   nodes.push(node);
   return node;
@@ -123,6 +124,32 @@ for (const [name, start, isInstalled] of [
       await eventually('the bodies are deleted', async () => (await bodyParts()).length === 0);
       expect(await doctor(node)).toBe('');
       await expectAccepted(node, 100);
+    });
+
+    test.each([
+      ['a login', 'shop', 'news@example.org', 20_000],
+      ['a login with the null sender', 'shop', '', 20_000],
+      ['a login with large messages', 'shop', 'news@example.org', 70_000],
+      ['mail without a login', '', 'news@N.example', 20_000],
+    ])('leaves room for other logins when %s fills the queue', async (_, user, from, bytes) => {
+      const users = ['shop', 'bank', 'club'].map((one) => authUser(one, 'secret'));
+      const smtp = JSON.stringify({ auth: { allow_without_tls: true, users } });
+      const node = await startWith('{ concurrency: 0, max_size: 1mb }', { smtp });
+      const send = (login: string, options: MessageOptions): Promise<string> =>
+        sendOne(node.smtpPort, { ...options, ...(login && { login: [login, 'secret'] }) });
+      const fill = async (login: string, sender: string, size: number): Promise<number> => {
+        for (let count = 0; ; count += 1) {
+          const message = { from: sender.replace('N', `d${count}`), body: largeMessage(size) };
+          if (NO_STORAGE.test(await send(login, message))) return node.service.capacity.use.bytes;
+          await measureQueueSize(node);
+        }
+      };
+      const alone = await fill(user, from, bytes);
+      expect(alone).toBeGreaterThanOrEqual(MB);
+      expect(alone).toBeLessThan(1.08 * MB);
+      expect(await fill('bank', 'news@example.org', 15_000)).toBeGreaterThan(1.15 * MB);
+      expect(await send('club', {})).toMatch(/^250 /);
+      expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
     });
 
     test('may use half of maxmemory by default, and has no limit with max_size 0', async () => {

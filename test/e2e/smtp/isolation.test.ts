@@ -235,6 +235,9 @@ it('a full queue still accepts mail for destinations with little queued mail', a
   ]);
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'ready' });
   expect([await send('other', 100_000), await send('other')]).toEqual(['250', '452']);
+  // Other logins could still send.
+  expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'ready' });
+  await sendOne(smtpPort, { from: '', to: ['a@dead.test'], body: largeMessage(110_000) });
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
 });
 
