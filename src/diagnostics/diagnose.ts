@@ -10,6 +10,7 @@ import { mailConfigFindings, storeConfigFindings } from './config-findings.js';
 import { withFittingAdvice } from './deployed-advice.js';
 import { type Finding, findingsIn } from './findings.js';
 import { listFindings } from './list-findings.js';
+import { loginFindings } from './login-findings.js';
 import { mailFindings, pauseFindings, policyFindings } from './mail-findings.js';
 import { placementFindings } from './placement-findings.js';
 import { queueSizeFindings } from './queue-size-findings.js';
@@ -59,6 +60,7 @@ export async function mailServiceFindings(
       ...(await backlogFindings(store, namespace)),
       ...pauseFindings(await restrictedDestinations(store, namespace), at),
       ...(await listFindings(store, namespace, db)),
+      ...(await loginFindings(store, namespace)),
       ...(await queueSizeFindings(store, namespace)),
       ...(await policyFindings(store, namespace)),
       ...(await mailConfigFindings(store, namespace)),

@@ -20,6 +20,8 @@ type SideKey =
   // queue/destination-figures.ts
   | 'figures'
   | 'figure-expiry'
+  // queue/login-counts.ts
+  | `logins:${string}`
   // queue/kept-mail.ts
   | 'kept-unreported'
   // queue/waiting-bounces.ts

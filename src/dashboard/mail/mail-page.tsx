@@ -5,6 +5,7 @@ import { LimitLookup } from '../components/limit-lookup.js';
 import { DeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
 import { Limits } from './limits.js';
+import { LoginStatsCard } from './login-stats.js';
 import { MailHistory } from './mail-history.js';
 import { MailNodes } from './mail-nodes.js';
 import { MailQueue } from './mail-queue.js';
@@ -14,7 +15,7 @@ const SECTIONS: readonly ViewSection[] = [
   { name: 'history', title: 'History', Page: History },
   { name: 'queue', title: 'Queue', Page: MailQueue },
   { name: 'destinations', title: 'Destinations', Page: Destinations },
-  { name: 'logins', title: 'Logins', Page: Logins },
+  { name: 'logins', title: 'Logins', Page: LoginsPage },
   { name: 'domains', title: 'Domains', Page: Domains },
   { name: 'suppressions', title: 'Suppressions', Page: Suppressions },
   { name: 'limits', title: 'Limits', Page: LimitsPage },
@@ -23,6 +24,15 @@ const SECTIONS: readonly ViewSection[] = [
 
 export function MailPage() {
   return <Sections sections={SECTIONS} />;
+}
+
+function LoginsPage() {
+  return (
+    <>
+      <Logins />
+      <LoginStatsCard />
+    </>
+  );
 }
 
 function LimitsPage() {

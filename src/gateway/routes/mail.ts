@@ -10,6 +10,9 @@ import {
 import { policyPrefix, sumRefusals } from '../../client/coordination/refusals.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { RECENT_MINUTES } from '../../client/jobs/lua.js';
+import { loginField } from '../../mail/history/history-api.js';
+import { readLoginStats } from '../../mail/queue/login-counts.js';
+import { limitField } from '../../mail/queue/queue-api.js';
 import { HttpError } from '../../platform/http.js';
 import type { MailNode, Refusals } from '../api-types.js';
 import { type Call, type Route, route } from '../route.js';
@@ -102,6 +105,19 @@ export const mailRoutes: readonly Route[] = [
   ),
   maintenanceRoute('enter', 'maintenance', 'Takes a mail node out of service'),
   maintenanceRoute('exit', 'active', 'Puts a mail node back into service'),
+  route(
+    {
+      method: 'GET',
+      path: '/v1/mail/login-stats',
+      permission: 'hget',
+      summary: "Counts each login's mail and its outcomes for the last 30 days, busiest first",
+      input: z.object({ namespace, login: loginField, limit: limitField(100) }),
+    },
+    (call) => {
+      const { namespace: prefix, ...query } = call.input;
+      return readLoginStats(call.services.mail.storeForCaller(call), prefix, query);
+    },
+  ),
   route(
     {
       method: 'GET',

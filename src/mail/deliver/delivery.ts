@@ -243,13 +243,21 @@ export class Delivery {
       await history.correctDeleted(events.filter(({ type }) => type === 'delivered'));
       return 'lost';
     }
-    for (const { to } of failed) {
-      const destination = attempt.destinations.get(to) ?? destinationOfGroup(job.group);
-      queue.figures.note('failed', destination, about.now);
-    }
+    this.#count(attempt, outcome, about.now);
     if (outcome.isHeld) log.warn('Message held after a refusal', { id: job.id, reason });
     if (outcome.deferred.length > 0) return 'retried';
     return recipients.length > 0 ? 'failed' : 'delivered';
+  }
+
+  #count(attempt: DeliveryAttempt, outcome: DeliveryOutcome, now: number): void {
+    const { job, message } = attempt;
+    const { figures } = this.#options.queue;
+    for (const { to } of outcome.failed)
+      figures.note('failed', attempt.destinations.get(to) ?? destinationOfGroup(job.group), now);
+    figures.logins.note(message.facts, 'delivered', outcome.delivered.length);
+    figures.logins.note(message.facts, 'bounced', outcome.failed.length);
+    if (message.attempt === 1)
+      figures.logins.note(message.facts, 'deferred', outcome.deferred.length);
   }
 
   /** Records the outcome atomically. False if the lease was lost. */

@@ -15,6 +15,7 @@ import type { Hashing } from '../../platform/hashing.js';
 import type { MailEventData } from '../history/history-types.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import type { LegacyMigration } from '../queue/legacy-migration.js';
+import { timeOfQueueId } from '../queue/queue.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
 import { Dispatcher } from './dispatcher.js';
 import { NodeHealth } from './handover/node-health.js';
@@ -51,6 +52,7 @@ export class DeliveryWorker {
   readonly #handover: PeerHandover;
   #peers = { nodes: Promise.resolve<readonly DeliveringNode[]>([]), until: 0 };
   #worker: JobWorker | null = null;
+  #saveTimer: Timer | null = null;
   #timers: readonly Timer[] = [];
 
   constructor(options: DeliveryWorkerOptions) {
@@ -146,6 +148,8 @@ export class DeliveryWorker {
 
   start(): void {
     const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
+    // A node that delivers nothing still counts the mail that it accepts.
+    this.#saveTimer = clock.every(SAVE_EVERY_MS, () => void this.#saveFigures());
     if (concurrency === 0) return;
     takeover.start();
     queue.lastDeliveries.noteStart(clock.now());
@@ -157,7 +161,6 @@ export class DeliveryWorker {
     const slots = this.#slotStore(this.#options.calls.advisory);
     this.#timers = [
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
-      clock.every(SAVE_EVERY_MS, () => void this.#saveFigures()),
       clock.every(HANDOVER_MS, () => void this.#handover.check()),
       startUnblocker(slots, clock, (error) => onError(error, null)),
     ];
@@ -194,6 +197,7 @@ export class DeliveryWorker {
   async stop(drainMs: number): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.#timers = [];
+    this.#saveTimer?.cancel();
     void this.#delivery.holdLeases();
     void this.#scheduler.close();
     void this.#saveFigures();
@@ -238,13 +242,16 @@ export class DeliveryWorker {
     await Promise.all([lastDeliveries.save(), figures.save()]);
   }
 
-  /** Counts a late bounce or a complaint at the recipient's destination. Never rejects. */
-  async noteReport({ type, from, to, feedbackType }: MailEventData): Promise<void> {
+  /** Counts a late bounce or a complaint for its login and its destination. Never rejects. */
+  async noteReport(event: MailEventData): Promise<void> {
+    const { type, queueId, user, from, to, feedbackType } = event;
     if (feedbackType === 'not-spam' || feedbackType === 'auth-failure') return;
     const { queue, routing, clock } = this.#options;
+    const message = { user, receivedAt: timeOfQueueId(queueId), isOwn: true };
+    queue.figures.logins.note(message, type === 'complained' ? type : 'bounced', 1);
     const destination = await this.#scheduler.nameOf(routing.destinationOf(to, from));
     queue.figures.note(type === 'complained' ? 'complaints' : 'failed', destination, clock.now());
-    // A node that delivers nothing has no timer for this.
+    // A stopped worker has no timer for this.
     if (this.#timers.length === 0) await queue.figures.save();
   }
 

@@ -1,6 +1,6 @@
-// Counts a node's outcomes by destination, and adds them to the shared records periodically
-// (destination-figures.ts), so that a delivery costs no further write. The history cannot supply
-// these figures: it may be turned off, and it omits repeated deferrals.
+// Counts a node's outcomes by destination and by login, and adds them to the shared records
+// periodically (destination-figures.ts, login-counts.ts), so that a delivery costs no further
+// write. The history cannot supply these figures: it may be off, and omits repeated deferrals.
 
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';
@@ -17,6 +17,7 @@ import {
   versionOf,
   withChange,
 } from './destination-figures.js';
+import { LoginCounter } from './login-counts.js';
 import * as lua from './lua/texts.js';
 import { DEFERRED_MAILBOXES, mergeRuns, REJECTED_MESSAGES, runOf } from './refusal-runs.js';
 
@@ -44,6 +45,7 @@ export interface DestinationReplies {
 }
 
 export class FigureRecorder {
+  readonly logins: LoginCounter;
   readonly #store: JobStore;
   readonly #keys: readonly [records: string, expiry: string];
   #current = new Map<string, FigureChange>();
@@ -55,6 +57,7 @@ export class FigureRecorder {
 
   constructor(store: JobStore, namespace: string) {
     const layout = new QueueLayout(namespace);
+    this.logins = new LoginCounter(store, namespace);
     this.#store = store;
     this.#keys = [layout.key('figures'), layout.key('figure-expiry')];
   }
@@ -97,11 +100,9 @@ export class FigureRecorder {
 
   /** Never rejects. What a store that is unavailable or full does not take waits for the next call. */
   save(): Promise<void> {
-    this.#runningSave ??= this.#saveAll()
-      .catch(() => {})
-      .finally(() => {
-        this.#runningSave = null;
-      });
+    this.#runningSave ??= Promise.allSettled([this.#saveAll(), this.logins.save()]).then(() => {
+      this.#runningSave = null;
+    });
     return this.#runningSave;
   }
 

@@ -124,6 +124,29 @@ export interface DestinationPage extends DestinationOverview {
   readonly destinations: readonly DestinationStatus[];
 }
 
+/** Counts of recipients. `deferred` counts a recipient once, and `bounced` includes expired mail. */
+export interface LoginCounts {
+  readonly sent: number;
+  readonly delivered: number;
+  readonly deferred: number;
+  readonly bounced: number;
+  readonly complained: number;
+}
+
+/** The totals of one login. */
+export interface LoginStats extends LoginCounts {
+  readonly login: string;
+  /** The UTC days with mail, newest first. `date` is YYYY-MM-DD. */
+  readonly days: readonly (LoginCounts & { readonly date: string })[];
+}
+
+export interface LoginStatsPage {
+  /** Busiest first. */
+  readonly logins: readonly LoginStats[];
+  /** The number of logins with mail, including those beyond the limit. */
+  readonly total: number;
+}
+
 /** A summary as the gateway returns it. */
 export interface DomainPage {
   readonly domains: readonly DomainSummary[];

@@ -272,6 +272,8 @@ export class MailQueue {
         );
       }),
     );
+    // A message that a proxy has replayed keeps its first ID, and was counted then.
+    if (ids[0] === jobs[0]?.id) this.figures.logins.note(facts, 'sent', facts.envelope.to.length);
     return ids[0] ?? id;
   }
 

@@ -23,7 +23,7 @@ const ATTEMPTS_MAX = 10;
  * destinations' latest figures, which a stopping node tries to save only once.
  */
 const BOOKKEEPING =
-  /^affinity|\{cluster\}|:(?:step|wake|workers|wanted|lanes|figures|figure-expiry)$/;
+  /^affinity|\{cluster\}|:(?:step|wake|workers|wanted|lanes|figures|figure-expiry)$|:logins:/;
 /** These calls get every fault. The simulator covers the others, so each gets one fault here. */
 const PROXY_CALLS = /session|affinity|proxy/;
 

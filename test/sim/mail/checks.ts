@@ -5,6 +5,7 @@ import { checkFates } from './fate-checks.js';
 import type { Submission } from './ledger.js';
 import { checkOutcomes } from './outcome-checks.js';
 import { USERS } from './settings.js';
+import type { HistoryEvent } from './store-view.js';
 import { checkSuppressions } from './suppression-checks.js';
 import type { MailWorld } from './world.js';
 
@@ -136,6 +137,10 @@ function checkKeptBytes({ view }: MailWorld): string[] {
   return counted === stored ? [] : [`kept mail: ${counted} bytes are counted, not ${stored}`];
 }
 
+function isFailure({ type }: HistoryEvent): boolean {
+  return type === 'bounced' || type === 'expired';
+}
+
 function checkFindings(
   world: MailWorld,
   findings: readonly string[],
@@ -150,6 +155,7 @@ function checkFindings(
     if (/dropped before|webhook/.test(finding)) return hadTrouble('full store', 'flush', 'webhook');
     if (/has failed/.test(finding)) return machine!.runs.at(-1)!.endedAt < world.loop.now - 8_000;
     if (/flush|vanished|erased|lost/i.test(finding)) return hadTrouble('flush');
+    if (/% bounces/.test(finding)) return world.view.history().filter(isFailure).length >= 20;
     if (/not suppressed/.test(finding)) return hadTrouble('full store');
     if (/new mail gets 452/.test(finding))
       return ledger.wasDisturbed(null, ['full store'], world.checkedAt - NOTICE_MS);

@@ -48,6 +48,7 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   diagnostics: 'mail client/coordination client/jobs base platform',
   gateway: `client/calls client/coordination client/jobs store/server store/keyspace store/machine/audit-log
     store/machine/acl/users store/resp store/replica/group store/metrics store/settings
+    mail/queue/login-counts
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
     mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/mailbox diagnostics

@@ -53,7 +53,10 @@ export function blameDifferences(world: MailWorld, findings: readonly string[]):
   );
   const isConnectionPause = (text: string): boolean =>
     wasUnreachable(world, /mail delivery (?:is paused|fails) for .*?(\w+\.test)/.exec(text)?.[1]);
-  const alarms = findings.filter((one) => !isConnectionPause(one) && !OLD_MAIL.test(one));
+  // An old list really has too many bounces, and checks.ts verifies that finding.
+  const alarms = findings.filter(
+    (one) => !isConnectionPause(one) && !OLD_MAIL.test(one) && !one.includes('% bounces'),
+  );
   return [...verdicts, ...alarms].flatMap((text) => {
     const blamed = world.machines.find(({ name }) => text.includes(`SMTP node ${name}`));
     if (!blamed || !hadSporadicRun(world, blamed.run!.process.name)) return `blame: ${text}`;
