@@ -834,6 +834,30 @@ const SETTING_FAULTS: readonly MailMutant[] = [
   },
 ];
 
+const SHARED_FATES: readonly MailMutant[] = [
+  {
+    name: 'logins-share-a-pause',
+    file: 'mail/deliver/scheduling/scopes.ts',
+    from: 'const scope = user ? loginScopeOf(user) : undefined;',
+    to: 'const scope = undefined;',
+    scenario: 'one login is throttled for its domain',
+  },
+  {
+    name: 'one-login-fills-the-queue',
+    file: 'mail/queue/capacity.ts',
+    from: 'return measured + this.#acceptedBytes < this.#loginBytesMax;',
+    to: 'return false;',
+    scenario: 'one login fills the queue',
+  },
+  {
+    name: 'complaint-suppresses-for-all-logins',
+    file: 'mail/lists/suppression-guard.ts',
+    from: 'const login = loginScopeOf(user);',
+    to: 'const login = undefined;',
+    scenario: 'one login draws complaints',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
@@ -843,4 +867,5 @@ export const MUTANTS: readonly MailMutant[] = [
   ...RESOLVER_FAULTS,
   ...SLOW_LINK_FAULTS,
   ...SETTING_FAULTS,
+  ...SHARED_FATES,
 ];

@@ -6,6 +6,7 @@ import { CALL_FAULTS } from '../runtime/store-link.js';
 import { Chance } from './chance.js';
 import { tellLongOutage } from './long-outage.js';
 import type { MailMachine } from './machine.js';
+import { LOGINS, MISDEEDS, SHARED_SITE, tellNeighbours } from './neighbours.js';
 import type { Provider } from './provider.js';
 import { outlastWaitingBounces, planReports } from './random-reports.js';
 import { buildSite, DOMAINS, randomSite, type Site, TEAM_ALIAS } from './random-site.js';
@@ -21,10 +22,13 @@ export interface RunResult {
 }
 
 const FAULTS_MS = 20_000;
+/** One seed in so many has a login that misbehaves, instead of faults. */
+const NEIGHBOURS_EVERY = 8;
 const OPTED_OUT = 'user1@p1.test';
 
 export async function runSeed(seed: number): Promise<RunResult> {
   const chance = new Chance(new Rng(seed));
+  if (seed % NEIGHBOURS_EVERY === 0) return runNeighbours(seed, chance);
   if (chance.of(0.15)) return runLongOutage(seed, chance);
   const sickness = chance.of(0.3) ? chance.pick(SICKNESSES) : null;
   const hasBusyMailbox = chance.of(0.08);
@@ -44,6 +48,17 @@ async function runLongOutage(seed: number, chance: Chance): Promise<RunResult> {
   const run = world.run(async () => {
     buildSite(world, site);
     await tellLongOutage(world, site.domain);
+    await world.check();
+  });
+  return { world, failure: await failureOf(run) };
+}
+
+async function runNeighbours(seed: number, chance: Chance): Promise<RunResult> {
+  const world = new MailWorld(seed, { ...SHARED_SITE, nodes: chance.between(1, 3) });
+  const names = Object.keys(MISDEEDS);
+  const misdeeds = new Set([chance.pick(names), ...names.filter(() => chance.of(0.4))]);
+  const run = world.run(async () => {
+    await tellNeighbours(world, chance.pick(LOGINS), [...misdeeds]);
     await world.check();
   });
   return { world, failure: await failureOf(run) };

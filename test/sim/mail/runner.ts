@@ -9,6 +9,7 @@ import { type RunResult, runSeed } from './random-run.js';
 import { COMPLAINT_SCENARIOS } from './scenarios/complaints.js';
 import { DELIVERY_SCENARIOS } from './scenarios/delivery.js';
 import { FATE_SCENARIOS } from './scenarios/fate.js';
+import { NEIGHBOUR_SCENARIOS } from './scenarios/neighbours.js';
 import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
 import { ORDINARY_DAY_SCENARIOS } from './scenarios/ordinary-days.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
@@ -48,6 +49,7 @@ const SCENARIOS = [
   ...FATE_SCENARIOS,
   ...RETURN_SCENARIOS,
   ...COMPLAINT_SCENARIOS,
+  ...NEIGHBOUR_SCENARIOS,
   ...STORE_CALL_SCENARIOS,
   ...SLOW_LINK_SCENARIOS,
   ...ORDINARY_DAY_SCENARIOS,
