@@ -104,6 +104,7 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
 
   'e2e/dashboard.': ['long', 'first'],
   'e2e/dashboard-confirmations.': ['long', 'first'],
+  'e2e/dashboard-mail-forms.': ['long'],
   'e2e/dashboard-tasks.': ['long', 'first'],
   'e2e/disk-backlog.': ['long'],
   'e2e/doctor-failures.': ['long'],

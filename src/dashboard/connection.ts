@@ -30,6 +30,9 @@ class ApiConnection {
   /** The reads that wait for a response, with the node that each has asked. */
   readonly #pendingReads = new Map<AbortController, string>();
 
+  /** The last valid mail token (mail/sealed-changes.tsx). It is kept only in memory. */
+  mailToken = '';
+
   /** Updates the list of failover targets. */
   know(urls: readonly string[]): void {
     const others = urls.filter((url) => url !== '').map((url) => new URL('.', url).href);
@@ -80,13 +83,20 @@ class ApiConnection {
     return this.#post(requestOf(name, input), node);
   }
 
+  /** Sends a sealed request to a mail node. */
+  relay(body: { claim: string; sealed: string }): Promise<{ sealed: string }> {
+    return this.#post({ method: 'POST', path: 'v1/mail/sealed-requests', body });
+  }
+
   async logIn(credentials: Readonly<Record<string, string>>): Promise<void> {
+    this.mailToken = '';
     const request = { method: 'POST', path: 'api/v1/auth/login', body: credentials };
     const { token } = await this.#post<{ token: string }>(request);
     sessionStorage.setItem(TOKEN_STORAGE_KEY, token);
   }
 
   async logOut(): Promise<void> {
+    this.mailToken = '';
     await this.#post({ method: 'POST', path: 'api/v1/auth/logout', body: {} });
     sessionStorage.removeItem(TOKEN_STORAGE_KEY);
   }

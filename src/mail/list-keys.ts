@@ -22,6 +22,8 @@ export interface ListKeys {
   readonly doubted: string;
   /** With a destination, a string: its latest unknown mailboxes (lists/lua/weigh-outcomes.lua). */
   readonly runPrefix: string;
+  /** With an ID, a string: the answer to a relayed request (admin/relay.ts). */
+  readonly answerPrefix: string;
   /** String: what the DNS check needs to know of a node (sending-profile.ts). */
   profile(digest: string): string;
 }
@@ -40,6 +42,7 @@ export function listKeys(namespace: string): ListKeys {
     delivered: `${prefix}delivered`,
     doubted: `${prefix}doubted`,
     runPrefix: `${prefix}run:`,
+    answerPrefix: `${prefix}answer:`,
     profile: (digest) => `${prefix}profile:${digest}`,
   };
 }

@@ -62,6 +62,17 @@ export interface Suppression {
   readonly login?: string | undefined;
 }
 
+/** An override of a limit. Values are strings in the syntax of the `limits` setting. */
+export interface Override {
+  readonly limit: string;
+  /** As returned by parseTarget(). */
+  readonly target: string;
+  /** A number, a size, or `unlimited`. */
+  readonly max: string;
+  readonly per?: string | undefined;
+  readonly burst?: string | undefined;
+}
+
 export interface ListPage<Item> {
   /** The size of the whole list. */
   readonly total: number;

@@ -4,7 +4,7 @@
 import { actionText } from '../../base/audit-text.js';
 import { removeOverride, setOverride } from '../../mail/admin/overrides.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
-import type { Override } from '../../mail/limits/override-table.js';
+import type { Override } from '../../mail/list-types.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
 import type { Answer, Subcommand } from './subcommand.js';

@@ -39,6 +39,7 @@ import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
 import { RECOVER_SUBCOMMAND } from './mail-lists/recover.js';
 import { RESEAL_SUBCOMMAND } from './mail-lists/reseal.js';
 import { SUPPRESSION_SUBCOMMANDS } from './mail-lists/suppressions.js';
+import { TOKEN_SUBCOMMAND } from './mail-lists/token.js';
 import { LOGIN_STATS_SUBCOMMAND } from './mail-login-stats.js';
 import { MAIL_NODE_SUBCOMMANDS } from './mail-nodes.js';
 import { MAIL_OVERRIDE_SUBCOMMANDS } from './mail-overrides.js';
@@ -83,6 +84,7 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
       LOGIN_STATS_SUBCOMMAND,
       ...DOMAIN_SUBCOMMANDS,
       ...SUPPRESSION_SUBCOMMANDS,
+      TOKEN_SUBCOMMAND,
       RESEAL_SUBCOMMAND,
       RECOVER_SUBCOMMAND,
     ],

@@ -16,6 +16,18 @@ export function Advice({ text }: { text: string }) {
 }
 
 export function Command({ text }: { text: string }) {
+  return <Copyable text={text} what="the command" label={text} />;
+}
+
+interface CopyableProps {
+  readonly text: string;
+  /** Names the text in the notification. */
+  readonly what: string;
+  /** Names the text for screen readers; `what` by default. */
+  readonly label?: string;
+}
+
+export function Copyable({ text, what, label = what }: CopyableProps) {
   const code = useRef<HTMLElement>(null);
   return (
     <span class="command">
@@ -23,8 +35,8 @@ export function Command({ text }: { text: string }) {
       <button
         type="button"
         title="Copy"
-        aria-label={`Copy ${text}`}
-        onClick={() => copy(code.current!)}
+        aria-label={`Copy ${label}`}
+        onClick={() => copy(code.current!, what)}
       >
         <Icon name="copy" />
       </button>
@@ -33,11 +45,11 @@ export function Command({ text }: { text: string }) {
 }
 
 /** Copies a selection, because pages on plain HTTP have no Clipboard API. */
-function copy(element: HTMLElement): void {
+function copy(element: HTMLElement, what: string): void {
   getSelection()?.selectAllChildren(element);
   notify(
     document.execCommand('copy')
-      ? 'Copied the command.'
-      : 'The command is selected. Copy it with the keyboard.',
+      ? `Copied ${what}.`
+      : `Selected ${what}. Copy it with the keyboard.`,
   );
 }

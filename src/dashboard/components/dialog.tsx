@@ -9,8 +9,11 @@ import { Button } from './controls.js';
 export interface Field {
   readonly name: string;
   readonly label: string;
-  /** `long` renders a textarea. */
-  readonly type?: 'text' | 'password' | 'long';
+  /** `long` renders a textarea. An unchecked `checkbox` has no value. */
+  readonly type?: 'text' | 'password' | 'long' | 'checkbox';
+  readonly isRequired?: boolean;
+  /** Shown below the field. */
+  readonly hint?: ComponentChildren;
   readonly value?: string;
   readonly autocomplete?: string;
   /** Suggested values. Other input is also accepted. */
@@ -83,17 +86,47 @@ export function Drawer({
   );
 }
 
-/** Resolves with true once the action has succeeded, or false if the user cancels. */
-export function confirmAction(question: Confirmation): Promise<boolean> {
+/** Shows a dialog until it calls `end`. */
+function openDialog<T>(dialog: (end: (result: T) => void) => ComponentChildren): Promise<T> {
   const container = document.body.appendChild(document.createElement('div'));
   return new Promise((resolve) => {
-    const end = (isDone: boolean): void => {
+    const end = (result: T): void => {
       render(null, container);
       container.remove();
-      resolve(isDone);
+      resolve(result);
     };
-    render(<ConfirmDialog question={question} onEnd={end} />, container);
+    render(dialog(end), container);
   });
+}
+
+/** Resolves with true once the action has succeeded, or false if the user cancels. */
+export function confirmAction(question: Confirmation): Promise<boolean> {
+  return openDialog((end) => <ConfirmDialog question={question} onEnd={end} />);
+}
+
+/** Shows what an action has returned, if anything. Escape does not dismiss it: it is shown once. */
+export async function showResult(
+  title: string,
+  content: ComponentChildren,
+  warnings: readonly string[] = [],
+): Promise<void> {
+  if (!content && warnings.length === 0) return;
+  await openDialog<void>((end) => (
+    <Modal title={title} kind="question" onClose={undefined}>
+      <div class="result">
+        <h2>{title}</h2>
+        {content}
+        {warnings.map((warning) => (
+          <p key={warning} class="problem">
+            Warning: {warning}
+          </p>
+        ))}
+        <div class="toolbar">
+          <Button onClick={() => end()}>Done</Button>
+        </div>
+      </div>
+    </Modal>
+  ));
 }
 
 /** Without `onEnd`, the dialog cannot be dismissed. */
@@ -152,13 +185,32 @@ export function ConfirmDialog({
 function Input({ field }: { field: Field }) {
   const { name, label, type = 'text', value = '', autocomplete = 'off', known = [] } = field;
   const id = `field-${name}`;
-  const shared = { id, name, autocomplete, defaultValue: value };
+  const hintId = field.hint ? `hint-${name}` : undefined;
+  const shared = {
+    id,
+    name,
+    autocomplete,
+    defaultValue: value,
+    required: field.isRequired,
+    'aria-describedby': hintId,
+  };
+  if (type === 'checkbox')
+    return (
+      <label class="check">
+        <input type="checkbox" name={name} /> {label}
+      </label>
+    );
   return (
     <>
       <label for={id}>{label}</label>
       {type === 'long' && <textarea {...shared} />}
       {type === 'password' && <input {...shared} type="password" />}
       {type === 'text' && <input {...shared} type="text" list={`known-${name}`} />}
+      {field.hint && (
+        <p id={hintId} class="quiet hint">
+          {field.hint}
+        </p>
+      )}
       {known.length > 0 && (
         <datalist id={`known-${name}`}>
           {known.map((each) => (

@@ -4,12 +4,15 @@ import { Sections, type ViewSection } from '../components/controls.js';
 import { LimitLookup } from '../components/limit-lookup.js';
 import { DeliveryChart } from './delivery-chart.js';
 import { Destinations } from './destinations.js';
+import { Domains } from './domains.js';
 import { Limits } from './limits.js';
 import { LoginStatsCard } from './login-stats.js';
+import { Logins } from './logins.js';
 import { MailHistory } from './mail-history.js';
 import { MailNodes } from './mail-nodes.js';
 import { MailQueue } from './mail-queue.js';
-import { Domains, Logins, Suppressions } from './shared-lists.js';
+import { Overrides } from './overrides.js';
+import { Suppressions } from './suppressions.js';
 
 const SECTIONS: readonly ViewSection[] = [
   { name: 'history', title: 'History', Page: History },
@@ -39,6 +42,7 @@ function LimitsPage() {
   return (
     <>
       <Limits />
+      <Overrides />
       <LimitLookup />
     </>
   );

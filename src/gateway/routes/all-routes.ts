@@ -14,6 +14,7 @@ import { limitRoutes } from './limits.js';
 import { mailRoutes } from './mail.js';
 import { mailHistoryRoutes } from './mail-history.js';
 import { mailListRoutes } from './mail-lists.js';
+import { mailOverrideRoutes } from './mail-overrides.js';
 import { mailQueueRoutes } from './mail-queue.js';
 import { queueRoutes } from './queues.js';
 import { rebalanceRoutes } from './rebalance.js';
@@ -37,6 +38,7 @@ const apiRoutes: readonly Route[] = [
   ...mailQueueRoutes,
   ...mailHistoryRoutes,
   ...mailListRoutes,
+  ...mailOverrideRoutes,
 ];
 
 export const allRoutes: readonly Route[] = [

@@ -1,17 +1,22 @@
-// Routes for the shared mail lists. The store lacks their secret, so only helios-cli can change
-// logins and domains.
+// Routes for the shared mail lists. The store lacks their secret, so it only relays the sealed
+// changes of logins and domains to a mail node.
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
+import { SEALED_TEXT } from '../../base/sealed-request.js';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import { nullIfDenied } from '../../client/jobs/store.js';
-import { parseAddress } from '../../mail/address/mailbox.js';
-import { SUPPRESSION_SOURCES } from '../../mail/address/suppression-entry.js';
-import { prepareSuppressing } from '../../mail/admin/suppressions.js';
+import { NO_LOGIN } from '../../mail/address/login-scope.js';
+import { EVERYBODY, SUPPRESSION_SOURCES } from '../../mail/address/suppression-entry.js';
+import type { ListAccess } from '../../mail/admin/list-access.js';
+import { relayRequest } from '../../mail/admin/relay.js';
+import { parseAddresses, prepareSuppressing } from '../../mail/admin/suppressions.js';
+import { loginField } from '../../mail/history/history-api.js';
 import { parseQueryTime } from '../../mail/history/query.js';
 import { ListSummaries } from '../../mail/lists/summaries.js';
 import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { HttpError } from '../../platform/http.js';
+import { nameOf } from '../access/roles.js';
 import { type Call, type Route, route } from '../route.js';
 import { namespace } from './mail.js';
 
@@ -37,6 +42,23 @@ const timeField = z
   .optional()
   .describe('A UTC time, or an age such as 6h');
 
+const loginFilter = loginField.describe(
+  `Only the entries of this login, of ${NO_LOGIN} or of ${EVERYBODY}`,
+);
+const addition = z.object({
+  addresses: z
+    .array(z.string().max(1_000, 'is not an address'))
+    .min(1, 'expected at least one address')
+    .max(ADDRESSES_MAX, 'expected at most 1,000 addresses at once'),
+  login: loginField.describe(`Refuse only the mail of this login; ${NO_LOGIN}: without a login`),
+  reason: z
+    .string()
+    .max(200, 'expected at most 200 characters')
+    .default('')
+    .describe('Shown in the list and in the 550 reply'),
+  namespace,
+});
+
 function summaries(call: ListCall): ListSummaries {
   return new ListSummaries(call.services.mail.storeForCaller(call), call.input.namespace);
 }
@@ -46,18 +68,30 @@ function suppressions(call: ListCall): SuppressionStore {
   return new SuppressionStore(store, call.input.namespace, () => call.server.group.now());
 }
 
-async function addSuppressions(call: ListCall, addresses: readonly string[], reason: string) {
+async function listAccess(call: ListCall, warnings: string[] = []): Promise<ListAccess> {
   const store = call.services.mail.storeForCaller(call);
   const { namespace: prefix } = call.input;
   // The user of an unsubscribe link may lack access to the heartbeats.
   const nodes = (await lookAtCluster(store, prefix).catch(nullIfDenied))?.nodes ?? [];
-  const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
-  const { clock } = call.server;
-  await prepareSuppressing({ store, db: 0, namespace: prefix, nodes, clock, warn });
+  return { store, db: 0, namespace: prefix, nodes, clock: call.server.clock, warn };
+}
+
+async function addSuppressions(call: Call<z.output<typeof addition>>) {
+  const { reason, login } = call.input;
+  const addresses = parseAddresses(call.input.addresses);
+  const warnings: string[] = [];
+  await prepareSuppressing(await listAccess(call, warnings), login);
   const addedAt = Math.floor(call.server.group.now());
   const { added, isFull } = await suppressions(call).add(
-    addresses.map((address) => ({ address, source: 'manual', addedAt, expiresAt: null, reason })),
+    addresses.map((address) => ({
+      address,
+      source: 'manual',
+      addedAt,
+      expiresAt: null,
+      reason,
+      login,
+    })),
   );
   if (isFull) throw new HttpError(507, `the suppression list is full after adding ${added}`);
   return { changed: added, ...(warnings.length > 0 && { warnings }) };
@@ -86,6 +120,27 @@ export const mailListRoutes: readonly Route[] = [
   ),
   route(
     {
+      method: 'POST',
+      path: '/v1/mail/sealed-requests',
+      permission: 'hset',
+      summary: "Relays the dashboard's encrypted change of a login or domain to a mail node",
+      audit: () => 'relay a sealed request to a mail node',
+      input: z.object({
+        claim: z.string().max(200).describe('The mail token, up to its last dot'),
+        sealed: z.string().regex(SEALED_TEXT),
+        namespace,
+      }),
+    },
+    async (call) => {
+      const { claim, sealed } = call.input;
+      const from = `${nameOf(call.caller!.user)} at ${call.request.connection.remote}`;
+      const reply = await relayRequest(await listAccess(call), { claim, sealed, from });
+      if (reply === null) throw new HttpError(403, 'the mail token is wrong or has expired');
+      return { sealed: reply };
+    },
+  ),
+  route(
+    {
       method: 'GET',
       path: '/v1/mail/suppressions',
       permission: 'hget',
@@ -93,17 +148,19 @@ export const mailListRoutes: readonly Route[] = [
       input: z.object({
         ...pageShape,
         find: z.string().optional().describe('An address or a domain'),
+        login: loginFilter,
         source: z.enum(SUPPRESSION_SOURCES).optional(),
         since: timeField,
         until: timeField,
       }),
     },
     (call) => {
-      const { find, source, since, until, limit, cursor } = call.input;
+      const { find, login, source, since, until, limit, cursor } = call.input;
       const timeOf = (text: string | undefined): number | undefined =>
         text === undefined ? undefined : parseQueryTime(text, call.server.group.now())!;
       const filter = {
         find: find || undefined,
+        login,
         source,
         since: timeOf(since),
         until: timeOf(until),
@@ -119,18 +176,9 @@ export const mailListRoutes: readonly Route[] = [
       summary: 'Suppresses addresses permanently',
       audit: ({ addresses, reason, ...given }) =>
         actionText('add suppressions', { ...given, reason: reason || undefined }, addresses),
-      input: z.object({
-        addresses: z
-          .array(
-            z.string().max(1_000).transform(parseAddress).pipe(z.string('expected an address')),
-          )
-          .min(1)
-          .max(ADDRESSES_MAX),
-        reason: z.string().max(200).default('').describe('Shown in the list and in the 550 reply'),
-        namespace,
-      }),
+      input: addition,
     },
-    (call) => addSuppressions(call, call.input.addresses, call.input.reason),
+    addSuppressions,
   ),
   route(
     {
@@ -141,13 +189,15 @@ export const mailListRoutes: readonly Route[] = [
       audit: ({ address, ...given }) => actionText('remove suppressions', given, [address]),
       input: z.object({
         address: z.string().regex(/^[^\s<@].*@./, 'expected an address'),
+        login: loginFilter,
         namespace,
       }),
     },
     async (call) => {
-      const { address } = call.input;
-      const changed = await suppressions(call).remove({ find: address });
-      if (changed === 0) throw new HttpError(404, `${address} is not suppressed`);
+      const { address, login } = call.input;
+      const changed = await suppressions(call).remove({ find: address, login });
+      if (changed === 0)
+        throw new HttpError(404, `${address} is not suppressed${login ? ` for ${login}` : ''}`);
       return { changed };
     },
   ),

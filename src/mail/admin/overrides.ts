@@ -2,16 +2,14 @@
 
 import { isIP } from 'node:net';
 import type { ClusterNode } from '../../client/coordination/view.js';
-import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import type { JobStore } from '../../client/jobs/store.js';
 import { InvalidValue } from '../../config/problem.js';
-import { foldCase } from '../access/auth.js';
-import { hasFileLogin, targetsOfLogin } from '../access/file-logins.js';
 import type { Limit } from '../limits/limit.js';
 import { OverrideStore } from '../limits/override-store.js';
-import { applyOverride, type Override, parseTarget } from '../limits/override-table.js';
+import { applyOverride, parseTarget } from '../limits/override-table.js';
 import { runningLimits } from '../limits/stored-counters.js';
-import type { LoginSummary } from '../list-types.js';
-import { ListSummaries } from '../lists/summaries.js';
+import type { Override } from '../list-types.js';
+import { mayMatchLogin } from './known-logins.js';
 import { RefusedChangeError } from './refusal.js';
 
 /** Refuses an override that could never apply. Resolves with the override as it is stored. */
@@ -30,6 +28,12 @@ export async function setOverride(
       ? await whyNoUserMatches(store, namespace, nodes, target)
       : whyNoDomainMatches(row, target);
   if (problem !== null) throw refusal(problem);
+  // The values become words of a limit's definition, where a space would start another field.
+  const spaced = [wanted.max, wanted.per, wanted.burst].find((value) => /\s/.test(value ?? ''));
+  if (spaced !== undefined) {
+    const expected = 'a value such as 5000, 10MB or 1h';
+    throw new RefusedChangeError('invalid', `"${spaced}" contains a space; expected ${expected}`);
+  }
   const override = { ...wanted, target };
   const limit = applyOverride(row, override);
   if (limit instanceof InvalidValue) throw new RefusedChangeError('invalid', limit.what);
@@ -66,13 +70,7 @@ async function whyNoUserMatches(
 ): Promise<string | null> {
   const expected = 'expected a login, or @example.org for the logins of a domain';
   if (/^\*(?:@|$)/.test(target)) return `there are no wildcards; ${expected}`;
-  if (nodes.some((node) => hasFileLogin(node, target) !== false)) return null;
-  const summaries = new ListSummaries(store, namespace);
-  const stored = await summaries.logins({}).catch(nullIfDenied);
-  // A record without a password only disables a name in the nodes' files.
-  const matches = ({ name, passwordSetAt }: LoginSummary): boolean =>
-    passwordSetAt !== null && targetsOfLogin(name).includes(foldCase(target));
-  if (stored === null || stored.items.some(matches)) return null;
+  if (await mayMatchLogin(store, namespace, nodes, target)) return null;
   return `no login matches ${target}; ${expected}`;
 }
 

@@ -1,7 +1,7 @@
 // The error of an operator's change that cannot be made. Its message suits helios-cli, the HTTP
 // APIs and the dashboard alike.
 
-const HTTP_STATUSES = { invalid: 400, missing: 404, conflict: 409, full: 507 } as const;
+const HTTP_STATUSES = { invalid: 400, missing: 404, conflict: 409, unknown: 504 } as const;
 
 export class RefusedChangeError extends Error {
   readonly httpStatus: number;

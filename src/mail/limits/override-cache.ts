@@ -3,9 +3,10 @@
 import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock, Timer } from '../../platform/clock.js';
+import type { Override } from '../list-types.js';
 import type { Limit } from './limit.js';
 import type { OverrideStore } from './override-store.js';
-import { type Override, OverrideTable } from './override-table.js';
+import { OverrideTable } from './override-table.js';
 
 const POLL_MS = 1_000;
 

@@ -5,8 +5,8 @@ import { script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { entropyOf } from '../../client/jobs/store.js';
 import { mailKeys } from '../keys.js';
+import type { Override } from '../list-types.js';
 import * as lua from '../lua/texts.js';
-import type { Override } from './override-table.js';
 
 const putOverride = script('limits_override', lua.putOverride);
 

@@ -6,18 +6,8 @@ import { networkName } from '../../base/ip-address.js';
 import { InvalidValue, quoted } from '../../config/problem.js';
 import { domainOf, findDomain, parseDomainEntry } from '../address/domains.js';
 import { parseNetwork } from '../address/networks.js';
+import type { Override } from '../list-types.js';
 import { type Limit, limitKind, type Subject } from './limit.js';
-
-/** Values are strings in the syntax of the `limits` setting. */
-export interface Override {
-  readonly limit: string;
-  /** As returned by parseTarget(). */
-  readonly target: string;
-  /** A number, a size, or `unlimited`. */
-  readonly max: string;
-  readonly per?: string | undefined;
-  readonly burst?: string | undefined;
-}
 
 /** Normalizes the user, domain or network that an override applies to. */
 export function parseTarget(by: Subject, text: string): string | InvalidValue {

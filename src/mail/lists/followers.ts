@@ -21,10 +21,3 @@ export function secretIdsOf(node: ClusterNode): readonly string[] {
 export function checksSuppressions(node: ClusterNode): boolean {
   return listFactsOf(node)?.suppressions === true;
 }
-
-/** Why a new suppression would have no effect. Null if a node checks the list, or none runs. */
-export function whyNotSuppressed(nodes: readonly ClusterNode[]): string | null {
-  const running = nodes.filter(({ isRunning }) => isRunning);
-  if (running.length === 0 || running.some(checksSuppressions)) return null;
-  return 'no running mail node has suppressions.enabled: true, so these addresses would still get mail';
-}

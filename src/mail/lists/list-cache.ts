@@ -19,6 +19,8 @@ export class ListCache implements StoredDkimKeys {
   readonly domains = this.#domains.records;
   /** The last recovery for which this node has written back its copies (recovery.ts). */
   finishedRecovery = '';
+  /** The relayed request that the last refresh has found; empty if there was none. */
+  request = '';
   #isRecovering = false;
   /** Replaced when the secrets change. The next refresh then reads all records again. */
   store: SealedStore;
@@ -89,7 +91,8 @@ export class ListCache implements StoredDkimKeys {
 
   async #load(store: SealedStore): Promise<void> {
     // The version is read first, so the next refresh finds whatever changes during this one.
-    const { version, recovery } = await store.state();
+    const { version, recovery, request } = await store.state();
+    this.request = request;
     const loaded = this.#loaded;
     if (loaded?.from === store && loaded.version === version) {
       void this.#recover(store, recovery);

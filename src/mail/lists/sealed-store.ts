@@ -55,10 +55,13 @@ export class SealedStore {
     this.sealer = sealer;
   }
 
-  /** `version` changes with every write. `recovery` is the ID of a running recovery, or empty. */
-  async state(): Promise<{ version: string; recovery: string }> {
-    const [version, recovery] = await this.#getMany(['version', 'recovery']);
-    return { version: version || EMPTY_VERSION, recovery: recovery ?? '' };
+  /**
+   * `version` changes with every write. `recovery` is the ID of a running recovery, and `request` a
+   * relayed request; both are usually empty.
+   */
+  async state(): Promise<{ version: string; recovery: string; request: string }> {
+    const [version, recovery, request] = await this.#getMany(['version', 'recovery', 'request']);
+    return { version: version || EMPTY_VERSION, recovery: recovery ?? '', request: request ?? '' };
   }
 
   /** The fields of all records. Unlike a scan, one command cannot miss any in a failover. */

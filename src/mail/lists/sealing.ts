@@ -24,15 +24,16 @@ export const listSecrets: Kind<readonly string[]> = list(
 export class Sealer {
   readonly #keyById = new Map<string, Buffer>();
   readonly #fingerprintKey: Buffer;
-  readonly #macKeys: readonly Buffer[];
+  readonly #macKeyById = new Map<string, Buffer>();
 
   /** `secrets` is not empty. */
   constructor(secrets: readonly string[]) {
     for (const secret of secrets) {
-      this.#keyById.set(derive(secret, 'id').toString('hex', 0, 6), derive(secret, 'records'));
+      const id = derive(secret, 'id').toString('hex', 0, 6);
+      this.#keyById.set(id, derive(secret, 'records'));
+      this.#macKeyById.set(id, derive(secret, 'macs'));
     }
     this.#fingerprintKey = derive(secrets[0]!, 'fingerprints');
-    this.#macKeys = secrets.map((secret) => derive(secret, 'macs'));
   }
 
   /** Public identifiers of the secrets, in the configured order. */
@@ -66,7 +67,13 @@ export class Sealer {
 
   /** One MAC per secret, so that any shared secret verifies the text during a rotation. */
   macs(text: string): string[] {
-    return this.#macKeys.map((key) => createHmac('sha256', key).update(text).digest('base64url'));
+    return this.ids.map((id) => this.mac(text, id)!);
+  }
+
+  /** Null for an unknown secret. */
+  mac(text: string, secretId: string): string | null {
+    const key = this.#macKeyById.get(secretId);
+    return key === undefined ? null : createHmac('sha256', key).update(text).digest('base64url');
   }
 
   /** A keyed hash, which is safe to write to the store. */

@@ -78,6 +78,9 @@ export class SharedLists {
   #proof: ListFacts['proof'] = null;
   /** Set by helios-smtp. The exported library lacks the SPF evaluator (spf-library.ts). */
   monitor: DomainMonitor | null = null;
+  /** Called once for each request that the store relays (admin/relay.ts). */
+  onRequest: ((request: string) => void) | null = null;
+  #lastRequest = '';
   logins!: MergedLogins;
   dkim!: DkimKeys;
   /** Null unless suppressions.enabled is set. */
@@ -131,17 +134,29 @@ export class SharedLists {
   /** Call before the node listens, and then once per second. Never rejects. */
   async poll(): Promise<void> {
     if (!this.#store.up) return;
-    const { namespace, nextHopDns } = this.#files.config;
+    const { namespace } = this.#files.config;
     void this.suppressions?.flush();
     if (this.#cache !== null) {
-      this.#resolver ??= createResolver(nextHopDns, this.#platform.dns);
+      this.#resolver ??= this.createResolver();
       const resolver = this.#resolver;
       const isCancelled = (): boolean => resolver !== this.#resolver;
       void this.#activation.poll(this.#cache.store, resolver);
       void this.monitor?.poll({ cache: this.#cache, namespace, resolver, isCancelled });
     }
     await Promise.all([this.#cache?.refresh(), this.#profile.poll(this.#store, namespace)]);
+    const request = this.#cache?.request ?? '';
+    if (request !== '' && request !== this.#lastRequest) this.onRequest?.(request);
+    this.#lastRequest = request;
     await this.#watchForFlush();
+  }
+
+  createResolver(): DnsResolver {
+    return createResolver(this.#files.config.nextHopDns, this.#platform.dns);
+  }
+
+  /** Null without lists.secret. */
+  get sealed(): SealedStore | null {
+    return this.#cache?.store ?? null;
   }
 
   #watchForFlush(): Promise<void> {

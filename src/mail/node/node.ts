@@ -17,6 +17,7 @@ import {
 } from '../../client/coordination/cluster.js';
 import type { ClusterView, NodeState } from '../../client/coordination/view.js';
 import type { Logger } from '../../observe/logger.js';
+import type { Clock } from '../../platform/clock.js';
 import type { HttpHandler, HttpListener } from '../../platform/http.js';
 import { listenOrExplain, withIpv4Fallback } from '../../platform/listen.js';
 import { listenStatus } from '../../service/endpoints.js';
@@ -40,6 +41,7 @@ import {
   nodeList,
   withNodeStates,
 } from '../status/cluster-status.js';
+import { ListApi } from '../status/list-api.js';
 import { statusHandler } from '../status/status-server.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
 import type { SmtpMetrics } from '../telemetry/metrics.js';
@@ -108,9 +110,7 @@ export class SmtpNode {
       accept: (socket, client) => this.#servers.serveProxied(socket, client),
       log: log.child('proxy'),
     });
-    this.#statusHandler = this.#buildHandler(
-      new QueueControl(calls.waiting, config.namespace, clock),
-    );
+    this.#statusHandler = this.#buildHandler(clock);
     addClusterMetrics(this.metrics.registry, () => this.cluster.view);
     addConfigMetrics(this.metrics.registry, configStatus);
     addCapacityMetrics(this.metrics.registry, () => service.capacity.use);
@@ -357,8 +357,14 @@ export class SmtpNode {
     ];
   }
 
-  #buildHandler(messages: QueueControl): HttpHandler {
-    const { queue, capacity } = this.service;
+  #buildHandler(clock: Clock): HttpHandler {
+    const { queue, capacity, lists, calls } = this.service;
+    const { namespace, nodeId, storeUrl } = this.#config;
+    const store = calls.waiting;
+    const log = this.#log;
+    const audit = requestAuditor(this.service.store, nodeId, log);
+    const listApi = new ListApi({ lists, store, db: storeUrl.db, namespace, clock, audit, log });
+    lists.onRequest = (request) => void listApi.answerRelayed(request);
     return statusHandler(
       {
         unready: () => [
@@ -378,8 +384,9 @@ export class SmtpNode {
           delivering_here: this.#maintenance.deliveries,
           last_failed: await queue.failures(FAILURES_SHOWN),
         }),
-        messages,
-        audit: requestAuditor(this.service.store, this.#config.nodeId, this.#log),
+        messages: new QueueControl(store, namespace, clock),
+        lists: listApi,
+        audit,
       },
       this.#config.metricsToken,
     );

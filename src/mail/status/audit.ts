@@ -6,11 +6,11 @@ import { isUnsupported } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Logger } from '../../observe/logger.js';
-import { HttpError, type HttpRequest } from '../../platform/http.js';
+import { HttpError } from '../../platform/http.js';
 
 /** Runs an action, and records its outcome. */
 export type RequestAuditor = (
-  request: HttpRequest,
+  request: { readonly connection: { readonly remote: string } },
   action: string,
   run: () => Promise<unknown>,
 ) => Promise<unknown>;

@@ -7,6 +7,7 @@
 //   /nodes           all nodes
 //   /queue           queue depth and latest failed messages
 //   /queue/...       the messages themselves: queue-routes.ts
+//   /logins, /domains  changes of the shared lists, with a mail token: list-api.ts
 //   /cluster/status  state of the cluster, its leader and nodes
 //
 //   POST /maintenance/enter and POST /maintenance/exit answer when the node has left or is back.
@@ -31,6 +32,7 @@ import { Router } from '../../service/router.js';
 import type { QueueControl } from '../queue/queue-control.js';
 import type { RequestAuditor } from './audit.js';
 import { hasPassword } from './http-password.js';
+import { LIST_PATHS, type ListApi } from './list-api.js';
 import { handleQueueRequest, QUEUE_PATH } from './queue-routes.js';
 import { NO_PARAMETERS, parseChange } from './request-fields.js';
 
@@ -42,6 +44,7 @@ export interface StatusSources {
   readonly nodes: () => Promise<unknown>;
   readonly queue: () => Promise<unknown>;
   readonly messages: QueueControl;
+  readonly lists: ListApi;
   readonly cluster: () => Promise<unknown>;
   readonly want: (state: WantedState) => Promise<void>;
   readonly state: () => string;
@@ -65,6 +68,7 @@ export function statusHandler(sources: StatusSources, token: string | null): Htt
   return async (request) => {
     if (request.path.startsWith(QUEUE_PATH))
       return handleQueueRequest(sources.messages, request, token, sources.audit);
+    if (LIST_PATHS.test(request.path)) return sources.lists.answerHttp(request);
     const route = (await router.match(request.method, request.path))?.route;
     if (route === undefined) return json(404, { error: 'not found', paths });
     if (isRefused(request, route.access)) {

@@ -32,6 +32,7 @@ interface ActionCase {
 
 const PASSWORD = 'password';
 const QUEUE = 'work';
+const NETWORK = '198.51.100.0/24';
 const BY_ADMIN = ['admin', 'user'] as const;
 const BY_USER = ['user', 'readonly'] as const;
 
@@ -257,6 +258,36 @@ const CASES: Readonly<Record<ActionName, ActionCase>> = {
     input: (node) => ({ node }),
     cli: (id) => ['smtp', 'remove', id],
     seen: nodeStates,
+  },
+  setOverride: {
+    users: BY_USER,
+    given: async () => {
+      await at(daemon, 'smtp', 'unset-limit', 'logins', NETWORK);
+      return NETWORK;
+    },
+    input: (target) => ({ limit: 'logins', target, max: 50, per: '1h' }),
+    cli: (target) => ['smtp', 'set-limit', 'logins', target, '50', '--per', '1h'],
+    seen: () => jsonAt(daemon, 'smtp', 'overrides'),
+  },
+  removeOverride: {
+    users: BY_USER,
+    given: async () => {
+      await jsonAt(daemon, 'smtp', 'set-limit', 'logins', NETWORK, '50');
+      return NETWORK;
+    },
+    input: (target) => ({ limit: 'logins', target }),
+    cli: (target) => ['smtp', 'unset-limit', 'logins', target],
+    seen: () => jsonAt(daemon, 'smtp', 'overrides'),
+  },
+  addSuppressions: {
+    users: BY_USER,
+    given: async () => {
+      await jsonAt(daemon, 'smtp', 'suppressions', 'remove', '--all');
+      return 'a/b+c@example.net';
+    },
+    input: (address) => ({ addresses: [address] }),
+    cli: (address) => ['smtp', 'suppressions', 'add', address],
+    seen: async () => (await jsonAt<{ total: number }>(daemon, 'smtp', 'suppressions')).total,
   },
   removeSuppression: {
     users: BY_USER,

@@ -51,10 +51,10 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
     mail/queue/login-counts
     mail/queue/backlog mail/queue/queue-api mail/queue/queue-control mail/queue/queue-scan
     mail/history/history-api mail/history/query mail/lists/summaries mail/lists/followers
-    mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/mailbox diagnostics
+    mail/admin/ mail/limits/override-store mail/lists/suppression-store mail/address/login-scope diagnostics
     mail/address/suppression-entry mail/limits/usage service ${SHARED}`,
   // Only types, which a browser does not load.
-  dashboard: `base/advice-commands base/internal-names
+  dashboard: `base/advice-commands base/internal-names base/sealed-request
     base/inspection base/limit-usage base/rebalance-status gateway/api-types mail/history/history-types
     mail/queue/mail-entry mail/list-types`,
   cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,

@@ -4,15 +4,9 @@ import { readFileSync } from 'node:fs';
 import { reasonOf } from '../../../base/errors.js';
 import { asciiText } from '../../../base/text-encoding.js';
 import { lookAtCluster } from '../../../client/coordination/cluster.js';
-import type { ClusterNode } from '../../../client/coordination/view.js';
 import { InvalidValue } from '../../../config/problem.js';
-import {
-  type ListAccess,
-  markList as mark,
-  nodeIds,
-  type SealedAccess,
-} from '../../../mail/admin/list-access.js';
-import { FlushMarkers, type MarkedList } from '../../../mail/lists/flush-markers.js';
+import type { ListAccess, SealedAccess } from '../../../mail/admin/list-access.js';
+import { FlushMarkers } from '../../../mail/lists/flush-markers.js';
 import { SealedStore } from '../../../mail/lists/sealed-store.js';
 import { listSecrets, Sealer } from '../../../mail/lists/sealing.js';
 import { systemClock } from '../../../platform/clock.js';
@@ -31,7 +25,7 @@ export const NO_SECRET =
   "this needs the mail nodes' lists.secret: set lists_secret_file in the profile, or " +
   'LISTS_SECRET_FILE (data/lists.secret after npm start)';
 
-async function openAccess(session: CliSession, given: ListFlags): Promise<ListAccess> {
+export async function openAccess(session: CliSession, given: ListFlags): Promise<ListAccess> {
   const store = await session.store();
   const namespace = mailKeyPrefix(given);
   const { nodes } = await lookAtCluster(store, namespace);
@@ -53,15 +47,6 @@ export async function openSealed(session: CliSession, given: ListFlags): Promise
 
 export async function openMarkers(session: CliSession, given: ListFlags): Promise<FlushMarkers> {
   return new FlushMarkers(await session.store(), mailKeyPrefix(given), session.db);
-}
-
-export async function markList(session: CliSession, given: ListFlags, list: MarkedList) {
-  await mark(await openAccess(session, given), list);
-}
-
-export function warnOfNodes(session: CliSession, why: string, nodes: readonly ClusterNode[]): void {
-  if (nodes.length === 0) return;
-  session.terminal.error(`helios-cli: this has no effect on nodes that ${why}: ${nodeIds(nodes)}`);
 }
 
 function readSealer({ variable, listsSecretFile }: CliSession): Sealer | null {

@@ -6,14 +6,12 @@ import { InvalidArgumentError } from 'commander';
 import { actionText } from '../../../base/audit-text.js';
 import { reasonOf } from '../../../base/errors.js';
 import { countText, pluralize } from '../../../base/quantities.js';
-import { lookAtCluster } from '../../../client/coordination/cluster.js';
 import { NO_LOGIN, parseLoginScope } from '../../../mail/address/login-scope.js';
-import { parseAddress } from '../../../mail/address/mailbox.js';
 import { EVERYBODY, SUPPRESSION_SOURCES } from '../../../mail/address/suppression-entry.js';
+import { parseAddresses, prepareSuppressing } from '../../../mail/admin/suppressions.js';
 import { parseQueryTime } from '../../../mail/history/query.js';
 import { formatWarnings } from '../../../mail/list-file.js';
 import type { Suppression } from '../../../mail/list-types.js';
-import { checksSuppressions, whyNotSuppressed } from '../../../mail/lists/followers.js';
 import {
   SUPPRESSIONS_MAX,
   type SuppressionFilter,
@@ -25,7 +23,7 @@ import type { CliSession } from '../session.js';
 import { type Answer, STATUS, type Subcommand, type SubcommandOption } from '../subcommand.js';
 import { table } from '../table.js';
 import { wholeNumber } from '../values.js';
-import { type ListFlags, markList, timeText, warnOfNodes } from './list-access.js';
+import { type ListFlags, openAccess, timeText } from './list-access.js';
 import {
   CSV_HEADER,
   csvLine,
@@ -166,11 +164,7 @@ async function listEntries(session: CliSession, [find]: readonly string[], given
 }
 
 async function addAddresses(session: CliSession, words: readonly string[], given: ListFlags) {
-  const entries = words.map((word) => {
-    const address = parseAddress(word);
-    if (address === null) throw new CliError(`"${word}" is not an address`);
-    return { address, reason: '' };
-  });
+  const entries = parseAddresses(words).map((address) => ({ address, reason: '' }));
   return addEntries(session, { ...emptySuppressionFile(), entries }, 'manual', given);
 }
 
@@ -220,12 +214,7 @@ async function addEntries(
   const limit = `the suppression list holds at most ${countText(SUPPRESSIONS_MAX.all)} entries`;
   if (entries.length > SUPPRESSIONS_MAX.all) throw new CliError(`${limit}; nothing was added`);
   const list = await openList(session, given);
-  const { nodes } = await lookAtCluster(await session.store(), mailKeyPrefix(given));
-  const problem = whyNotSuppressed(nodes);
-  if (problem !== null) throw new CliError(`${problem}; nothing was added`);
-  const ignoring = nodes.filter((node) => node.isRunning && !checksSuppressions(node));
-  warnOfNodes(session, 'lack suppressions.enabled', ignoring);
-  await markList(session, given, 'suppressions');
+  await prepareSuppressing(await openAccess(session, given), given.login as string | undefined);
   const addedAt = Date.now();
   const {
     added: changed,

@@ -1,0 +1,154 @@
+// The SMTP logins that the mail nodes share, and the forms that change them.
+
+import type { LoginSummary } from '../../mail/list-types.js';
+import { Copyable } from '../components/advice.js';
+import { Button } from '../components/controls.js';
+import type { Field } from '../components/dialog.js';
+import type { TableColumn } from '../components/table.js';
+import { Badge } from '../components/values.js';
+import { shortList } from '../format.js';
+import { useSession } from '../shell/session.js';
+import { confirmSealedChange } from './sealed-changes.js';
+import { SharedList, timeOr } from './shared-list.js';
+
+const SENDERS_SHOWN = 5;
+const SENDERS: Field = {
+  name: 'senders',
+  label: 'Allowed senders',
+  isRequired: true,
+  hint: 'Addresses and domains. "any" lets it send signed mail as every domain.',
+};
+
+const loginColumns: readonly TableColumn<LoginSummary>[] = [
+  { name: 'Login', cell: ({ name }) => name },
+  {
+    name: 'State',
+    kind: 'short',
+    cell: ({ state }) => <Badge tone={state === 'enabled' ? 'good' : 'odd'}>{state}</Badge>,
+  },
+  { name: 'Senders', cell: ({ senders }) => shortList(senders, SENDERS_SHOWN) || 'any' },
+  { name: 'Password set', kind: 'short', cell: (login) => timeOr('in files', login.passwordSetAt) },
+  { name: 'Old password expiry', kind: 'short', cell: (login) => timeOr('–', login.overlapUntil) },
+];
+
+function pathOf(name: string, action = ''): string {
+  return `/logins/${encodeURIComponent(name)}${action}`;
+}
+
+function showPassword({ name, password }: { name: string; password: string }) {
+  return (
+    <>
+      <p>The password of {name} is shown only once:</p>
+      <Copyable text={password} what="the password" />
+    </>
+  );
+}
+
+function add() {
+  return confirmSealedChange({
+    title: 'Add a login',
+    text: 'A mail node generates the password.',
+    verb: 'Add',
+    fields: [{ name: 'name', label: 'Name', isRequired: true }, SENDERS],
+    request: (body) => ({ method: 'POST', path: '/logins', body }),
+    show: showPassword,
+  });
+}
+
+function setSenders({ name, senders }: LoginSummary) {
+  return confirmSealedChange({
+    title: `Senders of ${name}`,
+    text: 'The mail nodes refuse mail from other senders.',
+    verb: 'Save',
+    fields: [{ ...SENDERS, value: senders.join(', ') || 'any' }],
+    request: (body) => ({ method: 'PUT', path: pathOf(name, '/senders'), body }),
+    done: `The senders of ${name} are saved.`,
+  });
+}
+
+function rotate({ name }: LoginSummary) {
+  const hint = 'How long the old password works, such as 0 or 2h. Default: 24h, or 0 if disabled.';
+  return confirmSealedChange({
+    title: `New password for ${name}`,
+    text: 'A mail node generates the password.',
+    verb: 'Rotate',
+    fields: [{ name: 'overlap', label: 'Overlap', hint }],
+    request: ({ overlap }) => ({
+      method: 'POST',
+      path: pathOf(name, '/rotate'),
+      body: { overlap: overlap?.trim() || undefined },
+    }),
+    show: showPassword,
+  });
+}
+
+function disable({ name }: LoginSummary) {
+  return confirmSealedChange({
+    title: `Disable ${name}`,
+    text: 'The login stops working, even in open sessions.',
+    verb: 'Disable',
+    isDestructive: true,
+    fields: [{ name: 'hold', label: 'Put its queued mail on hold', type: 'checkbox' }],
+    request: ({ hold }) => ({
+      method: 'POST',
+      path: pathOf(name, '/disable'),
+      body: { hold: hold !== undefined },
+    }),
+    done: `${name} is disabled.`,
+  });
+}
+
+function enable({ name }: LoginSummary) {
+  return confirmSealedChange({
+    title: `Enable ${name}`,
+    text: 'Its password works again. Mail on hold stays on hold.',
+    verb: 'Enable',
+    request: () => ({ method: 'POST', path: pathOf(name, '/enable'), body: {} }),
+    done: `${name} is enabled.`,
+  });
+}
+
+function remove({ name }: LoginSummary) {
+  return confirmSealedChange({
+    title: `Remove ${name}`,
+    text: "Its password stops working. If the nodes' files have this name, it can still log in.",
+    verb: 'Remove',
+    isDestructive: true,
+    request: () => ({ method: 'DELETE', path: pathOf(name), body: {} }),
+    done: `${name} is removed.`,
+  });
+}
+
+function loginButtons(login: LoginSummary) {
+  const button = (label: string, open: (login: LoginSummary) => unknown) => (
+    <Button about={login.name} onClick={() => open(login)}>
+      {label}
+    </Button>
+  );
+  const isStored = login.passwordSetAt !== null;
+  return (
+    <>
+      {isStored && button('Senders', setSenders)}
+      {isStored && button('Rotate', rotate)}
+      {login.state === 'enabled' ? button('Disable', disable) : button('Enable', enable)}
+      {button('Remove', remove)}
+    </>
+  );
+}
+
+export function Logins() {
+  const { mayWrite } = useSession();
+  return (
+    <SharedList
+      title="Shared logins"
+      path="v1/mail/logins"
+      searchLabel="Name"
+      columns={loginColumns}
+      keyOf={({ name }) => name}
+      add={mayWrite && <Button onClick={add}>Add login</Button>}
+      buttons={mayWrite && loginButtons}
+    >
+      Give each application or customer its own login.
+    </SharedList>
+  );
+}

@@ -1,0 +1,68 @@
+// Routes that override a mail limit for one user, domain or network.
+
+import { z } from 'zod';
+import { actionText } from '../../base/audit-text.js';
+import { removeOverride, setOverride } from '../../mail/admin/overrides.js';
+import { OverrideStore } from '../../mail/limits/override-store.js';
+import { type Route, route } from '../route.js';
+import { namespace } from './mail.js';
+
+const PATH = '/v1/mail/overrides';
+
+const limit = z.string().trim().describe('The name of the limit');
+const target = z.string().trim().describe('A login, @domain of logins, domain or network');
+/** In the syntax of the `limits` setting. */
+const quantity = z.union([z.string().trim(), z.number().transform(String)]);
+
+export const mailOverrideRoutes: readonly Route[] = [
+  route(
+    {
+      method: 'GET',
+      path: PATH,
+      permission: 'hgetall',
+      summary: 'Lists the overrides of mail limits',
+      input: z.object({ namespace }),
+    },
+    async (call) => {
+      const store = call.services.mail.storeForCaller(call);
+      return { overrides: await new OverrideStore(store, call.input.namespace).list() };
+    },
+  ),
+  route(
+    {
+      method: 'PUT',
+      path: PATH,
+      permission: 'evalsha',
+      summary: 'Adds or changes the override of a mail limit',
+      audit: ({ limit: name, target: who, max, ...given }) =>
+        actionText(`set limit override ${name} ${who} ${max}`, given),
+      input: z.object({
+        limit,
+        target,
+        max: quantity.describe('A number, a size, or unlimited'),
+        per: z.string().trim().optional().describe('The period; that of the limit by default'),
+        burst: quantity.optional().describe('The size of a token bucket; max by default'),
+        namespace,
+      }),
+    },
+    (call) => {
+      const { namespace: prefix, ...override } = call.input;
+      return setOverride(call.services.mail.storeForCaller(call), prefix, override);
+    },
+  ),
+  route(
+    {
+      method: 'DELETE',
+      path: PATH,
+      permission: 'evalsha',
+      summary: 'Removes the override of a mail limit',
+      audit: ({ limit: name, target: who, ...given }) =>
+        actionText(`delete limit override ${name} ${who}`, given),
+      input: z.object({ limit, target, namespace }),
+    },
+    (call) => {
+      const { namespace: prefix, limit: name, target: who } = call.input;
+      return removeOverride(call.services.mail.storeForCaller(call), prefix, name, who);
+    },
+  ),
+];

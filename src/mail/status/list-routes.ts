@@ -1,0 +1,113 @@
+// An SMTP node's routes that change logins and domains. They are here, and not in the store's API,
+// because they need lists.secret. list-api.ts authenticates their callers.
+
+import { z } from 'zod';
+import { actionText } from '../../base/audit-text.js';
+import { pluralize } from '../../base/quantities.js';
+import { parseDuration } from '../../config/duration.js';
+import type { DnsResolver } from '../../platform/dns.js';
+import type { Routable } from '../../service/router.js';
+import { addDomain, removeDomain, rotateKey } from '../admin/domains.js';
+import type { SealedAccess } from '../admin/list-access.js';
+import {
+  addLogin,
+  disableLogin,
+  enableLogin,
+  removeLogin,
+  rotatePassword,
+  setSenders,
+} from '../admin/logins.js';
+import { RefusedChangeError } from '../admin/refusal.js';
+import { DMARC_POLICIES } from '../lists/dns-records.js';
+
+type Named<Shape extends z.ZodRawShape> = z.output<z.ZodObject<Shape>> & { readonly name: string };
+
+export interface ListRoute extends Routable {
+  readonly input: z.ZodType<{ readonly name: string }>;
+  /** Describes the change for the audit log, in the words of helios-cli. */
+  readonly action: (input: { readonly name: string }) => string;
+  readonly run: (access: SealedAccess, input: never, resolver: DnsResolver) => Promise<unknown>;
+}
+
+function listRoute<Shape extends z.ZodRawShape>(
+  request: string,
+  action: string,
+  shape: Shape,
+  run: (access: SealedAccess, input: Named<Shape>, resolver: DnsResolver) => Promise<unknown>,
+): ListRoute {
+  const [method = '', path = ''] = request.split(' ');
+  return {
+    method,
+    path,
+    input: z.strictObject({ ...(shape as object), name: z.string().trim() }),
+    action: ({ name, ...given }) =>
+      actionText(`${action} ${name}`, { ...given, key: 'key' in given }),
+    run,
+  };
+}
+
+const senders = z.union([z.string().transform((text) => [text]), z.array(z.string())], {
+  error: 'expected addresses and domains, or "any"',
+});
+const flag = z.boolean().default(false);
+
+function overlapMs(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const ms = text === '0' ? 0 : parseDuration(text);
+  if (ms !== null) return ms;
+  throw new RefusedChangeError('invalid', `"${text}" is not a time; expected 0, 10m, 6h or 2d`);
+}
+
+export const LIST_ROUTES: readonly ListRoute[] = [
+  listRoute('POST /logins', 'add mail login', { senders }, (access, input) =>
+    addLogin(access, input.name, input.senders),
+  ),
+  listRoute(
+    'PUT /logins/{name}/senders',
+    'set senders of mail login',
+    { senders },
+    (access, input) => setSenders(access, input.name, input.senders),
+  ),
+  listRoute(
+    'POST /logins/{name}/rotate',
+    'rotate mail login',
+    { overlap: z.string().optional() },
+    (access, { name, overlap }) => rotatePassword(access, name, overlapMs(overlap)),
+  ),
+  listRoute(
+    'POST /logins/{name}/disable',
+    'disable mail login',
+    { hold: flag, force: flag },
+    async (access, { name, ...options }) => {
+      const { failure, ...disabled } = await disableLogin(access, name, options);
+      if (failure !== undefined) throw new RefusedChangeError('conflict', failure);
+      if (!disabled.active) return disabled;
+      const what = `${pluralize(disabled.active, 'message')} still in delivery; try again`;
+      throw new RefusedChangeError('conflict', `${name} is disabled, but has ${what}`);
+    },
+  ),
+  listRoute('POST /logins/{name}/enable', 'enable mail login', {}, async (access, { name }) => {
+    await enableLogin(access, name);
+    return { name };
+  }),
+  listRoute('DELETE /logins/{name}', 'remove mail login', {}, async (access, { name }) => {
+    await removeLogin(access, name);
+    return { name };
+  }),
+  listRoute(
+    'POST /domains',
+    'add mail domain',
+    {
+      key: z.string().optional(),
+      selector: z.string().optional(),
+      dmarc: z.enum(DMARC_POLICIES).optional(),
+    },
+    (access, { name, ...options }, resolver) => addDomain(access, name, options, resolver),
+  ),
+  listRoute('POST /domains/{name}/rotate', 'rotate mail domain', {}, (access, { name }) =>
+    rotateKey(access, name),
+  ),
+  listRoute('DELETE /domains/{name}', 'remove mail domain', {}, (access, { name }) =>
+    removeDomain(access, name),
+  ),
+];

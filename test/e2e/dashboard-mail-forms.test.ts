@@ -1,0 +1,178 @@
+// Sets up a customer in a real browser: a login, a domain, an override and suppressions.
+
+import { join } from 'node:path';
+import type { Browser, Page } from 'playwright-core';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { SmtpNode } from '../../src/mail/node/node.js';
+import {
+  HAS_BROWSER,
+  navigate,
+  openBrowser,
+  openPage,
+  seriousViolations,
+} from '../harness/browser.js';
+import { type Daemon, startAlone } from '../harness/daemon.js';
+import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
+import { temporaryDirectory } from '../harness/temporary-directory.js';
+import { ListsRig, SECRET } from './smtp/lists-rig.js';
+import { emptyStore, removeStore, urlOf } from './smtp/store.js';
+
+const LIMITS = [{ name: 'quota', of: 'messages', by: 'user', max: 10, per: '1h' }];
+
+describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_000 }, () => {
+  let store: Daemon;
+  let browser: Browser;
+  let rig: ListsRig;
+  let node: SmtpNode;
+  let page: Page;
+  let token: string;
+  /** The URLs, headers and bodies of the page's requests. */
+  let sent: string;
+
+  beforeAll(async () => {
+    browser = await openBrowser();
+    store = await startAlone(join(temporaryDirectory(), 'data'), [FREE_HTTP_PORT]);
+  });
+  beforeEach(async () => {
+    await emptyStore(store);
+    rig = await ListsRig.open(urlOf(store));
+    node = await rig.node({ limits: LIMITS });
+    ({ token } = await rig.smtp<{ token: string }>('token ann'));
+    ({ page } = await openPage(browser, `http://127.0.0.1:${httpPort(store)}/`));
+    onTestFinished(() => page.close());
+    sent = '';
+    page.on('request', (request) => {
+      sent += JSON.stringify([request.url(), request.headers(), request.postData()]);
+    });
+  });
+  afterAll(async () => {
+    await browser?.close();
+    await removeStore(store);
+  });
+
+  const dialog = () => page.getByRole('dialog');
+  const row = (text: string) => page.getByRole('row').filter({ hasText: text });
+
+  function open(name: string, inRow?: string): Promise<void> {
+    return (inRow ? row(inRow) : page).getByRole('button', { name, exact: true }).click();
+  }
+
+  async function submit(values: Readonly<Record<string, string>> = {}): Promise<void> {
+    for (const [label, value] of Object.entries(values))
+      await dialog().getByLabel(label, { exact: true }).fill(value);
+    await dialog().locator('[type=submit]').click();
+  }
+
+  async function refusalOf(values: Readonly<Record<string, string>>): Promise<string | null> {
+    await submit(values);
+    await dialog().locator('[type=submit]:enabled').waitFor();
+    return dialog().locator('[role=alert]:not(:empty)').textContent();
+  }
+
+  async function save(values: Readonly<Record<string, string>> = {}): Promise<void> {
+    await submit(values);
+    await dialog().waitFor({ state: 'detached' });
+    await rig.settle();
+  }
+
+  async function resultOf(values: Readonly<Record<string, string>> = {}): Promise<string> {
+    await submit(values);
+    const text = await page.locator('.result').locator('code, pre').textContent();
+    expect(await seriousViolations(page)).toEqual([]);
+    await open('Done');
+    await rig.settle();
+    return text!;
+  }
+
+  it('manage a login, and send the store neither the token nor another secret', async () => {
+    await navigate(page, 'Mail', 'Logins');
+    await open('Add login');
+    const shop = { Name: 'shop', 'Allowed senders': 'example.org' };
+    expect(await refusalOf({ ...shop, 'Mail token': SECRET })).toMatch(/^Enter a mail token/);
+    expect(await refusalOf({ 'Mail token': token.replace('.ann.', '.bob.') })).toBe(
+      'the mail token is wrong or has expired',
+    );
+    expect(await refusalOf({ 'Allowed senders': 'example', 'Mail token': ` ${token} ` })).toBe(
+      '"example" is not a sender; expected an address or a domain',
+    );
+    expect(await seriousViolations(page)).toEqual([]);
+    const first = await resultOf(shop);
+    expect(await rig.loginCode(node, 'shop', first)).toBe(235);
+
+    await open('Senders', 'shop');
+    expect(await dialog().getByLabel('Allowed senders').inputValue()).toBe('@example.org');
+    await save({ 'Allowed senders': 'a@example.net' });
+    await row('a@example.net').waitFor();
+    await open('Rotate', 'shop');
+    const second = await resultOf({ Overlap: '0' });
+    expect(await rig.loginCode(node, 'shop', first)).toBe(535);
+    await open('Disable', 'shop');
+    await dialog().getByLabel('Put its queued mail on hold').check();
+    await save();
+    expect(await rig.loginCode(node, 'shop', second)).toBe(535);
+    await open('Enable', 'shop');
+    await save();
+    expect(await rig.loginCode(node, 'shop', second)).toBe(235);
+    await open('Remove', 'shop');
+    await save();
+    await page.getByText('No shared logins yet').waitFor();
+    expect(store.output).toContain('disable mail login shop hold');
+    expect(sent).toContain('sealed-requests');
+    for (const secret of [token.slice(-43), SECRET]) expect(sent).not.toContain(secret);
+  });
+
+  it('manage a domain', async () => {
+    await navigate(page, 'Mail', 'Domains');
+    await open('Add domain');
+    expect(await refusalOf({ Domain: 'https://example.org', 'Mail token': token })).toMatch(
+      /^"https:\/\/example.org" is not a domain/,
+    );
+    expect(await resultOf({ Domain: 'Example.org' })).toMatch(/_domainkey\.example\.org.*DKIM1/);
+    await open('Rotate', 'example.org');
+    expect(await resultOf()).toContain('switch to the pending key');
+    await open('Remove', 'example.org');
+    expect(await resultOf()).toContain('Removed example.org');
+    await page.getByText('No sending domains yet').waitFor();
+  });
+
+  it('manage an override', async () => {
+    await rig.smtp('logins add shop --senders any');
+    await navigate(page, 'Mail', 'Limits');
+    await open('Add override');
+    const who = 'Login, domain or network';
+    const values = { 'Name of the limit': 'quota', [who]: 'shpo', Maximum: '500', Period: '1d' };
+    expect(await refusalOf(values)).toContain('no login matches shpo');
+    expect(await refusalOf({ [who]: 'shop', Period: '1 day' })).toBe(
+      '"1 day" contains a space; expected a value such as 5000, 10MB or 1h',
+    );
+    await save({ ...values, [who]: 'Shop' });
+    await open('Edit', 'shop');
+    await save({ Maximum: 'unlimited', Period: '' });
+    await row('unlimited').waitFor();
+    expect(await rig.smtp('overrides')).toEqual({
+      overrides: [{ limit: 'quota', target: 'shop', max: 'unlimited' }],
+    });
+    await open('Remove', 'shop');
+    await save();
+    await page.getByText('No limit has an override').waitFor();
+  });
+
+  it('add, filter and remove suppressions by login', async () => {
+    await rig.smtp('logins add shop --senders any');
+    await rig.smtp('suppressions add ann@b.test');
+    await navigate(page, 'Mail', 'Suppressions');
+    await open('Add addresses');
+    const list = 'Addresses, one per line';
+    expect(await refusalOf({ [list]: 'ann@b.test\nbob' })).toBe('"bob" is not an address');
+    await save({ [list]: ' ann@b.test\n\nbob@b.test\n', 'Only for this login': 'shop' });
+    await row('bob@b.test').waitFor();
+    await open('Remove', 'everybody');
+    await save();
+    expect(await rig.smtp('suppressions')).toMatchObject({
+      items: [{ address: 'ann@b.test', login: 'shop' }, { address: 'bob@b.test' }],
+    });
+    await page.getByLabel('Login, :none or :everybody').fill(':none');
+    await page.keyboard.press('Enter');
+    await page.getByText('Nothing matches.').waitFor();
+  });
+});
