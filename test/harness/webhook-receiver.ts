@@ -16,14 +16,15 @@ export class WebhookReceiver {
   /** The status of the response; null for no response. */
   statusOf: (event: MailEvent) => number | null = () => 200;
   headers: Record<string, string> = { location: '/moved' };
+  /** False for a sender whose clock is not the system's, as the library refuses its timestamps. */
+  verifies = true;
   readonly #server = createServer(async (request, response) => {
     const body = await text(request).catch(() => null);
     if (body === null) return;
     const headers = request.headers as Record<string, string>;
     const id = headers['webhook-id']!;
-    const { data } = new Webhook(`whsec_${WEBHOOK_KEY}`).verify(body, headers) as {
-      data: MailEvent;
-    };
+    if (this.verifies) new Webhook(`whsec_${WEBHOOK_KEY}`).verify(body, headers);
+    const { data } = JSON.parse(body) as { data: MailEvent };
     this.requests.push({ id, path: request.url! });
     const status = this.statusOf(data);
     if (status === 200) this.events.set(id, data);

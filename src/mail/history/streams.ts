@@ -41,6 +41,11 @@ export function historyKeys(namespace: string): HistoryKeys {
   };
 }
 
+/** Stream of the failures that left the history before a webhook got them (unsent-failures.ts). */
+export function unsentKey({ events }: HistoryKeys, webhookId: string): string {
+  return `${events}:unsent:${webhookId}`;
+}
+
 export function timeOf(id: string): number {
   return Number.parseInt(id, 10);
 }

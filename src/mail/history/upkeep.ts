@@ -3,7 +3,6 @@
 
 import { script } from '../../client/jobs/lua.js';
 import { storeTime } from '../../client/jobs/store.js';
-import { QueueLayout } from '../queue-layout.js';
 import { COUNTED_MS, EventCounter } from './counts.js';
 import { decodeEvents } from './events.js';
 import * as lua from './lua/texts.js';
@@ -19,9 +18,9 @@ import {
   readLast,
   timeOf,
 } from './streams.js';
+import { trimBefore } from './unsent-failures.js';
 
 const addSegments = script('history_index', lua.addSegments);
-const trim = script('history_trim', lua.trim);
 
 export const INDEX_STEP_EVENTS = 4 * SEGMENT_EVENTS;
 const TRIM_STEP_SEGMENTS = 16;
@@ -31,12 +30,12 @@ const SHRINK_FACTOR = 0.75;
 export class HistoryUpkeep {
   readonly #store: HistoryCommands;
   readonly #keys: HistoryKeys;
-  readonly #queueKey: string;
+  readonly #namespace: string;
 
   constructor(store: HistoryCommands, namespace: string) {
     this.#store = store;
     this.#keys = historyKeys(namespace);
-    this.#queueKey = new QueueLayout(namespace).messages.named('seq');
+    this.#namespace = namespace;
   }
 
   /** Indexes the next events, in whole segments. True if more may be waiting. */
@@ -120,8 +119,7 @@ export class HistoryUpkeep {
     }
   }
 
-  async #trimBefore(id: string): Promise<void> {
-    const { events, index, state } = this.#keys;
-    await this.#store.script(trim, [this.#queueKey, events, index, state], [id]);
+  #trimBefore(id: string): Promise<void> {
+    return trimBefore(this.#store, this.#namespace, id);
   }
 }

@@ -1,11 +1,12 @@
-// A webhook's position in the history, shared by all nodes. A webhook has no queue of its own, so a
-// dead endpoint takes no memory. It loses the events that are trimmed before they are sent.
+// A webhook's position in the history, shared by all nodes. Of the events that are trimmed before
+// they are sent, only the failures are kept for it (unsent-failures.ts).
 
 import { createHash } from 'node:crypto';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, storeTime } from '../../client/jobs/store.js';
 import * as lua from './lua/texts.js';
 import {
+  BEFORE_ALL,
   compareIds,
   type HistoryCommands,
   type HistoryEntry,
@@ -15,7 +16,9 @@ import {
   readBackwards,
   readFirst,
   readRange,
+  unsentKey,
 } from './streams.js';
+import type { WebhookFilter } from './webhook-request.js';
 
 export interface WebhookRetry {
   readonly id: string;
@@ -24,12 +27,24 @@ export interface WebhookRetry {
   readonly dueAt: number;
 }
 
+/** What a node that trims the history must know about a webhook. */
+export interface WebhookSubscription extends WebhookFilter {
+  /** The bound of its unsent failures. */
+  readonly unsentMax: number;
+  /** Unix ms. */
+  readonly leasedAt: number;
+}
+
 export interface WebhookProgress {
   /** All events up to this ID were sent, skipped or dropped, or are in `retries`. */
   cursor: string;
   /** The number of events up to the cursor since the history began, which reveals a gap. */
   position: number;
   dropped: number;
+  /** The part of `dropped` that trimming nodes have counted. */
+  lost?: number;
+  /** When to go on with the unsent failures, and after which ID. */
+  unsentRetry?: WebhookRetry | undefined;
   /** Least recently tried first. */
   retries: WebhookRetry[];
   /** When an event was last dropped, in Unix ms. */
@@ -49,6 +64,8 @@ export interface WebhookBacklog {
   readonly hasLosses: boolean;
   /** The first entries after the cursor. */
   readonly entries: readonly HistoryEntry[];
+  /** The failures that have left the history unsent; null if there are none. */
+  readonly unsent: { readonly count: number; readonly oldestId: string } | null;
 }
 
 const addWebhook = script('webhook_add', lua.addWebhook);
@@ -62,6 +79,7 @@ export class WebhookProgressStore {
   readonly #keys: HistoryKeys;
   readonly #field: string;
   readonly #leaseKey: string;
+  readonly #unsentKey: string;
   readonly #owner: string;
 
   constructor(store: HistoryCommands, namespace: string, url: string) {
@@ -71,6 +89,7 @@ export class WebhookProgressStore {
     this.#keys = historyKeys(namespace);
     this.#field = `webhook:${this.id}`;
     this.#leaseKey = `${this.#keys.events}:lease:${this.id}`;
+    this.#unsentKey = unsentKey(this.#keys, this.id);
   }
 
   /** Starts a new webhook with the events of the last `lookBackMs()`. */
@@ -85,27 +104,35 @@ export class WebhookProgressStore {
     const store = this.#store;
     const { state, events } = this.#keys;
     for (;;) {
-      const [text, trimmed] = (await store.command('hmget', state, this.#field, 'trimmed')) as (
-        | string
-        | null
-      )[];
+      const ofTrimming = ['settled', 'lost', 'unsent'].map((name) => `${name}:${this.id}`);
+      const stored = await store.command('hmget', state, this.#field, 'trimmed', ...ofTrimming);
+      const [text, trimmed, settled, lost, hasUnsent] = stored as (string | null)[];
       if (!text) return null;
       const progress = JSON.parse(text) as WebhookProgress;
       const entries = await readAfter(store, events, progress.cursor, count);
-      // A trim between the reads would falsify the position of the entries.
-      if (entries.length > 0 && (await store.command('hget', state, 'trimmed')) !== trimmed)
-        continue;
       const first = progress.retries.length > 0 ? await readFirst(store, events) : null;
-      const retries = progress.retries.filter(
-        ({ id }) => first !== null && compareIds(id, first.id) >= 0,
-      );
-      const missed = Math.max(0, Number(trimmed) - progress.position);
-      progress.position += missed;
-      const lost = missed + progress.retries.length - retries.length;
-      progress.dropped += lost;
-      progress.retries = retries;
-      return { version: sha1(text), progress, entries, hasLosses: lost > 0 };
+      // A trim between the reads would falsify the count of losses.
+      const isIdle = entries.length + progress.retries.length === 0;
+      if (!isIdle && (await store.command('hget', state, 'trimmed')) !== trimmed) continue;
+      const counts = { trimmed: Number(trimmed), settled: Number(settled), lost: Number(lost) };
+      const hasLosses = passTrimmed(progress, counts, first) > 0;
+      const unsent = hasUnsent ? await this.#describeUnsent() : null;
+      return { version: sha1(text), progress, entries, hasLosses, unsent };
     }
+  }
+
+  async #describeUnsent(): Promise<WebhookBacklog['unsent']> {
+    const oldest = await readFirst(this.#store, this.#unsentKey);
+    const count = Number(await this.#store.command('xlen', this.#unsentKey));
+    return oldest && { count, oldestId: oldest.id };
+  }
+
+  /** The unsent failures after an ID, or else the oldest. */
+  async readUnsent(after: string, count: number): Promise<HistoryEntry[]> {
+    const entries = await readAfter(this.#store, this.#unsentKey, after, count);
+    return entries.length > 0
+      ? entries
+      : readAfter(this.#store, this.#unsentKey, BEFORE_ALL, count);
   }
 
   /** Empty if the entry has been deleted. */
@@ -124,16 +151,48 @@ export class WebhookProgressStore {
   }
 
   /** Acquires or renews the lease. False if another node has it or has made progress. */
-  async lease(version: string, leaseMs: number): Promise<boolean> {
-    const args = [this.#field, version, this.#owner, Math.ceil(leaseMs)];
+  async lease(
+    version: string,
+    leaseMs: number,
+    subscription: WebhookSubscription,
+  ): Promise<boolean> {
+    const args = [this.id, version, this.#owner, Math.ceil(leaseMs), JSON.stringify(subscription)];
     return (await this.#store.script(leaseWebhook, [this.#keys.state, this.#leaseKey], args)) === 1;
   }
 
-  /** Also releases the lease. */
-  async save(version: string, progress: WebhookProgress): Promise<void> {
-    const args = [this.#field, version, this.#owner, JSON.stringify(progress)];
-    await this.#store.script(saveWebhook, [this.#keys.state, this.#leaseKey], args);
+  /** Also deletes the unsent failures with the IDs in `finished`, and releases the lease. */
+  async save(
+    version: string,
+    progress: WebhookProgress,
+    finished: readonly string[],
+  ): Promise<void> {
+    const args = [this.id, version, this.#owner, JSON.stringify(progress), ...finished];
+    await this.#store.script(
+      saveWebhook,
+      [this.#keys.state, this.#leaseKey, this.#unsentKey],
+      args,
+    );
   }
+}
+
+/** Moves `progress` past the events before `first`. Returns how many it has newly lost. */
+function passTrimmed(
+  progress: WebhookProgress,
+  { trimmed, settled, lost }: Readonly<Record<'trimmed' | 'settled' | 'lost', number>>,
+  first: HistoryEntry | null,
+): number {
+  const retries = progress.retries.filter(({ id }) => first && compareIds(id, first.id) >= 0);
+  let losses = lost - (progress.lost ?? 0);
+  if (settled < trimmed) {
+    // A node has trimmed without a plan for this webhook, so any event may have been a wanted one.
+    losses += Math.max(0, trimmed - Math.max(progress.position, settled));
+    losses += progress.retries.length - retries.length;
+  }
+  progress.position = Math.max(progress.position, trimmed);
+  progress.retries = retries;
+  progress.lost = lost;
+  progress.dropped += losses;
+  return losses;
 }
 
 function sha1(text: string): string {

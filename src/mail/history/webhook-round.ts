@@ -5,7 +5,7 @@ import { nextBackoffMs } from '../../base/backoff.js';
 import type { Clock } from '../../platform/clock.js';
 import { decodeEvents } from './events.js';
 import type { MailEvent } from './history-types.js';
-import { compareIds, type HistoryEntry } from './streams.js';
+import { BEFORE_ALL, compareIds, type HistoryEntry } from './streams.js';
 import type { WebhookEndpoint } from './webhook-endpoint.js';
 import type { WebhookProgress, WebhookProgressStore, WebhookRetry } from './webhook-progress.js';
 import type { WebhookResult } from './webhook-request.js';
@@ -21,6 +21,8 @@ const STEP_MS = 5_000;
 const FAILURES_MAX = 16;
 /** One successful event justifies dropping at most this many rejected events. */
 const DROPS_MAX = 128;
+/** An unsent failure of this age is dropped when the endpoint rejects it again. */
+const REJECTED_AGE_MS_MAX = 30 * 86_400_000;
 
 interface RoundParts {
   readonly endpoint: WebhookEndpoint;
@@ -35,6 +37,8 @@ export class WebhookRound {
   /** The number of events that the endpoint has accepted. */
   sent = 0;
   isUnavailable = false;
+  /** The IDs of the unsent failures that need not be kept any longer. */
+  readonly finished: string[] = [];
 
   constructor(parts: RoundParts, progress: WebhookProgress) {
     this.#parts = parts;
@@ -70,6 +74,35 @@ export class WebhookRound {
       const failed = await this.#resend(batch);
       failures = failed.size === batch.length ? failures + failed.size : 0;
     }
+  }
+
+  /**
+   * Sends the next failures that have left the history unsent. The steps cycle through them, so
+   * rejected ones do not block the others. A step without success is followed by a backoff.
+   */
+  async sendUnsentFailures(): Promise<void> {
+    const { store, endpoint, clock } = this.#parts;
+    const mayContinue = this.#beginStep();
+    if (!mayContinue()) return;
+    const { id: after = BEFORE_ALL, delayMs = 0 } = this.#progress.unsentRetry ?? {};
+    const left = decodeEvents(await store.readUnsent(after, ROUND_EVENTS));
+    let reached = after;
+    for (let failures = 0; left.length > 0 && failures < FAILURES_MAX && mayContinue(); ) {
+      const batch = left.splice(0, endpoint.concurrency);
+      const failed = await this.#send(batch.filter((event) => endpoint.wants(event)));
+      for (const { id, at } of batch) {
+        const isDropped =
+          failed.get(id)?.is === 'rejected' && clock.now() - at > REJECTED_AGE_MS_MAX;
+        if (isDropped) this.#countDropped();
+        if (isDropped || !failed.has(id)) this.finished.push(id);
+      }
+      reached = batch.at(-1)!.id;
+      failures = failed.size === batch.length ? failures + failed.size : 0;
+    }
+    this.#progress.unsentRetry =
+      this.finished.length > 0
+        ? { id: reached, delayMs: 0, dueAt: 0 }
+        : this.#retryOf(reached, delayMs);
   }
 
   /**
@@ -115,7 +148,7 @@ export class WebhookRound {
       if (failure === undefined) return;
       if (failure.is !== 'rejected') continue;
       progress.retries = progress.retries.filter(({ id }) => id !== retry.id);
-      this.#countDropped(1);
+      this.#countDropped();
     }
   }
 
@@ -126,11 +159,11 @@ export class WebhookRound {
       await Promise.all(batch.map(({ id }) => this.#parts.store.readEntry(id)))
     ).flat();
     const failures = await this.#send(this.#unsent(entries));
-    this.#countDropped(batch.length - entries.length);
     progress.retries = [
       ...progress.retries.filter((retry) => !batch.includes(retry)),
       ...batch
-        .filter(({ id }) => failures.has(id))
+        // The next read of the progress tells whether a trimmed event was lost.
+        .filter(({ id }) => failures.has(id) || !entries.some((entry) => entry.id === id))
         .map(({ id, delayMs }) => this.#retryOf(id, delayMs)),
     ];
     return failures;
@@ -168,9 +201,9 @@ export class WebhookRound {
     );
   }
 
-  #countDropped(count: number): void {
-    this.#progress.dropped += count;
-    if (count > 0) this.#progress.droppedAt = this.#parts.clock.now();
+  #countDropped(): void {
+    this.#progress.dropped += 1;
+    this.#progress.droppedAt = this.#parts.clock.now();
   }
 
   #retryOf(id: string, previousDelayMs: number): WebhookRetry {

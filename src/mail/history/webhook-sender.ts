@@ -5,11 +5,12 @@
 
 import { nextBackoffMs } from '../../base/backoff.js';
 import { reasonOf } from '../../base/errors.js';
-import { formatDuration } from '../../base/quantities.js';
+import { formatDuration, pluralize } from '../../base/quantities.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import { type HistoryCommands, timeOf } from './streams.js';
+import { unsentFailuresMax } from './unsent-failures.js';
 import { WebhookEndpoint, type WebhookEndpointOptions } from './webhook-endpoint.js';
 import {
   type WebhookBacklog,
@@ -31,6 +32,7 @@ export interface WebhookOptions extends WebhookEndpointOptions {
   readonly store: HistoryCommands;
   readonly namespace: string;
   readonly leaseMs: number;
+  readonly historyMaxBytes: number;
   readonly random: () => number;
 }
 
@@ -47,6 +49,7 @@ const POLL_MS = 1_000;
 const REPORTED_LAG_MS = 60_000;
 /** How long dropped events are reported as a problem. */
 const DROPS_REPORTED_MS = 3_600_000;
+const DROPS_LOGGED_EVERY_MS = 60_000;
 const NODE_BACKOFF_MS_MAX = 60_000;
 /** A new webhook gets the events since this node configured it, but looks back at most this far. */
 const LOOK_BACK_MS_MAX = 10_000;
@@ -59,6 +62,7 @@ export class WebhookSender {
   readonly name: string;
   /** What an operator should know, as of this node's last round; empty if all is well. */
   problem = '';
+  readonly #target: WebhookTarget;
   readonly #endpoint: WebhookEndpoint;
   readonly #options: WebhookOptions;
   readonly #progress: WebhookProgressStore;
@@ -72,8 +76,11 @@ export class WebhookSender {
   #retryPause = NO_PAUSE;
   /** See WebhookRound.makeRoom(). */
   #searchedTo: string | null = null;
+  /** Monotonic ms. */
+  #dropsLoggedAt = Number.NEGATIVE_INFINITY;
 
   constructor(target: WebhookTarget, options: WebhookOptions) {
+    this.#target = target;
     this.#options = options;
     this.#progress = new WebhookProgressStore(options.store, options.namespace, target.url);
     this.#createdAt = options.clock.monotonic();
@@ -114,7 +121,7 @@ export class WebhookSender {
 
   /** Returns the delay until the next round. A round without work only reads. */
   async #round(): Promise<number> {
-    const { clock, leaseMs } = this.#options;
+    const { clock } = this.#options;
     if (await this.#progress.isLeasedElsewhere()) {
       // The node that holds the lease reports any problem.
       this.#report(null);
@@ -127,31 +134,31 @@ export class WebhookSender {
       );
       return 0;
     }
-    const { version, progress, entries } = backlog;
-    if (backlog.hasLosses) progress.droppedAt = clock.now();
+    const { progress, entries, hasLosses } = backlog;
+    if (hasLosses) progress.droppedAt = clock.now();
     progress.pause = this.#activePause(progress);
     this.#report(this.#problemOf(backlog));
-    if (progress.pause !== undefined) return POLL_MS;
+    if (progress.pause !== undefined)
+      return hasLosses ? this.#underLease(backlog, async () => POLL_MS) : POLL_MS;
     const isPaused = clock.monotonic() < this.#retryPause.endsAt;
     const due = isPaused ? [] : progress.retries.filter((retry) => isDue(retry, clock.now()));
-    if (entries.length + due.length === 0 && !backlog.hasLosses) return POLL_MS;
-    if (!(await this.#progress.lease(version, leaseMs))) return POLL_MS;
-    const renew = (): void => void this.#progress.lease(version, leaseMs).catch(() => {});
-    const renewal = clock.every(leaseMs / 3, renew);
-    try {
-      return await this.#send(backlog, due);
-    } finally {
-      renewal.cancel();
-      await this.#progress.save(version, progress);
-    }
+    const hasWork = entries.length + due.length > 0 || areFailuresDue(backlog, clock.now());
+    if (!hasWork && !hasLosses) return POLL_MS;
+    return this.#underLease(backlog, (round) => this.#send(round, backlog, due));
   }
 
-  /** Returns the delay until the next round. */
-  async #send(
-    { progress, entries }: WebhookBacklog,
-    due: readonly WebhookRetry[],
+  /** Runs a round and saves its progress. Returns the delay until the next round. */
+  async #underLease(
+    { version, progress, hasLosses }: WebhookBacklog,
+    run: (round: WebhookRound) => Promise<number>,
   ): Promise<number> {
-    const { clock } = this.#options;
+    const { clock, leaseMs, historyMaxBytes } = this.#options;
+    const { events, logins } = this.#target;
+    const unsentMax = unsentFailuresMax(historyMaxBytes);
+    const subscription = { events, logins, unsentMax, leasedAt: clock.now() };
+    const lease = (): Promise<boolean> => this.#progress.lease(version, leaseMs, subscription);
+    if (!(await lease())) return POLL_MS;
+    const renewal = clock.every(leaseMs / 3, () => void lease().catch(() => {}));
     const parts = {
       endpoint: this.#endpoint,
       store: this.#progress,
@@ -159,10 +166,35 @@ export class WebhookSender {
       withJitter: this.#withJitter,
     };
     const round = new WebhookRound(parts, progress);
+    const { dropped } = progress;
+    try {
+      return await run(round);
+    } finally {
+      renewal.cancel();
+      if (hasLosses || progress.dropped > dropped) this.#logDrops(progress.dropped);
+      await this.#progress.save(version, progress, round.finished);
+    }
+  }
+
+  #logDrops(total: number): void {
+    const { clock, log } = this.#options;
+    if (clock.monotonic() - this.#dropsLoggedAt < DROPS_LOGGED_EVERY_MS) return;
+    this.#dropsLoggedAt = clock.monotonic();
+    log.warn('Webhook events dropped', { webhook: this.name, total });
+  }
+
+  /** Returns the delay until the next round. */
+  async #send(
+    round: WebhookRound,
+    backlog: WebhookBacklog,
+    due: readonly WebhookRetry[],
+  ): Promise<number> {
+    const { progress, entries } = backlog;
     await round.sendNew(entries);
     const hasUnsent = entries.length > 0 && progress.cursor !== entries.at(-1)!.id;
     if (hasUnsent && round.isRetryListFull)
       this.#searchedTo = await round.makeRoom(this.#searchedTo);
+    if (areFailuresDue(backlog, this.#options.clock.now())) await round.sendUnsentFailures();
     await round.sendRetries(due.filter((retry) => progress.retries.includes(retry)));
     if (round.sent > 0) {
       this.#backoffMs = 0;
@@ -170,6 +202,7 @@ export class WebhookSender {
     }
     if (progress.pause !== undefined) return POLL_MS;
     if (round.sent === 0 && due.length > 0) this.#pauseRetries();
+    if (round.finished.length > 0 && !round.isUnavailable) return 0;
     if (round.isUnavailable || (hasUnsent && round.isRetryListFull)) return this.#backOff();
     return hasUnsent || entries.length === ROUND_EVENTS ? 0 : POLL_MS;
   }
@@ -188,9 +221,12 @@ export class WebhookSender {
     const now = this.#options.clock.now();
     const lagMs = lagOf(backlog, now);
     const cause = lastFailure === '' ? '' : ` (${lastFailure})`;
+    if (now - droppedAt < DROPS_REPORTED_MS) {
+      const kept =
+        backlog.unsent && `; ${pluralize(backlog.unsent.count, 'older failure')} can still be sent`;
+      return `has dropped events, ${dropped} in total${cause}${kept ?? ''}`;
+    }
     if (pause?.isGone) return 'is paused, because it replied 410 Gone';
-    if (now - droppedAt < DROPS_REPORTED_MS)
-      return `has dropped events, ${dropped} in total${cause}`;
     if (retries.length >= RETRIES_MAX) return `has failed for ${retries.length} events${cause}`;
     if (lagMs < REPORTED_LAG_MS) return null;
     return `has an event that has waited for ${formatDuration(lagMs)}${cause}`;
@@ -214,9 +250,17 @@ export class WebhookSender {
     Math.round(ms * (0.9 + 0.2 * this.#options.random()));
 }
 
-function lagOf({ entries, progress }: WebhookBacklog, now: number): number {
+function lagOf({ entries, progress, unsent }: WebhookBacklog, now: number): number {
   const times = [...entries.slice(0, 1), ...progress.retries].map(({ id }) => timeOf(id));
+  if (unsent !== null) times.push(timeOf(unsent.oldestId));
   return now - Math.min(now, ...times);
+}
+
+function areFailuresDue(
+  { unsent, progress: { unsentRetry } }: WebhookBacklog,
+  now: number,
+): boolean {
+  return unsent !== null && (unsentRetry === undefined || isDue(unsentRetry, now));
 }
 
 /** A due time far in the future comes from a node with a wrong clock. */

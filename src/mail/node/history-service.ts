@@ -45,10 +45,10 @@ export class HistoryService {
   reload(): void {
     if (!this.#isRunning) return;
     const { config, metrics } = this.#parts;
-    const { namespace, leaseMs, webhooks } = config();
+    const { namespace, leaseMs, historyMaxBytes, webhooks } = config();
     const onRequest = (webhook: string, result: string): void =>
       metrics.webhookRequests.inc({ webhook, result });
-    const options = { ...this.#parts, namespace, leaseMs, onRequest };
+    const options = { ...this.#parts, namespace, leaseMs, historyMaxBytes, onRequest };
     for (const sender of this.#senders) void sender.stop();
     this.#senders = webhooks.map((target) => new WebhookSender(target, options));
     for (const sender of this.#senders) sender.start();

@@ -127,6 +127,7 @@ async function openWebhook(senderCount: number, monotonic = clock.monotonic) {
     store,
     namespace,
     leaseMs: 30_000,
+    historyMaxBytes: 1e9,
     clock: fastClock,
     log,
     random: () => 0,

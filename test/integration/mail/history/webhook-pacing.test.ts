@@ -60,6 +60,7 @@ async function startSender(): Promise<WebhookSender> {
     ...parts,
     store,
     namespace,
+    historyMaxBytes: 1e9,
     leaseMs: MINUTE_MS,
     random: () => 0.5,
   });
