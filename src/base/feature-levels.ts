@@ -239,3 +239,5 @@ export const ATOMIC_SCRIPTS_LEVEL = 11;
 export const UNSENT_POPS_LEVEL = 11;
 /** Adds SUBSCRIBERS and the replicated subscriber counts, which PUBLISH and PUBSUB give scripts. */
 export const SCRIPT_SUBSCRIBERS_LEVEL = 11;
+/** Adds GROUPS ENCRYPT, with which shards encrypt their links without TLS. */
+export const ENCRYPTED_LINKS_LEVEL = 11;

@@ -13,6 +13,8 @@ export interface Connection {
   readonly local: string;
   /** True if the other side is a part of this process, such as the HTTP API. */
   readonly isInProcess?: boolean;
+  /** The channel binding, if another shard has encrypted this connection. */
+  readonly binding?: string;
   /** Bytes written but not yet taken by the kernel. */
   readonly pendingBytes: number;
   /** Bytes of the current write that are still unsent. Exact even after a partial write. */

@@ -34,7 +34,7 @@ export class SealingKey {
 
   static seal(text: string, recipient: string, entropy: Entropy): string {
     const ephemeral = new SealingKey(entropy.bytes(KEY_BYTES).toString('hex'));
-    const key = ephemeral.#cipherKey(recipient, ephemeral.publicKey + recipient);
+    const key = ephemeral.agree(recipient, ephemeral.publicKey + recipient);
     const cipher = createCipheriv('aes-256-gcm', key, NONCE);
     const encrypted = Buffer.concat([cipher.update(text), cipher.final(), cipher.getAuthTag()]);
     return ephemeral.publicKey + encrypted.toString('hex');
@@ -45,7 +45,7 @@ export class SealingKey {
     const sender = sealed.slice(0, 2 * KEY_BYTES);
     const bytes = Buffer.from(sealed.slice(sender.length), 'hex');
     try {
-      const key = this.#cipherKey(sender, sender + this.publicKey);
+      const key = this.agree(sender, sender + this.publicKey);
       const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: TAG_BYTES });
       cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
       return Buffer.concat([
@@ -57,10 +57,11 @@ export class SealingKey {
     }
   }
 
-  #cipherKey(peer: string, salt: string): Buffer {
+  /** Derives 32 bytes that only this key and the public key `peer` can compute. */
+  agree(peer: string, salt: string, purpose = 'helios sealed box'): Buffer {
     const key = Buffer.from(SPKI_PREFIX + peer, 'hex');
     const publicKey = createPublicKey({ key, format: 'der', type: 'spki' });
     const shared = diffieHellman({ privateKey: this.#privateKey, publicKey });
-    return Buffer.from(hkdfSync('sha256', shared, salt, 'helios sealed box', KEY_BYTES));
+    return Buffer.from(hkdfSync('sha256', shared, salt, purpose, KEY_BYTES));
   }
 }

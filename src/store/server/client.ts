@@ -1,5 +1,6 @@
 // One client connection, as commands and features see it; connection/session.ts implements it.
 
+import type { LinkCipher } from '../../platform/link-cipher.js';
 import type { User } from '../machine/acl/users.js';
 import type { ReadObserver } from '../machine/machine.js';
 import type { Reply } from '../resp/reply.js';
@@ -62,6 +63,8 @@ export interface Client {
   readonly id: number;
   readonly remote: string;
   readonly local: string;
+  /** True for a part of this process, such as the HTTP API. */
+  readonly isInProcess?: boolean;
   /** ms since 1970. */
   readonly connectedAt: number;
   lastActiveAt: number;
@@ -152,4 +155,8 @@ export interface Client {
   disconnect(why: string): void;
   /** `soon` first sends the pending output. So does `quit`, which expects no more input. */
   close(when: 'soon' | 'quit' | 'now'): void;
+  /** The channel binding of `encrypt`; empty before it. */
+  readonly binding: string;
+  /** Sends `publicKey` as the last reply in clear text. A new, anonymous client continues. */
+  encrypt(cipher: LinkCipher, publicKey: string): void;
 }

@@ -4,6 +4,7 @@
 import { isUnknownCommand, needsForce, REPLY_PHRASES } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import {
+  ENCRYPTED_LINKS_LEVEL,
   FORWARDING_LEVEL,
   SEALED_SECRETS_LEVEL,
   SHARDING_LEVEL,
@@ -12,9 +13,12 @@ import { formatSlots, parseSlots, SLOTS } from '../../../base/key-slot.js';
 import { type Endpoint, formatEndpoint, parseEndpoint } from '../../../config/endpoint.js';
 import { InvalidValue } from '../../../config/problem.js';
 import { constantTimeEqual } from '../../../platform/checksum.js';
+import { LinkCipher } from '../../../platform/link-cipher.js';
+import { SealingKey } from '../../../platform/sealed-box.js';
 import { NOT_IN_MULTI, SYNTAX } from '../../commands/errors.js';
 import type { Args, CommandFlag } from '../../commands/spec.js';
 import { ALREADY_JOINED } from '../../machine/sharding/shard-membership.js';
+import { isHex256 } from '../../machine/sharding/shard-secrets.js';
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
 import { REMOVED } from '../../machine/sharding/slot-state.js';
 import type { Slots } from '../../machine/sharding/slots.js';
@@ -386,13 +390,31 @@ interface Handshake {
 
 const handshakes = new WeakMap<Client, Handshake>();
 
+/** Answers a public key with a new one, and encrypts the rest of the connection. */
+function encryptLink(client: Client, [, , theirs = '']: Args, server: Server): ServerResult {
+  const shards = Shards.of(server);
+  if (shards === null) return UNSHARDED;
+  if (!isHex256(theirs) || client.binding !== '' || client.isInProcess) return SYNTAX;
+  const own = new SealingKey(shards.randomText());
+  let cipher: LinkCipher;
+  try {
+    cipher = new LinkCipher(own, theirs, 'acceptor');
+  } catch {
+    return SYNTAX;
+  }
+  client.encrypt(cipher, own.publicKey);
+  return DEFERRED;
+}
+
 function beginHandshake(client: Client, [, , shard, theirs]: Args, server: Server): Reply {
   const shards = Shards.of(server);
   const { map, secrets } = server.group.machine.slots;
   if (shards === null || map === null) return UNSHARDED;
   if (shards.slots.isRemoved) return REMOVED;
   const { id } = shards.place;
-  const ours = shards.randomText();
+  // The proofs cover the nonce, so nobody in between can replace or strip the encryption.
+  const canEncrypt = server.group.machine.level >= ENCRYPTED_LINKS_LEVEL;
+  const ours = shards.randomText() + (canEncrypt ? `:${client.binding}` : '');
   handshakes.set(client, { shard: shard!, nonces: [theirs!, ours] });
   const { founding, accepted } = shards.keyring.forLinks;
   const answerFor = (secret: string): string => proofOf(secret, 'answer', id, theirs!, ours);
@@ -560,6 +582,10 @@ export const shardCommands: readonly ServerCommand[] = [
     audited: true,
     hides: (at) => at > 2,
     docs: ['7.2.0', 'O(N) for N members', 'Stores a new secret that another shard sends.'],
+  }),
+  row('groups|encrypt', 3, HANDSHAKE_FLAGS, encryptLink, {
+    level: ENCRYPTED_LINKS_LEVEL,
+    docs: ['7.2.0', 'O(1)', 'Encrypts a connection between two shards.'],
   }),
   row('groups|hello', 4, HANDSHAKE_FLAGS, beginHandshake, {
     level: SHARDING_LEVEL,

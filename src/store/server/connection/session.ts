@@ -8,6 +8,7 @@
 
 import { assert } from '../../../base/assert.js';
 import type { Timer } from '../../../platform/clock.js';
+import type { LinkCipher } from '../../../platform/link-cipher.js';
 import type { Connection } from '../../../platform/net.js';
 import type { User } from '../../machine/acl/users.js';
 import type { ReadObserver } from '../../machine/machine.js';
@@ -23,6 +24,7 @@ import { Backpressure, type BackpressureOwner, LONG_INPUT_BYTES } from './backpr
 import type { CommandEntry, CommandTable } from './command-table.js';
 import { ConnectionState } from './connection-state.js';
 import { Departure } from './departure.js';
+import { EncryptedConnection } from './encrypted-connection.js';
 import type { Executor } from './executor.js';
 import { HOLD } from './hold.js';
 import { Intake, type IntakeOwner } from './intake.js';
@@ -54,6 +56,7 @@ export interface SessionServer extends Server {
   readonly returns: number;
   /** The session whose write is being applied; null if the write is not from a local client. */
   writer: Session | null;
+  accept(connection: Connection): void;
   /** Called before each connection's replies are written at the end of a turn. */
   beforeFlush: (() => void) | null;
   /** Called before the input of a broken connection is discarded. */
@@ -526,6 +529,17 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     const rest = this.decoder.takeRest(this.backpressure.postponed);
     this.#dispose(false);
     return rest;
+  }
+
+  get binding(): string {
+    return this.connection.binding ?? '';
+  }
+
+  encrypt(cipher: LinkCipher, publicKey: string): void {
+    this.detach();
+    this.connection.write(`+${publicKey}\r\n`);
+    this.connection.resume();
+    this.server.accept(new EncryptedConnection(this.connection, cipher));
   }
 
   /** Restores the client's settings after `detach`. */

@@ -1,12 +1,15 @@
 // A RESP connection to the client port of another shard's member. Both sides prove that they know
-// the shard secret without sending it.
+// the shard secret without sending it. Without TLS, the link first agrees on a key of its own.
 
 import RedisParser from 'redis-parser';
-import { errorCodeOf } from '../../../base/error-replies.js';
+import { errorCodeOf, hasErrorCode, isUnsupported } from '../../../base/error-replies.js';
 import { reasonOf } from '../../../base/errors.js';
 import { constantTimeEqual, hmac } from '../../../platform/checksum.js';
 import type { Clock, Timer } from '../../../platform/clock.js';
+import type { Entropy } from '../../../platform/entropy.js';
+import { LinkCipher } from '../../../platform/link-cipher.js';
 import type { Connection, Net } from '../../../platform/net.js';
+import { SealingKey } from '../../../platform/sealed-box.js';
 import { encodeCommand } from '../../resp/request.js';
 
 export type Connector = Pick<Net, 'connect'>;
@@ -68,43 +71,74 @@ export class ShardLink {
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #pending: PendingRequest[] = [];
-  /** Requests buffered until the connection opens; null afterwards. */
+  /** Requests buffered until the connection is open and has its cipher; null afterwards. */
   #unsentRequests: Buffer[] | null = [];
+  #cipher: LinkCipher | null = null;
+  readonly #wantsCipher: boolean;
 
+  /** With `entropy`, the link encrypts itself. */
   constructor(
     net: Connector,
     clock: Clock,
     to: { host: string; port: number },
     answerMs = ANSWER_MS_MAX,
+    entropy?: Entropy,
   ) {
     this.host = to.host;
     this.#clock = clock;
     this.answerMs = answerMs;
+    this.#wantsCipher = entropy !== undefined;
+    const key = entropy && new SealingKey(entropy.bytes(32).toString('hex'));
     this.#connection = net.connect(to, () => {
-      for (const bytes of this.#unsentRequests ?? []) this.#connection.write(bytes);
-      this.#unsentRequests = null;
+      if (key === undefined) this.#sendBuffered();
+      else this.write(encodeCommand(['GROUPS', 'ENCRYPT', key.publicKey]));
     });
-    this.#connection.onData((chunk) => this.#onData(chunk));
+    if (key !== undefined) void this.#agreeOnCipher(key);
+    this.#connection.onData((chunk) => this.#receive(chunk));
     this.#connection.onClose((error) =>
       this.#closeWith(error ?? new Error('the connection ended')),
     );
   }
 
+  async #agreeOnCipher(key: SealingKey): Promise<void> {
+    try {
+      this.#cipher = new LinkCipher(key, await this.#nextReply(), 'dialer');
+    } catch (error) {
+      // 0.11.0 cannot encrypt, and neither can a shard that has not finalized its upgrade.
+      const isOld = isUnsupported(error) || hasErrorCode(error, 'NOAUTH');
+      if (!isOld) this.#closeWith(error as Error);
+    }
+    if (!this.closed) this.#sendBuffered();
+  }
+
+  #sendBuffered(): void {
+    for (const bytes of this.#unsentRequests ?? []) this.write(bytes);
+    this.#unsentRequests = null;
+  }
+
   /** Resolves with the text of the reply. Rejects with RefusedError, or if the connection ends. */
   ask(...words: readonly string[]): Promise<string> {
+    if (this.closed) return Promise.reject(new Error('the connection has ended'));
+    const reply = this.#nextReply();
+    const bytes = encodeCommand(words);
+    if (this.#unsentRequests === null) this.write(bytes);
+    else this.#unsentRequests.push(bytes);
+    return reply;
+  }
+
+  #nextReply(): Promise<string> {
     return new Promise((resolve, reject) => {
-      if (this.closed) {
-        reject(new Error('the connection has ended'));
-        return;
-      }
       const timer = this.#clock.after(this.answerMs, () => {
         this.#closeWith(new Error(`no answer for ${this.answerMs / 1000} s`));
       });
       this.#pending.push({ resolve, reject, timer });
-      const bytes = encodeCommand(words);
-      if (this.#unsentRequests === null) this.#connection.write(bytes);
-      else this.#unsentRequests.push(bytes);
     });
+  }
+
+  #receive(chunk: Buffer): void {
+    const plain = this.#cipher === null ? chunk : this.#cipher.decrypt(chunk);
+    if (plain === null) this.#closeWith(new Error('the reply cannot be decrypted'));
+    else if (plain.length > 0) this.#onData(plain);
   }
 
   /** Switches to raw mode: `take` receives all input, and write() replaces ask(). */
@@ -113,7 +147,7 @@ export class ShardLink {
   }
 
   write(bytes: Buffer): void {
-    this.#connection.write(bytes);
+    this.#connection.write(this.#cipher?.encrypt(bytes) ?? bytes);
   }
 
   /** Authenticates both sides, and returns the other's id. `other`: the expected id, if any. */
@@ -128,6 +162,10 @@ export class ShardLink {
     const answerFor = (secret: string): string => proofOf(secret, 'answer', id, nonce, theirs);
     if (!constantTimeEqual(proof, answerFor(secrets.founding))) {
       throw new Error('it does not know the secret of these groups');
+    }
+    const [, binding] = theirs.split(':');
+    if (this.#wantsCipher && binding !== undefined && binding !== this.#cipher?.binding) {
+      throw new Error('the connection is not encrypted end to end');
     }
     if (other !== null && id !== other) throw new Error('it is a node of another group');
     const secret = secrets.accepted.find((each) => {

@@ -492,7 +492,8 @@ export class Shards implements ShardsHost {
 
   /** `answerMs` is the reply timeout. */
   connect(to: { host: string; port: number }, answerMs?: number): ShardLink {
-    return new ShardLink(this.#parts.net, this.server.clock, to, answerMs);
+    const { net, tls, entropy } = this.#parts;
+    return new ShardLink(net, this.server.clock, to, answerMs, tls ? undefined : entropy);
   }
 
   randomText(): string {

@@ -88,6 +88,8 @@ const USERS = new Users(allCommands);
 export class FakeClient implements Client {
   readonly multi: Client['multi'] = this;
   readonly hasEnded = false;
+  readonly binding = '';
+  readonly encrypt = (): void => {};
   readonly id: number;
   readonly remote: string;
   readonly local = '127.0.0.1:6379';

@@ -74,6 +74,7 @@ describe('ACL enforcement', () => {
     const others = names.filter((name) => !covered.has(name) && !isParent(name));
     expect(others.sort()).toEqual([
       'auth',
+      'groups|encrypt',
       'groups|hello',
       'groups|prove',
       'hello',
