@@ -1,6 +1,6 @@
 // Without TLS, the links between shards carry no secret, password or key in clear text.
 
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../src/platform/clock.js';
 import { systemEntropy } from '../../../src/platform/entropy.js';
@@ -17,6 +17,14 @@ beforeEach(() => {
 });
 afterEach(() => nodes.stop());
 
+function ignore(): void {}
+
+async function listen(server: Server): Promise<number> {
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
 /** A TCP proxy that records both directions. */
 async function startTap(): Promise<{ port: number; to: number; seen: string }> {
   const tap = { port: 0, to: 0, seen: '' };
@@ -31,9 +39,7 @@ async function startTap(): Promise<{ port: number; to: number; seen: string }> {
     forward(client, node);
     forward(node, client);
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void server.close());
-  tap.port = (server.address() as AddressInfo).port;
+  tap.port = await listen(server);
   return tap;
 }
 
@@ -62,8 +68,23 @@ it('adds a shard, rotates the secret and migrates keys, all encrypted', async ()
   expect(tap.seen.match(/JOIN|SECRET|HELLO|confidential/)?.[0]).toBeUndefined();
 });
 
+it('refuses a shard whose link has been stripped of its encryption', async () => {
+  const first = await nodes.start('a');
+  const second = await nodes.start('b');
+  await ask(first.port, `GROUPS ADD 127.0.0.1:${second.port}`);
+  const stripper = createServer((client) =>
+    client.on('error', ignore).once('data', () => {
+      client.write("-ERR unknown subcommand 'ENCRYPT'\r\n");
+      client.pipe(connect(second.port, '127.0.0.1').on('error', ignore)).pipe(client);
+    }),
+  );
+  const port = await listen(stripper);
+  expect(await ask(first.port, `CLUSTER MEET 127.0.0.1 ${port}`)).toContain('not encrypted');
+  expect(await ask(first.port, `CLUSTER MEET 127.0.0.1 ${second.port}`)).toBe('OK');
+});
+
 it('grants no access, and takes only one valid key', async () => {
-  const node = await nodes.start('a', undefined, []);
+  const node = await nodes.start('a');
   expect(await ask(node.port, `GROUPS ENCRYPT ${'0'.repeat(64)}`)).toContain('syntax');
   await ask(node.port, 'CONFIG SET requirepass pw');
   const link = linkTo(node.port);
