@@ -462,8 +462,8 @@ export const atlasSettings = {
   raftCompression: setting(
     'atlas.raft.compression',
     boolean(),
-    'true',
-    'compress the log and snapshots on links to members in other zones',
+    'false',
+    'compress the log and snapshots on links to members in other zones that also have this setting',
   ),
   raftLeaseReads: setting(
     'atlas.raft.lease_reads',

@@ -11,10 +11,16 @@ const VALUE_BYTES = 400_000;
 const VALUES = 25;
 const BYTES = VALUES * VALUE_BYTES;
 const FLAGS = [
-  ['-availability-zone=a', '-raft-priority=9', '-log-history-size=0', '-raft-snapshot-threshold=0'],
-  ['-availability-zone=a'],
+  [
+    '-availability-zone=a',
+    '-raft-compression',
+    '-raft-priority=9',
+    '-log-history-size=0',
+    '-raft-snapshot-threshold=0',
+  ],
+  ['-availability-zone=a', '-raft-compression'],
+  ['-availability-zone=b', '-raft-compression'],
   ['-availability-zone=b'],
-  ['-availability-zone=b', '-raft-compression=false'],
 ];
 
 /** Bytes that the process has read or written, on sockets and files. */
@@ -51,7 +57,7 @@ describe.skipIf(process.platform !== 'linux')('members in two zones', () => {
   });
   afterAll(() => cluster.stop());
 
-  test('compress writes and the log between zones, unless one end turns that off', async () => {
+  test('compress writes and the log between zones, only if both ends turn that on', async () => {
     const before = cluster.daemons.map((daemon) => ioBytes(daemon, 'rchar'));
     await writeAt(remote);
     await expectEqualData();
