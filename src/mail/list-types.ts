@@ -12,6 +12,18 @@ export interface LoginSummary {
   readonly overlapUntil: number | null;
 }
 
+/** How much the purge of a login has deleted. */
+export interface PurgedLogin {
+  /** Queued, held and failed messages, once per destination. */
+  readonly messages: number;
+  readonly events: number;
+  readonly suppressions: number;
+  readonly countedDays: number;
+  readonly overrides: number;
+  readonly limitCounters: number;
+  readonly pauses: number;
+}
+
 export interface PublicDkimKey {
   readonly selector: string;
   readonly type: 'rsa' | 'ed25519';

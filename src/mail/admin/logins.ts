@@ -6,6 +6,7 @@ import { pause } from '../../platform/deadline.js';
 import { foldCase } from '../access/auth.js';
 import { hasFileLogin } from '../access/file-logins.js';
 import { senderKind } from '../access/sender-rules.js';
+import type { PurgedLogin } from '../list-types.js';
 import { listFactsOf, secretIdsOf } from '../lists/followers.js';
 import {
   generatePassword,
@@ -24,6 +25,7 @@ import {
   runningNodes,
   type SealedAccess,
 } from './list-access.js';
+import { purgeLogin } from './purge.js';
 import { RefusedChangeError } from './refusal.js';
 
 const LOGIN_NAME = /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.@+=-]{0,127}$/u;
@@ -197,4 +199,23 @@ export async function removeLogin(access: SealedAccess, name: string): Promise<v
     throw new RefusedChangeError('conflict', `${why}; delete it there first, or enable it`);
   }
   if (!(await removeRecord(access, 'login', foldCase(name)))) throw noSuchRecord('login', name);
+}
+
+/** The record may be gone already, as after a purge that failed, or for a login from a file. */
+export async function removeAndPurgeLogin(
+  access: SealedAccess,
+  name: string,
+): Promise<PurgedLogin> {
+  // These would select the mail without a login, everybody's suppressions, or a domain's overrides.
+  if (!/^[^:@]\P{Cc}*$/u.test(name))
+    throw new RefusedChangeError('invalid', `"${name}" is not a login name`);
+  const owners = runningNodes(access).filter((node) => hasFileLogin(node, name));
+  if (owners.length > 0) {
+    const why = `${name} is in the files of ${nodeIds(owners)}, and could go on sending`;
+    throw new RefusedChangeError('conflict', `${why}; delete it there first`);
+  }
+  const wasStored = await removeRecord(access, 'login', foldCase(name));
+  const purged = await purgeLogin(access, foldCase(name));
+  if (wasStored || Object.values(purged).some((count) => count > 0)) return purged;
+  throw noSuchRecord('login', name);
 }

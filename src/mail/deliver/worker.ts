@@ -14,6 +14,7 @@ import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import type { MailEventData } from '../history/history-types.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
+import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
 import type { LegacyMigration } from '../queue/legacy-migration.js';
 import { timeOfQueueId } from '../queue/queue.js';
 import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.js';
@@ -38,7 +39,6 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
 }
 
 const PURGE_EVERY_MS = 60_000;
-const SAVE_EVERY_MS = 10_000;
 const INTERRUPTED_TEXT = 'Delivery interrupted; the message is retried when its lease expires';
 const PEERS_CACHE_MS = 500;
 const ABORT_GRACE_MS = 2_000;
@@ -149,7 +149,7 @@ export class DeliveryWorker {
   start(): void {
     const { queue, clock, log, concurrency, leaseMs, takeover, nodeId: name } = this.#options;
     // A node that delivers nothing still counts the mail that it accepts.
-    this.#saveTimer = clock.every(SAVE_EVERY_MS, () => void this.#saveFigures());
+    this.#saveTimer = clock.every(SAVE_FIGURES_EVERY_MS, () => void this.#saveFigures());
     if (concurrency === 0) return;
     takeover.start();
     queue.lastDeliveries.noteStart(clock.now());

@@ -23,6 +23,7 @@ import { DEFERRED_MAILBOXES, mergeRuns, REJECTED_MESSAGES, runOf } from './refus
 
 const saveFigures = script('figures_save', lua.saveFigures);
 
+export const SAVE_FIGURES_EVERY_MS = 10_000;
 const RECORDS_PER_CALL = 100;
 const ROUNDS_MAX = 10;
 const REPLY_LENGTH_MAX = 300;

@@ -7,10 +7,12 @@ import {
   addLogin,
   disableLogin,
   enableLogin,
+  removeAndPurgeLogin,
   removeLogin,
   rotatePassword,
   setSenders,
 } from '../../../mail/admin/logins.js';
+import { PURGE_REMAINS } from '../../../mail/admin/purge.js';
 import type { LoginSummary } from '../../../mail/list-types.js';
 import { summarizeLogin } from '../../../mail/lists/login-record.js';
 import { ListSummaries } from '../../../mail/lists/summaries.js';
@@ -59,7 +61,10 @@ export const LOGIN_SUBCOMMANDS: readonly Subcommand[] = [
     { flags: '--force', help: 'block the name even if no node reports it' },
   ),
   change('enable', 'enable a disabled login', enable),
-  change('remove', 'delete a stored login', remove),
+  change('remove', 'delete a stored login', remove, {
+    flags: '--purge',
+    help: 'also delete its mail, history, suppressions, counts, limits and pauses',
+  }),
 ];
 
 function change(
@@ -148,8 +153,27 @@ async function enable({ access, name }: LoginCall): Promise<Answer> {
   return { lines: [`The login ${name} is enabled.`], data: 'OK' };
 }
 
-async function remove({ access, name }: LoginCall): Promise<Answer> {
+async function remove(call: LoginCall): Promise<Answer> {
+  const { access, name, given } = call;
+  if (given.purge === true) return purge(call);
   await removeLogin(access, name);
   const line = `Removed ${name} from the store. If the nodes' files have this name, it can log in.`;
   return { lines: [line], data: 'OK' };
+}
+
+async function purge({ access, name }: LoginCall): Promise<Answer> {
+  const purged = await removeAndPurgeLogin(access, name);
+  const counts = [
+    pluralize(purged.messages, 'message'),
+    pluralize(purged.events, 'history event'),
+    pluralize(purged.suppressions, 'suppression'),
+    `${pluralize(purged.countedDays, 'day')} of statistics`,
+    pluralize(purged.overrides, 'override'),
+    pluralize(purged.limitCounters, 'rate limit counter'),
+    pluralize(purged.pauses, 'pause'),
+  ];
+  return {
+    lines: [`Removed ${name} with ${counts.join(', ')}.`, PURGE_REMAINS],
+    data: { name, purged, remains: PURGE_REMAINS },
+  };
 }

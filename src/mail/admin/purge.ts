@@ -1,0 +1,107 @@
+// Deletes what the store holds about a login besides its record. Safe to repeat after a failure.
+
+import { InvalidValue } from '../../config/problem.js';
+import { pause } from '../../platform/deadline.js';
+import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
+import { deleteLoginPauses } from '../deliver/scheduling/slot-store.js';
+import { purgeLoginEvents } from '../history/purge.js';
+import { OverrideStore } from '../limits/override-store.js';
+import { mailCounters, type RunningLimit, runningLimits } from '../limits/stored-counters.js';
+import type { PurgedLogin } from '../list-types.js';
+import { SuppressionStore } from '../lists/suppression-store.js';
+import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
+import { KeptMail } from '../queue/kept-mail.js';
+import { deleteLoginCounts } from '../queue/login-counts.js';
+import { MAIL_STATES, QueueControl } from '../queue/queue-control.js';
+import { QueueScan } from '../queue/queue-scan.js';
+import { type ListAccess, runningNodes } from './list-access.js';
+
+export const PURGE_REMAINS =
+  "Backups still hold the login and its mail until they are deleted, and so do the store's log " +
+  "and snapshots until they are replaced. The mail nodes' logs, the audit log and a tombstone " +
+  'keep its name.';
+
+/** Within this time, the nodes have dropped the login, and have saved its last counts. */
+const SETTLING_MS = 3_000 + SAVE_FIGURES_EVERY_MS;
+const MESSAGES_PER_STEP = 1_000;
+
+/** Call after the login has been removed. Takes SETTLING_MS longer while a node is running. */
+export async function purgeLogin(access: ListAccess, login: LoginScope): Promise<PurgedLogin> {
+  const { store, namespace, clock } = access;
+  let messages = await deleteMail(access, login);
+  if (runningNodes(access).length > 0) {
+    await pause(clock, SETTLING_MS);
+    messages += await deleteMail(access, login);
+  } else {
+    access.warn('no mail node is running, so its rate limit counters are left to expire');
+  }
+  const limits = await runningLimits(store, namespace);
+  return {
+    messages,
+    // After the mail, whose deletion adds events.
+    events: await purgeLoginEvents(store, namespace, login),
+    suppressions: await new SuppressionStore(store, namespace, () => clock.now()).removeLogin(
+      login,
+    ),
+    countedDays: await deleteLoginCounts(store, namespace, login),
+    ...(await deleteLimits(access, login, limits)),
+    pauses: await deleteLoginPauses(store, namespace, login),
+  };
+}
+
+/** A bounce quotes the failed message, so it is deleted too. */
+async function deleteMail({ store, namespace, clock }: ListAccess, login: LoginScope) {
+  const queue = new QueueControl(store, namespace, clock);
+  const kept = new KeptMail(store, namespace, clock);
+  let count = 0;
+  let cursor: string | undefined;
+  do {
+    const scan = new QueueScan(MESSAGES_PER_STEP, cursor);
+    const ids = await queue.ids({ login, states: MAIL_STATES }, scan);
+    const batches = (await kept.copiesOf(ids)).flatMap((copy) => copy?.batches ?? []);
+    await queue.change('delete', batches.map(({ bounce }) => bounce).filter(Boolean));
+    count += (await queue.change('delete', ids)).filter(Boolean).length;
+    cursor = scan.continuation.next;
+  } while (cursor !== undefined);
+  return count;
+}
+
+async function deleteLimits(
+  access: ListAccess,
+  login: LoginScope,
+  limits: readonly RunningLimit[],
+) {
+  const store = new OverrideStore(access.store, access.namespace);
+  const byUser = limits.filter(({ row }) => row.by === 'user');
+  const countsByUser = (name: string): boolean =>
+    limits.some(({ row }) => row.name === name)
+      ? byUser.some(({ row }) => row.name === name)
+      : !mayBeOtherTarget(login);
+  const own = (await store.list()).filter(
+    ({ target, limit }) => loginScopeOf(target) === login && countsByUser(limit),
+  );
+  // An override can give the login a counter with another key.
+  const keys = await counterKeys(access, login, byUser);
+  for (const override of own) await store.delete(override);
+  keys.push(...(await counterKeys(access, login, byUser)));
+  let limitCounters = 0;
+  for (const key of new Set(keys)) {
+    limitCounters += Number(await access.store.command('del', key));
+    await access.store.command('del', `${key}:lockout`);
+  }
+  return { overrides: own.length, limitCounters };
+}
+
+/** True if the name could also be the target of a limit by domain, client or cluster. */
+function mayBeOtherTarget(login: LoginScope): boolean {
+  return login === 'all' || (login.includes('.') && !login.includes('@'));
+}
+
+async function counterKeys(
+  { store, namespace }: ListAccess,
+  login: LoginScope,
+  limits: readonly RunningLimit[],
+): Promise<string[]> {
+  const counters = await mailCounters(store, namespace, limits, login);
+  return counters.flatMap((counter) => (counter instanceof InvalidValue ? [] : counter.keys));
+}
