@@ -112,22 +112,28 @@ const SUMMARIES: Readonly<Record<MailChange, string>> = {
   delete: 'Deletes messages without a bounce',
 };
 
-function changeRoute(action: MailChange): Route {
+const changeInput = z.object({
+  ...filterShape,
+  state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
+  unreported: z.literal(true).optional().describe(filterFields.unreported.description!),
+  ids: idListSchema.describe('With a filter or all, only those that also match it'),
+  all: z.boolean().default(false).describe('Selects all eligible messages'),
+});
+
+/**
+ * A change by login has its own path, which a 0.11.0 node refuses. On the other path, that node
+ * would ignore the field and change the mail of all logins.
+ */
+function changeRoute(action: MailChange, isByLogin: boolean): Route {
   return route(
     {
       method: 'POST',
-      path: `${QUEUE_PATH}/${action}`,
+      path: `${QUEUE_PATH}/${action}${isByLogin ? '/by-login' : ''}`,
       permission: 'evalsha',
-      summary: SUMMARIES[action],
+      summary: `${SUMMARIES[action]}${isByLogin ? ', for one login' : ''}`,
       bodyMax: IDS_BODY_MAX,
       audit: ({ ids, ...filter }) => changeText(action, filter, ids),
-      input: z.object({
-        ...filterShape,
-        state: z.array(z.enum(MAIL_STATES)).min(1).optional(),
-        unreported: z.literal(true).optional().describe(filterFields.unreported.description!),
-        ids: idListSchema.describe('With a filter or all, only those that also match it'),
-        all: z.boolean().default(false).describe('Selects all eligible messages'),
-      }),
+      input: isByLogin ? changeInput.required({ login: true }) : changeInput.omit({ login: true }),
     },
     async (call) => {
       const { ids, all } = call.input;
@@ -138,9 +144,12 @@ function changeRoute(action: MailChange): Route {
         return { changed: await mail.change(call).changeAll(action, filter) };
       }
       if (ids !== undefined) return changeMessages(mail.change(call), action, ids);
-      throw new HttpError(400, 'expected ids or a filter (from, to, login, state, older or all)');
+      throw new HttpError(400, 'expected ids or a filter (from, to, state, older or all)');
     },
   );
 }
 
-export const mailQueueRoutes: readonly Route[] = [...readRoutes, ...MAIL_CHANGES.map(changeRoute)];
+export const mailQueueRoutes: readonly Route[] = [
+  ...readRoutes,
+  ...MAIL_CHANGES.flatMap((action) => [changeRoute(action, false), changeRoute(action, true)]),
+];

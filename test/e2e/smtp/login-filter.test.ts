@@ -115,15 +115,25 @@ it.each(['', ' '])('deletes nothing for the value %j', async (value) => {
     expect((await atNode('POST', `delete?all=true&${name}=${value}&state=deferred`)).status).toBe(
       400,
     );
-    const body = { all: true, [name]: value };
-    expect((await http(store, 'POST', '/v1/mail/queue/delete', body)).status).toBe(400);
+    const body = { all: true, login: 'shop', [name]: value };
+    expect((await http(store, 'POST', '/v1/mail/queue/delete/by-login', body)).status).toBe(400);
   }
+  expect(await cliIds('list')).toHaveLength(3);
+});
+
+it('takes a login only on paths that 0.11.0 lacks, and there requires it', async () => {
+  const post = async (path: string, body: object) =>
+    (await http(store, 'POST', `/v1/mail/queue/${path}`, body)).status;
+  expect(await post('delete', { all: true, login: 'shop' })).toBe(400);
+  expect(await post('delete/by-login', { all: true })).toBe(400);
   expect(await cliIds('list')).toHaveLength(3);
 });
 
 it('changes only the mail of the login', async () => {
   const body = { login: 'news', ids: Object.values(ids) };
-  expect((await http(store, 'POST', '/v1/mail/queue/hold', body)).body).toEqual({ changed: 1 });
+  expect((await http(store, 'POST', '/v1/mail/queue/hold/by-login', body)).body).toEqual({
+    changed: 1,
+  });
   expect(await cliIds('list', '--state=hold')).toEqual([ids.news]);
   expect((await atNode('POST', 'delete?login=:none')).body).toContain('1');
   expect((await atNode('DELETE', `messages/${ids.shop}?login=shop`)).status).toBe(200);
