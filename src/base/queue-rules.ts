@@ -53,6 +53,7 @@ export type KeyPredicate = (key: string) => boolean;
  * `~helios:mail:*`, or permission to manage users. Besides AUDIT_KEY, they are:
  *
  *   <namespace>proxy-key                lets its holder impersonate helios-proxy
+ *   <namespace>...:reports:proxy-key    lets its holder forge late bounces and complaints
  *   <namespace>{cluster}:lists:sealed   lets a writer put back a revoked mail login
  */
 export function isReservedKey(key: string): boolean {

@@ -6,6 +6,8 @@
 // <ns>{cluster}:...      cluster membership (client/coordination)
 //   <ns>{cluster}:oauth:<id>  string, an encrypted OAuth refresh token
 //   <ns>{cluster}:lists:...   logins, sending domains and suppressions (list-keys.ts)
+//   <ns>{cluster}:reports:proxy-key  string, the key that seals report tokens
+//   <ns>{cluster}:reports  zset, the reports that have counted (reports/counted-reports.ts)
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
@@ -38,6 +40,8 @@ export interface MailKeys {
   readonly sessions: string;
   readonly proxyKey: string;
   readonly limitOverrides: string;
+  readonly reportKey: string;
+  readonly countedReports: string;
   recipient(address: string): string;
   refreshToken(id: string): string;
   session(id: string): string;
@@ -52,6 +56,9 @@ export function mailKeys(namespace: string): MailKeys {
     proxyKey: `${namespace}proxy-key`,
     // Keys with this tag are never evicted.
     limitOverrides: `${namespace}{cluster}:limit-overrides`,
+    // Its reader could forge reports. Every release of the store reserves keys with this suffix.
+    reportKey: `${namespace}{cluster}:reports:proxy-key`,
+    countedReports: `${namespace}{cluster}:reports`,
     refreshToken: (id) => `${namespace}{cluster}:oauth:${id}`,
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,

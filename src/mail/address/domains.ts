@@ -47,6 +47,12 @@ export function findDomain<T>(table: ReadonlyMap<string, T>, domain: string): T 
   return undefined;
 }
 
+/** Tests whether the domain of an address has one of these entries, as in findDomain(). */
+export function domainMatcher(entries: readonly string[]): (address: string) => boolean {
+  const table = new Map(entries.map((entry) => [entry, true]));
+  return (address) => table.size > 0 && findDomain(table, domainOf(address)) === true;
+}
+
 /** URL delimiters, at which domainToASCII() would silently truncate or decode the name. */
 const URL_DELIMITERS = /[/\\?#@:%]/;
 

@@ -5,10 +5,9 @@ import { reasonOf } from '../../base/errors.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Job } from '../../client/jobs/job.js';
 import type { Clock } from '../../platform/clock.js';
-import type { Entropy } from '../../platform/entropy.js';
 import type { DkimKeys } from '../message/dkim.js';
 import { headerOf } from '../message/message-head.js';
-import { newReportToken } from '../message/report-token.js';
+import type { ReportTokens } from '../message/report-token.js';
 import { messageIdOf, PartMissingError } from '../queue/bodies.js';
 import { LeaseLostError } from '../queue/lease-check.js';
 import type { MailQueue, QueuedMessage } from '../queue/queue.js';
@@ -38,10 +37,8 @@ export interface AttemptParts {
   readonly scheduler: Pick<Scheduler, 'transactionSize'>;
   readonly dispatcher: Pick<Dispatcher, 'send'>;
   readonly clock: Clock;
-  readonly entropy: Entropy;
   readonly maxAgeMs: number;
-  /** True if the nodes read the reports that are sent to this address. */
-  readonly isReturnAddress: (address: string) => boolean;
+  readonly reportTokens: ReportTokens;
   readonly isAborted: () => boolean;
   /** Rejects if the lease is lost or in doubt. */
   readonly confirmLease: (job: Job) => Promise<void>;
@@ -127,8 +124,8 @@ export class DeliveryAttempt {
   async #content(): Promise<MessageContent> {
     const { facts, attempt } = this.message;
     const { from, eightBit, smtpUtf8, dsn = {} } = facts.envelope;
-    const { entropy, isReturnAddress } = this.#parts;
-    const needsToken = facts.isOwn && isReturnAddress(facts.rewrittenFrom ?? from);
+    const { reportTokens } = this.#parts;
+    const needsToken = facts.isOwn && reportTokens.isReturnAddress(facts.rewrittenFrom ?? from);
     return {
       from: facts.rewrittenFrom ?? from,
       eightBit,
@@ -141,9 +138,9 @@ export class DeliveryAttempt {
         // Otherwise a stopping node would take its lease for an extended one, and skip the check.
         this.awaitsFinalReply = false;
         const token = needsToken
-          ? newReportToken(messageIdOf(this.job.id), offered.length, entropy)
+          ? reportTokens.issue('transaction', messageIdOf(this.job.id), facts, offered)
           : null;
-        this.#tokenField = token?.field;
+        this.#tokenField = token ? Buffer.from(token.field) : undefined;
         for (const recipient of offered) {
           // A recipient that is offered again keeps its place among the others.
           const earlier = this.sessions.get(recipient);

@@ -39,7 +39,7 @@ export interface DeliveryOptions extends OutcomeSettings, NoticeParts {
   readonly history: HistoryRecorder;
   readonly nextHops: NextHops;
   readonly routing: Routing;
-  readonly isReturnAddress: AttemptParts['isReturnAddress'];
+  readonly reportTokens: AttemptParts['reportTokens'];
   readonly bounceFate: LastCopyParts['bounceFate'];
   /** Identifies the addresses from which this node sends. */
   readonly source: string;
@@ -76,9 +76,8 @@ export class Delivery {
       scheduler,
       dispatcher,
       clock,
-      entropy: options.entropy,
       maxAgeMs,
-      isReturnAddress: options.isReturnAddress,
+      reportTokens: options.reportTokens,
       isAborted: () => this.#isAborted,
       confirmLease: (job) => queue.leases.confirm(job, this.leaseMsOf(job)),
       onFinalDot: (job) => {

@@ -64,7 +64,7 @@ export interface MailEventData {
   readonly cause?: MailEventCause | undefined;
   /** The next hop had accepted the message, and a report has revealed its failure. */
   readonly late?: true | undefined;
-  /** For a late bounce or a complaint: the address concerned, if the receiver had forwarded `to` there. */
+  /** For a late bounce: the address concerned, if the receiver had forwarded `to` there. */
   readonly finalTo?: string | undefined;
   /** For a complaint: its Feedback-Type (RFC 5965), such as `abuse` or `not-spam`. */
   readonly feedbackType?: string | undefined;

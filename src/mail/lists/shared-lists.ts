@@ -1,13 +1,17 @@
 // Assembles a node's side of the shared lists, and keeps their state across reloads.
 
+import { reasonOf } from '../../base/errors.js';
 import type { CallPolicy, StoreCalls } from '../../client/connection/call-policy.js';
+import { StoreUnavailableError } from '../../client/connection/store.js';
 import { ConfigError } from '../../config/problem.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import type { DnsResolver } from '../../platform/dns.js';
 import { RelayPolicy, type RelaySettings } from '../access/relay-policy.js';
+import { mailKeys } from '../keys.js';
 import type { ListFacts } from '../list-types.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
+import { ReportTokens } from '../message/report-token.js';
 import { externalAddresses, type MailPlatform } from '../platform.js';
 import { createResolver } from './dns-records.js';
 import { ErasureWatch } from './erasure-watch.js';
@@ -21,6 +25,7 @@ import { proveProfile } from './profile-proof.js';
 import { SealedStore } from './sealed-store.js';
 import { Sealer } from './sealing.js';
 import { ProfilePublisher, type ProfileSettings, sendingProfile } from './sending-profile.js';
+import { SharedKey } from './shared-key.js';
 import { SuppressionGuard } from './suppression-guard.js';
 import { SuppressionStore } from './suppression-store.js';
 
@@ -69,12 +74,14 @@ export class SharedLists {
   readonly #log: Logger;
   readonly #activation: KeyActivation;
   readonly #flushWatch: FlushWatch;
+  readonly #reportKey: SharedKey;
   /** Null without lists.secret. */
   #cache: ListCache | null = null;
   #resolver: DnsResolver | null = null;
   #recordProblems: readonly string[] = [];
   #files!: ListFiles;
   #profile!: ProfilePublisher;
+  #reportKeyProblem = '';
   #proof: ListFacts['proof'] = null;
   /** Set by helios-smtp. The exported library lacks the SPF evaluator (spf-library.ts). */
   monitor: DomainMonitor | null = null;
@@ -83,6 +90,7 @@ export class SharedLists {
   #lastRequest = '';
   logins!: MergedLogins;
   dkim!: DkimKeys;
+  reportTokens!: ReportTokens;
   /** Null unless suppressions.enabled is set. */
   suppressions: SuppressionGuard | null = null;
 
@@ -99,6 +107,7 @@ export class SharedLists {
     const markers = new FlushMarkers(store, namespace, storeUrl.db);
     const erasures = new ErasureWatch(store, namespace, markers, log);
     this.#flushWatch = new FlushWatch(markers, erasures, clock, log);
+    this.#reportKey = new SharedKey(store, mailKeys(namespace).reportKey, platform.entropy);
     this.use(files);
   }
 
@@ -117,7 +126,7 @@ export class SharedLists {
 
   use(files: ListFiles): void {
     const { config, dkimKeys } = files;
-    const { clock, hashing, interfaces } = this.#platform;
+    const { clock, entropy, hashing, interfaces } = this.#platform;
     this.#files = files;
     this.stop();
     this.#useSecrets(config);
@@ -125,7 +134,9 @@ export class SharedLists {
     this.#profile = new ProfilePublisher(profile, clock);
     this.#proof = null;
     this.logins = new MergedLogins(config, this.#cache, clock, hashing);
-    this.dkim = new DkimKeys(dkimKeys, this.#cache);
+    const { returnDomains } = config;
+    this.reportTokens = new ReportTokens({ returnDomains, key: this.#reportKey, clock, entropy });
+    this.dkim = new DkimKeys(dkimKeys, this.#cache, this.reportTokens);
     void this.suppressions?.flush();
     this.suppressions = config.suppressionsEnabled ? this.#createGuard(config) : null;
     this.#onChange();
@@ -143,7 +154,11 @@ export class SharedLists {
       void this.#activation.poll(this.#cache.store, resolver);
       void this.monitor?.poll({ cache: this.#cache, namespace, resolver, isCancelled });
     }
-    await Promise.all([this.#cache?.refresh(), this.#profile.poll(this.#store, namespace)]);
+    await Promise.all([
+      this.#cache?.refresh(),
+      this.#profile.poll(this.#store, namespace),
+      this.#refreshReportKey(),
+    ]);
     const request = this.#cache?.request ?? '';
     if (request !== '' && request !== this.#lastRequest) this.onRequest?.(request);
     this.#lastRequest = request;
@@ -157,6 +172,19 @@ export class SharedLists {
   /** Null without lists.secret. */
   get sealed(): SealedStore | null {
     return this.#cache?.store ?? null;
+  }
+
+  async #refreshReportKey(): Promise<void> {
+    if (!this.reportTokens.isEnabled) return;
+    try {
+      await this.#reportKey.refresh();
+      this.#reportKeyProblem = '';
+    } catch (error) {
+      if (error instanceof StoreUnavailableError || this.reportTokens.hasKey) return;
+      const what = `cannot read the key of report tokens: ${reasonOf(error)}`;
+      if (this.#reportKeyProblem === '') this.#log.warn('Needs attention', { what });
+      this.#reportKeyProblem = what;
+    }
   }
 
   #watchForFlush(): Promise<void> {
@@ -212,6 +240,7 @@ export class SharedLists {
     );
     const all = [
       ...this.#recordProblems,
+      this.reportTokens.isEnabled ? this.#reportKeyProblem : '',
       ...(this.suppressions?.problems ?? []),
       naming('"smtp domains check" finds missing or wrong DNS records for', failing),
     ];

@@ -9,7 +9,9 @@ import RelaxedBody from 'nodemailer/lib/dkim/relaxed-body';
 import signer from 'nodemailer/lib/dkim/sign';
 import { domainOf } from '../address/domains.js';
 import { SmtpReply } from '../smtp-reply.js';
+import { feedbackFields, type IdentifiedMessage, NO_FEEDBACK } from './feedback-fields.js';
 import { headerOf } from './message-head.js';
+import type { ReportTokens } from './report-token.js';
 
 export interface DkimKey {
   readonly domain: string;
@@ -32,6 +34,7 @@ const SIGNED_FIELDS = [
   'Resent-From:Resent-Sender:Resent-To:Resent-Cc:Resent-Date:Resent-Message-ID',
   'List-Id:List-Help:List-Subscribe:List-Post:List-Owner:List-Archive',
   'List-Unsubscribe:List-Unsubscribe-Post:OTP-Token',
+  'CFBL-Address:CFBL-Feedback-ID:Feedback-ID',
 ].join(':');
 
 /** Receivers ignore other key types, and shorter RSA keys (RFC 8301). */
@@ -49,8 +52,15 @@ export interface StoredDkimKeys {
 export class DkimKeys {
   readonly #fileKeys = new Map<string, readonly DkimKey[]>();
   readonly #stored: StoredDkimKeys | null;
+  readonly #tokens: ReportTokens | null;
 
-  constructor(keys: readonly DkimKey[], stored: StoredDkimKeys | null = null) {
+  /** With `tokens`, mail for a return address asks for complaints. */
+  constructor(
+    keys: readonly DkimKey[],
+    stored: StoredDkimKeys | null = null,
+    tokens?: ReportTokens,
+  ) {
+    this.#tokens = tokens?.isEnabled ? tokens : null;
     this.#stored = stored;
     for (const key of keys) {
       this.#fileKeys.set(key.domain, [...(this.#fileKeys.get(key.domain) ?? []), key]);
@@ -70,18 +80,30 @@ export class DkimKeys {
   }
 
   /**
-   * Null if there is no key for the domain of the author. Throws SmtpReply if there may be a key
-   * that cannot be read. `header` ends with its last line.
+   * Null if the message gets no signature and no feedback fields. Throws SmtpReply if there may be
+   * a key that cannot be read. `header` ends with its last line.
    */
-  begin(header: Buffer): Signature | null {
-    if (this.#fileKeys.size === 0 && this.#stored === null) return null;
+  begin(header: Buffer, message: () => IdentifiedMessage): Signature | null {
+    if (this.#fileKeys.size === 0 && this.#stored === null && this.#tokens === null) return null;
     const lines = splitHeaderFields(header);
-    const from = lines.findLast(({ key }) => key === 'from')?.line.slice('from:'.length) ?? '';
-    const [author] = parseAddresses(Buffer.from(from, 'latin1').toString(), { flatten: true });
-    const keys = this.#find(domainOf(author?.address ?? ''));
+    const field = (name: string): string | undefined => {
+      const line = lines.findLast(({ key }) => key === name)?.line;
+      return line && Buffer.from(line.slice(line.indexOf(':') + 1), 'latin1').toString();
+    };
+    const [author] = parseAddresses(field('from') ?? '', { flatten: true });
+    const authorDomain = domainOf(author?.address ?? '');
+    const keys = this.#find(authorDomain) ?? [];
     if (keys === 'unavailable')
       throw new SmtpReply(451, '4.3.5 The DKIM key is not available now, please try again later');
-    return keys === undefined ? null : new Signature(lines, keys);
+    const signsFor = (domain: string): boolean => typeof this.#find(domain) === 'object';
+    const { text, thirdParty } =
+      this.#tokens === null
+        ? NO_FEEDBACK
+        : feedbackFields(this.#tokens, message(), { field, authorDomain, signsFor });
+    const others = thirdParty === undefined ? [] : (this.#find(thirdParty) as readonly DkimKey[]);
+    // The key of a parent domain may sign for both.
+    const all = others[0]?.domain === keys[0]?.domain ? keys : [...keys, ...others];
+    return all.length === 0 && text === '' ? null : new Signature(lines, all, text);
   }
 
   /** Signs a complete message for the first of `domains` that has keys. Null if none has. */
@@ -106,10 +128,13 @@ function splitHeaderFields(header: Buffer): HeaderLine[] {
 export class Signature {
   #header: HeaderLine[];
   readonly #signingKeys: readonly DkimKey[];
+  readonly #addedFields: string;
   readonly #bodyHasher = new RelaxedBody();
   #bodyHash = '';
 
-  constructor(header: HeaderLine[], keys: readonly DkimKey[]) {
+  /** `addedFields` are complete lines that go on top of the header, and are signed with it. */
+  constructor(header: HeaderLine[], keys: readonly DkimKey[], addedFields = '') {
+    this.#addedFields = addedFields;
     this.#header = header;
     this.#signingKeys = keys;
     this.#bodyHasher.on('hash', (hash: string) => {
@@ -125,18 +150,21 @@ export class Signature {
 
   /** Adds the next chunk of the body to the hash. */
   add(bytes: Buffer): Promise<void> {
+    if (this.#signingKeys.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#bodyHasher.write(bytes, () => resolve()));
   }
 
-  /** The DKIM-Signature fields for the top of the message, one per key. */
+  /** The fields for the top of the message: a DKIM-Signature per key, and the added ones. */
   async end(): Promise<string> {
     this.#bodyHasher.end();
     await finished(this.#bodyHasher);
-    return this.#signingKeys.map((key) => this.#signatureField(key)).join('');
+    const header = [...splitHeaderFields(Buffer.from(this.#addedFields)), ...this.#header];
+    const signatures = this.#signingKeys.map((key) => this.#signatureField(key, header));
+    return signatures.join('') + this.#addedFields;
   }
 
-  #signatureField({ domain, selector, privateKey }: DkimKey): string {
-    const { headers, fieldNames } = signer.relaxedHeaders(this.#header, SIGNED_FIELDS);
+  #signatureField({ domain, selector, privateKey }: DkimKey, header: HeaderLine[]): string {
+    const { headers, fieldNames } = signer.relaxedHeaders(header, SIGNED_FIELDS);
     const type = privateKey.asymmetricKeyType;
     const lines = [
       `v=1; a=${type}-sha256; c=relaxed/relaxed;`,

@@ -57,6 +57,7 @@ import { TestProbe } from '../receive/test-probe.js';
 import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
+import { CountedReports } from '../reports/counted-reports.js';
 import { REPORT_RESULTS, ReportHandler } from '../reports/report-handler.js';
 import { ReturnAddresses } from '../reports/return-addresses.js';
 import { ReturnedMail } from '../reports/returned-mail.js';
@@ -266,6 +267,8 @@ export class MailService {
     return new ReportHandler({
       config,
       history: this.history.recorder,
+      tokens: this.lists.reportTokens,
+      counted: new CountedReports(this.calls, config.namespace),
       suppressions: this.lists.suppressions,
       onReport: (result) => reports.inc({ result }),
       onRecorded: (event) => void this.#latestWorker?.noteReport(event),
@@ -304,7 +307,7 @@ export class MailService {
       calls: this.calls,
       dkim: this.lists.dkim,
       onVerdicts: (facts, verdicts) => void this.lists.suppressions?.observe(facts, verdicts),
-      isReturnAddress: (address) => returnAddresses.has(address),
+      reportTokens: this.lists.reportTokens,
       bounceFate: (address) => returnAddresses.bounceFate(address),
       routing: this.#routing,
       aliases: this.#deps.aliases,

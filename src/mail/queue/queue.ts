@@ -56,7 +56,7 @@ export interface MessageFacts extends ReceivedMessage {
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */
   readonly progress?: RetryProgress;
-  /** The DKIM-Signature line, which is not in the stored body. */
+  /** The DKIM signatures and the feedback fields, which are not in the stored body. */
   readonly signature?: string;
   /** Resent by an operator, so the node that delivers it signs it again. */
   readonly isResent?: boolean;

@@ -38,6 +38,8 @@ export interface GivenRecipient {
   readonly to: string;
   /** The mailboxes of an alias; null for any other address. */
   readonly targets: readonly string[] | null;
+  /** Everybody may write to it: it is postmaster@ or abuse@ of a return domain, with a mailbox. */
+  readonly isPublic: boolean;
 }
 
 export interface AdmissionOptions {
@@ -210,7 +212,7 @@ export class ClientAdmission {
     refuseIfFull: () => Promise<SmtpReply | null>,
     early?: EarlyCheck,
   ): Promise<SmtpReply | null> {
-    const { to } = recipient;
+    const { to, isPublic } = recipient;
     const screened = await (early?.screening ?? this.#screen(visitor, from, recipient));
     if (screened !== null) return screened;
     const full = await refuseIfFull();
@@ -228,20 +230,22 @@ export class ClientAdmission {
     charges.confirmMessage();
     const receipt = (await early?.takeCharge()) ?? (await this.#chargeRecipient(visitor, from, to));
     const refusal = await this.#addToTransaction(charges, receipt);
-    return refusal ?? (this.isOwn(visitor) ? null : this.#options.recipients.unverified(to));
+    return (
+      refusal ?? (this.isOwn(visitor) || isPublic ? null : this.#options.recipients.unverified(to))
+    );
   }
 
   /** The checks of a recipient that do not depend on the other recipients. */
   async #screen(
     visitor: ClientIdentity,
     from: string,
-    { to, targets }: GivenRecipient,
+    { to, targets, isPublic }: GivenRecipient,
   ): Promise<SmtpReply | null> {
     const { relay, recipients, dnsLists } = this.#options;
     const { client, user } = visitor;
     const denied =
       relay.refusal(client, user, to) ?? (targets === null ? recipients.unlisted(to) : null);
-    if (denied !== null) return denied;
+    if (denied !== null && !isPublic) return denied;
     if (this.isOwn(visitor)) return this.#suppression(targets ?? [to], user);
     if (this.#isAllowed(client, domainOf(from))) return null;
     return (await dnsLists.refusal(client)) ?? this.#checkGreylist(client, from, to);

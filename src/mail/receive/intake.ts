@@ -284,7 +284,13 @@ class MessageWriter {
     if (this.#header.length > SIGNED_HEADER_MAX) return;
     this.#header = Buffer.concat([this.#header, header]);
     if (!this.#editor.isOver || this.#header.length > SIGNED_HEADER_MAX) return;
-    this.#signature = this.#options.dkim.begin(this.#header.subarray(0, -'\r\n\r\n'.length));
+    this.#signature = this.#options.dkim.begin(
+      this.#header.subarray(0, -'\r\n\r\n'.length),
+      () => ({
+        id: this.id,
+        facts: { ...this.#metadata(), ...this.#identifyingFields() },
+      }),
+    );
   }
 
   async #flushFullParts(): Promise<void> {

@@ -113,13 +113,13 @@ export class InboundTransaction {
       log.error('Alias expansion failed', { to: full, reason: recipient.what });
       return new SmtpReply(451, '4.3.5 The alias cannot be expanded');
     }
-    const { targets } = recipient;
+    const { targets, isPublic } = recipient;
     const tooMany = this.#aliased.refusal(targets?.length ?? 1);
     if (tooMany !== null) return tooMany;
     const from = senderOf(this.envelope);
     const isReturned = returnAddresses.has(full);
     const isReport = isReturned && from === '';
-    const isOnlyRead = isReturned && targets === null && this.#isOnlyRead(recipient);
+    const isOnlyRead = isReturned && targets === null && !isPublic && this.#isOnlyRead(recipient);
     const refusal =
       this.#session.proxied?.takeReplayed() || isOnlyRead
         ? null
@@ -162,12 +162,14 @@ export class InboundTransaction {
   }
 
   #resolveRecipient(given: string): GivenRecipient | InvalidValue {
-    const { admission, aliases } = this.#reception.options;
-    const targets = admission.isOwn(this.#identity) ? aliases.targetsOf(given) : null;
+    const { admission, aliases, returnAddresses } = this.#reception.options;
+    const isRole = returnAddresses.isRole(given);
+    const targets = isRole || admission.isOwn(this.#identity) ? aliases.targetsOf(given) : null;
     if (targets instanceof InvalidValue) return targets;
     // RFC 5321 section 4.5.1: everybody may write to the postmaster of this node.
     const to = given.toLowerCase() === 'postmaster' ? given : this.#qualify(given);
-    return { given, to, targets };
+    const isPublic = isRole && (targets !== null || returnAddresses.hasMailboxRoute(to));
+    return { given, to, targets, isPublic };
   }
 
   /** Appends the default domain, which scripts and devices often omit. */

@@ -6,13 +6,21 @@ import { reasonOf } from '../../base/errors.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Clock } from '../../platform/clock.js';
 import { pause } from '../../platform/deadline.js';
-import type { MailEventData } from '../history/history-types.js';
+import type { MailEvent, MailEventData } from '../history/history-types.js';
 import type { HistoryRecorder } from '../history/recorder.js';
 import type { SuppressionGuard } from '../lists/suppression-guard.js';
+import type { ReportTokens } from '../message/report-token.js';
 import { timeOfQueueId } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Complaint, type ComplaintMatch, matchComplaint } from './complaint-match.js';
-import { failuresIn, type LateFailure, matchReport, type ReportMatch } from './report-match.js';
+import type { CountedReports } from './counted-reports.js';
+import {
+  addressKey,
+  failuresIn,
+  type LateFailure,
+  matchReport,
+  type ReportMatch,
+} from './report-match.js';
 import {
   type FeedbackReport,
   isAutomatic,
@@ -37,9 +45,11 @@ export interface ReportHandlerParts {
     readonly nodeId: string;
   };
   readonly history: HistoryRecorder;
+  readonly tokens: ReportTokens;
+  readonly counted: CountedReports;
   readonly suppressions: SuppressionGuard | null;
   readonly onReport: (result: ReportResult) => void;
-  /** Called for each late bounce and complaint that has been recorded. */
+  /** Called on one node, once, for each late bounce and complaint. */
   readonly onRecorded: (event: MailEventData) => void;
   readonly clock: Clock;
   readonly log: Logger;
@@ -100,45 +110,75 @@ export class ReportHandler {
       return 'unreadable';
     }
     if (report.is === 'report' && failuresIn(report).length === 0) return 'ignored';
-    let match = await this.#match(report);
+    let { match, events } = await this.#match(report);
     for (const ms of EARLY_PAUSES_MS) {
       if (match.is !== 'early') break;
       await pause(this.#parts.clock, ms);
-      match = await this.#match(report);
+      ({ match, events } = await this.#match(report));
     }
     if (match.is === 'unmatched') this.#listUnmatched(report, envelope, match.reason);
     if (match.is !== 'matched') return match.is;
-    const writes =
+    const recording =
       'failures' in match
-        ? match.failures.map((one) => this.#recordFailure(one, envelope))
-        : match.complaints.map((one) => this.#recordComplaint(one));
-    await Promise.all(writes);
-    return writes.length > 0 ? 'matched' : 'repeated';
+        ? match.failures.map((one) =>
+            this.#once(one.event, one.event.to, events, () => this.#recordFailure(one, envelope)),
+          )
+        : match.complaints.map((one) =>
+            this.#once(one.event, one.routedTo, events, () => this.#recordComplaint(one)),
+          );
+    return (await Promise.all(recording)).includes(true) ? 'matched' : 'repeated';
   }
 
-  async #match(report: StatusReport | FeedbackReport): Promise<ReportMatch | ComplaintMatch> {
+  /** `events` are those of the matched message. */
+  async #match(
+    report: StatusReport | FeedbackReport,
+  ): Promise<{ match: ReportMatch | ComplaintMatch; events: readonly MailEvent[] }> {
+    const { history, tokens } = this.#parts;
     let match: ReportMatch | ComplaintMatch = { is: 'unmatched', reason: 'it quotes no token' };
-    for (const token of report.tokens) {
+    for (const quoted of report.tokens) {
+      const token = { ...quoted, sealed: tokens.open(quoted) };
       const events = await this.#lookups(() =>
-        this.#parts.history.eventsOf(token.queueId, timeOfQueueId(token.queueId)),
+        history.eventsOf(token.queueId, timeOfQueueId(token.queueId)),
       );
       match =
         report.is === 'report'
           ? matchReport(report, token, events)
           : matchComplaint(report, token, events);
-      if (match.is !== 'unmatched') break;
+      if (match.is !== 'unmatched') return { match, events };
+      if (quoted.seal !== '' && !tokens.hasKey) throw new Error('the report key is not loaded');
     }
-    return match;
+    return { match, events: [] };
   }
 
-  async #recordComplaint({ event, maySuppress, routedTo }: Complaint): Promise<void> {
+  /** Records and counts an event, unless that has been done. Resolves with false for a repeat. */
+  async #once(
+    event: MailEventData,
+    routedTo: string,
+    events: readonly MailEvent[],
+    record: () => Promise<void>,
+  ): Promise<boolean> {
+    const { counted, history, onRecorded, log } = this.#parts;
+    if (await counted.has(event)) return false;
+    // An earlier attempt may have failed after its write.
+    const isRecorded = events.some((one) => isSameReport(one, event));
+    if (!isRecorded) await record();
+    // The reporter need not wait for this call, which outlasts an outage.
+    history
+      .withRoom(() => counted.add(event))
+      .then((isNew) => isNew && onRecorded({ ...event, to: routedTo }))
+      .catch((error: unknown) => {
+        log.warn('Report not counted', { id: event.queueId, reason: reasonOf(error) });
+      });
+    return !isRecorded;
+  }
+
+  async #recordComplaint({ event, maySuppress }: Complaint): Promise<void> {
     const { config, history, suppressions, log } = this.#parts;
     const { queueId: id, to, user, reply = '' } = event;
     // The event comes last, because it turns the reporter's next attempt into a repeat.
     if (maySuppress)
       await history.withRoom(async () => suppressions?.addComplaint(to, user, reply));
     await history.writeReported({ ...event, node: config.nodeId });
-    this.#parts.onRecorded({ ...event, to: routedTo });
     log.info('Complaint', { id, to, type: event.feedbackType });
   }
 
@@ -154,7 +194,6 @@ export class ReportHandler {
         void suppressions?.learn(facts, [refusal]);
       }
     }
-    this.#parts.onRecorded(event);
     log.info('Late bounce', { id, to, status, reply });
   }
 
@@ -177,6 +216,11 @@ export class ReportHandler {
       },
     ]);
   }
+}
+
+function isSameReport(one: MailEventData, other: MailEventData): boolean {
+  const isSameKind = one.late === other.late && one.feedbackType === other.feedbackType;
+  return isSameKind && addressKey(one.to) === addressKey(other.to);
 }
 
 function claimOf(report: ParsedReport): string {

@@ -1,12 +1,17 @@
-// Compares the failures in a report with the history of the message whose token it quotes.
+// Finds the deliveries that the failures in a report are about. The token that it quotes leads to
+// the history of the message, or else its seal describes the delivery.
 
-import { asciiDomain } from '../address/domains.js';
 import { eventCause } from '../deliver/event-cause.js';
 import { isFinal, safeText } from '../history/events.js';
 import type { MailEvent, MailEventData } from '../history/history-types.js';
-import type { ReportToken } from '../message/report-token.js';
+import { type ReportToken, reportedName, type SealedMessage } from '../message/report-token.js';
 import type { RecipientFailure } from '../queue/queue.js';
 import type { ReportedRecipient, StatusReport } from './status-report.js';
+
+export interface OpenedToken extends ReportToken {
+  /** Null if the token has no valid seal. It then counts only while the history has it. */
+  readonly sealed: SealedMessage | null;
+}
 
 export interface LateFailure {
   readonly event: MailEventData;
@@ -19,15 +24,17 @@ export type ReportMismatch =
   { readonly is: 'early' } | { readonly is: 'unmatched'; readonly reason: string };
 
 export type ReportMatch =
-  /** `failures` lacks those that the history already has. */
-  { readonly is: 'matched'; readonly failures: readonly LateFailure[] } | ReportMismatch;
+  | { readonly is: 'matched'; readonly failures: readonly LateFailure[] }
+  | ReportMismatch;
 
 interface QuotedTransaction {
   readonly is: 'found';
-  /** At least one. */
-  readonly deliveries: readonly MailEvent[];
+  /** Those that are known. A seal confirms only the addresses that the report names. */
+  readonly deliveries: readonly MailEventData[];
+  /** Stands for any delivery of the transaction. Its `to` may be only a domain. */
+  readonly sample: MailEventData;
   /** Set if the transaction had no other delivery. */
-  readonly sole: MailEvent | undefined;
+  readonly sole: MailEventData | undefined;
 }
 
 const REPLY_CODES = /^(?:([45]\d\d)(?:[ -]+|$))?(?:#?[45]\.\d{1,3}\.\d{1,3}(?: +|$))?/;
@@ -39,27 +46,57 @@ export function failuresIn({ recipients }: StatusReport): ReportedRecipient[] {
 
 /** `events` are all events of the token's message, and `addresses` those that the report names. */
 export function findTransaction(
-  token: ReportToken,
+  token: OpenedToken,
   events: readonly MailEvent[],
   addresses: readonly string[],
 ): QuotedTransaction | ReportMismatch {
-  if (events.length === 0) return { is: 'unmatched', reason: 'its message is not in the history' };
+  const isComplete = events[0]?.type === 'accepted';
+  const sealed = isComplete ? null : sealedTransaction(token, events, addresses);
+  if (sealed !== null) {
+    const pending = pendingIn(events);
+    return sealed.deliveries.some(({ to }) => pending.has(addressKey(to)))
+      ? { is: 'early' }
+      : sealed;
+  }
+  if (events.length === 0) {
+    const reason = 'its token is invalid or too old, and its message is not in the history';
+    return { is: 'unmatched', reason };
+  }
   const deliveries = events.filter(({ tokenHash }) => tokenHash === token.hash);
-  if (deliveries.length === 0) {
+  const [sample] = deliveries;
+  if (sample === undefined) {
     return isAnyPending(addresses, events)
       ? { is: 'early' }
       : { is: 'unmatched', reason: 'its token belongs to no recorded delivery' };
   }
   // A trimmed history may have lost the other deliveries of the transaction.
-  const isComplete = token.recipients === 1 || events[0]!.type === 'accepted';
-  const sole = isComplete && deliveries.length === 1 ? deliveries[0] : undefined;
-  return { is: 'found', deliveries, sole };
+  const isSole = deliveries.length === 1 && (isComplete || token.recipients === 1);
+  return { is: 'found', deliveries, sample, sole: isSole ? sample : undefined };
+}
+
+/** The transaction as the seal describes it, with the details that the history still has. */
+export function sealedTransaction(
+  { queueId, recipients, sealed }: OpenedToken,
+  events: readonly MailEvent[],
+  addresses: readonly string[],
+): QuotedTransaction | null {
+  if (sealed === null) return null;
+  const { hasRecipient, ...fields } = sealed;
+  const sample: MailEventData = { ...fields, type: 'delivered', queueId };
+  const names = recipients === 1 ? [sealed.to] : addresses.filter(hasRecipient);
+  const recorded = new Map(
+    events.filter(({ type }) => type === 'delivered').map((one) => [addressKey(one.to), one]),
+  );
+  const deliveries = [...new Map(names.map((to) => [addressKey(to), to]))].map(
+    ([key, to]) => recorded.get(key) ?? { ...sample, to },
+  );
+  return { is: 'found', deliveries, sample, sole: recipients === 1 ? deliveries[0] : undefined };
 }
 
 /** `events` are all events of the token's message. */
 export function matchReport(
   report: StatusReport,
-  token: ReportToken,
+  token: OpenedToken,
   events: readonly MailEvent[],
 ): ReportMatch {
   const addresses = failuresIn(report).flatMap((one) => [one.finalAddress, one.originalAddress]);
@@ -67,7 +104,7 @@ export function matchReport(
   if (transaction.is !== 'found') return transaction;
   const { deliveries, sole } = transaction;
   const byAddress = new Map(deliveries.map((event) => [addressKey(event.to), event]));
-  const failures = new Map<MailEvent, LateFailure>();
+  const failures = new Map<MailEventData, LateFailure>();
   for (const reported of failuresIn(report)) {
     const direct = byAddress.get(addressKey(reported.finalAddress));
     // Many forwarders name only the final address.
@@ -84,21 +121,23 @@ export function matchReport(
   if (failures.size === 0) {
     return { is: 'unmatched', reason: 'it names no recipient of that delivery' };
   }
-  const known = new Set(events.filter(({ late }) => late).map(({ to }) => to));
-  const fresh = [...failures.values()].filter(({ event }) => !known.has(event.to));
-  return { is: 'matched', failures: fresh };
+  return { is: 'matched', failures: [...failures.values()] };
 }
 
 export function addressKey(address: string): string {
-  const unquoted = asciiDomain(address).replace(/^"(.*)"@/, '$1@');
-  return safeText(unquoted).normalize().toLowerCase();
+  return reportedName(safeText(address));
+}
+
+function pendingIn(events: readonly MailEvent[]): Set<string> {
+  const pending = new Set(events.map(({ to }) => addressKey(to)));
+  for (const { type, to } of events) if (isFinal(type)) pending.delete(addressKey(to));
+  return pending;
 }
 
 /** A report that names no recipient of the message may be about any that was forwarded. */
 function isAnyPending(addresses: readonly string[], events: readonly MailEvent[]): boolean {
   const recipients = new Set(events.map(({ to }) => addressKey(to)));
-  const pending = new Set(recipients);
-  for (const { type, to } of events) if (isFinal(type)) pending.delete(addressKey(to));
+  const pending = pendingIn(events);
   const named = addresses.map(addressKey).filter((address) => recipients.has(address));
   return named.length === 0 ? pending.size > 0 : named.some((address) => pending.has(address));
 }
@@ -114,7 +153,7 @@ function refusalOf(to: string, { status, diagnostic }: ReportedRecipient): Recip
 }
 
 function lateEvent(
-  delivery: MailEvent,
+  delivery: MailEventData,
   { reportingServer }: StatusReport,
   { status, diagnostic, finalAddress, originalAddress }: ReportedRecipient,
   refusal: RecipientFailure,

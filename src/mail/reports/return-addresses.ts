@@ -1,7 +1,7 @@
 // Tells which addresses are in a return domain, and whether their mail can reach a mailbox.
 
 import type { RelayPolicy } from '../access/relay-policy.js';
-import { domainOf, findDomain } from '../address/domains.js';
+import { domainMatcher, domainOf, findDomain } from '../address/domains.js';
 import type { BounceFate } from '../deliver/last-copy.js';
 import { endpointOf, formatNextHop, type NextHop } from '../deliver/routing/next-hop-name.js';
 import type { MailRoute } from '../deliver/routing/route-kinds.js';
@@ -13,8 +13,10 @@ export interface ReturnAddressSettings
   readonly returnDomains: readonly string[];
 }
 
+const ROLE = /^(?:postmaster|abuse)@[^@]+$/i;
+
 export class ReturnAddresses {
-  readonly #domains: ReadonlyMap<string, true>;
+  readonly has: (address: string) => boolean;
   readonly #routes: ReadonlyMap<string, MailRoute>;
   readonly #smarthost: NextHop | null;
   readonly #relay: RelayPolicy;
@@ -25,7 +27,7 @@ export class ReturnAddresses {
     relay: RelayPolicy,
     recipients: Pick<KnownRecipients, 'unlisted'>,
   ) {
-    this.#domains = new Map(settings.returnDomains.map((domain) => [domain, true]));
+    this.has = domainMatcher(settings.returnDomains);
     this.#routes = new Map(settings.nextHopRoutes);
     this.#smarthost =
       settings.nextHopHost && endpointOf(settings.nextHopHost, settings.nextHopPort);
@@ -33,8 +35,15 @@ export class ReturnAddresses {
     this.#recipients = recipients;
   }
 
-  has(address: string): boolean {
-    return this.#domains.size > 0 && findDomain(this.#domains, domainOf(address)) === true;
+  /** True for postmaster@ and abuse@, to which a feedback loop sends its confirmation. */
+  isRole(address: string): boolean {
+    return ROLE.test(address) && this.has(address);
+  }
+
+  /** True if next_hop.routes leads past the smarthost. A relay domain has its own checks. */
+  hasMailboxRoute(address: string): boolean {
+    const hasRoute = findDomain(this.#routes, domainOf(address)) !== undefined;
+    return hasRoute && !this.mayComeBack(address) && !this.#relay.isOurs(address);
   }
 
   /** False if the client may not relay to the address, or if its MX hosts would be these nodes. */

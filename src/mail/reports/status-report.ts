@@ -117,8 +117,11 @@ export async function parseReport(message: Buffer): Promise<ParsedReport> {
     .map((fields) => recipientOf(fields, replies))
     .filter(({ finalAddress, originalAddress }) => finalAddress + originalAddress !== '');
   if (recipients.length === 0) return unreadable('it names no recipient');
+  const { tokens, messageId } = returnedHeaderIn(parts);
   return {
-    ...returnedHeaderIn(parts),
+    // Our own bounce shows the feedback ID to the sender, who could then forge a dead mailbox.
+    tokens: tokens.filter(({ kind }) => kind === 'transaction'),
+    messageId,
     is: 'report',
     subject,
     reportingServer: withoutType(groups[0]!.get('reporting-mta')),

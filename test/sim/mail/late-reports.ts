@@ -2,6 +2,7 @@
 // reports. They share no code with the mail programs.
 
 import type { DirectReply, DirectSmtpClient } from '../../harness/direct-smtp.js';
+import { complaintText } from '../../harness/feedback-report.js';
 import { Chance } from './chance.js';
 import { type Copy, mailboxState, REPORT_SENDER, REPORT_TAG } from './ledger.js';
 import type { NodeRun } from './machine.js';
@@ -22,6 +23,7 @@ const TOKEN_FIELD = /^X-Helios-Report-Token: .*\r\n/m;
 const QUEUE_ID_FIELD = /^X-Helios-Queue-Id: (\S+)/gm;
 /** One pass is the rule. The nodes overlook it if an operator deletes the mail. */
 const PASSES_MAX = 2;
+const MASKS = ['redacted@', '***@***.***', '4f2a91@masked.test'];
 const RETRY_MS = 3_000;
 /** A report about a copy that no node has recorded is deferred until the next copy is. */
 const TRIES_MAX = 200;
@@ -70,6 +72,8 @@ export class LateReports {
   noiseRate = 0;
   /** The probability that a report has a sender, and that a full mailbox is behind a forwarder. */
   oddityRate = 0;
+  /** The probability that a live recipient complains twice, under different masks. */
+  complaintRate = 0;
   /** The codes with which the nodes have answered reports. */
   readonly replies: number[] = [];
 
@@ -125,7 +129,7 @@ export class LateReports {
   /** Claims that the copy has failed, with all that it contains except a valid token. */
   forge({ from, to, text }: Copy, how: 'no token' | 'wrong token', delayMs = 0): void {
     const changed = text.replace(TOKEN_FIELD, (field) =>
-      how === 'no token' ? '' : field.replace(/\w{8}\r\n/, '00000000\r\n'),
+      how === 'no token' ? '' : field.replace(/\.[\da-f]{8}/, '.00000000'),
     );
     this.#world.ledger.count('forged report');
     this.send(from, reportText(changed, [{ to, action: 'failed', reply: UNKNOWN_USER }]), delayMs);
@@ -155,6 +159,18 @@ export class LateReports {
     }
     for (const copy of copies) {
       if (mailboxState(copy.to) === 'live' && chance.of(this.noiseRate)) this.#makeNoise(copy);
+      if (mailboxState(copy.to) === 'live' && chance.of(this.complaintRate)) this.#complain(copy);
+    }
+  }
+
+  #complain({ from, to, text }: Copy): void {
+    const chance = this.#chance;
+    this.#world.ledger.objectors.add(to);
+    this.#world.ledger.count('complaint');
+    for (const mask of [chance.pick(MASKS), chance.pick([to, ...MASKS])]) {
+      const report = complaintText(text, ['Feedback-Type: abuse', `Original-Rcpt-To: <${mask}>`]);
+      const header = `Message-ID: <${REPORT_TAG}@gateway.test>\r\n`;
+      this.send(from, header + report, chance.pick(this.delaysMs));
     }
   }
 

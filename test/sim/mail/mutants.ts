@@ -12,6 +12,7 @@ export interface MailMutant {
 }
 
 const REPORT_MATCH = 'mail/reports/report-match.ts';
+const REPORT_HANDLER = 'mail/reports/report-handler.ts';
 const COMPLAINT_MATCH = 'mail/reports/complaint-match.ts';
 const POLICY = 'client/connection/call-policy.ts';
 const DELIVERY = 'mail/deliver/delivery.ts';
@@ -514,9 +515,9 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'repeated-report-is-recorded',
-    file: REPORT_MATCH,
-    from: '!known.has(event.to)',
-    to: 'true',
+    file: REPORT_HANDLER,
+    from: 'const { counted, history, onRecorded, log } = this.#parts;',
+    to: 'const { counted, history, onRecorded, log } = this.#parts; await record();',
     scenario: 'a repeated report',
   },
   {
@@ -748,10 +749,10 @@ const COMPLAINT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'repeated-complaint-counts',
-    file: COMPLAINT_MATCH,
-    from: '!known.has(to)',
-    to: 'true',
-    scenario: 'other feedback',
+    file: REPORT_HANDLER,
+    from: 'if (await counted.has(event)) return false;',
+    to: '',
+    scenario: 'the history has lost',
   },
   {
     name: 'shared-token-lets-a-complaint-suppress',
@@ -761,11 +762,11 @@ const COMPLAINT_FAULTS: readonly MailMutant[] = [
     scenario: 'nobody suppresses another',
   },
   {
-    name: 'member-complains-for-its-list',
-    file: COMPLAINT_MATCH,
-    from: ' && event.finalTo === undefined',
-    to: '',
-    scenario: 'nobody suppresses another',
+    name: 'report-needs-the-history',
+    file: REPORT_HANDLER,
+    from: 'tokens.open(quoted)',
+    to: 'null',
+    scenario: 'the history has lost',
   },
   {
     name: 'complaint-misses-its-mailbox',

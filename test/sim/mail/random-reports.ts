@@ -1,4 +1,4 @@
-// The part of a random run that concerns late bounces, and webhooks that replace bounces.
+// The part of a random run that concerns reports, and webhooks that replace bounces.
 
 import type { LateReports } from './late-reports.js';
 import { DOMAINS } from './random-site.js';
@@ -12,6 +12,7 @@ export function planReports(world: MailWorld, reports: LateReports, from: string
   reports.repeatRate = 0.4;
   reports.noiseRate = 0.3;
   reports.oddityRate = 0.5;
+  reports.complaintRate = 0.1;
   const behind = DOMAINS.slice(0, 2);
   for (const provider of new Set(behind.map((domain) => world.nextHop(domain))))
     reports.makeGateway(provider);

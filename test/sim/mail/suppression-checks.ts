@@ -1,6 +1,8 @@
 // Checks the suppression list against what the receivers have really said.
 
+import { decodeSuppression } from '../../../src/mail/address/suppression-entry.js';
 import { type Copy, type Ledger, mailboxState, REPORT_SENDER, type Refusal } from './ledger.js';
+import { NAMESPACE } from './settings.js';
 import type { MailWorld } from './world.js';
 
 const RUN_LENGTH = 5;
@@ -31,7 +33,30 @@ export function checkSuppressions(world: MailWorld, suppressed: readonly string[
   return [
     ...wrong.map((to) => `suppression: the mailbox ${to} exists`),
     ...missing.map(({ to }) => `suppression: the dead mailbox ${to} is not listed`),
+    ...checkComplaints(world),
   ];
+}
+
+/** A complaint has one event, and lists its recipient only for the login that sent the message. */
+function checkComplaints({ ledger, store, view }: MailWorld): string[] {
+  const members = store.call('zrange', `${NAMESPACE}{cluster}:lists:suppressions`, 0, -1);
+  const misplaced = (members as string[])
+    .map(decodeSuppression)
+    .filter(({ source, address, login }) => {
+      const hasSent = ledger.submissions.some(
+        ({ user, to }) => (user || ':none') === login && to.includes(address),
+      );
+      return source === 'complaint' ? !hasSent : login !== undefined;
+    })
+    .map(({ address, login }) => `suppression: ${address} is listed for ${login ?? 'everybody'}`);
+  const complaints = view
+    .history()
+    .filter(({ type }) => type === 'complained')
+    .map(({ queueId, to, feedbackType }) => `${feedbackType} about ${queueId} by ${to}`);
+  const repeated = ledger.wasDisturbed(null, ['flush'])
+    ? []
+    : complaints.filter((one, at) => complaints.indexOf(one) < at);
+  return [...misplaced, ...repeated.map((one) => `complaint: a second event for ${one}`)];
 }
 
 function mayHaveForgotten(ledger: Ledger): boolean {

@@ -4,10 +4,8 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import type { StoreCalls } from '../../../client/connection/call-policy.js';
-import { script } from '../../../client/jobs/lua.js';
-import { systemEntropy } from '../../../platform/entropy.js';
 import type { MailKeys } from '../../keys.js';
-import * as lua from '../../lua/texts.js';
+import { SharedKey } from '../../lists/shared-key.js';
 import type { NamedLogin } from '../proxied-session.js';
 
 export const HELLO_BYTES_MAX = 4_096;
@@ -40,33 +38,9 @@ export function splitLogin(line: string): { text: string; login: NamedLogin | nu
   return { text: line.slice(0, match.index), login };
 }
 
-const KEY_BYTES = 32;
-
-const shareKey = script('share_key', lua.shareKey);
-
 /** The pre-shared key of all proxies and nodes that use one store. */
-export class ProxyKey {
-  readonly #store: StoreCalls;
-  readonly #storeKey: string;
-  #secret: Buffer | null = null;
-
+export class ProxyKey extends SharedKey {
   constructor(store: StoreCalls, keys: MailKeys) {
-    this.#store = store;
-    this.#storeKey = keys.proxyKey;
-  }
-
-  /** Null until the first successful refresh(). */
-  get bytes(): Buffer | null {
-    return this.#secret;
-  }
-
-  /** Reads the key, and creates it if it is missing or invalid. */
-  async refresh(): Promise<void> {
-    // Unlike the script, a read costs no log entry. The script repairs or reports any error.
-    const stored = await this.#store.command('get', this.#storeKey).catch(() => null);
-    if (stored === this.#secret?.toString('hex')) return;
-    const own = this.#secret ?? systemEntropy.bytes(KEY_BYTES);
-    const reply = await this.#store.script(shareKey, [this.#storeKey], [own.toString('hex')]);
-    this.#secret = Buffer.from(String(reply), 'hex');
+    super(store, keys.proxyKey);
   }
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { complaintText } from '../../../harness/feedback-report.js';
 import { CALL_FAULTS } from '../../runtime/store-link.js';
-import { LateReports } from '../late-reports.js';
+import { LateReports, reportText, UNKNOWN_USER } from '../late-reports.js';
 import { type Copy, REPORT_SENDER, REPORT_TAG } from '../ledger.js';
 import { FATE, NAMESPACE, REPORTER_ADDRESS } from '../settings.js';
 import type { MailWorld } from '../world.js';
@@ -63,7 +63,7 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
     options: { settings: FATE },
     async story(world) {
       await complain(world, await deliver(world, 'ann@b.test'), abuseBy('ann@b.test'));
-      await complain(world, await deliver(world, 'bob@b.test'), abuseBy('4f2a91@b.test'), '');
+      await complain(world, await deliver(world, 'bob@b.test'), abuseBy('4f2a91@masked.test'), '');
       await complain(world, await deliver(world, 'cat@b.test'), ['Feedback-Type: opt-out']);
       const expected = ['ann@b.test abuse', 'bob@b.test abuse', 'cat@b.test opt-out'];
       assert.deepEqual(complaintsAtWebhook(world), expected);
@@ -114,12 +114,10 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
       const shared = await deliver(world, 'eve@b.test', 'ann@b.test');
       await complain(world, shared, abuseBy('ann@b.test'));
       await complain(world, shared, ['Feedback-Type: abuse']);
-      const list = await deliver(world, 'team@b.test');
-      await complain(world, list, abuseBy('member@c.test'));
       const own = await deliver(world, 'bob@b.test');
-      const guessed = own.text.replace(/(Token: \S+)\w{8}\r\n/, '$1abcdef00\r\n');
+      const guessed = own.text.replace(/(Token: \w+\.1\.)\w{8}/, '$1abcdef00');
       await complain(world, { ...own, text: guessed }, abuseBy(own.to));
-      const expected = ['ann@b.test abuse', 'abuse', 'team@b.test abuse member@c.test'];
+      const expected = ['ann@b.test abuse', 'abuse'];
       assert.deepEqual(complaintsAtWebhook(world), expected);
       await assertSuppressed(world, []);
       const search = world.operator.queue.history.search({ outcomes: ['unmatched'] }, 50);
@@ -128,7 +126,38 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
       await world.advance('15s');
       const { overview } = await world.finish(world.operator.queue.overview(100));
       const counts = overview.map(({ hour }) => hour.complaints);
-      assert.deepEqual(counts, [3], 'a complaint without an address counts at b.test too');
+      assert.deepEqual(counts, [2], 'a complaint without an address counts at b.test too');
+    },
+  },
+  {
+    name: 'complaint: it counts once after the history has lost its message, like a late bounce',
+    options: { settings: FATE },
+    async story(world) {
+      const copy = await deliver(world, 'ann@b.test');
+      const shared = await deliver(world, 'bob@b.test', 'cat@b.test');
+      const reports = new LateReports(world);
+      world.ledger.slandered.add('bob@b.test');
+      const failures = ['bob@b.test', 'eve@b.test'].map(
+        (to) => ({ to, action: 'failed', reply: UNKNOWN_USER }) as const,
+      );
+      for (const mask of ['***@***.test', 'redacted@']) {
+        // The history keeps seven days.
+        await world.skip('192h');
+        await world.advance('70s');
+        assert(!world.view.hasHistoryOf(world.view.history()[0]!.queueId));
+        reports.send(shared.from, reportText(shared.text, failures));
+        await complain(world, copy, abuseBy(mask));
+        await complain(world, shared, abuseBy(mask));
+        await complain(world, shared, abuseBy('cat@b.test'));
+      }
+      const expected = ['ann@b.test abuse', 'abuse', 'cat@b.test abuse'];
+      assert.deepEqual(complaintsAtWebhook(world), expected);
+      const late = world.internet.webhook.events.filter(({ type }) => type === 'bounced');
+      assert.deepEqual(
+        late.map(({ to }) => to),
+        ['bob@b.test'],
+      );
+      await assertSuppressed(world, [copy.to]);
     },
   },
   {
@@ -136,13 +165,13 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
     options: ONE_NODE,
     async story(world) {
       const addresses: string[] = [];
-      for (const write of [/ .*:history$/, / .*:lists:suppressions$/]) {
+      for (const write of [/ .*:history$/, / .*:lists:suppressions$/, / .*:reports$/]) {
         for (const fault of CALL_FAULTS) {
           const copy = await deliver(world, `user${addresses.length + 10}@b.test`);
           await world.advance('2s');
           let faults = 0;
           world.faultOf = (call) =>
-            /^(?:script|history_append|suppressions_add)/.test(call) &&
+            /^(?:script|history_append|suppressions_add|report_count)/.test(call) &&
             write.test(call) &&
             faults++ === 0
               ? fault
@@ -153,6 +182,9 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
           addresses.push(copy.to);
         }
       }
+      await world.advance('15s');
+      const { overview } = await world.finish(world.operator.queue.overview(1));
+      assert.equal(overview[0]!.hour.complaints, addresses.length);
       await assertSuppressed(world, addresses);
     },
   },

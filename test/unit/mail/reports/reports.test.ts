@@ -2,14 +2,15 @@
 
 import { describe, expect, it } from 'vitest';
 import type { MailEvent } from '../../../../src/mail/history/history-types.js';
-import { newReportToken } from '../../../../src/mail/message/report-token.js';
+import { reportTokensIn } from '../../../../src/mail/message/report-token.js';
 import { matchReport } from '../../../../src/mail/reports/report-match.js';
 import { parseReport, type StatusReport } from '../../../../src/mail/reports/status-report.js';
-import { systemEntropy } from '../../../../src/platform/entropy.js';
 import { complaintText } from '../../../harness/feedback-report.js';
 
-const TOKEN = newReportToken('q1', 1, systemEntropy);
-const RETURNED = `${TOKEN.field}Message-ID: <42@app.test>\r\n\r\nHello\r\n`;
+/** As version 0.11.0 has sent it: without a seal. */
+const FIELD = `X-Helios-Report-Token: q1.1.${'0a'.repeat(12)}\r\n`;
+const TOKEN = reportTokensIn(FIELD)[0]!;
+const RETURNED = `${FIELD}Message-ID: <42@app.test>\r\n\r\nHello\r\n`;
 const GONE = 'Final-Recipient: rfc822; gone@b.test\nAction: failed\nStatus: 5.1.1';
 
 function multipart(boundary: string, ...parts: string[]): string {
@@ -35,7 +36,7 @@ async function failuresOf(fields: string, to = 'gone@b.test') {
   const report = await read(reportOf(fields));
   const event = { id: '1-0', at: 1, queueId: 'q1', from: 'a@app.test', to };
   const events: MailEvent[] = [{ ...event, type: 'delivered', tokenHash: TOKEN.hash }];
-  const match = matchReport(report, report.tokens[0]!, events);
+  const match = matchReport(report, { ...report.tokens[0]!, sealed: null }, events);
   return match.is === 'matched' ? match.failures : [];
 }
 
@@ -56,6 +57,11 @@ describe('parseReport', () => {
 
   it('ignores a token that the returned body quotes', async () => {
     const returned = `Content-Type: message/rfc822\n\nSubject: Fwd\n\n${RETURNED}`;
+    expect((await read(reportOf(GONE, returned))).tokens).toEqual([]);
+  });
+
+  it('takes no feedback ID as proof of a failure', async () => {
+    const returned = `Content-Type: message/rfc822\n\nCFBL-Feedback-ID: q1:1:${'0a'.repeat(12)}\n`;
     expect((await read(reportOf(GONE, returned))).tokens).toEqual([]);
   });
 
