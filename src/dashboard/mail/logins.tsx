@@ -28,7 +28,7 @@ const loginColumns: readonly TableColumn<LoginSummary>[] = [
   },
   { name: 'Senders', cell: ({ senders }) => shortList(senders, SENDERS_SHOWN) || 'any' },
   { name: 'Password set', kind: 'short', cell: (login) => timeOr('in files', login.passwordSetAt) },
-  { name: 'Old password expiry', kind: 'short', cell: (login) => timeOr('–', login.overlapUntil) },
+  { name: 'Overlap until', kind: 'short', cell: (login) => timeOr('–', login.overlapUntil) },
 ];
 
 function pathOf(name: string, action = ''): string {

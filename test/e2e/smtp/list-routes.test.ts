@@ -217,6 +217,19 @@ describe('the store', () => {
     expect(await statusAs('postmaster', 'resetkeys', '~helios:mail:*')).toBe(200);
   });
 
+  it('withdraws a request that no node takes, as on nodes of 0.11.0', async () => {
+    const { lists } = node.service;
+    const { onRequest } = lists;
+    lists.onRequest = null;
+    const addShop = await seal('/logins', SHOP);
+    expect(await relay(addShop)).toEqual({ status: 409 });
+    lists.onRequest = onRequest;
+    await rig.settle();
+    expect(await relay(addShop)).toEqual({ status: 409 });
+    await rig.settle();
+    expect(await rig.smtp('logins')).toMatchObject({ logins: [] });
+  });
+
   it('relays a revocation while it is full', async () => {
     await rig.smtp('logins add shop --senders any');
     const redis = storeClient(store);

@@ -21,7 +21,7 @@ it('lists each address once and permanently, and audits the request', async () =
   ]);
   await expect
     .poll(async () => JSON.stringify((await gateway.call('GET', '/admin/audit')).body))
-    .toMatch(/add suppressions .*reason=unsubscribed Ann@b.test/);
+    .toMatch(/add suppressions .*reason=unsubscribed Ann <Ann@b.test>/);
 });
 
 it.each(['b.test', '*@b.test', 'a\tb@b.test', 'a@b.test, c@b.test'])(
