@@ -7,6 +7,8 @@ import { serializeBody } from './payload.js';
 const READ_TIMEOUT_MS = 1500;
 /** A longer timeout for writes, which wait for a quorum. */
 const WRITE_TIMEOUT_MS = 30_000;
+/** A mail node may take long, as for the purge of a login. */
+const RELAY_TIMEOUT_MS = 60_000;
 const TOKEN_STORAGE_KEY = 'helios-token';
 const HTTP_UNAVAILABLE = 503;
 
@@ -85,7 +87,8 @@ class ApiConnection {
 
   /** Sends a sealed request to a mail node. */
   relay(body: { claim: string; sealed: string }): Promise<{ sealed: string }> {
-    return this.#post({ method: 'POST', path: 'v1/mail/sealed-requests', body });
+    const request = { method: 'POST', path: 'v1/mail/sealed-requests', body };
+    return this.#post(request, undefined, RELAY_TIMEOUT_MS);
   }
 
   async logIn(credentials: Readonly<Record<string, string>>): Promise<void> {
@@ -102,9 +105,13 @@ class ApiConnection {
   }
 
   /** Never retries on another node, because the action may already have been applied. */
-  async #post<Answer>(request: Request, node = this.#nodeUrls[0]!): Promise<Answer> {
+  async #post<Answer>(
+    request: Request,
+    node = this.#nodeUrls[0]!,
+    msMax = WRITE_TIMEOUT_MS,
+  ): Promise<Answer> {
     try {
-      const signal = AbortSignal.timeout(WRITE_TIMEOUT_MS);
+      const signal = AbortSignal.timeout(msMax);
       const answer = await this.#request(new URL('.', node).href, request, signal);
       return (await answer.json()) as Answer;
     } catch (error) {

@@ -121,6 +121,21 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     for (const secret of [token.slice(-43), SECRET]) expect(sent).not.toContain(secret);
   });
 
+  it('purge a login only on request', async () => {
+    for (const name of ['news', 'shop']) {
+      await rig.smtp(`logins add ${name} --senders any`);
+      await rig.smtp(`suppressions add ann@b.test --login ${name}`);
+    }
+    await navigate(page, 'Mail', 'Logins');
+    await open('Remove', 'news');
+    await save({ 'Mail token': token });
+    await open('Remove', 'shop');
+    await dialog().getByLabel('Also delete its mail').check();
+    await submit();
+    await dialog().getByText('Backups still hold').waitFor();
+    expect(await rig.smtp('suppressions')).toMatchObject({ items: [{ login: 'news' }] });
+  });
+
   it('manage a domain', async () => {
     await navigate(page, 'Mail', 'Domains');
     await open('Add domain');

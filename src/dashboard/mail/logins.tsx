@@ -114,7 +114,19 @@ function remove({ name }: LoginSummary) {
     text: "Its password stops working. If the nodes' files have this name, it can still log in.",
     verb: 'Remove',
     isDestructive: true,
-    request: () => ({ method: 'DELETE', path: pathOf(name), body: {} }),
+    fields: [
+      {
+        name: 'purge',
+        label: 'Also delete its mail, history, suppressions, statistics and limits',
+        type: 'checkbox',
+      },
+    ],
+    request: ({ purge }) => ({
+      method: 'DELETE',
+      path: pathOf(name),
+      body: { purge: purge !== undefined },
+    }),
+    show: ({ remains }: { remains?: string }) => remains && <p>{remains}</p>,
     done: `${name} is removed.`,
   });
 }

@@ -25,8 +25,8 @@ export const REQUEST_SKEW_MS_MAX = 300_000;
 const ANSWER_TTL_MS = 3 * REQUEST_SKEW_MS_MAX;
 const POLL_MS = 200;
 const PICKUP_TIMEOUT_MS = 8_000;
-/** Shorter than the dashboard's timeout. */
-const REPLY_TIMEOUT_MS = 27_000;
+/** Long enough for a purge, and shorter than the minute that the dashboard waits. */
+const REPLY_TIMEOUT_MS = 55_000;
 
 // The values of an answer key, besides the sealed reply.
 const TAKEN = 'taken';
@@ -75,7 +75,8 @@ export async function relayRequest(
     // A request that stays behind is harmless, and must not cost the operator a password.
     await store.command('hdel', sealed, 'request').catch(() => {});
   }
-  throw new RefusedChangeError('unknown', 'the mail node did not reply; check before you retry');
+  const what = 'the mail node has not replied, and may still be working';
+  throw new RefusedChangeError('unknown', `${what}; check the audit log before you retry`);
 }
 
 /** Runs `reply` unless another node has taken the request. It returns null for a wrong token. */

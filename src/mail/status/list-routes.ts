@@ -13,10 +13,12 @@ import {
   addLogin,
   disableLogin,
   enableLogin,
+  removeAndPurgeLogin,
   removeLogin,
   rotatePassword,
   setSenders,
 } from '../admin/logins.js';
+import { PURGE_REMAINS } from '../admin/purge.js';
 import { RefusedChangeError } from '../admin/refusal.js';
 import { DMARC_POLICIES } from '../lists/dns-records.js';
 
@@ -90,10 +92,17 @@ export const LIST_ROUTES: readonly ListRoute[] = [
     await enableLogin(access, name);
     return { name };
   }),
-  listRoute('DELETE /logins/{name}', 'remove mail login', {}, async (access, { name }) => {
-    await removeLogin(access, name);
-    return { name };
-  }),
+  listRoute(
+    'DELETE /logins/{name}',
+    'remove mail login',
+    { purge: flag },
+    async (access, { name, purge }) => {
+      if (purge)
+        return { name, purged: await removeAndPurgeLogin(access, name), remains: PURGE_REMAINS };
+      await removeLogin(access, name);
+      return { name };
+    },
+  ),
   listRoute(
     'POST /domains',
     'add mail domain',
