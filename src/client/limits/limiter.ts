@@ -16,8 +16,10 @@ import type { LimitCharge } from './rule.js';
 import { refundUnits } from './scripts.js';
 
 export interface LimiterParts<Unit extends LimitCharge> extends BatcherParts {
-  /** Unique to this process. */
+  /** Unique to this limiter. */
   readonly owner: string;
+  /** Names the step keys, which successive limiters of a process may share. Default: `owner` */
+  readonly processId?: string;
   /** The current prefix of the step keys, in the shard of the counters. */
   readonly stepPrefix: () => string;
   /** How many nodes share the limits. */
@@ -105,9 +107,9 @@ export class Limiter<Unit extends LimitCharge> {
   #sequence = 0;
 
   constructor(parts: LimiterParts<Unit>) {
-    const { calls, clock, owner, stepPrefix } = parts;
+    const { calls, clock, owner, processId = owner, stepPrefix } = parts;
     this.#parts = parts;
-    this.steps = new LimitSteps(calls.owed, () => `${stepPrefix()}${owner}`);
+    this.steps = new LimitSteps(calls.owed, () => `${stepPrefix()}${processId}`);
     this.#batcher = new ChargeBatcher(parts, this.steps);
     this.#shares = new LocalShares(clock);
   }

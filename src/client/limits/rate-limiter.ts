@@ -26,6 +26,7 @@ import {
 } from './options.js';
 import { type KeyedCharge, type RateLimitResult, refusalOfCost, resultOf } from './result.js';
 import { lifetimeOf } from './rule.js';
+import { SharedLimiters } from './shared-limiters.js';
 import { keyDigest, limiterPrefix, publishRules } from './stored-limiter.js';
 
 /** Any text. If the limits have `by`, an object with a key for each limit that is to apply. */
@@ -47,19 +48,21 @@ interface SharedLimiter {
   readonly publishAt: Map<string, number>;
 }
 
+interface StoreLimiters {
+  readonly processId: string;
+  readonly limiters: SharedLimiters<SharedLimiter>;
+}
+
 const COST_KINDS: OptionKinds<CostOptions> = { cost: wholeFrom(0) };
 /** A sliding window stores each unit of a cost. */
 const WINDOW_COST_MAX = 1_000;
 const WARNING_INTERVAL_MS = 60_000;
-/** A limiter that is forgotten and used again needs new step keys, so that must be rare. */
-const IDLE_MS_MIN = 3_600_000;
-const SWEEP_INTERVAL_MS = 60_000;
+/** How long a limiter is kept after its counters and lockouts have expired. */
+const IDLE_MS = 60_000;
+const PUBLISH_INTERVAL_MS = 3_600_000;
 const PUBLISH_RETRY_MS = 10_000;
 
-const limitersByStore = new WeakMap<
-  JobStore,
-  { byPrefix: Map<string, SharedLimiter>; sweepAt: number }
->();
+const limitersByStore = new WeakMap<JobStore, StoreLimiters>();
 
 export class RateLimiter {
   readonly name: string;
@@ -96,7 +99,7 @@ export class RateLimiter {
       lifetimeOf(limit, limit.burst, 0),
       limit.lockoutMs,
     ]);
-    this.#keepMs = Math.max(IDLE_MS_MIN, ...times);
+    this.#keepMs = Math.max(...times) + IDLE_MS;
     this.#limitIds = this.#options.limits.map(({ id }) => id).join();
     this.#shared = this.#findShared();
   }
@@ -169,7 +172,7 @@ export class RateLimiter {
     return resultOf(verdict, units, action === 'charge' ? amount : 0, timeoutMs);
   }
 
-  /** At most once an hour, and for long enough to outlast every counter until the next time. */
+  /** Once an hour while in use, and for long enough to outlast every counter until the next time. */
   #publishRules(): void {
     const { limits, timeoutMs } = this.#options;
     const { publishAt } = this.#shared;
@@ -177,8 +180,8 @@ export class RateLimiter {
     const clock = clockOf(this.#store);
     const now = clock.monotonic();
     if (now < (publishAt.get(id) ?? now)) return;
-    publishAt.set(id, now + IDLE_MS_MIN);
-    const ttlMs = Math.ceil(this.#keepMs) + 2 * IDLE_MS_MIN;
+    publishAt.set(id, now + PUBLISH_INTERVAL_MS);
+    const ttlMs = Math.ceil(this.#keepMs) + 2 * PUBLISH_INTERVAL_MS;
     const store = callPathOf(this.#store).waitingFor(timeoutMs);
     publishRules(store, this.#prefix, limits, ttlMs).catch(() =>
       publishAt.set(id, clock.monotonic() + PUBLISH_RETRY_MS),
@@ -212,30 +215,25 @@ export class RateLimiter {
     return units.flat();
   }
 
-  /** Also forgets idle limiters, because a program may name one after each tenant. */
   #findShared(last?: SharedLimiter): SharedLimiter {
     const now = clockOf(this.#store).monotonic();
-    const limiters = limitersByStore.get(this.#store) ?? { byPrefix: new Map(), sweepAt: now };
-    const { byPrefix } = limiters;
-    if (now >= limiters.sweepAt) {
-      limitersByStore.set(this.#store, { byPrefix, sweepAt: now + SWEEP_INTERVAL_MS });
-      for (const [prefix, { keptUntil }] of byPrefix) if (keptUntil < now) byPrefix.delete(prefix);
-    }
-    const shared: SharedLimiter = byPrefix.get(this.#prefix) ?? last ?? this.#createShared();
+    const { processId, limiters } = limitersOf(this.#store);
+    const known = limiters.get(this.#prefix, now);
+    const shared = known ?? last ?? this.#createShared(processId);
     shared.keptUntil = Math.max(shared.keptUntil, now + this.#keepMs);
-    byPrefix.set(this.#prefix, shared);
+    if (known === undefined) limiters.add(this.#prefix, shared);
     return shared;
   }
 
-  #createShared(): SharedLimiter {
+  #createShared(processId: string): SharedLimiter {
     const store = this.#store;
     const prefix = this.#prefix;
-    const owner = entropyOf(store).bytes(9).toString('base64url');
-    const nodes = new NodeCount(prefix, owner, clockOf(store));
+    const nodes = new NodeCount(prefix, processId, clockOf(store));
     const limiter = new Limiter<KeyedCharge>({
       calls: callPathOf(store),
       clock: clockOf(store),
-      owner,
+      owner: randomId(store),
+      processId,
       prefix: () => prefix,
       stepPrefix: () => `${prefix}_step:`,
       nodeCount: () => nodes.count,
@@ -256,6 +254,19 @@ export class RateLimiter {
       process.emitWarning(`onWarning has thrown: ${reasonOf(error)}`, 'HeliosWarning');
     }
   }
+}
+
+function limitersOf(store: JobStore): StoreLimiters {
+  let found = limitersByStore.get(store);
+  if (found === undefined) {
+    found = { processId: randomId(store), limiters: new SharedLimiters(clockOf(store)) };
+    limitersByStore.set(store, found);
+  }
+  return found;
+}
+
+function randomId(store: JobStore): string {
+  return entropyOf(store).bytes(9).toString('base64url');
 }
 
 /**

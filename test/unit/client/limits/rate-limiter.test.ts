@@ -339,16 +339,28 @@ describe('the share of a process', () => {
   });
 });
 
-it('the process forgets the limiters that it no longer uses', async () => {
+it.each(['in use', 'idle'])('a process that is %s forgets unused limiters', async (state) => {
   const stub = { ...connect(), script: async () => '[0,1,0,[0]]' };
+  if (state === 'idle') Object.assign(clock, { inBackground: clock.after.bind(clock) });
   const serve = (tenant: number) => new RateLimiter(stub, `api:${tenant}`, one).take('ann');
   await serve(0);
   const before = liveMemory().heap;
   for (let tenant = 1; tenant <= 5_000; tenant += 1) await serve(tenant);
-  await clock.advance(120 * MINUTE);
-  await serve(0);
+  await clock.advance(2 * MINUTE);
+  if (state === 'in use') await serve(0);
   // Keeping these limiters would take over 10 MB.
   expect(liveMemory().heap - before).toBeLessThan(2_000_000);
+  expect((await serve(1)).allowed).toBe(true);
+});
+
+it('a limiter that is forgotten and used again counts, and reuses its step key', async () => {
+  const first = open(one);
+  for (let round = 0; round < 6; round += 1) {
+    const limiter = round % 2 === 0 ? first : open(one);
+    for (const allowed of [1, 0]) expect(await countAllowed(limiter, 1)).toBe(allowed);
+    await clock.advance(10 * MINUTE);
+  }
+  expect(await store.command('keys', '*_step:*')).toHaveLength(1);
 });
 
 it('a loop of checks in an outage lets the event loop run', async () => {
@@ -392,9 +404,9 @@ it('publishes its rules once an hour, even with a new limiter for each call', as
   const limit = { max: 10, perMs: MINUTE };
   await open(limit, link).peek('ann');
   expect(link.publications).toBe(0);
-  for (let minute = 0; minute < 90; minute += 10) {
+  for (let minute = 0; minute < 90; minute += 1) {
     await open(limit, link).take('ann');
-    await clock.advance(10 * MINUTE);
+    await clock.advance(MINUTE);
   }
   expect(link.publications).toBe(2);
 });
