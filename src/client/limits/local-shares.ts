@@ -4,7 +4,7 @@
 
 import type { Clock } from '../../platform/clock.js';
 import type { LimitDecision } from './charge-batcher.js';
-import { type LimitCharge, lifetimeOf, PAUSE_MAX_MS, turnsLeft } from './rule.js';
+import { type LimitCharge, type LimitRule, lifetimeOf, PAUSE_MAX_MS, turnsLeft } from './rule.js';
 
 /** All times are monotonic. */
 interface KnownCounter {
@@ -79,14 +79,21 @@ export class LocalShares {
     const leftMs = Math.max(0, known.usedUntil - now);
     const unregained = isBucket ? (leftMs * limit.max) / limit.perMs : Number.POSITIVE_INFINITY;
     const room = limit.burst - (leftMs > 0 ? Math.min(known.used, unregained) : 0);
-    const share = Math.max(1, Math.floor(room / nodes));
+    const share = shareOf(room, nodes);
     const counted = Math.min(amount, share);
     const isLeaky = limit.algorithm === 'leaky-bucket';
     const isRepeat = own.byName.has(member);
+    // The share grows as the store's count expires, which may come before own uses expire.
+    const releaseMs = (size: number): number =>
+      releasedAt(own, own.amount + Math.min(amount, size) - size) - now;
     const shareMs = isLeaky
       ? turnMs - PAUSE_MAX_MS
-      : releasedAt(own, own.amount + counted - share) - now;
-    const roomMs = !isLeaky && amount > room ? leftMs : 0;
+      : Math.min(
+          releaseMs(share),
+          waitForRoom(limit, room, leftMs, (own.amount + amount) * nodes),
+          Math.max(leftMs, releaseMs(shareOf(limit.burst, nodes))),
+        );
+    const roomMs = isLeaky ? 0 : waitForRoom(limit, room, leftMs, amount);
     const isLocked = known.lockedUntil > now;
     const waitMs = Math.max(known.lockedUntil - now, roomMs, isRepeat ? 0 : shareMs);
     if (waitMs > 0) {
@@ -112,7 +119,8 @@ export class LocalShares {
     }
     const remaining = Math.max(0, share - own.amount);
     const resetMs = Math.max(0, releasedAt(own, Math.max(1, own.amount + 1 - share)) - now);
-    return { waitMs: 0, remaining, resetMs: resetMs || leftMs };
+    const growthMs = waitForRoom(limit, room, leftMs, (own.amount + remaining + 1) * nodes);
+    return { waitMs: 0, remaining, resetMs: Math.min(resetMs || leftMs, growthMs) };
   }
 
   /** Undoes take(). Returns the counter's other uses. */
@@ -147,6 +155,18 @@ export class LocalShares {
     this.#recent.counters.set(key, counter);
     this.#recent.endsAt = Math.max(this.#recent.endsAt, usedUntil, lockedUntil, own?.until ?? 0);
   }
+}
+
+function shareOf(room: number, nodes: number): number {
+  return Math.max(1, Math.floor(room / nodes));
+}
+
+/** The time until `room` has grown to `needed`, if the store's count expires within `leftMs`. */
+function waitForRoom(limit: LimitRule, room: number, leftMs: number, needed: number): number {
+  if (needed <= room) return 0;
+  if (needed > limit.burst) return Number.POSITIVE_INFINITY;
+  if (limit.algorithm !== 'token-bucket') return leftMs;
+  return leftMs - lifetimeOf(limit, limit.burst - needed, 0);
 }
 
 /** When `amount` of these uses will have expired. */

@@ -312,14 +312,37 @@ describe('the share of a process', () => {
   });
 
   it.each([
-    ['fixed-window', MINUTE - TIMES.failover],
-    ['sliding-window', MINUTE],
-  ] as const)('of a %s returns when the algorithm says', async (algorithm, retryAfterMs) => {
+    ['fixed-window', 5],
+    ['sliding-window', 1],
+  ] as const)('of a %s returns when the algorithm says', async (algorithm, returned) => {
+    const retryAfterMs = MINUTE - TIMES.failover;
     const limiter = await openInOutage({ algorithm, max: 10, perMs: MINUTE });
     expect(await countAllowed(limiter, 9)).toBe(4);
     expect(await limiter.take('ann')).toMatchObject({ allowed: false, retryAfterMs });
     await clock.advance(retryAfterMs);
-    expect(await countAllowed(limiter, 9)).toBe(5);
+    expect(await countAllowed(limiter, 9)).toBe(returned);
+  });
+
+  it.each(
+    COUNTING.flatMap((algorithm) =>
+      [2, 6, 10].flatMap((used) => [1, 3].map((cost) => ({ algorithm, used, cost }))),
+    ),
+  )('of a $algorithm with $used used has exact retry times for cost $cost', async (row) => {
+    const { algorithm, used, cost } = row;
+    const limit = { algorithm, max: 10, perMs: 7 * MINUTE };
+    await open(limit).take('ann', { cost: used - 2 });
+    const limiter = await openInOutage(limit);
+    for (let call = 0; call < 12; call += 1) {
+      const { allowed, retryAfterMs } = await limiter.take('ann', { cost });
+      if (allowed) continue;
+      await clock.advance(retryAfterMs - 1);
+      expect((await limiter.peek('ann', { cost })).allowed).toBe(false);
+      await clock.advance(1);
+      expect(await limiter.take('ann', { cost })).toMatchObject({
+        allowed: true,
+        decidedBy: 'node',
+      });
+    }
   });
 
   it('of a leaky bucket spaces the calls', async () => {
