@@ -17,7 +17,8 @@ export interface RateLimitMiddlewareOptions<Req, Res> {
   readonly cost: (request: Req) => number | Promise<number>;
   /**
    * Writes the response to a refused request, whose status and header fields are already set. In
-   * Hono or a fetch handler, it gets the default Response, and may return another.
+   * Hono or a fetch handler, it gets the default Response, and may return another. A status of
+   * 200 in that Response is replaced with the refusal's status.
    */
   readonly onRefused: (request: Req, response: Res, result: RateLimitResult) => unknown;
 }
@@ -131,7 +132,10 @@ async function refuseFetch<Req, Res>(
 ): Promise<unknown> {
   const { status, text } = refusalOf(result);
   const refusal = new Response(text, { status });
-  return (await onRefused?.(request, refusal as Res, result)) ?? refusal;
+  const answer = ((await onRefused?.(request, refusal as Res, result)) ?? refusal) as Response;
+  // 200 is the status of a Response that was given none.
+  if (answer.status !== 200) return answer;
+  return new Response(answer.body, { status, headers: answer.headers });
 }
 
 function completeKey(given: MaybeKey, request: object): RateLimitKey {

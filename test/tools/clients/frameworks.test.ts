@@ -12,7 +12,11 @@ import type * as Library from '../../../src/client/coordination/exports.js';
 
 const require = createRequire(import.meta.url);
 const express = require('express');
-const { RateLimiter, rateLimit }: typeof Library = require('../../../dist/library/cluster.cjs');
+const {
+  clientAddress,
+  RateLimiter,
+  rateLimit,
+}: typeof Library = require('../../../dist/library/cluster.cjs');
 const { MemoryJobStore } = require('../../../dist/library/jobs-testing.cjs');
 
 type Reply = { send(body: unknown): void; status(code: number): Reply };
@@ -112,4 +116,21 @@ it("Hono limits by the key, or else by the socket's address", async () => {
   expect(await (await get('127.0.0.1', '/plain')).text()).toBe('served');
   const refused = await get('127.0.0.1', '/plain');
   expect([refused.status, refused.headers.has('retry-after')]).toEqual([429, true]);
+});
+
+it.each([
+  ['its context', 429, (c: Context) => c.json({ error: 'slow down' })],
+  ['a Response', 429, () => Response.json({ error: 'slow down' })],
+  ['a chosen status', 403, (c: Context) => c.json({ error: 'slow down' }, 403)],
+])('Hono behind a proxy refuses through %s with %i', async (_, status, onRefused) => {
+  const key = (c: Context) =>
+    clientAddress({ ip: c.req.header('x-forwarded-for')?.split(',').at(-1)?.trim() });
+  const app = new Hono().use(rateLimit<Context>(newLimiter(), { key, onRefused }));
+  app.get('/', (c) => c.text('served'));
+  const get = await clientOf(serve({ fetch: app.fetch, port: 0, hostname: '127.0.0.1' }));
+  for (const client of ['2001:db8::1', '192.0.2.1']) expect((await get(client)).status).toBe(200);
+  const refused = await get('198.51.100.1, 2001:db8::2');
+  expect([refused.status, await refused.json()]).toEqual([status, { error: 'slow down' }]);
+  expect(refused.headers.get('content-type')).toContain('application/json');
+  expect(refused.headers.has('retry-after')).toBe(true);
 });
