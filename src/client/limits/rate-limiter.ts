@@ -44,7 +44,7 @@ interface SharedLimiter {
   warnsAt: number;
   /** Until then it may know something that an outage needs, in monotonic ms. */
   keptUntil: number;
-  /** When the rules are due to be published again, by the ids of their limits. */
+  /** When the rules are due to be published again, for each set of rules. */
   readonly publishAt: Map<string, number>;
 }
 
@@ -71,7 +71,7 @@ export class RateLimiter {
   readonly #prefix: string;
   /** How long a call can affect later ones. */
   readonly #keepMs: number;
-  readonly #limitIds: string;
+  readonly #rulesId: string;
   #shared: SharedLimiter;
 
   /**
@@ -100,7 +100,9 @@ export class RateLimiter {
       limit.lockoutMs,
     ]);
     this.#keepMs = Math.max(...times) + IDLE_MS;
-    this.#limitIds = this.#options.limits.map(({ id }) => id).join();
+    this.#rulesId = this.#options.limits
+      .map(({ id, max, burst, lockoutMs }) => `${id} ${max} ${burst} ${lockoutMs}`)
+      .join();
     this.#shared = this.#findShared();
   }
 
@@ -176,7 +178,7 @@ export class RateLimiter {
   #publishRules(): void {
     const { limits, timeoutMs } = this.#options;
     const { publishAt } = this.#shared;
-    const id = this.#limitIds;
+    const id = this.#rulesId;
     const clock = clockOf(this.#store);
     const now = clock.monotonic();
     if (now < (publishAt.get(id) ?? now)) return;

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import ipaddr from 'ipaddr.js';
-import { clientNetwork } from '../../base/ip-address.js';
+import { canonicalIp, clientNetwork } from '../../base/ip-address.js';
 import { script } from '../jobs/lua.js';
 import type { JobStore } from '../jobs/store.js';
 import { IPV6_PREFIX } from './client-address.js';
@@ -16,6 +16,8 @@ export interface StoredCounter {
   readonly subject: string;
   /** `max` and `burst` are NaN if they are unknown, and Infinity if there is no limit. */
   readonly rule: Omit<LimitRule, 'whenStoreIsAway'>;
+  /** Is below `rule.max` if several quotas apply to the counter. */
+  readonly smallestMax?: number;
   /** One for each spelling under which the subject may be counted. */
   readonly keys: readonly string[];
 }
@@ -44,7 +46,7 @@ export function publishRules(
   limits: readonly CheckedLimit[],
   ttlMs: number,
 ): Promise<unknown> {
-  const rules = limits.map((limit) => JSON.stringify({ ...limit, ttlMs }));
+  const rules = limits.map((limit) => JSON.stringify(limit));
   return store.script(publishScript, [`${prefix}_rules`], [ttlMs, ...rules]);
 }
 
@@ -54,17 +56,17 @@ export async function publishedCounters(
   prefix: string,
   subject: string,
 ): Promise<StoredCounter[]> {
-  const reply = await store.command('zrange', `${prefix}_rules`, 0, -1, 'withscores');
-  const words = (reply as readonly string[]).flat();
-  const rules = words.flatMap((json, at) => {
-    if (at % 2 === 1) return [];
-    const rule = JSON.parse(json) as StoredRule & { readonly ttlMs: number };
-    return [{ rule, publishedAt: Number(words[at + 1]) - rule.ttlMs }];
+  const reply = await store.command('zrange', `${prefix}_rules`, 0, -1);
+  const rules = (reply as readonly string[]).map((json) => JSON.parse(json) as StoredRule);
+  // Plans with different quotas share a counter, which does not record the plan that charged it.
+  return [...new Set(rules.map(({ id }) => id))].map((id) => {
+    const plans = rules.filter((rule) => rule.id === id).sort((a, b) => a.max - b.max);
+    const largest = plans.at(-1)!;
+    const burst = plans.every((plan) => plan.burst === largest.burst) ? largest.burst : Number.NaN;
+    const lockoutMs = plans.reduce((ms, plan) => Math.max(ms, plan.lockoutMs), 0);
+    const counter = counterOf(prefix, { ...largest, burst, lockoutMs }, subject);
+    return { ...counter, smallestMax: plans[0]!.max };
   });
-  // A rule with a new maximum keeps its counter, so the latest one takes precedence.
-  rules.sort((a, b) => a.publishedAt - b.publishedAt);
-  const latest = new Map(rules.map(({ rule }) => [rule.id, rule]));
-  return [...latest.values()].map((rule) => counterOf(prefix, rule, subject));
 }
 
 /**
@@ -117,11 +119,16 @@ function counterOf(prefix: string, rule: StoredRule, subject: string): StoredCou
   return { by: rule.by ?? 'key', subject, rule, keys };
 }
 
-/** The middleware counts an address by its network, and marks one that stands in for a key. */
+/**
+ * The middleware counts an address by its network, and marks one that stands in for a key. An
+ * application may pass a socket's address, which is IPv4-mapped on a dual-stack listener.
+ */
 function digestsOf(subject: string): string[] {
   const address = subject.replace(`/${IPV6_PREFIX}`, '');
   const isAddress = ipaddr.IPv4.isValidFourPartDecimal(address) || ipaddr.IPv6.isValid(address);
   if (!isAddress) return [keyDigest(subject)];
   const network = clientNetwork(address, IPV6_PREFIX);
-  return [...new Set([subject, network, `\n${network}`])].map(keyDigest);
+  const canonical = address === subject ? canonicalIp(address) : network;
+  const mapped = canonical.includes(':') ? canonical : `::ffff:${canonical}`;
+  return [...new Set([subject, canonical, mapped, network, `\n${network}`])].map(keyDigest);
 }

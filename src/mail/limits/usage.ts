@@ -129,8 +129,12 @@ export class LimitUsages {
     if (mail[0] instanceof InvalidValue) throw new UsageQueryError(mail[0].what);
     if (denials.length > 0) throw denials[0];
     const names = [...new Set(running.map(({ row }) => row.name))].join(', ');
-    const hint = names === '' ? '' : `; the running mail programs have ${names}`;
-    throw new UsageQueryError(`no limit named ${name} is in use${hint}`, true);
+    const reasons = [`no limit named ${name} is in use`];
+    if (source !== 'mail') {
+      reasons.push(`for a RateLimiter, check its name and its prefix (searched ${prefix}*)`);
+    }
+    if (names !== '') reasons.push(`the running mail programs have ${names}`);
+    throw new UsageQueryError(reasons.join('; '), true);
   }
 
   async #read({ name }: UsageQuery, counters: readonly FoundCounter[]): Promise<LimitUsage[]> {
@@ -177,9 +181,11 @@ function isInUse({ used, locked_until }: LimitUsage): boolean {
   return used > 0 || locked_until !== null;
 }
 
-function ruleText({ rule: { algorithm, max, perMs }, isConcurrency }: FoundCounter): string {
+function ruleText({ rule, smallestMax = rule.max, isConcurrency }: FoundCounter): string {
+  const { algorithm, max, perMs } = rule;
   if (max === Number.POSITIVE_INFINITY) return 'unlimited';
   if (isConcurrency) return `${max} at once`;
   const [unitMs, unit] = UNITS.find(([ms]) => perMs % ms === 0) ?? [1, 'ms'];
-  return `${Number.isNaN(max) ? '?' : max} per ${perMs / unitMs}${unit}, ${algorithm}`;
+  const quota = smallestMax < max ? `${smallestMax} to ${max}` : max;
+  return `${Number.isNaN(max) ? '?' : quota} per ${perMs / unitMs}${unit}, ${algorithm}`;
 }

@@ -179,15 +179,38 @@ describe('on Helios', () => {
     expect(await show('api', '42', '--by', 'tenant')).toMatchObject([{ used: 1 }]);
   });
 
-  it('shows the latest quota, and finds the network of an address', async () => {
-    await (await limiterOf('web', { max: 9, perMs: DAY_MS })).take('2001:db8::/64');
-    await showPublished('web', '2001:db8::1');
-    await (await limiterOf('web', { max: 5, perMs: DAY_MS })).take('2001:db8::/64');
-    await eventually(
-      'the new quota is published',
-      async () => (await show('web', 'x'))[0]!.max === 5,
+  it('shows the range of the quotas that share a name, and the lockout of any', async () => {
+    const connection = await connectStore(urlOf(store));
+    onTestFinished(() => connection.close());
+    const free = new RateLimiter(connection, 'plan', { max: 3, perMs: DAY_MS, lockoutMs: DAY_MS });
+    const paid = new RateLimiter(connection, 'plan', { max: 1_000, perMs: DAY_MS });
+    for (let call = 0; call < 4; call++) await free.take('small');
+    await paid.take('big', { cost: 50 });
+    await eventually('both are published', async () => (await show('plan', 'x'))[0]!.max === null);
+    expect(await show('plan', 'big')).toMatchObject([
+      { used: 50, max: null, rule: '3 to 1000 per 24h, sliding-window' },
+    ]);
+    expect((await show('plan', 'small'))[0]!.locked_until).not.toBeNull();
+  });
+
+  it.each([
+    ['2001:db8::/64', '2001:DB8::1'],
+    ['2001:db8:1::7', '2001:DB8:1:0:0:0:0:7'],
+    ['::ffff:203.0.113.9', '203.0.113.9'],
+    ['203.0.113.8', '::FFFF:203.0.113.8'],
+  ])('finds the key %s as %s', async (key, typed) => {
+    const limiter = await limiterOf('web', { max: 1, perMs: DAY_MS });
+    await limiter.take(key);
+    expect(await showPublished('web', typed)).toMatchObject([{ used: 1 }]);
+    await reset('web', typed);
+    expect((await limiter.take(key)).allowed).toBe(true);
+  });
+
+  it('names the prefix under which it has found no RateLimiter', async () => {
+    await (await limiterOf('shop', { max: 1, perMs: DAY_MS, prefix: 'own:' })).take('ann');
+    expect((await reset('shop', 'ann')).error).toContain(
+      'prefix (searched helios:limits:{shop}:*)',
     );
-    expect(await show('web', '2001:DB8::1')).toMatchObject([{ used: 2, max: 5 }]);
   });
 
   it('writes nothing to show a limit, and audits a reset without its secret key', async () => {
