@@ -61,8 +61,14 @@ const LATE_REPEATS_MAX = 2;
 /** Shared, because a program may create a `Cluster` for each request. */
 const queuesByStore = new WeakMap<JobStore, LockQueues>();
 
-function checkTtl(ms: number | undefined): number {
-  return checkOptions('E_LOCK', 'a lock', { ms: ms ?? null }, TTL_VALIDATOR).ms!;
+function checkTtl(call: string, ms: number | undefined): number {
+  if (ms === undefined) {
+    throw new OperationalError(
+      'E_LOCK',
+      `ms is missing; expected ${call} with the lock's lifetime`,
+    );
+  }
+  return checkOptions('E_LOCK', call, { ms }, TTL_VALIDATOR).ms!;
 }
 
 export class Locks {
@@ -91,7 +97,7 @@ export class Locks {
     ms: number,
     options: Partial<WaitOptions> = {},
   ): Promise<Lock | null> {
-    const ttlMs = checkTtl(ms);
+    const ttlMs = checkTtl('acquire(resource, ms)', ms);
     const { waitMs = 0, signal } = checkOptions(
       'E_LOCK',
       'acquire(resource, ms, options)',
@@ -208,7 +214,7 @@ export class Locks {
     return {
       token: Number(held.token),
       extend: async (ms) => {
-        const ttlMs = checkTtl(ms);
+        const ttlMs = checkTtl('extend(ms)', ms);
         for (let repeats = 0; repeats <= LATE_REPEATS_MAX; repeats += 1) {
           if (!(await held.extend(ttlMs))) return false;
           if (held.remainingMs > (repeats === 0 ? ttlMs / 2 : 0)) return true;

@@ -245,6 +245,9 @@ describe.each(SERVERS)('a cluster on %s', (_, startServer) => {
     expect(all.filter((lock) => lock === null)).toHaveLength(1);
     expect(await first!.extend(60_000)).toBe(true);
     await expect(first!.extend(0)).rejects.toThrow('ms is 0; expected a number of at least 1');
+    await expect(others.acquire('x', undefined as never)).rejects.toThrow(
+      'ms is missing; expected acquire(resource, ms)',
+    );
     expect(await others.acquire('x', 1_000)).toBeNull();
     store.losesReply = () => false;
     await first!.release();
