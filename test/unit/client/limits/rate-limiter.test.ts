@@ -329,7 +329,7 @@ describe('the share of a process', () => {
     ),
   )('of a $algorithm with $used used has exact retry times for cost $cost', async (row) => {
     const { algorithm, used, cost } = row;
-    const limit = { algorithm, max: 10, perMs: 7 * MINUTE };
+    const limit = { algorithm, max: 10, perMs: 35_000 };
     await open(limit).take('ann', { cost: used - 2 });
     const limiter = await openInOutage(limit);
     for (let call = 0; call < 12; call += 1) {
