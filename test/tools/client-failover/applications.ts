@@ -54,6 +54,14 @@ const LANGUAGES: Readonly<Record<string, Language>> = {
   },
 };
 
+/** The parts of an example that read what it writes, and the code that reports their progress. */
+const CONSUMERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  BullMQ: {
+    'BullMQ Worker': "worker.on('completed', () => console.log('BullMQ Worker'));",
+    'BullMQ QueueEvents': "events.on('added', () => console.log('BullMQ QueueEvents'));",
+  },
+};
+
 export interface Example {
   /** The heading in the manual. */
   readonly name: string;
@@ -93,12 +101,21 @@ export interface ApplicationOptions {
   readonly addresses: readonly string[];
 }
 
+/** The longest time without progress, in ms. Infinity if there is no progress now. */
+export function longestGapSince(start: number, progress: readonly number[]): number {
+  const times = [start, ...progress.filter((time) => time > start)];
+  if (performance.now() - times.at(-1)! > 2000) return Number.POSITIVE_INFINITY;
+  return Math.max(...times.slice(1).map((time, i) => time - times[i]!));
+}
+
 let started = 0;
 
 export class Application {
   readonly example: Example;
   /** When each write was acknowledged, on the clock of `performance`. */
   readonly times: number[] = [];
+  /** When each consumer has made progress, by its name. */
+  readonly consumers: ReadonlyMap<string, number[]>;
   /** Acknowledged increments that the counter has lost, and increments without an acknowledgement. */
   lost = 0;
   repeated = 0;
@@ -111,11 +128,13 @@ export class Application {
   constructor(example: Example, { host, directory, addresses }: ApplicationOptions) {
     const { name, language, code } = example;
     this.example = example;
+    const reports = CONSUMERS[name] ?? {};
+    this.consumers = new Map(Object.keys(reports).map((consumer) => [consumer, []]));
     const own = `counter${++started}`;
     this.key = name === 'BullMQ' ? `shop:${own}:id` : `shop:${own}`;
     const lines = code
       .replace(/10\.0\.0\.(\d)/g, (_, number: string) => addresses[Number(number) - 1]!)
-      .replace("'mail'", `'${own}'`)
+      .replaceAll("'mail'", `'${own}'`)
       .trimEnd()
       .split('\n');
     // BullMQ numbers its jobs with a counter.
@@ -128,7 +147,7 @@ export class Application {
     const file = join(directory, own, `example.${language.extension}`);
     mkdirSync(join(directory, own));
     symlinkSync(join(REPOSITORY, packages, 'node_modules'), join(directory, own, 'node_modules'));
-    writeFileSync(file, [...lines, language.loop(call)].join('\n'));
+    writeFileSync(file, [...lines, ...Object.values(reports), language.loop(call)].join('\n'));
 
     const [program, ...args] = [...host.enter, language.program, file];
     const env = { ...process.env, REDIS_PASSWORD: 'PASSWORD' };
@@ -139,7 +158,8 @@ export class Application {
 
   #onLine(line: string): void {
     if (!/^\d+$/.test(line)) {
-      this.lastError = line;
+      if (this.consumers.has(line)) this.consumers.get(line)!.push(performance.now());
+      else this.lastError = line;
       return;
     }
     const step = Number(line) - this.count;
@@ -147,13 +167,6 @@ export class Application {
     if (step > 1) this.repeated += step - 1;
     else this.lost += 1 - step;
     this.times.push(performance.now());
-  }
-
-  /** The longest time without a write, in ms. Infinity if the application is not writing now. */
-  longestGapSince(start: number): number {
-    const times = [start, ...this.times.filter((time) => time > start)];
-    if (performance.now() - times.at(-1)! > 2000) return Number.POSITIVE_INFINITY;
-    return Math.max(...times.slice(1).map((time, i) => time - times[i]!));
   }
 
   stop(): void {
