@@ -68,7 +68,15 @@ export class LearnedMembers {
     // The address of a node that was always alone is only another route, which nobody has chosen.
     if (members.length <= (this.others.length > 0 ? 0 : 1)) return;
     this.others = members.filter((member) => this.#clients.hosts.indexOf(member) < 0);
-    await this.#checkHosts(members.map(describeHost).sort(), infos.some(hasDisconnectedPeer));
+    const isDegraded = infos.some(hasDisconnectedPeer);
+    // The check could not blame a host now, and all clients would make it right after a crash.
+    if (isDegraded && this.#usesListedHost(client)) return;
+    await this.#checkHosts(members.map(describeHost).sort(), isDegraded);
+  }
+
+  #usesListedHost(client: StoreClient): boolean {
+    const clients = this.#clients;
+    return !(client instanceof Cluster) && clients.hosts.indexOf(clients.hostOf(client)) >= 0;
   }
 
   /** Empty unless every shard has a leader, since other nodes may have an outdated membership. */

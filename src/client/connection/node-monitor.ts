@@ -5,6 +5,7 @@
 //   a new connection                the node says that it was removed
 //   a slow reply                    the node says that it is not ready
 //   an overdue command              the leader reports the node as unavailable
+//   a reconnection that hangs       it still has no connection
 //   a failed command or connection  nothing has succeeded since
 //
 // Silence alone proves nothing, because a script or a large value can take seconds. Whether calls
@@ -57,6 +58,7 @@ export class NodeMonitor {
   readonly #refreshTimer: Timer | undefined;
   /** Set while commands are in flight. */
   #overdueTimer: Timer | undefined;
+  #reconnectTimer: Timer | undefined;
   /** In monotonic ms. Infinite while the check is running. */
   readonly #nextCheckAt = new Map<CheckCause, number>();
   /** When calls were first and last found overdue in the current period, in monotonic ms. */
@@ -101,7 +103,20 @@ export class NodeMonitor {
   noteFailure(client: StoreClient | null, ms: number): void {
     this.#parts.clients.silenceLimit?.noteFailure(ms);
     this.zone?.fallBack();
-    if (client === this.#parts.current()) this.failOver(client);
+    if (client !== this.#parts.current()) return;
+    const wasClosed = !(client instanceof Cluster) && client.status !== 'ready';
+    if (!wasClosed || ms >= TIMES.silentNode) this.failOver(client);
+  }
+
+  /**
+   * Call when the connection has closed. The first reconnection usually succeeds, and a search by
+   * every client of a crashed node would flood the other members with connections.
+   */
+  noteClosed(client: StoreClient): void {
+    this.#reconnectTimer?.cancel();
+    this.#reconnectTimer = this.#parts.clock.after(TIMES.silentNode, () => {
+      if (client === this.#parts.current() && client.status === 'connecting') this.failOver(client);
+    });
   }
 
   /** Call when a connection attempt of the client in use has failed. */
@@ -116,6 +131,7 @@ export class NodeMonitor {
   close(): void {
     this.#refreshTimer?.cancel();
     this.#overdueTimer?.cancel();
+    this.#reconnectTimer?.cancel();
     this.#probes.close();
   }
 

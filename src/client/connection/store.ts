@@ -145,7 +145,6 @@ export class Store implements JobStore {
     };
     on('ready', () => this.#onConnected());
     on('close', () => {
-      // The first reconnection usually succeeds without a search.
       if (this.#isUp) this.#onDisconnected();
       else this.#monitor.failOver(client);
     });
@@ -401,6 +400,7 @@ export class Store implements JobStore {
   #onDisconnected(): void {
     this.#isUp = false;
     if (this.#isClosed) return;
+    this.#monitor.noteClosed(this.#client);
     const store = describeStore(this.#options.address);
     this.#options.log.warn('Store lost', { store, reason: 'connection closed' });
   }
