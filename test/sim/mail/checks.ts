@@ -152,6 +152,8 @@ function checkFindings(
   const isTrue = (finding: string): boolean => {
     const machine = machines.find(({ name }) => finding.includes(`SMTP node ${name}`));
     if (UNREPORTED.test(finding)) return hasUnreported;
+    if (/% complaints/.test(finding))
+      return world.view.history().some(({ type }) => type === 'complained');
     if (/dropped before|webhook/.test(finding)) return hadTrouble('full store', 'flush', 'webhook');
     if (/has failed/.test(finding)) return machine!.runs.at(-1)!.endedAt < world.loop.now - 8_000;
     if (/flush|vanished|erased|lost/i.test(finding)) return hadTrouble('flush');

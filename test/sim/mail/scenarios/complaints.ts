@@ -131,7 +131,7 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
   },
   {
     name: 'complaint: it counts once after the history has lost its message, like a late bounce',
-    options: { settings: FATE },
+    options: { settings: { ...FATE, history: { ...FATE.history, max_age: '10m' } } },
     async story(world) {
       const copy = await deliver(world, 'ann@b.test');
       const shared = await deliver(world, 'bob@b.test', 'cat@b.test');
@@ -141,8 +141,7 @@ export const COMPLAINT_SCENARIOS: readonly Scenario[] = [
         (to) => ({ to, action: 'failed', reply: UNKNOWN_USER }) as const,
       );
       for (const mask of ['***@***.test', 'redacted@']) {
-        // The history keeps seven days.
-        await world.skip('192h');
+        await world.skip('1h');
         await world.advance('70s');
         assert(!world.view.hasHistoryOf(world.view.history()[0]!.queueId));
         reports.send(shared.from, reportText(shared.text, failures));
