@@ -96,8 +96,12 @@ it('the name rules select the intended keys', () => {
   const ofJobs = [queue, bodies].flatMap((keys) => keys.of({ id: 'a', parts: 1 }));
   expect(allKeys.filter(rules.isExternalKey)).toEqual(ofJobs);
   expect(allKeys.filter(rules.isNewMailKey)).toEqual(ofJobs.slice(2));
-  expect(allKeys.filter(rules.isReservedKey)).toEqual([mail.proxyKey, lists.sealed]);
-  expect(allKeys.filter(rules.isPlaintextReservedKey)).toEqual([mail.proxyKey]);
+  expect(allKeys.filter(rules.isReservedKey)).toEqual([
+    mail.proxyKey,
+    mail.reportKey,
+    lists.sealed,
+  ]);
+  expect(allKeys.filter(rules.isPlaintextReservedKey)).toEqual([mail.proxyKey, mail.reportKey]);
 });
 
 it('the scripts that drain a queue or revoke a login may write past the memory limit', () => {
