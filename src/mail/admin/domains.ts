@@ -119,7 +119,7 @@ export async function addDomain(
   const spfs = addresses.length === 0 ? [] : [{ name, value: spfValue(addresses) }];
   const others = dmarc.note === '' ? [...dmarcs, ...spfs] : spfs;
   if (dmarc.record === null)
-    access.warn(`${dmarc.note}. The DMARC record is omitted unless you choose a policy`);
+    access.warn(`${dmarc.note}. The DMARC record is omitted; see the dmarc option`);
   const when = key === pending ? 'once' : 'now, as';
   return {
     name,

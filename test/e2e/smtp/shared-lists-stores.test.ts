@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { claimOf, sealText } from '../../../src/base/sealed-request.js';
 import { FlushMarkers } from '../../../src/mail/lists/flush-markers.js';
 import { SuppressionStore } from '../../../src/mail/lists/suppression-store.js';
 import { Cluster } from '../../harness/cluster.js';
@@ -103,13 +104,18 @@ async function migrateLists(first: Daemon, second: Daemon) {
 
 it('migrates to another shard', async () => {
   const [first, second] = await startTwoStores();
-  const { verify } = await setUp(urlOf(first));
+  const { rig, verify } = await setUp(urlOf(first));
   await migrateLists(first, second);
   expect(await ask(second.port, `EXISTS ${SEALED_KEY}`)).toBe('1');
   for (const list of ['logins', 'domains', 'suppressions']) {
     expect((await http(first, 'GET', `/v1/mail/${list}`)).body).toMatchObject({ items: [{}] });
   }
   await verify();
+  const { token } = await rig.smtp<{ token: string }>('token ann');
+  const request = { at: Date.now(), method: 'DELETE', path: '/logins/shop', body: {} };
+  const sealed = await sealText(token, request);
+  await http(first, 'POST', '/v1/mail/sealed-requests', { claim: claimOf(token), sealed });
+  expect(await rig.smtp('logins')).toMatchObject({ logins: [] });
 }, 120_000);
 
 it.each(['before', 'after'])(

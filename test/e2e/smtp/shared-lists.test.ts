@@ -463,7 +463,7 @@ describe('a sending domain', () => {
     expect(await rig.signaturesVia(node, 'a@news.example.org')).toEqual([name]);
     rig.dns.zones['_dmarc.example.org'] = { fails: true };
     expect((await rig.cli('smtp domains add shop.example.org')).out).not.toContain('p=none');
-    expect((await rig.cli('--json smtp domains add a.example.org')).error).toContain('--dmarc');
+    expect((await rig.cli('--json smtp domains add a.example.org')).error).toContain('omitted');
     expect((await rig.smtp('domains add b.example.org --dmarc quarantine')).records).toMatchObject([
       {},
       { name: '_dmarc.b.example.org', value: 'v=DMARC1; p=quarantine' },
