@@ -155,9 +155,9 @@ async function listEntries(session: CliSession, [find]: readonly string[], given
     throw new CliError(`--limit is at most ${LIMIT_MAX}; use "export" for more`);
   const page = await (await openList(session, given)).search(filterOf(find, given), { limit });
   const rows = page.items.map(({ address, source, addedAt, expiresAt, reason, login }) => {
-    return [address, login ?? EVERYBODY, source, timeText(addedAt), timeText(expiresAt), reason];
+    return [address, source, timeText(addedAt), timeText(expiresAt), login ?? EVERYBODY, reason];
   });
-  const heading = ['ADDRESS', 'LOGIN', 'SOURCE', 'ADDED', 'EXPIRES', 'REASON'];
+  const heading = ['ADDRESS', 'SOURCE', 'ADDED', 'EXPIRES', 'LOGIN', 'REASON'];
   const more = page.next === null ? '' : ' More match; use --limit or "export".';
   const count = `${countText(rows.length)} of ${pluralize(page.total, 'suppression')}.${more}`;
   return { lines: [...(rows.length === 0 ? [] : table(heading, rows)), count], data: page };
