@@ -6,9 +6,9 @@ import { isAscii } from '../address/domains.js';
 import { recipientDsn } from '../message/dsn.js';
 import { formatDate, headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { NewMessage, QueuedMessage } from '../queue/queue.js';
+import { causeOf } from '../reply-causes.js';
 import { enhancedCode } from '../smtp-reply.js';
 import type { RefusalDetails } from './replies/refusal.js';
-import { causeOf } from './replies/reply-causes.js';
 import { isSocketPath } from './routing/next-hop-name.js';
 
 export interface RecipientNotice extends RefusalDetails {

@@ -4,12 +4,12 @@
 import type { Job } from '../../client/jobs/job.js';
 import type { Clock } from '../../platform/clock.js';
 import type { FigureRecorder } from '../queue/figure-recorder.js';
+import { isBlockedSession } from '../reply-causes.js';
 import type { DeliveryTarget, NodeHealth } from './handover/node-health.js';
 import type { PeerHandover } from './handover/peer-handover.js';
 import type { TrackRecord } from './handover/track-record.js';
 import { hasVerdict, isRejected } from './replies/refusal.js';
 import { rejectionOf } from './replies/rejections.js';
-import { isBlockedSession } from './replies/reply-causes.js';
 import { LookupError, SendError } from './replies/send-error.js';
 import { sanitizeName } from './routing/destination-limits.js';
 import type { Destination } from './routing/routing.js';

@@ -2,8 +2,8 @@
 // on who replied and on whom the reply names. No delivery decision reads it.
 
 import type { MailEventCause } from '../history/history-types.js';
+import { causeOf, concerns, type RefusingReply, wordingOf } from '../reply-causes.js';
 import { enhancedCode } from '../smtp-reply.js';
-import { causeOf, concerns, type RefusingReply, wordingOf } from './replies/reply-causes.js';
 
 interface ExplainedReply extends RefusingReply {
   readonly to: string;

@@ -3,8 +3,8 @@
 import { assert } from '../../base/assert.js';
 import { ATTEMPTS_MAX, type QueuedMessage } from '../queue/queue.js';
 import { planRetry, type RetryProgress, type RetrySettings, roundOf } from '../queue/retry.js';
+import { causeOf, type ReplyCause } from '../reply-causes.js';
 import { isRejected, type RecipientRefusal } from './replies/refusal.js';
-import { causeOf, type ReplyCause } from './replies/reply-causes.js';
 import type { SendResult } from './smtp/sending.js';
 
 export interface DeliveryOutcome {

@@ -1,9 +1,9 @@
 // Tells whether an operator could get failed mail delivered by fixing something and resending it.
 // The answer only sets the urgency of a report: the mail is kept either way (last-copy.ts).
 
+import { causeOf, deniesRelaying } from '../reply-causes.js';
 import { enhancedCode } from '../smtp-reply.js';
 import { hasVerdict, type RecipientRefusal } from './replies/refusal.js';
-import { causeOf, deniesRelaying } from './replies/reply-causes.js';
 
 /** No server of the domain took a connection, as is usual for a mistyped domain that is parked. */
 const UNREACHABLE = /\b(?:ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH)\b|\btime(?:d )?out\b/i;

@@ -1,6 +1,6 @@
 // Decides whether a refusal suppresses its recipient.
 
-import { causeOf } from '../deliver/replies/reply-causes.js';
+import { causeOf } from '../reply-causes.js';
 
 export function isUnknownUser(reply: string, sender: string, recipient: string): boolean {
   const text = reply.toLowerCase();

@@ -2,6 +2,7 @@
 // mistyped domain or a full mailbox. Each message is judged by its destination.
 // docs/reference/delivery.md states the rule.
 
+import { concerns, deniesRelaying, reachOf, replyIn } from '../reply-causes.js';
 import { type DestinationFigures, NO_FIGURES } from './destination-figures.js';
 import { destinationOfGroup, isConfigured } from './destination-names.js';
 import { lastDeliveryTo, lastDirectDelivery } from './last-deliveries.js';
@@ -15,19 +16,6 @@ export const OUTAGE_MESSAGES = 10;
 /** An application may write to one or two dead domains all night. */
 const OUTAGE_DESTINATIONS = 3;
 
-/** A stored reason may begin with a server's name, a pause or a handover. */
-const REPLY = /(?:^|: )([45]\d\d(?:[ -].*)?)$/;
-const QUOTED_ADDRESS = /(?:^| )[^ @]*@\S*/g;
-/** An unknown or mistyped mailbox or domain (RFC 3463). 4.1.7 and 4.1.8 concern the sender. */
-const BAD_ADDRESS = /^\d+[ -]4\.1\.(?:[1236]|10)\b/;
-/** "Quota", "account" and "user" may also refer to the sender, so they do not suffice. */
-const MAILBOX_PROBLEM =
-  /^\d+[ -]4\.2\..*\b(?:mailbox|inbox)\b|\b(?:mailbox|inbox) (?:is )?(?:full|size|over ?quota)/i;
-/** Servers use these replies for one mailbox, and also for throttling and for their own faults. */
-const VAGUE_REPLY = /^\d+[ -]4\.(?:[03]\.0|1\.[04]|2\.)|^45[0-2](?![ -]4\.)|\bover ?quota/i;
-const GREYLISTING = /gr[ae]y.?list/i;
-/** From an MX host, this means that it does not serve the domain. */
-const RELAY_DENIED = /\brelay(?:ing)? (?:access )?(?:denied|not)/i;
 const FAILED_LOOKUP = /\b4\.4\.3 MX of /;
 
 export interface DeliveryEvidence {
@@ -89,22 +77,14 @@ function isStuck(
   if (now - deliveredAt < OLD_MS) return false;
   const reply = replyIn(reason);
   // The message waits for our own retry schedule.
-  if (attempts < 2 && GREYLISTING.test(reply)) return false;
-  if (MAILBOX_PROBLEM.test(reply.replace(QUOTED_ADDRESS, ''))) return false;
-  if (BAD_ADDRESS.test(reply) && !deniesWorkingDomain(reply, figures)) return false;
-  if (!VAGUE_REPLY.test(reply)) return true;
+  if (attempts < 2 && concerns('greylisting', reply.reason)) return false;
+  const reach = reachOf(reply);
+  // A smarthost whose resolver has failed says of every domain that it does not exist.
+  if (reach === 'domain') return figures.domains.some((one) => reason.includes(`@${one}>`));
+  if (reach !== 'unclear') return reach === 'all';
   const mailboxes = refusedSince(figures.deferrals, deliveredAt).length;
   // Without figures, a message counts unless later mail has passed it.
   return mailboxes === 0 ? now - ageMs > deliveredAt : mailboxes >= DEFERRED_MAILBOXES;
-}
-
-function replyIn(reason: string): string {
-  return REPLY.exec(reason)?.[1] ?? '';
-}
-
-/** A smarthost whose resolver has failed says of every domain that it does not exist. */
-function deniesWorkingDomain(reply: string, { domains }: DestinationFigures): boolean {
-  return /^\d+[ -]4\.1\.2\b/.test(reply) && domains.some((one) => reply.includes(`@${one}>`));
 }
 
 /** A provider that has never taken our mail shows itself by deferring much of it. */
@@ -114,8 +94,8 @@ function isKnownToExist(
   stuck: readonly SampledMessage[],
 ): boolean {
   if (isConfigured(name) || ordinaryAt > 0) return true;
-  const replies = stuck.map(({ reason }) => replyIn(reason));
-  return replies.filter((one) => one !== '' && !RELAY_DENIED.test(one)).length >= OUTAGE_MESSAGES;
+  const replies = stuck.map(({ reason }) => replyIn(reason).reason);
+  return replies.filter((one) => one !== '' && !deniesRelaying(one)).length >= OUTAGE_MESSAGES;
 }
 
 /** Mail for destinations that may be typos counts only if no MX host has taken mail since it came. */

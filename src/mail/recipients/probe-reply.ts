@@ -2,7 +2,7 @@
 // means that the recipient does not exist. A refusal of our sender, HELO name or address, or a full
 // mailbox, says nothing about that.
 
-import { causeOf } from '../deliver/replies/reply-causes.js';
+import { causeOf } from '../reply-causes.js';
 
 export type Existence = 'known' | 'unknown' | 'unsure';
 

@@ -122,7 +122,7 @@ const REVERTED_FIXES: readonly MailMutant[] = [
   },
   {
     name: 'dead-mailbox-at-microsoft-is-missed',
-    file: 'mail/deliver/replies/reply-causes.ts',
+    file: 'mail/reply-causes.ts',
     from: 'text: /recipient address rejected: access denied/,',
     to: 'text: /^$/,',
     scenario: 'only dead mailboxes',
@@ -203,7 +203,7 @@ const OUTCOME_RULES: readonly MailMutant[] = [
   },
   {
     name: 'throttling-at-mail-needs-a-hint',
-    file: 'mail/deliver/replies/reply-causes.ts',
+    file: 'mail/reply-causes.ts',
     from: "stage === 'mail' || causeOf",
     to: 'causeOf',
     scenario: 'narrowest scope',
@@ -612,6 +612,13 @@ const REPORT_FAULTS: readonly MailMutant[] = [
     scenario: 'forged senders wait',
   },
   {
+    name: 'mailbox-word-hides-an-outage',
+    file: 'mail/reply-causes.ts',
+    from: "if (causeOf(reply) === 'mailbox') {",
+    to: "if (/mailbox/i.test(reply.reason)) return 'mailbox'; if (causeOf(reply) === 'mailbox') {",
+    scenario: 'mailbox server is busy',
+  },
+  {
     name: 'lost-race-drops-figures',
     file: 'mail/queue/figure-recorder.ts',
     from: 'if (!conflicts.includes(name)) this.#taken.delete(name);',
@@ -627,7 +634,7 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'postscreen-counts-as-throttling',
-    file: 'mail/deliver/replies/reply-causes.ts',
+    file: 'mail/reply-causes.ts',
     from: ", except: { code: 450, stage: 'rcpt' }",
     to: '',
     scenario: 'postscreen',

@@ -125,7 +125,7 @@ const SERVER_PARTS = [
 
 /** The parts of mail/, from the bottom up. */
 const MAIL_PARTS = [
-  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|queue-layout|smtp-reply)\.ts)/,
+  /^(?:lua\/|(?:keys|list-file|list-keys|list-types|platform|queue-layout|reply-causes|smtp-reply)\.ts)/,
   /^address\//,
   /^message\//,
   /^history\//,

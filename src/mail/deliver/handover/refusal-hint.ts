@@ -1,9 +1,9 @@
 // What a reply suggests about the node that got it. A hint only sets how soon a peer is asked:
 // the outcome there decides (next-step.ts).
 
+import { causeOf, concerns, isThrottling } from '../../reply-causes.js';
 import { enhancedCode } from '../../smtp-reply.js';
 import type { RecipientRefusal } from '../replies/refusal.js';
-import { causeOf, concerns, isThrottling } from '../replies/reply-causes.js';
 
 export type RefusalHint =
   /** The reply blames this node's address. */

@@ -1,6 +1,6 @@
 // What a delivery tells the scheduler about its destination.
 
-import type { TransactionStage } from './reply-causes.js';
+import type { TransactionStage } from '../../reply-causes.js';
 
 export type Signal =
   /** A server dealt with the message, even if it refused recipients. */

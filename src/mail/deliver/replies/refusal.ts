@@ -3,7 +3,7 @@
 
 import { assert } from '../../../base/assert.js';
 import type { MessageFacts, RecipientFailure } from '../../queue/queue.js';
-import type { TransactionStage } from './reply-causes.js';
+import type { TransactionStage } from '../../reply-causes.js';
 
 export type RefusalKind =
   /** A permanent reply, or this node's equivalent verdict. */

@@ -1,7 +1,7 @@
 // Tells which rejections suggest that a destination blocks our mail, for its figures.
 
+import { causeOf, deniesRelaying, type ReplyCause } from '../../reply-causes.js';
 import { isRejected, type RecipientRefusal } from './refusal.js';
-import { causeOf, deniesRelaying, type ReplyCause } from './reply-causes.js';
 
 const RECIPIENT_CAUSES: readonly ReplyCause[] = ['dead mailbox', 'invalid mailbox', 'mailbox'];
 

@@ -1,8 +1,8 @@
 // Why a message could not be sent.
 
+import type { TransactionStage } from '../../reply-causes.js';
 import type { Signal } from './feedback.js';
 import type { RefusalKind } from './refusal.js';
-import type { TransactionStage } from './reply-causes.js';
 
 /** The message failed for all its recipients of one destination. */
 export class SendError extends Error {

@@ -34,10 +34,10 @@ import {
 } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
+import { concerns, isBlockedSession } from '../../reply-causes.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
 import { UNANSWERED } from '../replies/refusal.js';
-import { concerns, isBlockedSession } from '../replies/reply-causes.js';
 import { SendError } from '../replies/send-error.js';
 import {
   type DestinationLimits,

@@ -6,11 +6,11 @@
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
+import { isThrottling } from '../../reply-causes.js';
 import { tlsDetailsOf } from '../../telemetry/mail-log.js';
 import { formatMxHost, type MxHost } from '../dns/mx-lookup.js';
 import { type Feedback, isLoginFailure, NO_FEEDBACK, type Signal } from '../replies/feedback.js';
 import { hasVerdict, kindOfReply, UNANSWERED } from '../replies/refusal.js';
-import { isThrottling } from '../replies/reply-causes.js';
 import { SendError, STOPPING_REASON } from '../replies/send-error.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { RecipientResults, type SentTo } from './answers.js';

@@ -12,13 +12,13 @@ import {
 } from '../../message/dsn.js';
 import { isSevenBit, MimeNestingError, toSevenBit } from '../../message/seven-bit.js';
 import type { RecipientFailure } from '../../queue/queue.js';
+import type { TransactionStage } from '../../reply-causes.js';
 import {
   kindOfReply,
   type RecipientRefusal,
   type RefusalKind,
   UNANSWERED,
 } from '../replies/refusal.js';
-import type { TransactionStage } from '../replies/reply-causes.js';
 import type { PhaseTimeouts } from './phase-limits.js';
 import {
   isPositive,

@@ -152,6 +152,14 @@ const ALERTS: readonly Situation[] = [
     stalled: /^mx1\.b\.test$/,
   },
   {
+    name: 'a provider defers all mail because its mailbox server is busy',
+    begin: (world) =>
+      refuseAll(world, 'b.test', { throttle: 0, reply: '451 4.2.0 Mailbox server busy' }, 30),
+    hasOtherMail: true,
+    waiting: 30,
+    stalled: /^mx1\.b\.test$/,
+  },
+  {
     name: 'a routed host is down, and shares its rule with one that works',
     options: { settings: { next_hop: { routes: ROUTES, limits: [{ mx: '.test', rate: 600 }] } } },
     begin: (world) => refuseAll(world, 'b.test', { state: 'down' }),

@@ -2,8 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { kindOfReply, UNANSWERED } from '../../../../src/mail/deliver/replies/refusal.js';
-import type { TransactionStage } from '../../../../src/mail/deliver/replies/reply-causes.js';
 import { isResendFutile } from '../../../../src/mail/deliver/resend-prospect.js';
+import type { TransactionStage } from '../../../../src/mail/reply-causes.js';
 
 type Row = [code: number, reason: string, stage: TransactionStage | undefined, futileAt: string];
 

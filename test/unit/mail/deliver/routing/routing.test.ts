@@ -1,8 +1,8 @@
 // Which route, fallback and limits a message gets, and which replies count as throttling.
 
 import { expect, it } from 'vitest';
-import { causeOf } from '../../../../../src/mail/deliver/replies/reply-causes.js';
 import { Routing } from '../../../../../src/mail/deliver/routing/routing.js';
+import { causeOf } from '../../../../../src/mail/reply-causes.js';
 import { mailConfigOf } from '../../../../harness/settings.js';
 
 const routingOf = (nextHop: string, more = ''): Routing =>

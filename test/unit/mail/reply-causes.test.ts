@@ -1,7 +1,7 @@
 // What refusals are about. The causes are model-labelled, and the providers' texts are shortened.
 
 import { expect, it } from 'vitest';
-import { causeOf } from '../../../../../src/mail/deliver/replies/reply-causes.js';
+import { causeOf, reachOf, replyIn, throttlesPath } from '../../../src/mail/reply-causes.js';
 
 it.each([
   // Gmail
@@ -137,9 +137,51 @@ it.each([
   ['dead mailbox', 'rcpt', '550 5.1.1 <sendas@a.test> unknown'],
   ['dead mailbox', 'rcpt', '550 5.1.1 User unknown [192.0.2.1]'],
   ['invalid mailbox', 'rcpt', '550 5.2.1 Mailbox temporarily disabled'],
+  ['rate', 'rcpt', '550 5.1.1 <a@a.test> 192.0.2.1 has sent to too many recipients this hour'],
+  ['rate', 'rcpt', '550 5.1.1 Throttled, slow down'],
+  ['mailbox', 'rcpt', '550 5.1.1 Recipient limit reached'],
+  ['invalid mailbox', 'rcpt', '550 5.1.1 Lookup failed, try again later'],
+  ['dead mailbox', 'rcpt', '550 5.1.1 <limit@a.test>: No such user at Example Limited'],
+  ['dead mailbox', 'rcpt', '550 5.1.1 User unknown. Check the address and try again'],
+  ['mailbox', 'rcpt', '452 Mailbox size limit exceeded'],
   ['other', 'rcpt', '552 Quota exceeded'],
   ['mailbox', 'message', '552 5.2.2 Quota exceeded'],
   ['other', 'mail', '451 4.7.1 Daily quota exceeded'],
 ] as const)('blames %s at the stage %s for: %s', (cause, stage, reason) => {
   expect(causeOf({ code: Number.parseInt(reason, 10), reason, stage })).toBe(cause);
+});
+
+it.each([
+  [true, '421 4.7.0 Try again later'],
+  [true, 'mx.a.test:25: 421 Too many connections'],
+  [true, '421 4.7.28 Unusual rate of mail from your IP address'],
+  [true, '451 4.2.0 Mailbox server busy, try again later'],
+  [true, '451 4.7.1 Sender IP 192.0.2.1 is rate limited'],
+  [true, '452 Too many recipients this hour'],
+  [false, '452 4.5.3 Too many recipients'],
+  [false, '421 4.7.0 Greylisted, slow down'],
+  [false, '450 4.2.1 The user is receiving too much mail'],
+  [false, '450 4.7.1 Rate limit of this mailbox exceeded'],
+  [false, '450 4.7.1 <a@a.test>: Sender address rejected: rate limit exceeded'],
+  [false, '421 4.7.28 Unusual rate of mail from your DKIM domain'],
+  [false, '421 4.7.27 Rate limited because SPF does not pass'],
+  [false, '451 4.3.0 Internal error'],
+  [false, '550 5.1.1 Too many recipients this hour'],
+  [false, 'connect ETIMEDOUT'],
+])('throttling of the whole path is %s for: %s', (expected, reason) => {
+  expect(throttlesPath(replyIn(reason, 'rcpt'))).toBe(expected);
+});
+
+it.each([
+  ['mailbox', '450 4.2.1 Mailbox busy'],
+  ['mailbox', 'delivery paused: 452 Mailbox size limit exceeded'],
+  ['mailbox', '450 4.1.1 <a@a.test>: Recipient address rejected'],
+  ['domain', '450 4.1.2 <a@a.test>: Domain not found'],
+  ['unclear', '451 4.2.0 Mailbox server busy, try again later'],
+  ['unclear', '451 4.2.0 Mailbox database is offline'],
+  ['unclear', '451 4.2.0 <inbox@a.test> Internal error'],
+  ['all', '450 4.1.8 <a@a.test>: Sender address rejected'],
+  ['all', 'connect ETIMEDOUT'],
+])('the reach of a deferral is %s for: %s', (reach, reason) => {
+  expect(reachOf(replyIn(reason))).toBe(reach);
 });

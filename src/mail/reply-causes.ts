@@ -3,7 +3,7 @@
 // A cause is only a hint. Outcomes can correct it (peer-handover.ts, lists/suppression-guard.ts),
 // and failed mail is kept whatever its reply said (last-copy.ts).
 
-import { enhancedCode } from '../../smtp-reply.js';
+import { enhancedCode } from './smtp-reply.js';
 
 /** The step of a transaction. `data` is the DATA command, and `message` its content. */
 export type TransactionStage = 'mail' | 'rcpt' | 'data' | 'message';
@@ -85,13 +85,22 @@ const INVALID_MAILBOX_TEXT = anyOf(
   new RegExp(`${MAILBOX}.{0,40} (?:does not|doesn't|not) exist`),
   /\b(?:unroute?able address|no mailbox|no such person)\b/,
 );
+const RATE_TEXT = anyOf(
+  /\brate.?limit|throttl|slow down|server busy|\brelay limit exceeded/,
+  /too (?:many|much) (?:con|mail|messages|sessions)/,
+  /\b(?:too many|limit|exceeded)\b.*\b(?:this|per|an|one|last) (?:second|minute|hour|day)\b/,
+);
+/** A limit of one mailbox. Postfix's "unverified address" quotes the reply of a third server. */
+const RECIPIENT_LIMIT = /\bis receiving\b|\b(?:mailbox|recipient) is\b|\bunverified address\b/;
 /** With these words, a reply says nothing about the existence of a mailbox, whatever its code. */
 const UNRELATED = anyOf(
   /\b(?:sender|mail from|return.path|spf|authenticat\w+|starttls|b(?:lock|lack)list\w*|blocked)\b/,
   /\b(?:full|(?:over)?quota|storage|rate)\b|\brelay(?:ing)?\b(?! recipient table)/,
+  /\b(?:too many|limits?|exceeded)\b/,
+  RATE_TEXT,
 );
 /** A wrong suppression blocks a valid address for weeks. */
-const DOUBTFUL = anyOf(UNRELATED, /\b(?:spam|reputation|policy|temporar\w+)\b/);
+const DOUBTFUL = anyOf(UNRELATED, /\b(?:spam|reputation|policy|temporar\w+|again later)\b/);
 
 /** The first rule that applies decides. */
 const PERMANENT_RULES: readonly CauseRule[] = [
@@ -122,6 +131,7 @@ const PERMANENT_RULES: readonly CauseRule[] = [
   { cause: 'account', text: ACCOUNT_TEXT },
   { cause: 'sender', stage: 'mail' },
   { cause: 'mailbox', status: /^5\.2\.(?:2|12[12])$/ },
+  { cause: 'rate', status: /^5\.1\./, text: RATE_TEXT, unless: RECIPIENT_LIMIT },
   { cause: 'dead mailbox', status: /^5\.1\.1$/, unless: DOUBTFUL },
   { cause: 'dead mailbox', text: DEAD_MAILBOX_TEXT, unless: DOUBTFUL },
   // Gmail, Outlook.com and Microsoft 365, in this order.
@@ -144,21 +154,14 @@ const PERMANENT_RULES: readonly CauseRule[] = [
 ];
 
 const GREYLISTING_TEXT = /gr[ae]y.?list/;
-const RATE_TEXT = anyOf(
-  /\brate.?limit|throttl|slow down|server busy|\brelay limit exceeded/,
-  /too (?:many|much) (?:con|mail|messages|sessions)/,
-);
+const FULL_MAILBOX_TEXT = /\b(?:mailbox|inbox) (?:is )?(?:full|size|over ?quota)/;
 const LOAD_TEXT = /\b(?:concurren|too many|limit|busy|overload|load\b)/;
 
 const TEMPORARY_RULES: readonly CauseRule[] = [
   { cause: 'other', text: GREYLISTING_TEXT },
-  // Some providers throttle with the status code of a busy mailbox. Postfix's "unverified address"
-  // quotes the reply of a third server.
-  {
-    cause: 'rate',
-    text: RATE_TEXT,
-    unless: /\bis receiving\b|\b(?:mailbox|recipient) is\b|\bunverified address\b/,
-  },
+  // Some providers throttle with the status code of a busy mailbox.
+  { cause: 'rate', text: RATE_TEXT, unless: RECIPIENT_LIMIT },
+  { cause: 'mailbox', text: FULL_MAILBOX_TEXT },
   { cause: 'mailbox', status: /^4\.[12]\./ },
   { cause: 'rate', code: 421 },
   { cause: 'rate', status: /^4\.3\.2$/, text: LOAD_TEXT },
@@ -219,6 +222,46 @@ export function isThrottling(reply: RefusingReply): boolean {
   const { code, reason, stage } = reply;
   if (code < 400 || code >= 500 || concerns('greylisting', reason)) return false;
   return stage === 'mail' || causeOf(reply) === 'rate';
+}
+
+/** The reply in a failure's reason, which may begin with a server's name, a pause or a handover. */
+export function replyIn(reason: string, stage?: TransactionStage): RefusingReply {
+  const [, reply = '', code = 0] = /(?:^|: )(([45]\d\d)(?:[ -].*)?)$/s.exec(reason) ?? [];
+  return { code: Number(code), reason: reply, stage };
+}
+
+/** "Quota", "account" and "user" may also refer to the sender, so they do not suffice. */
+const MAILBOX_WORD = /\b(?:mailbox|inbox)\b(?! (?:server|service|database|store|backend|system))/;
+const ONE_PARTY_TEXT = anyOf(
+  MAILBOX_WORD,
+  /\bsender\b(?! ip)|\burl domain|\b(?:this|that|per|the) (?:recipient|user)\b/,
+);
+/** Gmail slows down a sender whose SPF, DKIM or DMARC fails. */
+const SENDER_STATUS = /^4\.7\.(?:2[467]|3[02]|40)$/;
+
+/**
+ * True if a temporary reply asks this source address to send less to the destination, whatever the
+ * sender and recipient. It may still quote the sender, which only the scheduler can tell.
+ */
+export function throttlesPath(reply: RefusingReply): boolean {
+  const { code, reason } = reply;
+  if (code >= 500 || causeOf(reply) !== 'rate' || concerns('sender domain', reason)) return false;
+  return !SENDER_STATUS.test(enhancedCode(code, reason)) && !ONE_PARTY_TEXT.test(wordingOf(reason));
+}
+
+/** Servers use these replies for one mailbox, and also for throttling and for their own faults. */
+const VAGUE_REPLY = /^\d+[ -]4\.(?:[03]\.0|1\.[04]|2\.)|^45[0-2](?![ -]4\.)|\bover ?quota/i;
+
+/** How much mail a deferral stops: that of one mailbox or recipient domain, or possibly all. */
+export function reachOf(reply: RefusingReply): 'mailbox' | 'domain' | 'unclear' | 'all' {
+  if (causeOf(reply) === 'mailbox') {
+    const status = enhancedCode(reply.code, reply.reason);
+    if (status === '4.1.2') return 'domain';
+    // An unknown or mistyped mailbox (RFC 3463). 4.1.7 and 4.1.8 concern the sender.
+    if (/^4\.1\.(?:[136]|10)$/.test(status)) return 'mailbox';
+    if (MAILBOX_WORD.test(wordingOf(reply.reason))) return 'mailbox';
+  }
+  return VAGUE_REPLY.test(reply.reason) ? 'unclear' : 'all';
 }
 
 /** True if the reply speaks of relaying. From an MX host, it means that the domain is not served. */
