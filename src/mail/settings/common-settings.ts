@@ -22,6 +22,8 @@ const COMMON_SETTINGS = [
   'nextHopPort',
   'nextHopRoutes',
   'nextHopSenderRoutes',
+  'nextHopPools',
+  'nextHopLoginPools',
   'nextHopFallback',
   'nextHopTls',
   'nextHopTlsRules',

@@ -14,6 +14,7 @@ import {
 } from '../../config/sources.js';
 import { externalAddress } from '../../platform/process.js';
 import { parseNextHop } from '../deliver/routing/next-hop-name.js';
+import { poolsProblem, unknownPoolProblem } from '../deliver/routing/pools.js';
 import { wantsEvent } from '../history/webhook-request.js';
 import { exemptFromConnectionLimit } from '../limits/default-limit.js';
 import { REPEAT_LAST_DELAY } from '../queue/retry.js';
@@ -134,6 +135,7 @@ const RULES: readonly Rule<MailSettings>[] = [
   LOGIN_TLS_RULE,
   LIMIT_RULE,
   { about: ['retryScheduleMs'], check: checkRetrySchedule },
+  { about: ['nextHopPools', 'nextHopLoginPools', 'nextHopSenderRoutes'], check: checkPools },
   { about: ['webhooks', 'historyEnabled'], check: checkWebhooks },
   { about: ['returnDomains', 'historyEnabled'], check: checkReturnDomains },
   { about: ['webhookLogins', 'webhookSenders', 'webhooks'], check: checkFailureWebhook },
@@ -154,6 +156,20 @@ function bothOrNone<K extends SettingKey>(one: K, other: K): Rule<Pick<MailSetti
       problems.add(origins[set].label, `is set without ${path}; expected both or none`);
     });
   return [needs(one, other), needs(other, one)];
+}
+
+function checkPools({ values, origins, problems }: LoadedConfig): void {
+  const { nextHopPools: pools, nextHopLoginPools: logins, nextHopSenderRoutes: routes } = values;
+  const ofLogins = logins.map(([, pool]) => pool);
+  const ofRoutes = routes.flatMap(([, { pool }]) => pool ?? []);
+  const twice = new Map(logins).size < logins.length ? 'has a login twice; expected it once' : null;
+  for (const [{ label }, problem] of [
+    [origins.nextHopPools, poolsProblem(pools)],
+    [origins.nextHopLoginPools, twice ?? unknownPoolProblem(ofLogins, pools)],
+    [origins.nextHopSenderRoutes, unknownPoolProblem(ofRoutes, pools)],
+  ] as const) {
+    if (problem !== null) problems.add(label, problem);
+  }
 }
 
 function checkWebhooks({ values, origins, problems }: LoadedConfig): void {

@@ -5,6 +5,7 @@ import { setting } from '../../config/setting.js';
 import { destinationKind } from '../deliver/routing/destination-limits.js';
 import { oauthLogins } from '../deliver/routing/logins.js';
 import { nextHopName } from '../deliver/routing/next-hop-name.js';
+import { loginPoolKind, poolAddressKind } from '../deliver/routing/pools.js';
 import { senderRouteKind, sourceAddresses } from '../deliver/routing/route-kinds.js';
 
 export const deliverySettings = {
@@ -34,6 +35,18 @@ export const deliverySettings = {
     'local address of outgoing SMTP connections, or one for each IP version with a space between; empty: chosen by the operating system',
   ),
   nextHopHelo: setting('next_hop.helo', optional(host()), '', 'name in EHLO; empty: smtp.hostname'),
+  nextHopPools: setting(
+    'next_hop.pools',
+    list(poolAddressKind),
+    '',
+    'pools of source addresses, one item for each address: name, address, helo, warm_up, public_address',
+  ),
+  nextHopLoginPools: setting(
+    'next_hop.login_pools',
+    list(loginPoolKind),
+    '',
+    'pools by login, as newsletter:bulk; takes precedence over the pool of a sender route',
+  ),
   destinations: setting(
     'next_hop.limits',
     list(destinationKind),

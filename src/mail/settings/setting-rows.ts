@@ -14,7 +14,15 @@ interface RouteRow {
 
 export interface DeliveryRows {
   readonly routes: ListOf<RouteRow & { readonly domain: Scalar }>;
-  readonly sender_routes: ListOf<RouteRow & { readonly sender: string }>;
+  readonly sender_routes: ListOf<RouteRow & { readonly sender: string; readonly pool?: string }>;
+  readonly pools: ListOf<{
+    readonly name: string;
+    readonly address: string;
+    readonly helo: string;
+    readonly warm_up?: boolean;
+    /** The address that receivers see, if NAT changes it. */
+    readonly public_address?: string;
+  }>;
   readonly limits: ListOf<{
     readonly domain?: string;
     readonly mx?: string;

@@ -333,6 +333,13 @@ export interface SharedMailSettings {
     /** Name in EHLO; empty: smtp.hostname. */
     readonly helo?: string | undefined;
     /**
+     * Pools of source addresses, one item for each address: name, address, helo, warm_up,
+     * public_address.
+     */
+    readonly pools?: DeliveryRows['pools'] | undefined;
+    /** Pools by login, as newsletter:bulk; takes precedence over the pool of a sender route. */
+    readonly login_pools?: Items<'login' | 'pool'> | undefined;
+    /**
      * Concurrency, rate (per minute), messages_per_connection and recipients_per_message for a
      * domain or an mx pattern, across all nodes.
      */

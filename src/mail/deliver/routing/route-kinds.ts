@@ -13,6 +13,7 @@ import {
   parseNextHop,
   SMTP_PORT,
 } from './next-hop-name.js';
+import { poolName } from './pools.js';
 import { parseSenderKey } from './sender-table.js';
 
 export const TLS_RULES = ['none', 'opportunistic', 'required', 'implicit'] as const;
@@ -27,6 +28,8 @@ export interface MailRoute {
   readonly sourceAddresses?: readonly string[] | undefined;
   readonly helo?: string | undefined;
   readonly fallback?: NextHopName | undefined;
+  /** Only in a sender's route. */
+  readonly pool?: string | undefined;
 }
 
 const addresses = words(
@@ -47,6 +50,7 @@ export const sourceAddresses: Kind<readonly string[]> = kind(
 );
 
 const ROUTE_OPTIONS = { source_address: sourceAddresses, helo: host(), fallback: nextHopName };
+const SENDER_OPTIONS = { ...ROUTE_OPTIONS, pool: poolName };
 const DOMAIN_HELP = 'a leading dot matches subdomains';
 const HOST_HELP = 'host is mx, host, host:port or lmtp:host:port';
 
@@ -54,7 +58,7 @@ const HOST_HELP = 'host is mx, host, host:port or lmtp:host:port';
 export const routeKind: Kind<TableRule<MailRoute>> = kind(
   'domain:host',
   `domain:host, where ${DOMAIN_HELP}, and ${HOST_HELP}`,
-  (text) => parseRule(text, 'domain', parseRoute),
+  (text) => parseRule(text, 'domain', parseDomainRoute),
   { itemKeys: ['domain', 'host'], optionalKeys: Object.keys(ROUTE_OPTIONS) },
 );
 
@@ -62,7 +66,7 @@ export const senderRouteKind: Kind<TableRule<MailRoute>> = kind(
   'sender:host',
   `sender:host, where the sender is an address, @domain or <>, and ${HOST_HELP}`,
   (text) => parseRule(text, 'sender', parseRoute),
-  { itemKeys: ['sender', 'host'], optionalKeys: Object.keys(ROUTE_OPTIONS) },
+  { itemKeys: ['sender', 'host'], optionalKeys: Object.keys(SENDER_OPTIONS) },
 );
 
 export const tlsRuleKind: Kind<TableRule<TlsRule>> = kind(
@@ -89,16 +93,25 @@ function parseTls(text: string): TlsRule | InvalidValue {
   return rule ?? new InvalidValue(`${quoted(text)} is not known`);
 }
 
+function parseDomainRoute(text: string): MailRoute | InvalidValue {
+  const route = parseRoute(text);
+  if (route instanceof InvalidValue || route.pool === undefined) return route;
+  return new InvalidValue('has a pool, which only a login or a sender route can choose');
+}
+
 function parseRoute(text: string): MailRoute | InvalidValue {
   const [name = ''] = text.split(/\s(?=\w+=)/);
   const found = name.trim().toLowerCase() === 'mx' ? null : parseNextHop(name);
   if (found instanceof InvalidValue) return found;
-  const options = parseFields(text.slice(name.length), ROUTE_OPTIONS);
+  const options = parseFields(text.slice(name.length), SENDER_OPTIONS);
   if (options instanceof InvalidValue) return options;
+  if (options.pool !== undefined && Object.keys(options).length > 1)
+    return new InvalidValue('has a pool, which excludes source_address, helo and fallback');
   return {
     host: found === null ? null : endpointOf(found, SMTP_PORT),
     sourceAddresses: options.source_address,
     helo: options.helo,
     fallback: options.fallback,
+    pool: options.pool,
   };
 }

@@ -1,7 +1,9 @@
 // Where the mail for a recipient goes. As in Postfix, a route for the recipient's domain takes
 // precedence over a route for the sender, and that over the smarthost or the MX lookup.
 
+import { foldCase } from '../../access/auth.js';
 import { domainOf, findDomain } from '../../address/domains.js';
+import { withPool } from '../../queue/source-groups.js';
 import { type LimitSettings, LimitTable } from './destination-limits.js';
 import { LoginTable, loginForHost, type NextHopLogin, type SmarthostLogin } from './logins.js';
 import {
@@ -13,6 +15,7 @@ import {
   SMTP_PORT,
   SUBMISSIONS_PORT,
 } from './next-hop-name.js';
+import { DEFAULT_POOL, type LoginPool, type PoolAddress } from './pools.js';
 import type { MailRoute, TableRule, TlsRule } from './route-kinds.js';
 import { findSender } from './sender-table.js';
 
@@ -32,6 +35,8 @@ export interface RoutingSettings extends LimitSettings {
   readonly nextHopFallback: NextHopName | null;
   readonly nextHopSourceAddress: readonly string[];
   readonly nextHopHelo: string | null;
+  readonly nextHopPools: readonly PoolAddress[];
+  readonly nextHopLoginPools: readonly LoginPool[];
   readonly relayDomains: readonly string[];
 }
 
@@ -50,6 +55,10 @@ export interface Destination {
   readonly helo?: string | undefined;
   /** The smarthost to try if this destination defers the mail. */
   readonly fallback?: Destination;
+  /** The mail may leave only from the addresses of this pool. */
+  readonly pool?: string;
+  /** The address of the pool, once one is chosen. It is then the only one in `sourceAddresses`. */
+  readonly source?: PoolAddress;
 }
 
 /** Equal for destinations that may share a connection. Contains secrets: never log or store it. */
@@ -59,6 +68,8 @@ export function connectionKey({ name, tls, login, sourceAddresses, helo }: Desti
 
 export class Routing {
   readonly limits: LimitTable;
+  readonly pools = new Map<string, PoolAddress[]>();
+  readonly #loginPools: ReadonlyMap<string, string>;
   readonly #settings: RoutingSettings;
   readonly #routes: ReadonlyMap<string, MailRoute>;
   readonly #senderRoutes: ReadonlyMap<string, MailRoute>;
@@ -74,6 +85,9 @@ export class Routing {
     this.#senderRoutes = new Map(settings.nextHopSenderRoutes);
     this.#tlsRules = new Map(settings.nextHopTlsRules);
     this.#logins = new LoginTable([...settings.nextHopOauth, ...settings.nextHopLogins]);
+    this.#loginPools = new Map(settings.nextHopLoginPools);
+    for (const item of settings.nextHopPools)
+      this.pools.set(item.pool, [...(this.pools.get(item.pool) ?? []), item]);
     const { nextHopHost: host, nextHopPort } = settings;
     this.#defaultRoute = { host: host === null ? null : endpointOf(host, nextHopPort) };
     for (const domain of settings.relayDomains) {
@@ -82,11 +96,19 @@ export class Routing {
   }
 
   /** Recipients with the same group share a job. */
-  groupOf(recipient: string, sender: string): string {
-    return this.limits.groupOf(this.destinationOf(recipient, sender));
+  groupOf(recipient: string, sender: string, pool?: string): string {
+    const to = this.destinationOf(recipient, sender, pool);
+    const group = this.limits.groupOf(to);
+    return to.pool === undefined ? group : withPool(group, to.pool);
   }
 
-  destinationOf(recipient: string, sender = ''): Destination {
+  /** The login takes precedence, so that it cannot leave its pool by its choice of sender. */
+  poolOf(login: string, sender: string): string | undefined {
+    return this.#loginPools.get(foldCase(login)) ?? findSender(this.#senderRoutes, sender)?.pool;
+  }
+
+  /** `chosenPool` is the result of poolOf(). */
+  destinationOf(recipient: string, sender = '', chosenPool?: string): Destination {
     const domain = domainOf(recipient);
     const ofDomain = findDomain(this.#routes, domain);
     const ofSender = findSender(this.#senderRoutes, sender) ?? this.#defaultRoute;
@@ -99,6 +121,11 @@ export class Routing {
       domain,
       isSenders ? this.#logins.ofSender(sender, host) : null,
     );
+    const isDefault = host === null && !route.sourceAddresses && this.pools.has(DEFAULT_POOL);
+    const pool = chosenPool ?? (isDefault ? DEFAULT_POOL : undefined);
+    // LMTP is the final delivery. A fallback smarthost would send from its own address.
+    if (pool !== undefined && !host?.isLmtp && !isSocketPath(host?.host ?? ''))
+      return { ...to, pool };
     const fallback = route.fallback ?? (ofDomain?.host ? null : this.#defaultFallback(to));
     if (fallback === null) return to;
     const detour = { ...route, host: endpointOf(fallback, SMTP_PORT) };

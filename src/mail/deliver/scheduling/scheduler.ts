@@ -34,6 +34,7 @@ import {
 } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
+import { withAddress } from '../../queue/source-groups.js';
 import { concerns, isBlockedSession } from '../../reply-causes.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
@@ -47,7 +48,7 @@ import {
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { oneLine } from '../smtp/sending.js';
 import { isReservedGroup, unreservedGroup } from './reservation.js';
-import { PauseScopes, type ScopedRoute } from './scopes.js';
+import { PauseScopes, type ScopedRoute, type SourcePath } from './scopes.js';
 import { type DeliverySlot, SlotPool } from './slot-pool.js';
 import {
   PAUSE_MS_MAX,
@@ -90,6 +91,7 @@ interface DeliveryPlan {
   readonly job: Job | null;
   readonly limits: DestinationLimits;
   readonly route: ScopedRoute;
+  readonly source: SourcePath | undefined;
   /** False if the message has to be settled by this node. */
   readonly mayHandOver: boolean;
 }
@@ -310,12 +312,21 @@ export class Scheduler {
     const { to, recipients, user, job, isLastAttempt } = request;
     const names = await this.#options.servers.namesOf(to);
     const { table, groupHints } = this.#options;
-    const limits = table.limitsOf(to, names[0] ?? '');
-    groupHints.note(table.groupOf(to), GROUP_PREFIX + limits.name);
+    const ofDestination = table.limitsOf(to, names[0] ?? '');
+    const { name } = ofDestination;
+    groupHints.note(table.groupOf(to), GROUP_PREFIX + name);
+    const source = to.source && {
+      address: to.source.address,
+      warmsUp: to.source.warmsUp,
+      destination: name,
+      recipients: recipients.length,
+    };
+    // Each address of a pool has its own slots, window and job group at a destination.
+    const limits = { ...ofDestination, name: source ? withAddress(name, source.address) : name };
     const route = await this.#scopes.routeOf(to, names, sender, recipients, user);
     // A message must expire even if no other node ever takes it.
     const mayHandOver = job !== null && !(isLastAttempt && isHandedOver(job));
-    return { job, limits, route, mayHandOver };
+    return { job, limits, route, source, mayHandOver };
   }
 
   async #waitForPause(
@@ -377,13 +388,14 @@ export class Scheduler {
 
   async #requestSlot({ job, isLastAttempt }: DeliveryRequest, permit: Permit): Promise<SlotReply> {
     const { store, leaseMs } = this.#options;
-    const { slot, limits, route } = permit;
+    const { slot, limits, route, source } = permit;
     const lease =
       job === null
         ? undefined
         : { id: job.id, token: job.token, hadTurn: isReservedGroup(job.group) };
     try {
-      return await store.acquire({ limits, slot: slot.id, leaseMs, route, isLastAttempt, lease });
+      const request = { limits, slot: slot.id, leaseMs, route, source, isLastAttempt, lease };
+      return await store.acquire(request);
     } catch (error) {
       this.#pool.release(slot);
       if (error instanceof StoreUnavailableError) throw error;
@@ -396,7 +408,7 @@ export class Scheduler {
 
   /** Returns null after a store error. */
   async #reportFeedback(
-    { slot, limits, route }: Permit,
+    { slot, limits, route, source }: Permit,
     hadSession: boolean,
     peers: readonly string[],
   ): Promise<ReportReply | null> {
@@ -406,7 +418,7 @@ export class Scheduler {
     const reason = oneLine(slot.channel.feedback.reason).replace(/[^\s<@]+@/g, '...@');
     const namesLimit = concerns('connections', reason);
     try {
-      const reply = await store.report({
+      const feedback = {
         ...this.#scopes.blame(route, slot.channel.feedback, hadSession),
         limits,
         slot: slot.id,
@@ -414,13 +426,15 @@ export class Scheduler {
         signal,
         reason,
         route,
+        source,
         peers,
         mayBeLimit: signal === 'refused' && !isBlockedSession(reason),
         mayBeBlock: signal === 'refused' && !namesLimit && !this.#pool.holds(limits.name),
         threshold: isLoginFailure(signal) ? 1 : FAILURES_TO_PAUSE,
         firstPauseMs: isLoginFailure(signal) ? FIRST_LOGIN_PAUSE_MS : FIRST_PAUSE_MS,
         longestPauseMs: Math.min(PAUSE_MS_MAX, this.#longestRetryMs),
-      });
+      };
+      const reply = await store.report(feedback);
       const { isOverLimit, paused, pauseMs, resumed } = reply;
       if (paused !== undefined)
         log.warn('Delivery paused', { destination: paused, pauseMs, reason });

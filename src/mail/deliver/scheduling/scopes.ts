@@ -4,7 +4,8 @@
 // - A refused login is paused for all nodes with the same credentials.
 // - A sender that the reply names is paused for all nodes.
 // - Anything else is paused for one node and source address. A pause spreads only to nodes that
-//   fail too, because two blocked nodes say nothing about a third.
+//   fail too, because two blocked nodes say nothing about a third. An address of a pool counts as
+//   a node of its own.
 //
 // The scopes of a sender belong to the login that submitted the mail, because logins often share
 // a return domain. A pause covers several logins only after a second one has failed.
@@ -45,6 +46,15 @@ export interface ScopedRoute {
   readonly domain: string | undefined;
   /** The recipient. The recipients of one transaction count as one mailbox. */
   readonly mailbox: string;
+}
+
+/** The pool address of a delivery, for its warm-up budget. */
+export interface SourcePath {
+  readonly address: string;
+  readonly warmsUp: boolean;
+  /** The name of the destination, without the address. */
+  readonly destination: string;
+  readonly recipients: number;
 }
 
 type ScopeKind =
@@ -114,8 +124,8 @@ export class PauseScopes {
     const sender = sanitizeName(domainOf(from) || '<>');
     const scope = user ? loginScopeOf(user) : undefined;
     return {
-      node: this.#nodeId,
-      path: `${this.#nodeId} ${to.sourceAddresses?.join() ?? ''}`,
+      node: to.source?.address ?? this.#nodeId,
+      path: to.source?.address ?? `${this.#nodeId} ${to.sourceAddresses?.join() ?? ''}`,
       servers: sanitizeName(to.host === null ? hosts.join(',') : to.name),
       tls: to.host === null ? undefined : to.tls,
       login: to.login?.user,
