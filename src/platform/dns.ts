@@ -2,7 +2,14 @@
 
 import { lookup, Resolver } from 'node:dns/promises';
 
+export interface AddressRecord {
+  readonly address: string;
+  /** In seconds. The operating system's resolver reports none. */
+  readonly ttl?: number;
+}
+
 export interface DnsResolver {
+  resolveWithTtl(name: string, family: 4 | 6): Promise<AddressRecord[]>;
   resolve4(name: string): Promise<string[]>;
   resolve6(name: string): Promise<string[]>;
   resolveMx(name: string): Promise<{ exchange: string; priority: number }[]>;
@@ -26,14 +33,17 @@ export interface DnsResolverOptions {
 export interface Dns {
   resolver(options: DnsResolverOptions): DnsResolver;
   /** Asks the operating system, which also reads /etc/hosts. `family` is 4, 6, or 0 for both. */
-  lookup(name: string, family: number): Promise<readonly { readonly address: string }[]>;
+  lookup(name: string, family: number): Promise<readonly AddressRecord[]>;
 }
 
 export const systemDns: Dns = {
   resolver({ servers, timeoutMs, tries }) {
     const resolver = new Resolver({ timeout: timeoutMs, tries });
     if (servers.length > 0) resolver.setServers(servers);
-    return resolver;
+    return Object.assign(resolver, {
+      resolveWithTtl: (name: string, family: 4 | 6) =>
+        resolver[`resolve${family}`](name, { ttl: true }),
+    });
   },
   lookup: (name, family) => lookup(name, { all: true, family }),
 };

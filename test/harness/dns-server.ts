@@ -17,6 +17,8 @@ export interface Zone {
   readonly tlsa?: readonly (readonly [number, number, number, Buffer])[];
   /** Sets the DNSSEC AD flag in answers. */
   readonly isSigned?: boolean;
+  /** In seconds. Default: 0 */
+  readonly ttl?: number;
   /** CNAME target. */
   readonly alias?: string;
   /** Answers with an error instead. */
@@ -86,15 +88,17 @@ export class DnsServer {
     const zone = this.zones[name];
     if (zone === undefined) return [];
     const { alias } = zone;
-    if (alias === undefined) return recordsOf(zone, type).map((data) => record(name, type, data));
+    if (alias === undefined)
+      return recordsOf(zone, type).map((data) => record(name, type, data, zone.ttl));
     return [record(name, TYPE.CNAME, nameBytes(alias)), ...this.#records(alias, type)];
   }
 }
 
-function record(name: string, type: number, data: Buffer): Buffer {
+function record(name: string, type: number, data: Buffer, ttl = 0): Buffer {
   const head = Buffer.alloc(10);
   head.writeUInt16BE(type, 0);
   head.writeUInt16BE(1, 2);
+  head.writeUInt32BE(ttl, 4);
   head.writeUInt16BE(data.length, 8);
   return Buffer.concat([nameBytes(name), head, data]);
 }

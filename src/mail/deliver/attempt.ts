@@ -133,7 +133,7 @@ export class DeliveryAttempt {
       hasUtf8Header: smtpUtf8 && headerOf(await this.head()).some((byte) => byte > 127),
       sizeBytes: facts.sizeBytes,
       dsn,
-      isRetry: attempt > 1,
+      attempt,
       onTransaction: (offered, session) => {
         // Otherwise a stopping node would take its lease for an extended one, and skip the check.
         this.awaitsFinalReply = false;

@@ -14,7 +14,7 @@ import { LookupError, SendError } from './replies/send-error.js';
 import { sanitizeName } from './routing/destination-limits.js';
 import type { Destination } from './routing/routing.js';
 import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
-import { mergeResults, refusedBy, type SentTo } from './smtp/answers.js';
+import { mergeResults, refusedBy, type SentTo, withEarlierDeferrals } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { type OutgoingMessage, oneLine } from './smtp/sending.js';
 
@@ -97,8 +97,13 @@ export class Dispatcher {
     const second = await this.#sendWithPermit(job, next, content).catch(() => null);
     if (second?.is !== 'tried') return first;
     const settled = { ...first.result, refused: refused.filter(isRejected) };
-    if (settled.accepted.length + settled.refused.length === 0) return second;
-    return { ...second, result: mergeResults([settled, second.result]) };
+    const deferrals = refused.filter(({ is }) => is === 'deferred');
+    const result = {
+      ...second.result,
+      refused: withEarlierDeferrals(second.result.refused, deferrals),
+    };
+    if (settled.accepted.length + settled.refused.length === 0) return { ...second, result };
+    return { ...second, result: mergeResults([settled, result]) };
   }
 
   async #sendWithPermit(

@@ -185,6 +185,18 @@ describe('routes', () => {
     expect(hop.received[1]?.text).toContain('\r\nRemote-MTA: dns; mx.x.test\r\n');
   });
 
+  it('retry a deferred recipient that the fallback rejects', async () => {
+    const replies = ['451 4.7.1 greylisted'];
+    const hop = await rig.provider((verb) => (verb === '.' ? replies.shift() : undefined));
+    const fallback = await rig.provider((verb) => (verb === 'RCPT' ? '554 5.7.1 no' : undefined));
+    const hosts = `host: "${hop.address}", fallback: "${fallback.address}"`;
+    await rig.start(hosts, 'retry_schedule: [200ms]');
+    await rig.send(1);
+    await rig.logged('sent');
+    expect(fallback.sessions).toHaveLength(1);
+    expect(rig.events('bounced')).toEqual([]);
+  });
+
   it('do not bypass DANE through the fallback', async () => {
     const hop = await rig.provider((verb) => (verb === 'STARTTLS' ? '502 no' : undefined));
     const fallback = await rig.provider();

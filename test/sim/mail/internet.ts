@@ -25,6 +25,7 @@ export class WebhookEndpoint {
 }
 
 const DNS_MS = 3;
+const TTL_SECONDS = 300;
 const HTTP_MS = 20;
 
 export class Internet {
@@ -108,6 +109,10 @@ export class Internet {
         return {
           resolve4: (name) => ask(name, addressesOf(name), timeoutMs * tries),
           resolveMx: (name) => ask(name, exchangersOf(name), timeoutMs * tries),
+          resolveWithTtl(name, family) {
+            const records = addressesOf(name).map((address) => ({ address, ttl: TTL_SECONDS }));
+            return ask(name, family === 4 ? records : [], timeoutMs * tries);
+          },
           resolve6: none,
           resolveTxt: none,
           resolvePtr: none,

@@ -385,8 +385,8 @@ const OTHER_FAULTS: readonly MailMutant[] = [
   {
     name: 'session-limit-bounces-mail',
     file: 'mail/deliver/smtp/next-hop.ts',
-    from: 'if (isReused && !sending.dataStarted && !this.#closed) return false;',
-    to: '',
+    from: 'if (isReused && !sending.dataStarted && !this.#closed) {',
+    to: 'if (false) {',
     scenario: 'session limit bounces nothing',
   },
   {
@@ -437,9 +437,9 @@ const OTHER_FAULTS: readonly MailMutant[] = [
   },
   {
     name: 'backup-mx-overrules-a-deferral',
-    file: 'mail/deliver/smtp/next-hop.ts',
-    from: 'answers.withEarlierDeferrals(answer)',
-    to: 'answer',
+    file: 'mail/deliver/smtp/answers.ts',
+    from: 'withEarlierDeferrals(replies, this.#deferrals)',
+    to: 'replies',
     scenario: 'primary has greylisted',
   },
   {

@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import { reasonOf } from '../../../base/errors.js';
 import { canonicalIp } from '../../../base/ip-address.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
-import type { DnsResolver } from '../../../platform/dns.js';
+import type { AddressRecord, DnsResolver } from '../../../platform/dns.js';
 import { type MailPlatform, systemMailPlatform } from '../../platform.js';
 import { kindOfReply, UNANSWERED } from '../replies/refusal.js';
 import { LookupError, SendError } from '../replies/send-error.js';
@@ -23,6 +23,8 @@ export interface MxHost {
   readonly port: number;
   /** The domain prefers another MX host. */
   readonly isBackup?: boolean;
+  /** When the address has to be looked up again, in monotonic ms. Undefined for a literal. */
+  readonly expiresAt?: number;
 }
 
 export interface MxLookupOptions {
@@ -52,6 +54,9 @@ const NO_RECORD_CODES = ['ENOTFOUND', 'ENODATA'];
 
 const NAMES_CACHE_MS = 60_000;
 const NAMES_CACHE_MAX = 10_000;
+const TTL_SECONDS_MIN = 5;
+/** Used if the TTL is unknown: the system resolver reports none, or a lookup has failed. */
+const TTL_SECONDS_DEFAULT = 60;
 
 /** `host:port`, `name[address]:port`, or the path of a socket. */
 export function formatMxHost({ name, address, port }: MxHost): string {
@@ -64,7 +69,7 @@ type LookupPlatform = Pick<MailPlatform, 'clock' | 'dns' | 'interfaces'>;
 export class MxLookup {
   readonly #mxNameCache = new Map<
     string,
-    { readonly until: number; readonly names: Promise<string[]> }
+    { readonly until: number; readonly records: Promise<MxRecord[]> }
   >();
   readonly #options: MxLookupOptions;
   readonly #platform: LookupPlatform;
@@ -92,23 +97,61 @@ export class MxLookup {
   async namesOf({ host, domain }: Destination): Promise<readonly string[]> {
     if (host !== null) return [host.host];
     if (domain === '' || domain.startsWith('[')) return [domain];
-    const now = this.#platform.clock.monotonic();
-    const cached = this.#mxNameCache.get(domain);
-    if (cached !== undefined && now < cached.until) return cached.names;
-    const names = this.#lookUpMx(domain).then((found) =>
-      found
-        .map(({ exchange, priority }) => ({ name: exchange.toLowerCase(), priority }))
-        .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1))
-        .map(({ name }) => name),
-    );
-    if (this.#mxNameCache.size >= NAMES_CACHE_MAX) this.#mxNameCache.clear();
-    this.#mxNameCache.set(domain, { until: now + NAMES_CACHE_MS, names });
-    names.catch(() => this.#mxNameCache.delete(domain));
-    return names;
+    return (await this.#cachedMx(domain)).map(({ exchange }) => exchange);
+  }
+
+  /**
+   * Checks the server of an open connection against DNS, and returns it with its new expiry. Null
+   * if its host has lost that address or its rank. While DNS fails, the server stays in use.
+   */
+  async confirm({ host, domain }: Destination, at: MxHost): Promise<MxHost | null> {
+    if (at.expiresAt === undefined) return at;
+    try {
+      if (host === null && !hasRank(await this.#cachedMx(domain), at)) return null;
+      if (this.#platform.clock.monotonic() < at.expiresAt) return at;
+      const family = isIP(at.address) === 6 ? 6 : 4;
+      const found = await (host === null
+        ? this.#resolver.resolveWithTtl(at.name, family)
+        : this.#platform.dns.lookup(at.name, family));
+      const same = found.find(({ address }) => address === at.address);
+      return same === undefined ? null : { ...at, expiresAt: this.#expiryOf(same.ttl) };
+    } catch (error) {
+      const isGone = NO_RECORD_CODES.includes((error as NodeJS.ErrnoException).code ?? '');
+      return isGone ? null : { ...at, expiresAt: this.#expiryOf() };
+    }
   }
 
   isOurName(name: string): boolean {
     return this.#options.ownNames().some((own) => own.toLowerCase() === name.toLowerCase());
+  }
+
+  #cachedMx(domain: string): Promise<MxRecord[]> {
+    const now = this.#platform.clock.monotonic();
+    const cached = this.#mxNameCache.get(domain);
+    if (cached !== undefined && now < cached.until) return cached.records;
+    const records = this.#lookUpMx(domain).then((found) =>
+      found
+        .map(({ exchange, priority }) => ({ exchange: exchange.toLowerCase(), priority }))
+        .sort((a, b) => a.priority - b.priority || (a.exchange < b.exchange ? -1 : 1)),
+    );
+    if (this.#mxNameCache.size >= NAMES_CACHE_MAX) this.#mxNameCache.clear();
+    this.#mxNameCache.set(domain, { until: now + NAMES_CACHE_MS, records });
+    records.catch(() => this.#mxNameCache.delete(domain));
+    return records;
+  }
+
+  #expiryOf(ttl = TTL_SECONDS_DEFAULT): number {
+    return this.#platform.clock.monotonic() + Math.max(ttl, TTL_SECONDS_MIN) * 1_000;
+  }
+
+  /** Shuffled within each IP version, so that successive attempts reach all of the addresses. */
+  #serversAt(name: string, port: number, found: readonly AddressRecord[]): MxHost[] {
+    const rankOf = (address: string): number =>
+      (isIP(address) === isIP(found[0]!.address) ? 0 : 1) + this.#options.random();
+    return found
+      .map((one) => ({ ...one, rank: found.length > 1 ? rankOf(one.address) : 0 }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ address, ttl }) => ({ name, address, port, expiresAt: this.#expiryOf(ttl) }));
   }
 
   /** Resolves a smarthost with the system resolver, which also reads /etc/hosts. */
@@ -118,11 +161,7 @@ export class MxLookup {
     if (isIP(name) !== 0 || isSocketPath(name)) return [{ name, address: name, port }];
     try {
       const found = await this.#platform.dns.lookup(name, family);
-      return firstOfBothVersions(found, ADDRESSES_MAX).map(({ address }) => ({
-        name,
-        address,
-        port,
-      }));
+      return firstOfBothVersions(this.#serversAt(name, port, found), ADDRESSES_MAX);
     } catch (error) {
       throw new SendError(UNANSWERED, `${name}:${port}: ${reasonOf(error)}`, '', 'unreachable');
     }
@@ -132,7 +171,7 @@ export class MxLookup {
     const { port } = this.#options;
     if (isIP(address) === 0)
       throw new SendError(kindOfReply(550), '5.1.2 the address has no valid domain');
-    if (this.#isOwnServer(address, [address])) throw loopError(address);
+    if (this.#isOwnServer(address, [{ address }])) throw loopError(address);
     return [{ name: address, address, port }];
   }
 
@@ -156,12 +195,12 @@ export class MxLookup {
         if (better.length > 0) return better;
         throw findTemporary(errors.filter(isBetter)) ?? loopError(domain);
       }
-      const usable = addresses.filter((address) => family === 0 || isIP(address) === family);
+      const usable = addresses.filter(({ address }) => family === 0 || isIP(address) === family);
       if (usable.length === 0 && addresses.length > 0) {
         errors.push({ error: ipFamilyError(name, family), priority });
       }
       const rank = priority > exchangers[0]!.priority ? { priority, isBackup: true } : { priority };
-      const all = usable.map((address) => ({ name, address, port, ...rank }));
+      const all = this.#serversAt(name, port, usable).map((server) => ({ ...server, ...rank }));
       servers.push(...firstOfBothVersions(all, ADDRESSES_PER_HOST_MAX));
       if (servers.length >= ADDRESSES_MAX) break;
     }
@@ -190,11 +229,11 @@ export class MxLookup {
   }
 
   /** IPv4 addresses come first, because receivers filter IPv6 senders more strictly. */
-  async #addressesOf(name: string): Promise<string[]> {
-    if (isIP(name) !== 0) return [name];
+  async #addressesOf(name: string): Promise<AddressRecord[]> {
+    if (isIP(name) !== 0) return [{ address: name, ttl: Infinity }];
     const [four, six] = await Promise.allSettled([
-      this.#resolver.resolve4(name),
-      this.#resolver.resolve6(name),
+      this.#resolver.resolveWithTtl(name, 4),
+      this.#resolver.resolveWithTtl(name, 6),
     ]);
     const found = [four, six].flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
     if (found.length > 0) return found;
@@ -205,13 +244,19 @@ export class MxLookup {
     throw new LookupError(kindOfReply(550), `5.4.4 the mail server ${name} has no address`);
   }
 
-  #isOwnServer(name: string, addresses: readonly string[]): boolean {
+  #isOwnServer(name: string, found: readonly AddressRecord[]): boolean {
     const { port, ownPort } = this.#options;
     if (this.isOurName(name)) return true;
     if (port !== ownPort()) return false;
-    const own = this.#platform.interfaces();
-    return own.some((one) => addresses.map(canonicalIp).includes(canonicalIp(one.address)));
+    const own = this.#platform.interfaces().map(({ address }) => canonicalIp(address));
+    return found.some(({ address }) => own.includes(canonicalIp(address)));
   }
+}
+
+/** True if `at` is listed, and is still a preferred host unless it was chosen as a backup. */
+function hasRank(records: readonly MxRecord[], at: MxHost): boolean {
+  const own = records.find(({ exchange }) => exchange === at.name.toLowerCase());
+  return own !== undefined && (at.isBackup === true || own.priority === records[0]!.priority);
 }
 
 /** The first `max` servers, with at least one of each IP version, since a node may lack either. */

@@ -194,7 +194,7 @@ export class Scheduler {
     for (;;) {
       const idle =
         this.#pool.takeIdle(name, (channel) => channel.isOpenFor(key)) ??
-        this.#pool.takeIdle(name, (channel) => wasFull || channel.connection === null);
+        this.#pool.takeIdle(name, (channel) => wasFull || !channel.isOpen);
       const slot = idle ?? this.#pool.create(name);
       const permit: Permit = { is: 'permit', ...plan, slot };
       slot.channel.feedback = NO_FEEDBACK;

@@ -1,7 +1,8 @@
 // Collects the replies of a destination's servers during one delivery attempt. Recipients that one
-// server defers stay open, so that the next server can be tried.
+// server defers stay open, so that the next server can be tried. That server may be a backup MX
+// with an outdated list of mailboxes, so it can deliver them but cannot bounce them.
 
-import { hasVerdict, isRejected, noVerdict } from '../replies/refusal.js';
+import { hasVerdict, isRejected, noVerdict, type RecipientRefusal } from '../replies/refusal.js';
 import { LookupError, SendError } from '../replies/send-error.js';
 import { allRefused, type SendResult } from './sending.js';
 
@@ -16,6 +17,8 @@ export class RecipientResults {
   #openRecipients: readonly string[];
   /** The latest result for the deferred recipients; null before the first reply. */
   #lastDeferral: SentTo | SendError | null = null;
+  /** The temporary replies so far, each with its server. */
+  readonly #deferrals: RecipientRefusal[] = [];
   #isStopped = false;
 
   constructor(to: readonly string[]) {
@@ -33,11 +36,12 @@ export class RecipientResults {
 
   /** Records a reply for each open recipient. A 5xx for an `unconfirmed` recipient only defers. */
   add(answer: SentTo, unconfirmed: readonly string[] = []): void {
-    const all = answer.refused.map((refusal) => ({
-      server: answer.server,
+    const replies = answer.refused.map((refusal) => ({ server: answer.server, ...refusal }));
+    const all = withEarlierDeferrals(replies, this.#deferrals).map((refusal) => ({
       ...refusal,
       ...(isRejected(refusal) && unconfirmed.includes(refusal.to) && noVerdict('doubted')),
     }));
+    this.#deferrals.push(...replies.filter(({ is }) => is === 'deferred'));
     const refused = all.filter(isRejected);
     const deferred = all.filter((one) => !isRejected(one));
     if (answer.accepted.length + refused.length > 0)
@@ -46,19 +50,9 @@ export class RecipientResults {
     this.#lastDeferral = { ...answer, accepted: [], refused: deferred, reply: '' };
   }
 
-  /**
-   * A backup MX may have an outdated list of mailboxes. If it rejects a recipient that the previous
-   * server has only deferred, the deferral takes precedence.
-   */
-  withEarlierDeferrals(answer: SentTo): SentTo {
-    const last = this.#lastDeferral;
-    if (last === null || last instanceof SendError) return answer;
-    const atRcpt = last.refused.filter(({ is, stage }) => is === 'deferred' && stage === 'rcpt');
-    const deferrals = new Map(atRcpt.map((one) => [one.to, one]));
-    const refused = answer.refused.map((one) =>
-      isRejected(one) && one.stage === 'rcpt' ? (deferrals.get(one.to) ?? one) : one,
-    );
-    return { ...answer, refused };
+  /** Records a temporary reply for all open recipients, without making it their result. */
+  noteDeferral(error: SendError): void {
+    this.#deferrals.push(...refusedBy(this.#openRecipients, error).refused);
   }
 
   /** No further server is asked, because the last one may have the message. */
@@ -69,6 +63,11 @@ export class RecipientResults {
   /** Fails all open recipients. `mayHaveIt`: the server may have accepted the message. */
   fail(error: SendError, mayHaveIt: boolean): void {
     this.#isStopped = mayHaveIt || isRejected(error.kind);
+    if (error.kind.is === 'deferred') this.noteDeferral(error);
+    if (isRejected(error.kind) && this.#deferrals.length > 0) {
+      this.add(refusedBy(this.#openRecipients, error));
+      return;
+    }
     // Keep an earlier SMTP reply, which is more informative than a connection error.
     if (hasVerdict(error.kind) || mayHaveIt || this.isEmpty) this.#lastDeferral = error;
   }
@@ -81,6 +80,17 @@ export class RecipientResults {
     if (this.#finalResults.length === 0) throw last;
     return mergeResults([...this.#finalResults, refusedBy(this.#openRecipients, last)]);
   }
+}
+
+/** Replaces each rejection with the last deferral of that recipient by another server, if any. */
+export function withEarlierDeferrals(
+  refused: readonly RecipientRefusal[],
+  deferrals: readonly RecipientRefusal[],
+): RecipientRefusal[] {
+  return refused.map((one) => {
+    if (!isRejected(one)) return one;
+    return deferrals.findLast(({ to, server }) => to === one.to && server !== one.server) ?? one;
+  });
 }
 
 export function refusedBy(to: readonly string[], error: SendError): SentTo {

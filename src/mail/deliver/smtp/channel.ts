@@ -7,7 +7,9 @@ import type { SmtpClient } from './smtp-client.js';
 
 export interface OpenConnection {
   readonly smtp: SmtpClient;
-  readonly at: MxHost;
+  at: MxHost;
+  /** Until this monotonic time, the connection may carry further messages. */
+  readonly reusableUntil: number;
   /** Only mail with the same connectionKey() may use the connection. */
   readonly key: string;
   /** Opened without TLS by next_hop.tls_fallback. Only retries may use it. */
@@ -26,8 +28,12 @@ export class Channel {
   isAborted = false;
   #socketClosed = Promise.resolve();
 
+  get isOpen(): boolean {
+    return this.connection?.smtp.isUsable === true;
+  }
+
   isOpenFor(key: string): boolean {
-    return this.connection?.key === key && this.connection.smtp.isUsable;
+    return this.connection?.key === key && this.isOpen;
   }
 
   /** Does nothing after the final dot, when closing could cause a duplicate. */

@@ -49,12 +49,15 @@ export interface NextHopSettings {
 }
 
 export interface ConnectorParts {
-  readonly servers: Pick<MxLookup, 'find' | 'namesOf' | 'isOurName'>;
+  readonly servers: Pick<MxLookup, 'find' | 'confirm' | 'namesOf' | 'isOurName'>;
   readonly published: Pick<PublishedTls, 'demandOf'>;
   readonly tokens: Pick<OAuthTokens, 'get' | 'discard'>;
   readonly platform: Pick<MailPlatform, 'clock' | 'dial'>;
   readonly log: Logger;
 }
+
+/** The server has answered the connection or EHLO with a 4xx reply. */
+export class SessionDeferredError extends SendError {}
 
 /** STARTTLS was refused, or the handshake or the first encrypted command failed. */
 class TlsFailedError extends Error {
@@ -157,7 +160,8 @@ export class DeliveryConnector {
         const hint = `this machine cannot use the source address ${sourceOf(to, at)}`;
         throw new SendError(UNANSWERED, `${reason} (${hint})`, '', 'unreachable');
       }
-      throw new SendError(UNANSWERED, reason + demand.hint, server, failureSignal(error));
+      const Failure = kindOfError(error).is === 'deferred' ? SessionDeferredError : SendError;
+      throw new Failure(UNANSWERED, reason + demand.hint, server, failureSignal(error));
     } finally {
       this.#connectingClients.delete(smtp);
     }

@@ -4,6 +4,7 @@
 // Servers limit the messages per connection and report that with all kinds of codes. A refusal at
 // MAIL, RCPT or DATA on a reused connection therefore counts only if a fresh connection repeats it.
 
+import { isIP } from 'node:net';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import { asciiDomain, isAscii } from '../../address/domains.js';
 import { isThrottling } from '../../reply-causes.js';
@@ -15,7 +16,12 @@ import { SendError, STOPPING_REASON } from '../replies/send-error.js';
 import { connectionKey, type Destination } from '../routing/routing.js';
 import { RecipientResults, type SentTo } from './answers.js';
 import type { Channel, OpenConnection } from './channel.js';
-import { type ConnectorParts, DeliveryConnector, type NextHopSettings } from './connector.js';
+import {
+  type ConnectorParts,
+  DeliveryConnector,
+  type NextHopSettings,
+  SessionDeferredError,
+} from './connector.js';
 import { requirePositive } from './replies.js';
 import {
   errorTextOf,
@@ -26,10 +32,18 @@ import {
   type SendResult,
   UnreadableBodyError,
 } from './sending.js';
+import { SharedServers } from './shared-servers.js';
 import type { SmtpClient } from './smtp-client.js';
 
 /** Maximum servers offered the message in one attempt, not counting unreachable servers. */
 const SERVERS_TRIED_MAX = 2;
+/**
+ * A connection to a backup MX is reused for this many times as long as it took to get past the
+ * preferred hosts. A host that restarts soon has its mail back, and timeouts cost little.
+ */
+const BACKUP_REUSE_FACTOR = 10;
+const BACKUP_REUSE_MS_MIN = 5_000;
+const BACKUP_REUSE_MS_MAX = 300_000;
 const SLOT_LOST = '4.4.5 this node has lost its connection slot';
 /** If the servers fail in different ways, the earliest signal in this list is reported. */
 const SIGNAL_PRIORITY: readonly Signal[] = [
@@ -50,12 +64,14 @@ interface Attempt {
 export class NextHops {
   readonly #deps: ConnectorParts;
   readonly #connector: DeliveryConnector;
+  readonly #shared: SharedServers;
   readonly #busyClients = new Set<SmtpClient>();
   #closed = false;
 
   constructor(settings: NextHopSettings, parts: ConnectorParts) {
     this.#deps = parts;
     this.#connector = new DeliveryConnector(settings, parts);
+    this.#shared = new SharedServers(parts.platform.clock);
   }
 
   get servers(): ConnectorParts['servers'] {
@@ -67,14 +83,24 @@ export class NextHops {
    * the channel. Rejects with SendError if one failure applies to all recipients.
    */
   async send(to: Destination, message: OutgoingMessage, channel: Channel): Promise<SentTo> {
-    const answers = new RecipientResults(message.to);
-    const attempt = { message, channel, answers };
+    this.#shared.setIdle(channel, false);
+    try {
+      return await this.#send(to, { message, channel, answers: new RecipientResults(message.to) });
+    } finally {
+      this.#shared.setIdle(channel, true);
+    }
+  }
+
+  async #send(to: Destination, attempt: Attempt): Promise<SentTo> {
+    const { message, channel, answers } = attempt;
     const asked: MxHost[] = [];
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
+    const open = (at: MxHost) => this.#openSession(to, at, attempt);
+    // IPv4 comes first, so a deferred message might otherwise never reach an IPv6 address.
+    const prefersOtherIpVersion = (message.attempt ?? 1) % 2 === 0;
+    const kept = await this.#reusableConnection(to, attempt);
     if (this.#closed) throw new SendError(UNANSWERED, STOPPING_REASON);
-    const mayReuse = message.isRetry || !channel.connection?.isDowngraded;
-    const kept = mayReuse && channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
     if (kept !== null && (await this.#transact(kept, attempt))) asked.push(kept.at);
     if (answers.open.length === 0) return answers.result();
     try {
@@ -83,7 +109,7 @@ export class NextHops {
         if (takeNextHost([...left], asked) === null) break;
         await channel.disconnect();
         if (channel.isAborted) throw new SendError(UNANSWERED, SLOT_LOST);
-        const opened = await this.#connectToAny(to, left, asked, message.isRetry);
+        const opened = await this.#connectToAny(to, left, asked, open, prefersOtherIpVersion);
         channel.connection = opened;
         if (channel.isAborted) throw new SendError(UNANSWERED, SLOT_LOST);
         asked.push(opened.at);
@@ -107,7 +133,9 @@ export class NextHops {
    * many recipients and send nothing.
    */
   async ask(to: Destination, recipient: string, sender = ''): Promise<string> {
-    const { smtp, at } = await this.#connectToAny(to, [...(await this.#deps.servers.find(to))], []);
+    const servers = [...(await this.#deps.servers.find(to))];
+    const open = (host: MxHost) => this.#connector.connect(to, host, false);
+    const { smtp, at } = await this.#connectToAny(to, servers, [], open);
     const server = formatMxHost(at);
     const address = asciiDomain(recipient);
     this.#busyClients.add(smtp);
@@ -132,7 +160,8 @@ export class NextHops {
   async canConnect(to: Destination): Promise<boolean> {
     try {
       const servers = [...(await this.#deps.servers.find(to))];
-      const { smtp } = await this.#connectToAny({ ...to, login: null }, servers, [], true);
+      const open = (at: MxHost) => this.#connector.connect({ ...to, login: null }, at, true);
+      const { smtp } = await this.#connectToAny(to, servers, [], open);
       await smtp.disconnect();
       return true;
     } catch {
@@ -165,6 +194,28 @@ export class NextHops {
     for (const connection of this.#busyClients) connection.close();
   }
 
+  async #reusableConnection(to: Destination, attempt: Attempt): Promise<OpenConnection | null> {
+    const { message, channel } = attempt;
+    const { servers, platform } = this.#deps;
+    const open = channel.isOpenFor(connectionKey(to)) ? channel.connection : null;
+    if (open === null || (open.isDowngraded && !isRetry(message))) return null;
+    if (platform.clock.monotonic() >= open.reusableUntil) return null;
+    const at = await servers.confirm(to, open.at);
+    if (at === null) return null;
+    open.at = at;
+    return open;
+  }
+
+  async #openSession(to: Destination, at: MxHost, { message, channel, answers }: Attempt) {
+    try {
+      const open = () => this.#connector.connect(to, at, isRetry(message));
+      return await this.#shared.connect(channel, to, at, open);
+    } catch (error) {
+      if (error instanceof SessionDeferredError) answers.noteDeferral(error);
+      throw error;
+    }
+  }
+
   /** Runs one transaction. False if some recipients must be retried on a fresh connection. */
   async #transact(open: OpenConnection, { message, channel, answers }: Attempt): Promise<boolean> {
     const { smtp } = open;
@@ -188,21 +239,24 @@ export class NextHops {
       channel.isInDoubt =
         sending.dataStarted && result.refused.some(({ is }) => is === 'unanswered');
       const unconfirmed = isReused ? sending.refusedBeforeData : [];
-      const answer = { ...result, server };
-      answers.add(open.at.isBackup ? answers.withEarlierDeferrals(answer) : answer, unconfirmed);
+      answers.add({ ...result, server }, unconfirmed);
       if (channel.isInDoubt) answers.stop();
       return unconfirmed.length === 0;
     } catch (error) {
       const kind = kindOfError(error);
       const isUnanswered = kind.is === 'unanswered';
-      if (isReused && !sending.dataStarted && !this.#closed) return false;
       const reason = isUnanswered ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
+      const failure = new SendError(kind, reason, server, 'none', sending.stage);
+      if (isReused && !sending.dataStarted && !this.#closed) {
+        if (kind.is === 'deferred') answers.noteDeferral(failure);
+        return false;
+      }
       channel.isInDoubt = isUnanswered && sending.dataStarted && !channel.isAborted;
       const reply = { ...kind, reason, stage: sending.stage };
       const signal = isUnanswered ? 'failed' : isThrottling(reply) ? 'throttled' : 'answered';
       const isOurFault = this.#closed || channel.isAborted || error instanceof UnreadableBodyError;
       channel.feedback = isOurFault ? NO_FEEDBACK : { signal, reason, stage: sending.stage };
-      answers.fail(new SendError(kind, reason, server, 'none', sending.stage), channel.isInDoubt);
+      answers.fail(failure, channel.isInDoubt);
       return true;
     } finally {
       open.needsReset = !sending.dataStarted;
@@ -218,14 +272,21 @@ export class NextHops {
     to: Destination,
     left: MxHost[],
     asked: readonly MxHost[],
-    isRetry = false,
+    open: (at: MxHost) => ReturnType<DeliveryConnector['connect']>,
+    prefersOtherIpVersion = false,
   ): Promise<OpenConnection> {
+    const { clock } = this.#deps.platform;
+    const startedAt = clock.monotonic();
     const failures: SendError[] = [];
-    for (let at = takeNextHost(left, asked); at !== null; at = takeNextHost(left, asked)) {
+    const next = (): MxHost | null => takeNextHost(left, asked, prefersOtherIpVersion);
+    for (let at = next(); at !== null; at = next()) {
       if (this.#closed) throw new SendError(UNANSWERED, STOPPING_REASON);
       try {
-        const session = await this.#connector.connect(to, at, isRetry);
-        return { ...session, at, key: connectionKey(to), transactions: 0, needsReset: false };
+        const skippingMs = clock.monotonic() - startedAt;
+        const session = await open(at);
+        const reusableUntil = clock.monotonic() + reuseMsOf(at, asked, skippingMs);
+        const key = connectionKey(to);
+        return { ...session, at, key, reusableUntil, transactions: 0, needsReset: false };
       } catch (error) {
         if (!(error instanceof SendError)) throw error;
         // A loop back to this node. Less preferred servers would also relay the message back.
@@ -242,6 +303,18 @@ export class NextHops {
   }
 }
 
+function isRetry({ attempt = 1 }: OutgoingMessage): boolean {
+  return attempt > 1;
+}
+
+function reuseMsOf({ isBackup }: MxHost, asked: readonly MxHost[], skippingMs: number): number {
+  if (!isBackup) return Infinity;
+  // The other host is up, and has only deferred this message.
+  if (asked.length > 0) return 0;
+  const ms = BACKUP_REUSE_FACTOR * skippingMs;
+  return Math.min(Math.max(ms, BACKUP_REUSE_MS_MIN), BACKUP_REUSE_MS_MAX);
+}
+
 function feedbackOf({ accepted, refused }: SendResult): Feedback {
   const throttling = accepted.length === 0 ? refused.find(isThrottling) : undefined;
   if (throttling === undefined) return { signal: 'answered', reason: '' };
@@ -249,11 +322,17 @@ function feedbackOf({ accepted, refused }: SendResult): Feedback {
 }
 
 /** Removes and returns the next server to try, preferring a host that has not been tried. */
-function takeNextHost(left: MxHost[], asked: readonly MxHost[]): MxHost | null {
+function takeNextHost(
+  left: MxHost[],
+  asked: readonly MxHost[],
+  prefersOtherIpVersion = false,
+): MxHost | null {
   const isNew = (one: MxHost): boolean => asked.every(({ name }) => name !== one.name);
   const place = ({ address, port }: MxHost): string => formatEndpoint({ host: address, port });
   const rest = left.filter((one) => asked.every((other) => place(other) !== place(one)));
-  const next = rest.find(isNew) ?? rest[0] ?? null;
+  const isOtherVersion = (one: MxHost): boolean =>
+    prefersOtherIpVersion && asked.some(({ address }) => isIP(address) !== isIP(one.address));
+  const next = rest.find(isOtherVersion) ?? rest.find(isNew) ?? rest[0] ?? null;
   left.splice(0, left.length, ...rest.filter((one) => one !== next));
   return next;
 }

@@ -39,8 +39,8 @@ export interface OutgoingMessage {
   readonly hasUtf8Header: boolean;
   readonly sizeBytes: number;
   readonly dsn: DsnRequest;
-  /** True from the second delivery attempt. */
-  readonly isRetry?: boolean;
+  /** The number of this delivery attempt. Default: 1 */
+  readonly attempt?: number;
   /** Called for each transmission; yields the message from its start. */
   readonly body: () => AsyncIterable<Buffer>;
   /** Called right before the end of the data. If it rejects, the transmission is aborted. */

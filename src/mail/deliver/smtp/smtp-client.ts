@@ -31,6 +31,7 @@ export class SmtpClient {
   #socket: DialedSocket;
   #replies = new ReplyBuffer();
   #failure: Error | null = null;
+  #hasQuit = false;
   /** Called on socket events, so that a pending read or write rechecks whether it is done. */
   #wakeWaiter = (): void => {};
 
@@ -46,9 +47,9 @@ export class SmtpClient {
     return this.#socket instanceof TLSSocket ? this.#socket : null;
   }
 
-  /** False after a failure, or after an unsolicited reply such as 421 on an idle connection. */
+  /** False after a failure, QUIT, or an unsolicited reply such as 421 on an idle connection. */
   get isUsable(): boolean {
-    return this.#failure === null && !this.#replies.hasReply;
+    return this.#failure === null && !this.#hasQuit && !this.#replies.hasReply;
   }
 
   /** True if the server advertised this extension in its last EHLO reply. */
@@ -140,7 +141,8 @@ export class SmtpClient {
   /** Sends QUIT if the session is still open, and resolves when the socket is closed. */
   disconnect(): Promise<void> {
     if (this.#socket.destroyed) return Promise.resolve();
-    this.write(['QUIT']);
+    if (!this.#hasQuit) this.write(['QUIT']);
+    this.#hasQuit = true;
     this.#wakeWaiter = () => this.close();
     this.#destroySoon();
     return new Promise((resolve) => this.#socket.once('close', () => resolve()));

@@ -137,6 +137,7 @@ async function deliver(port: number, isLmtp: boolean, channel: Channel) {
     {
       servers: {
         find: async () => [{ name: 'hop', address: '127.0.0.1', port }],
+        confirm: async (_, at) => at,
         namesOf: async () => [],
         isOurName: () => false,
       },

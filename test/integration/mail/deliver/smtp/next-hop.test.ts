@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import type { SMTPServerOptions } from 'smtp-server';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
+import { type MxHost, MxLookup } from '../../../../../src/mail/deliver/dns/mx-lookup.js';
 import { NO_TLS_REQUIREMENT } from '../../../../../src/mail/deliver/dns/published-tls.js';
 import { SendError } from '../../../../../src/mail/deliver/replies/send-error.js';
 import type { SmarthostLogin } from '../../../../../src/mail/deliver/routing/logins.js';
@@ -350,7 +350,12 @@ describe('a second server', () => {
         port: await serve({ ...replies, ...answers }),
       })),
     );
-    const servers = { find: async () => found, namesOf: async () => [], isOurName: () => false };
+    const servers = {
+      find: async () => found,
+      confirm: async (_: unknown, at: MxHost) => at,
+      namesOf: async () => [],
+      isOurName: () => false,
+    };
     const hops = new NextHops(settingsOf({}), { ...DEPENDENCIES, servers });
     const channel = new Channel();
     opened.push(hops, { close: () => channel.disconnect() });
@@ -474,7 +479,7 @@ describe('TLS', () => {
     }
   });
 
-  const RETRY = { ...message('b@x.test'), isRetry: true };
+  const RETRY = { ...message('b@x.test'), attempt: 2 };
   const FALLBACK: HopOptions = {
     tls: 'opportunistic',
     timeoutMs: 5_000,
