@@ -5,12 +5,8 @@ import { QUOTED_REPLY } from '../base/advice-commands.js';
 import { formatDuration, pluralize } from '../base/quantities.js';
 import { escapeControls } from '../base/visible-text.js';
 import type { JobStore } from '../client/jobs/store.js';
-import {
-  type MessageTally,
-  readBacklog,
-  readFailureRun,
-  readRejecting,
-} from '../mail/queue/backlog.js';
+import { readBacklog, readRejecting } from '../mail/queue/backlog.js';
+import type { MessageTally } from '../mail/queue/queued-messages.js';
 import { REJECTED_MESSAGES } from '../mail/queue/refusal-runs.js';
 import { OUTAGE_MESSAGES } from '../mail/queue/stalled-mail.js';
 import type { Finding } from './findings.js';
@@ -28,14 +24,14 @@ const REJECTING_ADVICE =
   'accepts a message, or after a day.';
 
 export async function backlogFindings(store: JobStore, namespace: string): Promise<Finding[]> {
-  const [{ old, stalled, stalledDestinations }, failed, rejecting] = await Promise.all([
+  const [backlog, rejecting] = await Promise.all([
     readBacklog(store, namespace),
-    readFailureRun(store, namespace),
     rejectionFindings(store, namespace),
   ]);
+  const { old, stalled, failed, worstDestination, stalledDestinations } = backlog;
   const waiting =
     stalled.count >= OUTAGE_MESSAGES
-      ? warnOf(stalled, stalledText(stalledDestinations), STALLED_ADVICE)
+      ? warnOf(stalled, stalledText(worstDestination, stalledDestinations - 1), STALLED_ADVICE)
       : warnOf(old, 'waiting for over an hour', OLD_ADVICE);
   const failing =
     failed.count >= OUTAGE_MESSAGES
@@ -54,8 +50,8 @@ async function rejectionFindings(store: JobStore, namespace: string): Promise<Fi
   return [{ level: 'warning', member: '', what, advice: REJECTING_ADVICE }];
 }
 
-function stalledText([worst = '', ...others]: readonly string[]): string {
-  return `stalled: ${subjectOf(worst, others.length)} accepted no mail for over an hour`;
+function stalledText(worst: string, others: number): string {
+  return `stalled: ${subjectOf(worst, others)} accepted no mail for over an hour`;
 }
 
 function subjectOf(worst: string, others: number): string {
@@ -64,14 +60,10 @@ function subjectOf(worst: string, others: number): string {
     : `${worst} and ${pluralize(others, 'other destination')} have`;
 }
 
-function warnOf(
-  { count, isEstimate, oldest }: MessageTally,
-  state: string,
-  advice: string,
-): Finding[] {
+function warnOf({ count, oldest }: MessageTally, state: string, advice: string): Finding[] {
   if (oldest === null) return [];
   const { id, ageMs, reason } = oldest;
-  const messages = `${isEstimate ? 'about ' : ''}${pluralize(count, 'message')}`;
+  const messages = pluralize(count, 'message');
   const reply = reason === '' ? 'no reply yet' : QUOTED_REPLY + escapeControls(reason);
   const what = `${messages} ${state}; the oldest is ${id} (${formatDuration(ageMs)}), ${reply}`;
   return [{ level: 'warning', member: '', what, advice }];

@@ -20,6 +20,8 @@ type SideKey =
   // queue/destination-figures.ts
   | 'figures'
   | 'figure-expiry'
+  // queue/census.ts
+  | `census:${string}`
   // queue/login-counts.ts
   | `logins:${string}`
   // queue/kept-mail.ts

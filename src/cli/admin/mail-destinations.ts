@@ -18,10 +18,7 @@ const HEADING = [
   'LAST DELIVERY',
 ];
 
-export function overviewLines(
-  { overview, total, is_estimate }: DestinationOverview,
-  now: number,
-): string[] {
+export function overviewLines({ overview, total }: DestinationOverview, now: number): string[] {
   if (total === 0) return ['No mail waits, and none was sent in the last day.'];
   const [heading, ...rows] = table(
     HEADING,
@@ -30,7 +27,6 @@ export function overviewLines(
   const restrictions = overview.flatMap((report) => report.restrictions);
   const notes = [
     'Counts are recipients in the last hour/day.',
-    is_estimate && 'Waiting mail is estimated from a sample.',
     total > overview.length &&
       `These are the worst ${overview.length} of ${pluralize(total, 'destination')}; --limit shows more.`,
   ];

@@ -12,8 +12,8 @@ import type { StoreClient } from './store-clients.js';
 
 /** The reads that the mail programs send often. Any other command uses the main connection. */
 const FREQUENT_READS: ReadonlySet<string> = new Set(
-  `exists get hget hgetall hkeys hlen hmget hrandfield info mget smembers time xlen xrange
-  xrevrange zcard zcount zrange zrangebylex zrangebyscore zrevrange zscore`.split(/\s+/),
+  `exists get hget hgetall hkeys hlen hmget hrandfield hscan info mget smembers time xlen xrange
+  xrevrange zcard zcount zmscore zrange zrangebylex zrangebyscore zrevrange zscore`.split(/\s+/),
 );
 
 export function isFrequentRead(command: string): boolean {

@@ -106,7 +106,7 @@ function Overview() {
   return (
     <Card title="Destinations, worst first">
       <Loaded from={page}>
-        {({ overview, total, is_estimate }) => (
+        {({ overview, total }) => (
           <>
             <Table
               id="destinations"
@@ -120,7 +120,6 @@ function Overview() {
                 Counts are recipients in the last hour / day.
                 {total > overview.length &&
                   ` These are the worst ${overview.length} of ${count(total)} destinations.`}
-                {is_estimate && ' Waiting mail is estimated from a sample.'}
               </p>
             )}
           </>

@@ -1,4 +1,4 @@
-// The size of the mail queue for the dashboard's overview. Its cost does not grow with the queue.
+// The size of the mail queue for the dashboard's overview.
 
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { JobStore } from '../../client/jobs/store.js';

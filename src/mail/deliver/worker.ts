@@ -13,6 +13,7 @@ import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import type { MailEventData } from '../history/history-types.js';
+import { QueueCensus } from '../queue/census.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
 import type { LegacyMigration } from '../queue/legacy-migration.js';
@@ -159,7 +160,9 @@ export class DeliveryWorker {
       else log.warn(INTERRUPTED_TEXT, { id: job.id, reason });
     };
     const slots = this.#slotStore(this.#options.calls.advisory);
+    const census = new QueueCensus(this.#options.calls.advisory, this.#options.namespace);
     this.#timers = [
+      clock.every(SAVE_FIGURES_EVERY_MS, () => void census.refresh()),
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
       clock.every(HANDOVER_MS, () => void this.#handover.check()),
       startUnblocker(slots, clock, (error) => onError(error, null)),

@@ -3,6 +3,7 @@
 
 import { type JobStore, storeTime } from '../../client/jobs/store.js';
 import { safeText } from '../history/events.js';
+import { type DestinationCounts, noCounts, QueueCensus } from './census.js';
 import {
   countsIn,
   type DestinationFigures,
@@ -11,20 +12,16 @@ import {
   readAllFigures,
 } from './destination-figures.js';
 import { pausesAllMail, restrictedDestinations } from './destination-status.js';
-import { LastDeliveries } from './last-deliveries.js';
 import type {
   DestinationOverview,
   DestinationReport,
   DestinationStatus,
   OutcomeCounts,
 } from './mail-entry.js';
-import { estimateOf, oldestOf, QueueSample, type SampledMessage } from './queue-sample.js';
-import { byDestination, OUTAGE_MESSAGES, stalledCount, stalledMail } from './stalled-mail.js';
+import { OUTAGE_MESSAGES } from './stalled-mail.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
-/** Above this many messages in one state, the numbers of waiting mail are estimates. */
-const SAMPLE_SIZE = 100_000;
 const RESTRICTIONS_READ_MAX = 25_000;
 /** A provider can have a pause for each of many mailboxes. */
 const RESTRICTIONS_SHOWN_MAX = 5;
@@ -32,8 +29,7 @@ const RESTRICTIONS_SHOWN_MAX = 5;
 interface DestinationFacts {
   readonly name: string;
   readonly figures: DestinationFigures;
-  readonly waiting: readonly SampledMessage[];
-  readonly stalled: readonly SampledMessage[];
+  readonly counts: DestinationCounts;
   readonly restrictions: readonly DestinationStatus[];
 }
 
@@ -44,14 +40,12 @@ export async function readOverview(
   limit: number,
 ): Promise<DestinationOverview> {
   const now = await storeTime(store);
-  const [messages, figures, lastDeliveries, restricted] = await Promise.all([
-    new QueueSample(store, namespace, now).waiting(SAMPLE_SIZE, SAMPLE_SIZE),
+  const [counts, figures, restricted] = await Promise.all([
+    new QueueCensus(store, namespace).read('destinations'),
     readAllFigures(store, namespace),
-    new LastDeliveries(store, namespace).read(),
     restrictedDestinations(store, namespace, RESTRICTIONS_READ_MAX),
   ]);
-  const waiting = byDestination(messages);
-  const stalled = stalledMail(waiting, { now, figures, lastDeliveries });
+  const waiting = new Map(counts.map((one) => [one.name, one]));
   const restrictions = new Map<string, DestinationStatus[]>();
   for (const status of restricted) {
     const list = restrictions.get(status.destination) ?? [];
@@ -66,8 +60,7 @@ export async function readOverview(
     const facts = {
       name,
       figures: figures.get(name) ?? NO_FIGURES,
-      waiting: waiting.get(name) ?? [],
-      stalled: stalled.get(name) ?? [],
+      counts: waiting.get(name) ?? noCounts(name),
       restrictions: restrictions.get(name) ?? [],
     };
     return { facts, rank: rankOf(facts, now) };
@@ -76,23 +69,22 @@ export async function readOverview(
   return {
     overview: ranked.slice(0, limit).map(({ facts }) => reportOf(facts, now)),
     total: names.size,
-    is_estimate: messages.some(({ weight }) => weight > 1),
   };
 }
 
 /** The first number that differs decides, and a higher one is worse. */
-function rankOf({ figures, waiting, stalled, restrictions }: DestinationFacts, now: number) {
+function rankOf({ figures, counts, restrictions }: DestinationFacts, now: number) {
+  const { waiting, refused, stalled } = counts;
   const lost = ({ failed, complaints }: OutcomeCounts): number => failed + complaints;
-  const refused = estimateOf(waiting.filter(({ reason }) => reason !== ''));
   const day = countsIn(figures, 'day', now);
-  const stalledByOutage = stalled.length < OUTAGE_MESSAGES ? 0 : stalledCount(stalled);
+  const stalledByOutage = stalled < OUTAGE_MESSAGES ? 0 : stalled;
   const rejectedByOutage = isRejecting(figures, now) ? Math.max(OUTAGE_MESSAGES, day.failed) : 0;
   return [
     stalledByOutage + rejectedByOutage,
     refused + lost(countsIn(figures, 'hour', now)),
     Number(restrictions.length > 0),
     day.deferred + lost(day),
-    estimateOf(waiting),
+    waiting,
     day.delivered,
   ];
 }
@@ -103,21 +95,20 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
 }
 
 function reportOf(facts: DestinationFacts, now: number): DestinationReport {
-  const { name, figures, waiting, stalled } = facts;
-  const oldest = oldestOf(waiting);
+  const { name, figures, counts } = facts;
   const restrictions = facts.restrictions.toSorted((a, b) => breadthOf(b) - breadthOf(a));
   const [widest] = restrictions;
   return {
     name,
     state: stateOf(widest, isRejecting(figures, now)),
     until: widest?.until ?? null,
-    waiting: estimateOf(waiting),
-    stalled: stalledCount(stalled),
-    oldestAt: oldest && Math.round(now - oldest.ageMs),
+    waiting: counts.waiting,
+    stalled: counts.stalled,
+    oldestAt: counts.waiting === 0 ? null : counts.oldestAt,
     hour: countsIn(figures, 'hour', now),
     day: countsIn(figures, 'day', now),
     deliveredAt: figures.deliveredAt || null,
-    refusal: figures.refusal ?? storedRefusal(waiting),
+    refusal: figures.refusal ?? storedRefusal(counts),
     restrictions: restrictions.slice(0, RESTRICTIONS_SHOWN_MAX),
   };
 }
@@ -140,7 +131,6 @@ function stateOf(
 }
 
 /** For a destination whose figures are not saved yet, or have been displaced. */
-function storedRefusal(waiting: readonly SampledMessage[]): DestinationReport['refusal'] {
-  const reason = waiting.find((one) => one.reason !== '')?.reason;
+function storedRefusal({ reason }: DestinationCounts): DestinationReport['refusal'] {
   return reason === undefined ? null : { at: null, domain: '', reply: safeText(reason) };
 }

@@ -114,8 +114,6 @@ export interface DestinationOverview {
   readonly overview: readonly DestinationReport[];
   /** The number of destinations, including those beyond the limit. */
   readonly total: number;
-  /** True if the waiting mail was only sampled. */
-  readonly is_estimate: boolean;
 }
 
 /** The destinations as the gateway returns them. */

@@ -3,10 +3,10 @@
 // docs/reference/delivery.md states the rule.
 
 import { concerns, deniesRelaying, reachOf, replyIn } from '../reply-causes.js';
-import { type DestinationFigures, NO_FIGURES } from './destination-figures.js';
-import { destinationOfGroup, isConfigured } from './destination-names.js';
+import type { DestinationFigures } from './destination-figures.js';
+import { isConfigured } from './destination-names.js';
 import { lastDeliveryTo, lastDirectDelivery } from './last-deliveries.js';
-import { estimateOf, type SampledMessage } from './queue-sample.js';
+import { addTo, emptyTally, type MessageState, type MessageTally } from './queued-messages.js';
 import { DEFERRED_MAILBOXES, refusedSince } from './refusal-runs.js';
 
 /** Greylisting and passing faults are over by then. */
@@ -18,52 +18,77 @@ const OUTAGE_DESTINATIONS = 3;
 
 const FAILED_LOOKUP = /\b4\.4\.3 MX of /;
 
-export interface DeliveryEvidence {
-  readonly now: number;
-  readonly figures: ReadonlyMap<string, DestinationFigures>;
-  /** The result of LastDeliveries.read(). */
-  readonly lastDeliveries: ReadonlyMap<string, number>;
+/** The messages of one destination for which `isStuck` holds. */
+interface StuckMail {
+  readonly all: MessageTally;
+  /** If the destination may be a typo: those that count in a total outage, and without one. */
+  readonly stopped: MessageTally;
+  readonly unresolved: MessageTally;
+  deferrals: number;
+  isKnownToExist: boolean;
 }
 
-export function byDestination(messages: readonly SampledMessage[]): Map<string, SampledMessage[]> {
-  const groups = new Map<string, SampledMessage[]>();
-  for (const message of messages) {
-    const name = destinationOfGroup(message.group);
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, [message]);
-    else group.push(message);
+/** Judges the waiting messages one by one, and keeps only tallies. */
+export class StalledMail {
+  readonly #now: number;
+  readonly #lastDeliveries: ReadonlyMap<string, number>;
+  readonly #stuck = new Map<string, StuckMail>();
+
+  /** `lastDeliveries` is the result of LastDeliveries.read(). */
+  constructor(now: number, lastDeliveries: ReadonlyMap<string, number>) {
+    this.#now = now;
+    this.#lastDeliveries = lastDeliveries;
   }
-  return groups;
-}
 
-/** The stalled messages of each destination that has any. */
-export function stalledMail(
-  waiting: ReadonlyMap<string, readonly SampledMessage[]>,
-  evidence: DeliveryEvidence,
-): Map<string, SampledMessage[]> {
-  const stalled = new Map<string, SampledMessage[]>();
-  const unproven: SampledMessage[] = [];
-  for (const [name, messages] of waiting) {
-    const figures = evidence.figures.get(name) ?? NO_FIGURES;
-    const stuck = messages.filter((one) => isStuck(one, name, figures, evidence));
-    if (stuck.length === 0) continue;
-    if (isKnownToExist(name, figures, stuck)) stalled.set(name, stuck);
-    else for (const message of stuck) unproven.push(message);
+  add(message: MessageState, name: string, figures: DestinationFigures): void {
+    if (!isStuck(message, name, figures, this.#now, this.#lastDeliveries)) return;
+    const stuck = this.#stuck.get(name) ?? {
+      all: emptyTally(),
+      stopped: emptyTally(),
+      unresolved: emptyTally(),
+      deferrals: 0,
+      isKnownToExist: isConfigured(name) || figures.ordinaryAt > 0,
+    };
+    this.#stuck.set(name, stuck);
+    addTo(stuck.all, message);
+    if (stuck.isKnownToExist) return;
+    const { reason: reply } = replyIn(message.reason);
+    // A provider that has never taken our mail shows itself by deferring much of it.
+    if (reply !== '' && !deniesRelaying(reply)) stuck.deferrals += 1;
+    stuck.isKnownToExist = stuck.deferrals >= OUTAGE_MESSAGES;
+    // Mail for a possible typo counts only if no MX host has taken mail since it came.
+    if (message.ageMs >= this.#now - lastDirectDelivery(this.#lastDeliveries).at) return;
+    addTo(stuck.stopped, message);
+    // Without an attempt or an MX lookup, the destination may well be a known one.
+    if (message.reason === '' || FAILED_LOOKUP.test(message.reason))
+      addTo(stuck.unresolved, message);
   }
-  return new Map([...stalled, ...byDestination(stoppedByTotalOutage(unproven, evidence))]);
-}
 
-/** A few sampled messages may be all that there are, and must not be scaled up to an outage. */
-export function stalledCount(stalled: readonly SampledMessage[]): number {
-  return stalled.length < OUTAGE_MESSAGES ? stalled.length : estimateOf(stalled);
+  /** The stalled messages of each destination that has any. */
+  worstFirst(): [name: string, stalled: MessageTally][] {
+    const stopped = [...this.#stuck.values()].filter(
+      (stuck) => !stuck.isKnownToExist && stuck.stopped.count > 0,
+    );
+    const { hasDelivered } = lastDirectDelivery(this.#lastDeliveries);
+    const unproven =
+      !hasDelivered || stopped.length >= OUTAGE_DESTINATIONS ? 'stopped' : 'unresolved';
+    return [...this.#stuck]
+      .map(([name, stuck]): [string, MessageTally] => [
+        name,
+        stuck[stuck.isKnownToExist ? 'all' : unproven],
+      ])
+      .filter(([, { count }]) => count > 0)
+      .sort(([, a], [, b]) => b.count - a.count);
+  }
 }
 
 /** True if an old message waits for an idle destination, and not because of its recipient. */
 function isStuck(
-  { ageMs, reason, attempts, group, isBounce }: SampledMessage,
+  { ageMs, reason, attempts, group, isBounce }: MessageState,
   name: string,
   figures: DestinationFigures,
-  { now, lastDeliveries }: DeliveryEvidence,
+  now: number,
+  lastDeliveries: ReadonlyMap<string, number>,
 ): boolean {
   // Anyone can forge a sender, at any provider.
   if (ageMs < OLD_MS || (isBounce && !isConfigured(name))) return false;
@@ -85,27 +110,4 @@ function isStuck(
   const mailboxes = refusedSince(figures.deferrals, deliveredAt).length;
   // Without figures, a message counts unless later mail has passed it.
   return mailboxes === 0 ? now - ageMs > deliveredAt : mailboxes >= DEFERRED_MAILBOXES;
-}
-
-/** A provider that has never taken our mail shows itself by deferring much of it. */
-function isKnownToExist(
-  name: string,
-  { ordinaryAt }: DestinationFigures,
-  stuck: readonly SampledMessage[],
-): boolean {
-  if (isConfigured(name) || ordinaryAt > 0) return true;
-  const replies = stuck.map(({ reason }) => replyIn(reason).reason);
-  return replies.filter((one) => one !== '' && !deniesRelaying(one)).length >= OUTAGE_MESSAGES;
-}
-
-/** Mail for destinations that may be typos counts only if no MX host has taken mail since it came. */
-function stoppedByTotalOutage(
-  messages: readonly SampledMessage[],
-  { now, lastDeliveries }: DeliveryEvidence,
-): SampledMessage[] {
-  const { at, hasDelivered } = lastDirectDelivery(lastDeliveries);
-  const stopped = messages.filter(({ ageMs }) => ageMs < now - at);
-  const isOutage = !hasDelivered || byDestination(stopped).size >= OUTAGE_DESTINATIONS;
-  // Without an attempt or an MX lookup, the destination may well be a known one.
-  return stopped.filter(({ reason }) => isOutage || reason === '' || FAILED_LOOKUP.test(reason));
 }

@@ -1,7 +1,7 @@
 // Metrics of how long mail has been waiting. All nodes report the same values.
 
 import { Gauge, type Registry } from 'prom-client';
-import type { MailBacklog } from '../queue/backlog.js';
+import type { MailBacklog } from '../queue/census.js';
 
 /** The metrics keep their last values while `read` resolves with null. */
 export function addBacklogMetrics(
@@ -19,7 +19,7 @@ export function addBacklogMetrics(
     };
   new Gauge({
     name: 'queue_oldest_message_age_seconds',
-    help: 'Estimated age of the oldest waiting message, including deferred but not held mail',
+    help: 'Age of the oldest waiting message, including deferred but not held mail',
     registers: [registry],
     collect: collectorOf(({ waiting }) => Math.floor((waiting.oldest?.ageMs ?? 0) / 1_000)),
   });

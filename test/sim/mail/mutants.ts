@@ -600,8 +600,8 @@ const REPORT_FAULTS: readonly MailMutant[] = [
   {
     name: 'other-mail-hides-a-provider',
     file: 'mail/queue/stalled-mail.ts',
-    from: 'if (isKnownToExist(name, figures, stuck))',
-    to: 'if (isConfigured(name))',
+    from: 'stuck.isKnownToExist = stuck.deferrals >= OUTAGE_MESSAGES;',
+    to: '',
     scenario: 'a new provider throttles',
   },
   {

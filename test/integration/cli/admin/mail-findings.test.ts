@@ -5,6 +5,8 @@ import { JobQueue } from '../../../../src/client/jobs/jobs.js';
 import { backlogFindings } from '../../../../src/diagnostics/backlog-findings.js';
 import { mailFindings } from '../../../../src/diagnostics/mail-findings.js';
 import { readBacklog } from '../../../../src/mail/queue/backlog.js';
+import { QueueCensus } from '../../../../src/mail/queue/census.js';
+import { readOverview } from '../../../../src/mail/queue/destination-overview.js';
 import { LastDeliveries } from '../../../../src/mail/queue/last-deliveries.js';
 import { newQueueId } from '../../../../src/mail/queue/queue.js';
 import { SERVERS, type TestServer } from '../../client/jobs/test-store.js';
@@ -55,10 +57,18 @@ function addOldMail(queue: JobQueue, count: number, options: object): Promise<st
   return Promise.all(ids.map((id) => queue.enqueue({ id, payload: 0, ...options })));
 }
 
-async function addDeferredMail(prefix: string, count: number, group: string, reason: string) {
+/** Adds `count` messages to each group. */
+async function addDeferredMail(
+  prefix: string,
+  count: number,
+  groups: string | string[],
+  reason: string,
+) {
   const queue = new JobQueue(server.store, 'q', { prefix });
-  await addOldMail(queue, count, { group });
-  for (let left = count; left > 0; ) {
+  const ids = await Promise.all(
+    [groups].flat().map((group) => addOldMail(queue, count, { group })),
+  );
+  for (let left = ids.flat().length; left > 0; ) {
     const jobs = await queue.lease({ max: Math.min(left, 1_000), leaseMs: 60_000 });
     await Promise.all(jobs.map((job) => queue.nack(job, { reason, delayMs: HOUR_MS })));
     left -= jobs.length;
@@ -113,23 +123,60 @@ it.each([
   },
 );
 
-it('a sample does not scale a few stalled messages up to an outage', async () => {
+it('a few stalled messages are counted exactly among many typos', async () => {
   await addDeferredMail('few:', 9, SMARTHOST, DENIED);
   await addDeferredMail('few:', 5_000, SMARTHOST, TYPO);
   const { old, stalled } = await readBacklog(server.store, 'few:');
-  expect(old).toMatchObject({ count: 5_009, isEstimate: true });
+  expect(old).toMatchObject({ count: 5_009 });
   expect(stalled.count).toBe(9);
 });
 
-it('held mail and waiting bounces are no backlog and hide none, and a long one is estimated', async () => {
+it('held mail and waiting bounces are no backlog and hide none', async () => {
   const queue = new JobQueue(server.store, 'q', { prefix: 'held:' });
   const waiting = async () => (await readBacklog(server.store, 'held:')).waiting;
   await addOldMail(queue, 600, { held: true });
   await queue.enqueue({ id: newQueueId(Date.now()), payload: 0, delayMs: HOUR_MS });
   expect(await waiting()).toMatchObject({ count: 0, oldest: null });
   const [id] = await addOldMail(queue, 1, { delayMs: HOUR_MS });
-  expect(await waiting()).toMatchObject({ count: 1, isEstimate: false, oldest: { id } });
+  expect(await waiting()).toMatchObject({ count: 1, oldest: { id } });
   await addOldMail(queue, 600, {});
-  expect(await waiting()).toMatchObject({ count: 601, isEstimate: true });
+  expect(await waiting()).toMatchObject({ count: 601 });
   queue.close();
+});
+
+/** The store, and the commands that were sent through it. */
+function watchedStore() {
+  const calls: unknown[][] = [];
+  const command: TestServer['store']['command'] = (...call) => {
+    calls.push(call);
+    return server.store.command(...call);
+  };
+  const scans = () => calls.filter(([name, key]) => name === 'hscan' && /:state$/.test(`${key}`));
+  return { command, calls, scans };
+}
+
+it('an outage at many small destinations counts in full, and one node counts for all readers', async () => {
+  const groups = Array.from({ length: 300 }, (_, at) => `>mx.company${at}.test`);
+  await addDeferredMail('many:', 10, groups, '451 4.7.1 Try again later');
+  const deliveries = new LastDeliveries(server.store, 'many:');
+  deliveries.note('other.test', Date.now());
+  await deliveries.save();
+  const expected = { stalled: { count: 3_000 }, stalledDestinations: 300 };
+  expect(await readBacklog(server.store, 'many:')).toMatchObject(expected);
+
+  const first = watchedStore();
+  const other = watchedStore();
+  await new QueueCensus(first, 'many:').refresh();
+  expect(Math.max(...first.calls.map((call) => call.length))).toBeLessThan(500);
+  await new QueueCensus(other, 'many:').refresh();
+  expect(await readBacklog(other, 'many:')).toMatchObject(expected);
+  const { overview, total } = await readOverview(other, 'many:', 1);
+  expect([total, overview]).toMatchObject([300, [{ waiting: 10, stalled: 10 }]]);
+  expect(other.scans()).toEqual([]);
+
+  const key = 'many:{q}:census:backlog';
+  const saved = JSON.parse(String(await server.store.command('get', key)));
+  await server.store.command('set', key, JSON.stringify({ ...saved, at: saved.at - HOUR_MS }));
+  await addDeferredMail('many:', 1, SMARTHOST, DENIED);
+  expect((await readBacklog(server.store, 'many:')).stalled.count).toBe(3_001);
 });

@@ -1,0 +1,69 @@
+// Reads the state of every message in the queue, one short page at a time, so that the store serves
+// other clients in between. A queue ID begins with the time of acceptance in every version.
+
+import type { QueueKeys } from '../../client/jobs/keys.js';
+import { HELD_UNTIL } from '../../client/jobs/lua.js';
+import { readState } from '../../client/jobs/records.js';
+import type { JobStore } from '../../client/jobs/store.js';
+import { timeOfQueueId, WEBHOOK_WAIT_MS } from './queue.js';
+import { isBounceLane } from './sender-lane.js';
+
+export interface MessageState {
+  readonly id: string;
+  /** The time since its acceptance. */
+  readonly ageMs: number;
+  /** The last reply or error; empty before the first attempt. */
+  readonly reason: string;
+  readonly attempts: number;
+  readonly group: string;
+  readonly isBounce: boolean;
+  readonly hasFailed: boolean;
+}
+
+const PAGE_SIZE = 250;
+const QUEUE_ID = /^[\da-z]{22}\b/;
+
+/** Yields each waiting or failed message once. Held mail is left out. */
+export async function* messagePages(
+  store: Pick<JobStore, 'command'>,
+  keys: QueueKeys,
+  now: number,
+): AsyncGenerator<MessageState[]> {
+  // HSCAN may repeat a field while the hash shrinks.
+  const seen = new Set<string>();
+  let cursor = '0';
+  do {
+    const page = await store.command('hscan', keys.named('state'), cursor, 'COUNT', PAGE_SIZE);
+    const [next, pairs] = page as [string, string[]];
+    cursor = String(next);
+    const ids = pairs.filter((_, at) => at % 2 === 0);
+    if (ids.length === 0) continue;
+    const dueTimes = (await store.command('zmscore', keys.named('delayed'), ...ids)) as unknown[];
+    yield ids.flatMap((id, at) => {
+      const state = readState(pairs[2 * at + 1]!);
+      const dueAt = Number(dueTimes[at] ?? 0);
+      if (state === null || dueAt >= HELD_UNTIL || !QUEUE_ID.test(id) || seen.has(id)) return [];
+      seen.add(id);
+      const { reason, tries: attempts, group } = state.job;
+      const ageMs = Math.max(0, now - timeOfQueueId(id));
+      // Only a bounce that a webhook may replace is delayed without a reason.
+      if (dueAt > 0 && reason === '' && ageMs < WEBHOOK_WAIT_MS) return [];
+      const isBounce = isBounceLane(state.lane);
+      return { id, ageMs, reason, attempts, group, isBounce, hasFailed: state.isDead };
+    });
+  } while (cursor !== '0');
+}
+
+export interface MessageTally {
+  count: number;
+  oldest: Pick<MessageState, 'id' | 'ageMs' | 'reason'> | null;
+}
+
+export function emptyTally(): MessageTally {
+  return { count: 0, oldest: null };
+}
+
+export function addTo(tally: MessageTally, { id, ageMs, reason }: MessageState): void {
+  tally.count += 1;
+  if (ageMs > (tally.oldest?.ageMs ?? -1)) tally.oldest = { id, ageMs, reason };
+}
