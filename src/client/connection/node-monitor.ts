@@ -104,8 +104,7 @@ export class NodeMonitor {
     this.#parts.clients.silenceLimit?.noteFailure(ms);
     this.zone?.fallBack();
     if (client !== this.#parts.current()) return;
-    const wasClosed = !(client instanceof Cluster) && client.status !== 'ready';
-    if (!wasClosed || ms >= TIMES.silentNode) this.failOver(client);
+    if (client instanceof Cluster || client.status === 'ready') this.failOver(client);
   }
 
   /**
@@ -113,13 +112,23 @@ export class NodeMonitor {
    * every client of a crashed node would flood the other members with connections.
    */
   noteClosed(client: StoreClient): void {
-    this.#reconnectTimer?.cancel();
-    this.#reconnectTimer = this.#parts.clock.after(TIMES.silentNode, () => {
-      if (client === this.#parts.current() && client.status === 'connecting') this.failOver(client);
+    const { clock, current } = this.#parts;
+    const check = (): void => {
+      if (client === current() && client.status === 'connecting') this.failOver(client);
+    };
+    // The next node is slow while the other clients arrive, and its handshake shows that it is up.
+    client.prependOnceListener('ready', () => {
+      const at = clock.monotonic() + TIMES.nodeCheck;
+      for (const cause of ['slow', 'overdue', 'members'] as const) this.#nextCheckAt.set(cause, at);
+    });
+    client.once('connecting', () => {
+      this.#reconnectTimer?.cancel();
+      // In a busy process, the timer runs before the socket reports its connection.
+      this.#reconnectTimer = clock.after(TIMES.silentNode, () => clock.endOfTurn(check));
     });
   }
 
-  /** Call when a connection attempt of the client in use has failed. */
+  /** Call when the client in use has timed out, or has failed to connect. */
   failOver(client: StoreClient): void {
     if (client.status === 'ready' && !(client instanceof Cluster))
       this.#failedSocket = client.stream;

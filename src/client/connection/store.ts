@@ -148,7 +148,10 @@ export class Store implements JobStore {
       if (this.#isUp) this.#onDisconnected();
       else this.#monitor.failOver(client);
     });
-    on('error', (error) => this.#noteConnectionError(error));
+    on('error', (error) => {
+      this.#noteConnectionError(error);
+      if (isCommandTimeout(error)) this.#monitor.failOver(client);
+    });
     return client;
   }
 

@@ -77,3 +77,13 @@ it('an idle client passes over a next host that ignores its connection', async (
   await writeAgain(store);
   expect(await ask(leader.port, 'GET a')).toBe('after');
 });
+
+it('shares INFO within a burst of connections, and is current for everybody else', async () => {
+  const { leader } = await start();
+  const texts = await Promise.all(Array.from({ length: 200 }, () => ask(leader.port, 'INFO')));
+  expect(new Set(texts).size).toBeLessThan(texts.length);
+
+  const store = await openStore([leader.port]);
+  await store.command('set', 'new', '1');
+  expect(await store.command('info')).toContain('db0:keys=1,');
+});

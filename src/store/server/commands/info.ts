@@ -4,6 +4,7 @@ import type { CommandContext } from '../../commands/spec.js';
 import { type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
+import { defaultInfoText } from '../info/ready-checks.js';
 import { infoText } from '../info/sections.js';
 import { sharedInfo } from '../info/shared-info.js';
 import { REDIS_VERSION } from '../instruments/instruments.js';
@@ -11,7 +12,9 @@ import type { Server } from '../server.js';
 import { ALWAYS, inScripts, rowsOf } from './row.js';
 
 function info(client: Client, args: readonly string[], server: Server): Reply {
-  return new VerbatimReply('txt', infoText(server, client, args.slice(1)));
+  const text =
+    args.length === 1 ? defaultInfoText(server, client) : infoText(server, client, args.slice(1));
+  return new VerbatimReply('txt', text);
 }
 
 /** Seconds, and microseconds of the second, in decimal. */
