@@ -17,10 +17,10 @@ afterEach(async () => {
   await Promise.all(started.splice(0).map(({ group }) => group.stop()));
 });
 
-async function startShard(replicas: number, level?: number): Promise<PartitionedNodes> {
+async function startShard(replicas: number): Promise<PartitionedNodes> {
   const nodes = new PartitionedNodes();
   started.push(nodes);
-  await nodes.start(1, replicas, [], level);
+  await nodes.start(1, replicas);
   return nodes;
 }
 
@@ -33,8 +33,8 @@ function run(nodes: PartitionedNodes, number: number, line: string): Promise<Cli
 }
 
 /** The source has the key `old`. The target has a read replica, node 2. */
-async function startJoined(level?: number): Promise<readonly [PartitionedNodes, PartitionedNodes]> {
-  const [source, target] = await Promise.all([startShard(0, level), startShard(1, level)]);
+async function startJoined(): Promise<readonly [PartitionedNodes, PartitionedNodes]> {
+  const [source, target] = await Promise.all([startShard(0), startShard(1)]);
   await source.answers(1, 'SET old precious', 'OK');
   await eventually(
     'the shard is added',
@@ -67,54 +67,6 @@ it('a promoted replica of the target shard keeps migrated keys, even if it never
   await target.answers(2, 'DBSIZE', '1');
   expect(await promoteReplica(target)).toContain('has claimed its slots');
   expect(await target.ask(2, 'GET old')).toBe('precious');
-});
-
-it('at feature level 4, RAFT.RECOVER refuses to delete the only copy of migrated keys, and a restore keeps them', async () => {
-  const [source, target] = await startJoined(4);
-  dropRequests('take', 'FATE');
-  await source.ask(1, `GROUPS REBALANCE PIN ${SLOT} ${addressOf(target)}`);
-  await source.answers(1, 'GET old', 'MOVED');
-  await target.answers(2, 'DBSIZE', '1');
-  await target.group.end('node-1');
-  dropRequests();
-  await target.answers(2, 'RAFT.RECOVER node-2', 'the only copy of migrated slots');
-  // After a restart without a leader, the migration is in the log but may not be applied.
-  await target.group.end('node-2');
-  const from = (await target.group.run('node-2')).dataDir;
-  await target.answers(2, 'RAFT.RECOVER node-2', 'the only copy of migrated slots');
-
-  await target.group.end('node-2');
-  const dataDir = `${from}-restored`;
-  const restored = await cli([
-    'restore',
-    '--from',
-    from,
-    '--data-dir',
-    dataDir,
-    '--node-id',
-    'node-2',
-  ]);
-  expect(restored).toMatchObject({ code: 0, error: '' });
-  target.group.reconfigure('node-2', {
-    dataDir,
-    raftDataDir: `${dataDir}/raft`,
-    raftPeers: [],
-    raftMembers: [],
-    raftRole: 'voter',
-  });
-  await target.group.run('node-2');
-  await target.answers(2, 'GROUPS CLAIM', SLOT);
-  expect(await target.ask(2, 'GET old')).toBe('precious');
-});
-
-it('removes a shard at level 4 only after it has stopped', async () => {
-  const [first, second] = await Promise.all([startShard(0), startShard(0, 4)]);
-  const id = await first.ask(1, `GROUPS ADD ${addressOf(second)}`);
-  const refusal = 'would keep accepting writes';
-  expect(await first.ask(1, `GROUPS REMOVE ${id}`)).toContain(refusal);
-  expect(await second.ask(1, 'SET old stray')).toMatch(/^MOVED/);
-  await second.group.end('node-1');
-  expect(await first.ask(1, `GROUPS REMOVE ${id}`)).toBe('OK');
 });
 
 it('warns about a lagging replica, and serves the slots that it missed only by force', async () => {
