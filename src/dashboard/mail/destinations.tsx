@@ -23,7 +23,9 @@ const DESTINATIONS_SHOWN = 25;
 const POLL_MS = 3000;
 const DOMAINS_SHOWN = 50;
 
-function restrictionText({ name, destination, state, connections }: DestinationStatus): string {
+function restrictionText(status: DestinationStatus): string {
+  const { name, destination, state, cause, connections } = status;
+  if (cause === 'pace') return 'Throttled';
   if (state === 'throttled') return `Throttled to ${pluralize(connections, 'connection')}`;
   return name === destination ? 'All mail is paused' : `Paused (${name})`;
 }

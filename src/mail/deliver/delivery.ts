@@ -168,7 +168,8 @@ export class Delivery {
     if (outcome.isLate || outcome.failed.length > 0) {
       return this.#recordAndLog(attempt, outcome, about);
     }
-    const recorded = await this.#scheduler.requeue(job, wait, parkedMs(this.#options, ageMs));
+    const waitMs = wait.isThrottled ? delayMs : parkedMs(this.#options, ageMs);
+    const recorded = await this.#scheduler.requeue(job, wait, waitMs);
     if (recorded && job.reason !== wait.reason) {
       logAttempt(log, { ...about, recorded, bounce: null }, outcome);
     }

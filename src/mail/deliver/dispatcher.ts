@@ -161,6 +161,8 @@ export class Dispatcher {
       },
       details.endedAt,
     );
+    const isAllDeferred = !isInDoubt && deferred.length === recipients.length;
+    if (wait?.isThrottled && isAllDeferred && !request.isLastAttempt) return wait;
     return { is: 'tried', to, destination, result, isInDoubt, isFromBackupMx };
   }
 

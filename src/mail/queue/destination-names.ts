@@ -2,7 +2,7 @@
 // their preferred MX host or their provider, or the mail that matches a rule of next_hop.limits
 // (deliver/routing/destination-limits.ts). A queued message names it in its job group.
 
-import { GROUP_PREFIX } from './destination-status.js';
+import { GROUP_PREFIX, PACED_MARK } from './destination-status.js';
 
 /** The destination of a message with more domains than it may have jobs. */
 const SEVERAL_DOMAINS = '(several)';
@@ -15,7 +15,7 @@ const CONFIGURED = /^[^[].*:|\]:\d+/;
 
 /** Until an MX lookup has succeeded, the destination is the recipients' domain. */
 export function destinationOfGroup(group: string): string {
-  const name = group.replace(RESERVATION, '');
+  const name = group.replace(RESERVATION, '').replace(PACED_MARK, '');
   if (name.startsWith(GROUP_PREFIX)) return name.slice(GROUP_PREFIX.length);
   return name.replace(HOST_BEFORE_RULE, '') || SEVERAL_DOMAINS;
 }

@@ -11,6 +11,9 @@ type Commands = Pick<JobStore, 'command'>;
 /** Prefix of the job groups that the scheduler manages. */
 export const GROUP_PREFIX = '>';
 
+/** Follows a destination's name in the record and the job group of its learned pace. */
+export const PACED_MARK = '/paced';
+
 /** The reason of a parked message begins with this text. */
 export const PAUSED_REASON = 'delivery paused: ';
 
@@ -154,6 +157,12 @@ function throttledStatus([name, record]: [string, DestinationRecord]): Destinati
     connections: window,
     until: null,
   } as const;
+  if (name.includes(PACED_MARK)) {
+    const destination = name.replace(PACED_MARK, '');
+    const pace = Math.round(rate);
+    const text = `learned pace of ${pace} messages per minute: ${reason}`;
+    return { ...status, name: destination, destination, cause: 'pace', pace, reason: text };
+  }
   if (reason !== '') return { ...status, cause: 'feedback', reason };
   const connections = `${window} of ${concurrency} connections`;
   const limit = rate > 0 ? `${rate} messages per minute, ${connections}` : connections;

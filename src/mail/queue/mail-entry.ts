@@ -62,8 +62,13 @@ export interface DestinationStatus {
   readonly name: string;
   readonly destination: string;
   readonly state: 'throttled' | 'paused';
-  /** Throttled by its `limit` or by the server's `feedback`; paused for `failures` or a `login`. */
-  readonly cause: 'limit' | 'feedback' | 'failures' | 'login';
+  /**
+   * Throttled by its `limit`, by the server's `feedback` or by a learned `pace`; paused for
+   * `failures` or a `login`.
+   */
+  readonly cause: 'limit' | 'feedback' | 'pace' | 'failures' | 'login';
+  /** The learned pace, in messages per minute. */
+  readonly pace?: number;
   /** How many connections all nodes together may have at present. */
   readonly connections: number;
   /** When a pause allows the next probe, ms since 1970. */

@@ -38,6 +38,8 @@ export class Behaviour {
   greylistMs = 0;
   /** Defers MAIL above this many messages per client in 10 s. */
   throttle = Infinity;
+  /** Defers MAIL above this many messages of all clients in 20 s. */
+  sharedThrottle = Infinity;
   /** Refuses RCPT above this many recipients per `quotaMs`, as an hourly limit does. */
   quota = Infinity;
   quotaMs = 20_000;
@@ -95,6 +97,7 @@ export class Provider extends Behaviour {
     this.hangUpRate = 0;
     this.quota = Infinity;
     this.throttle = Infinity;
+    this.sharedThrottle = Infinity;
     this.refusesAccount = false;
     this.refusesAll = null;
   }
@@ -110,6 +113,7 @@ export class Provider extends Behaviour {
 
   judgeSender({ address }: Caller): RefusalCause | null {
     if (this.refusesAccount) return 'account';
+    if (!this.#take('messages', this.sharedThrottle, 2 * THROTTLE_WINDOW_MS)) return 'throttled';
     return this.#take(address, this.throttle, THROTTLE_WINDOW_MS) ? null : 'throttled';
   }
 

@@ -35,7 +35,7 @@ import {
 import type { MailPayload } from '../../queue/queue.js';
 import { senderLane } from '../../queue/sender-lane.js';
 import { withAddress } from '../../queue/source-groups.js';
-import { concerns, isBlockedSession } from '../../reply-causes.js';
+import { concerns, isBlockedSession, replyIn, throttlesPath } from '../../reply-causes.js';
 import type { MxLookup } from '../dns/mx-lookup.js';
 import { isLoginFailure, NO_FEEDBACK } from '../replies/feedback.js';
 import { UNANSWERED } from '../replies/refusal.js';
@@ -125,6 +125,8 @@ export interface Deferral {
   readonly handover?: NodeHandover;
   /** Set if the message is reserved for another node: how long this node avoids its group. */
   readonly avoidMs?: number;
+  /** A server has throttled the path. The message is due again after `pauseMs`, in its turn. */
+  readonly isThrottled?: boolean;
   /** How long the worker then leases no other message. */
   readonly restMs?: number;
 }
@@ -204,7 +206,8 @@ export class Scheduler {
       if (reply.is === 'granted') return permit;
       wasFull = reply.is === 'full';
       const mayEndSoon = wasFull || (reply.is === 'probing' && reply.ms < SLOT_WAIT_MS);
-      const wait = 'reason' in reply ? await this.#waitForPause(plan, reply) : waitAtLimit(name);
+      const wait =
+        'reason' in reply ? await this.#waitForPause(plan, reply) : waitAtLimit(name, reply.group);
       if (!mayEndSoon || wait.handover || this.#isClosed || clock.monotonic() >= deadline)
         return wait;
       // A slot may have become idle while the store was answering.
@@ -215,7 +218,8 @@ export class Scheduler {
 
   /**
    * Reports the feedback in the slot's channel. Returns a Deferral if the failure need not count
-   * as an attempt: it was one connection too many, or another node may succeed. Never rejects.
+   * as an attempt: it was one connection too many, the path is throttled, or another node may
+   * succeed. Never rejects.
    */
   async finish(permit: Permit): Promise<Deferral | null> {
     const { slot, limits } = permit;
@@ -350,8 +354,10 @@ export class Scheduler {
     const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
     const untried = peers.filter((peer) => !isHandedOver(job, peer));
     const reply = await this.#reportFeedback(permit, hadSession, untried);
+    const reason = oneLine(slot.channel.feedback.reason);
+    if (reply?.keepsTurn && job !== null)
+      return { is: 'wait', group: job.group, pauseMs: POSTPONE_MS_MIN, reason, isThrottled: true };
     if (reply?.hasHealthyPeer && mayHandOver) {
-      const reason = oneLine(slot.channel.feedback.reason);
       return { ...waitAtLimit(limits.name), reason, handover: { rule: 'no-session', isNew: true } };
     }
     return reply?.isOverLimit || slot.channel.isAborted ? waitAtLimit(limits.name) : null;
@@ -392,7 +398,12 @@ export class Scheduler {
     const lease =
       job === null
         ? undefined
-        : { id: job.id, token: job.token, hadTurn: isReservedGroup(job.group) };
+        : {
+            id: job.id,
+            token: job.token,
+            hadTurn: isReservedGroup(job.group),
+            isHandedOver: isHandedOver(job),
+          };
     try {
       const request = { limits, slot: slot.id, leaseMs, route, source, isLastAttempt, lease };
       return await store.acquire(request);
@@ -413,7 +424,7 @@ export class Scheduler {
     peers: readonly string[],
   ): Promise<ReportReply | null> {
     const { store, log } = this.#options;
-    const { signal } = slot.channel.feedback;
+    const { signal, stage } = slot.channel.feedback;
     // Other senders may get this text in a delay warning, so it must not name a recipient.
     const reason = oneLine(slot.channel.feedback.reason).replace(/[^\s<@]+@/g, '...@');
     const namesLimit = concerns('connections', reason);
@@ -424,6 +435,7 @@ export class Scheduler {
         slot: slot.id,
         releases: signal !== 'answered',
         signal,
+        isRateLimit: signal === 'throttled' && throttlesPath(replyIn(reason, stage)),
         reason,
         route,
         source,
@@ -455,10 +467,10 @@ export class Scheduler {
   }
 }
 
-function waitAtLimit(destination: string): Deferral {
+function waitAtLimit(destination: string, group = GROUP_PREFIX + destination): Deferral {
   return {
     is: 'wait',
-    group: GROUP_PREFIX + destination,
+    group,
     pauseMs: 0,
     reason: `4.4.5 ${destination} is at its limit`,
   };

@@ -1,7 +1,8 @@
 // The scheduler's state in the store, which all nodes share. The keys sit beside those of the mail
 // queue (<q> in client/jobs/keys.ts), so they are on the same shard and are never evicted:
 //
-//   <q>destinations        hash, name -> JSON: concurrency window, next start under the rate limit
+//   <q>destinations        hash, name -> JSON: concurrency window, next start under the rate limit;
+//                          <name>/paced -> JSON: the learned pace (lua/pace.lua)
 //   <q>slots:<name>        zset, slot -> end of its lease; one slot per open connection
 //   <q>wanted              set of destinations for which a node is waiting for a slot
 //   <q>pauses              hash, scope -> JSON: the pause of each failing path (lua/pauses.lua)
@@ -21,6 +22,7 @@ import type { Clock } from '../../../platform/clock.js';
 import type { LoginScope } from '../../address/login-scope.js';
 import {
   GROUP_PREFIX,
+  PACED_MARK,
   PAUSE_SUFFIX,
   PAUSED_REASON,
   resumeDestinations,
@@ -29,7 +31,7 @@ import { QueueLayout } from '../../queue-layout.js';
 import type { Signal } from '../replies/feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
-import type { FailureScopes, ScopedRoute } from './scopes.js';
+import type { FailureScopes, ScopedRoute, SourcePath } from './scopes.js';
 
 export const PAUSE_MS_MAX = 300_000;
 /** Shorter than a job's lease, since the slots of a crashed node hold up other mail. */
@@ -38,6 +40,7 @@ const SWEEP_BATCH = 200;
 
 const LUA_CONSTANTS = {
   GROUP_PREFIX,
+  PACED_MARK,
   PAUSE_SUFFIX,
   PAUSED_REASON,
   PAUSE_MS_MAX,
@@ -80,9 +83,12 @@ export interface SlotRequest {
   readonly leaseMs: number;
   /** The delivery waits while any part of this route is paused, except on its last attempt. */
   readonly route: ScopedRoute;
+  readonly source?: SourcePath | undefined;
   readonly isLastAttempt: boolean;
   /** The job to move into the destination's group. `hadTurn`: it has already waited there. */
-  readonly lease: (JobLease & { readonly hadTurn?: boolean }) | undefined;
+  readonly lease:
+    | (JobLease & { readonly hadTurn?: boolean; readonly isHandedOver?: boolean })
+    | undefined;
 }
 
 export interface PausedReply {
@@ -101,17 +107,20 @@ export type SlotReply =
   | { readonly is: 'granted'; readonly ms: number; readonly isSteady: boolean }
   | PausedReply
   /** All slots are taken, possibly by idle connections. */
-  | { readonly is: 'full' }
-  /** The message has to wait its turn in the queue. */
-  | { readonly is: 'backlog' };
+  | { readonly is: 'full'; readonly group?: string }
+  /** The message has to wait its turn in the queue; in `group`, if a learned pace applies to it. */
+  | { readonly is: 'backlog'; readonly group?: string };
 
 export interface DeliveryFeedback extends FailureScopes {
   readonly limits: DestinationLimits;
   readonly slot: string;
   readonly releases: boolean;
   readonly signal: Signal;
+  /** The server has deferred the transaction because of our rate. */
+  readonly isRateLimit?: boolean;
   readonly reason: string;
   readonly route: ScopedRoute;
+  readonly source?: SourcePath | undefined;
   /** The other nodes that deliver mail. */
   readonly peers: readonly string[];
   /** A refused session may mean a connection limit, a block of this node, or either. */
@@ -128,6 +137,8 @@ export interface ReportReply {
   readonly isOverLimit: boolean;
   /** True if another node has no recorded failure for this route. */
   readonly hasHealthyPeer: boolean;
+  /** The reply throttled the path and says nothing about the message, which uses no attempt. */
+  readonly keepsTurn?: boolean;
   /** The scope whose pause begins now, and the length of that pause. */
   readonly paused?: string;
   readonly pauseMs: number;

@@ -1,11 +1,16 @@
 --- Asks for permission to start one delivery. The request and the reply are SlotRequest and
 --- SlotReply of slot-store.ts.
---- include destination pauses
+--- include destination pauses pace
 --- role: drains
 local name, slot = request.limits.name, request.slot
-local destination, group = loadDestination(request.limits), groupOf(name)
+local destination, learned = loadDestination(request.limits), loadPace()
+local pace = isPaced(learned) and learned or nil
+-- The job group in which this message waits, and the record that holds the group's rate.
+local group, ofGroup = groupOf(pace and PACE_NAME or name), pace or destination
 local function reply(answer)
   saveDestination(name, destination)
+  if pace then savePace(pace, destination) end
+  if pace and (answer.is == 'backlog' or answer.is == 'full') then answer.group = group end
   return done(cjson.encode(answer))
 end
 
@@ -45,7 +50,7 @@ for _, scope in ipairs(scopes) do
         savePauses(scope.field)
       end
       -- Mail that is not sent must not use up the rate of its job group.
-      if destination.rate > 0 then call('ZADD', RATES, destination.nextStart, group) end
+      if ofGroup.rate > 0 then call('ZADD', RATES, ofGroup.nextStart, group) end
       return reply({ is = is, ms = ms, reason = pause.reason,
         parking = parkingNames(scope, probed),
         pausedNodes = scope.path ~= '*' and byNode(holdOf) or nil })
@@ -60,8 +65,10 @@ if request.lease then
   local isMember = job.group == group
   local otherJobs = tonumber(call('HGET', ACTIVE, group) or 0) - (isMember and 1 or 0)
   -- Under a rate limit, a job from another group must not overtake the mail that is waiting.
-  local mustWait = otherJobs >= destination.window or (not isMember and destination.rate > 0)
-  if mustWait and not request.lease.hadTurn then return reply({ is = 'backlog' }) end
+  local mustWait = otherJobs >= destination.window or (not isMember and ofGroup.rate > 0)
+  -- In the paced group, the node that has handed the message over would lease it again.
+  local hadTurn = request.lease.hadTurn or (pace and request.lease.isHandedOver)
+  if mustWait and not hadTurn then return reply({ is = 'backlog' }) end
   if not isMember then
     ended[job.group] = 1
     job.group = group
@@ -92,8 +99,8 @@ if shared then
   total.members, total.rate = members, shared.rate
 end
 
-local waitMs, paced = 0, {}
-for _, limit in ipairs({ destination, total }) do
+local waitMs, paced, UNLIMITED = 0, {}, { rate = 0 }
+for _, limit in ipairs({ destination, total or UNLIMITED, pace }) do
   if limit.rate > 0 then
     paced[#paced + 1] = limit
     -- The next start is further away only if the rate was raised or the clock was set back.
@@ -111,7 +118,7 @@ if shared then
 end
 -- Leases must not run ahead of the starts.
 if waitMs > 0 then
-  call('ZADD', RATES, 'GT', math.max(now + waitMs, destination.nextStart), group)
+  call('ZADD', RATES, 'GT', math.max(now + waitMs, ofGroup.nextStart), group)
 end
 if isBacklog then return reply({ is = 'backlog' }) end
 
@@ -124,6 +131,6 @@ for _, scope in ipairs(probed) do
 end
 if call('ZADD', slotsOf(name), now + request.leaseMs, slot) == 1 then call('SREM', WANTED, name) end
 local isSteady = destination.window == destination.concurrency and destination.rate == 0
-  and not hasFailures
+  and not hasFailures and not learned
   and now - math.max(destination.shrunkAt, destination.throttledAt or 0) > PAUSE_MS_MAX
 return reply({ is = 'granted', ms = math.ceil(waitMs), isSteady = isSteady })

@@ -29,9 +29,9 @@ local function loadDestination(limits)
 end
 
 -- Also sets the limit of the job group, so that workers lease only mail that can be sent soon.
-local function saveDestination(name, destination)
+local function saveDestination(name, destination, expiresAt)
   call('HSET', DESTINATIONS, name, cjson.encode(destination))
-  call('ZADD', DESTINATION_EXPIRY, now + DESTINATION_TTL_MS, name)
+  call('ZADD', DESTINATION_EXPIRY, expiresAt or now + DESTINATION_TTL_MS, name)
   local group, perSecond = groupOf(name), destination.rate / 60
   -- Leased mail cannot be overtaken, so a large burst would delay another sender's turn.
   local burst = math.ceil(math.min(perSecond, math.max(2, perSecond / 10)))
@@ -43,6 +43,14 @@ local function saveDestination(name, destination)
     lineUp(group)
     call('ZADD', WAKE, 0, 1)
   end
+end
+
+local function deleteDestination(name)
+  call('HDEL', DESTINATIONS, name)
+  call('HDEL', SETTINGS, 'limit:' .. groupOf(name))
+  call('DEL', slotsOf(name))
+  call('ZREM', THROTTLED, name)
+  call('ZREM', DESTINATION_EXPIRY, name)
 end
 
 -- Counts the live slots of a destination other than `slot`. After an outage of the store, live

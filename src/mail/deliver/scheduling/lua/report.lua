@@ -1,6 +1,6 @@
---- Adjusts a destination's concurrency window and pauses after one delivery. The request and the
---- reply are DeliveryFeedback and ReportReply of slot-store.ts.
---- include destination pauses
+--- Adjusts a destination's concurrency window, pace and pauses after one delivery. The request and
+--- the reply are DeliveryFeedback and ReportReply of slot-store.ts.
+--- include destination pauses pace
 --- role: drains
 local name, slot, signal = request.limits.name, request.slot, request.signal
 local destination, others = loadDestination(request.limits), countOthers(name, slot)
@@ -128,4 +128,12 @@ elseif not answer.hasHealthyPeer and not request.namesSender and not isOneMailbo
   end
 end
 saveDestination(name, destination)
+
+local pace = loadPace()
+if request.isRateLimit and not request.namesSender then
+  pace, answer.keepsTurn = noteThrottling(pace, blamesMailbox)
+elseif pace and signal == 'answered' then
+  raisePace(pace)
+end
+if pace then savePace(pace, destination) end
 return done(cjson.encode(answer))

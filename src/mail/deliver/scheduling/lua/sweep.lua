@@ -3,13 +3,7 @@
 --- include destination
 --- role: drains
 local names = call('ZRANGEBYSCORE', DESTINATION_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
-for _, name in ipairs(names) do
-  call('HDEL', DESTINATIONS, name)
-  call('HDEL', SETTINGS, 'limit:' .. groupOf(name))
-  call('DEL', slotsOf(name))
-  call('ZREM', THROTTLED, name)
-  call('ZREM', DESTINATION_EXPIRY, name)
-end
+for _, name in ipairs(names) do deleteDestination(name) end
 local scopes = call('ZRANGEBYSCORE', PAUSE_EXPIRY, '-inf', now, 'LIMIT', 0, request.max)
 for _, scope in ipairs(scopes) do
   call('HDEL', PAUSES, scope)

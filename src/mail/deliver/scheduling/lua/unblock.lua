@@ -12,7 +12,7 @@ for at = 1, #active, 2 do
   local group = active[at]
   local name = match(group, '^GROUP_PREFIX(.*)')
   if name and call('ZSCORE', HELD, group) then
-    local count = active[at + 1] - countOthers(name, '')
+    local count = active[at + 1] - countOthers((string.gsub(name, 'PACED_MARK', '')), '')
     if count > 0 then surplus[group] = count end
   end
 end
