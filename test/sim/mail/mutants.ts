@@ -443,6 +443,13 @@ const OTHER_FAULTS: readonly MailMutant[] = [
     scenario: 'primary has greylisted',
   },
   {
+    name: 'mail-stays-with-the-backup',
+    file: 'mail/deliver/smtp/next-hop.ts',
+    from: 'if (!isBackup) return Infinity;',
+    to: 'return Infinity;',
+    scenario: 'leaves the backup MX',
+  },
+  {
     name: 'bounce-gives-up-in-an-outage',
     file: 'mail/deliver/notices.ts',
     from: "attempt.head('owed')",

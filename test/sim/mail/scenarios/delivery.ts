@@ -124,6 +124,21 @@ export const DELIVERY_SCENARIOS: readonly Scenario[] = [
     },
   },
   {
+    name: 'steady mail leaves the backup MX once the preferred host is back',
+    options: { nodes: 1 },
+    async story(world) {
+      const primary = world.provider('b.test', [10, 20]).hosts[0]!;
+      for (let count = 0; count < 15; count += 1) {
+        primary.state = count < 2 ? 'down' : 'up';
+        world.submit({ to: [`user${count}@b.test`] });
+        await world.advance('1s');
+      }
+      await world.settle();
+      const { copies } = world.ledger;
+      assert.deepEqual([copies[0]?.isAtBackup, copies.at(-1)?.isAtBackup], [true, false]);
+    },
+  },
+  {
     name: 'a healthy world delivers everything, and doctor is silent',
     options: { settings: { ...LISTS, ...WEBHOOK } },
     story: healthyWorld,
