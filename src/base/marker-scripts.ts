@@ -2,7 +2,7 @@
 // (mail/lists/flush-markers.ts). From MARKER_SCRIPTS_LEVEL, the store keeps markers through
 // eviction and SCRIPT FLUSH, and migrates them with the slot of their key.
 
-/** The most markers that SCRIPT FLUSH keeps or a migration carries. A namespace has up to six. */
+/** The most markers that SCRIPT FLUSH keeps or a migration carries. A namespace has up to seven. */
 export const MARKERS_MAX = 1000;
 
 const MARKER =

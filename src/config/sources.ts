@@ -156,8 +156,13 @@ export class Sources<R extends Rows> {
       byPath: this.#program.byPath,
       give: (row, text, label, isRivetq) =>
         this.give(row, { source: 'file', label, text, isRivetq }),
-      check: (row, item, place) => this.#parseOrReport(row, item, place) !== undefined,
+      check: (row, item, place) => this.accepts(row, item, place),
     });
+  }
+
+  /** Validates a value or a list item, and records the problem if it is invalid. */
+  accepts(row: Setting, text: string, label: string): boolean {
+    return this.#parseOrReport(row, text, label) !== undefined;
   }
 
   /** Rejects only likely typos, because other software may use the same prefix. */

@@ -9,7 +9,7 @@ import { proxyReportPrefix } from '../mail/status/proxy-reports.js';
 import type { StoreView } from './cluster-view.js';
 import { DEPLOY, editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
-import { differingSettingFindings } from './setting-findings.js';
+import { differingSettingFindings, sharedSettingFindings } from './setting-findings.js';
 
 const DEPLOY_AGAIN = `Run ${DEPLOY}, which reloads or restarts one node at a time.`;
 
@@ -40,6 +40,7 @@ export async function mailConfigFindings(store: JobStore, namespace: string): Pr
       );
   return [
     ...check('SMTP node', smtp),
+    ...(await sharedSettingFindings(store, namespace)),
     ...differingSettingFindings(smtp),
     ...check('helios-policy at', policy),
     ...check('helios-proxy at', proxy),

@@ -1,7 +1,9 @@
-// The `doctor` check for mail nodes that differ in a setting which must be equal, as after a missed
-// reload. mail/settings/common-settings.ts lists those settings.
+// The `doctor` checks for mail nodes that do not follow the shared settings, or differ in a setting
+// which must be equal. mail/settings/common-settings.ts lists those settings.
 
 import type { ClusterNode } from '../client/coordination/view.js';
+import type { JobStore } from '../client/jobs/store.js';
+import { followerStatuses } from '../mail/admin/settings.js';
 import { SUBMISSION_SETTINGS } from '../mail/settings/common-settings.js';
 import { editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
@@ -9,6 +11,22 @@ import type { Finding } from './findings.js';
 interface SettingDifference {
   readonly name: string;
   readonly sides: string;
+}
+
+export async function sharedSettingFindings(
+  store: JobStore,
+  namespace: string,
+): Promise<Finding[]> {
+  return (await followerStatuses(store, namespace))
+    .filter(({ state }) => state !== 'follows')
+    .map(({ name, detail }) => ({
+      level: 'problem',
+      member: '',
+      what: `${name} ${detail}`,
+      advice:
+        'A mail node that starts without them accepts and delivers no mail. If the store has ' +
+        'lost them, run helios-cli smtp recover. See docs/mail/mail-nodes.md#shared-settings.',
+    }));
 }
 
 /** Versions may have different defaults and digests, so each is compared only with itself. */

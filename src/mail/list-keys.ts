@@ -4,9 +4,10 @@
 export interface ListKeys {
   /** Hash: the encrypted records and their change log (lists/lua/put-record.lua). A reserved key. */
   readonly sealed: string;
-  /** Hashes: name -> summary in clear. Nodes never read them. */
+  /** Hashes: name -> summary in clear. Nodes take no values from them. */
   readonly login: string;
   readonly domain: string;
+  readonly settings: string;
   /** Set: `<kind>:<name>` of the records that vanished without being removed. */
   readonly lost: string;
   /** Hash: list -> `intact` or `lost` (flush-markers.ts). */
@@ -34,6 +35,7 @@ export function listKeys(namespace: string): ListKeys {
     sealed: `${prefix}sealed`,
     login: `${prefix}logins`,
     domain: `${prefix}domains`,
+    settings: `${prefix}settings`,
     lost: `${prefix}lost`,
     states: `${prefix}states`,
     dnsChecks: `${prefix}dns-checks`,

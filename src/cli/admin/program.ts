@@ -38,6 +38,7 @@ import { DOMAIN_SUBCOMMANDS } from './mail-lists/domains.js';
 import { LOGIN_SUBCOMMANDS } from './mail-lists/logins.js';
 import { RECOVER_SUBCOMMAND } from './mail-lists/recover.js';
 import { RESEAL_SUBCOMMAND } from './mail-lists/reseal.js';
+import { SETTINGS_SUBCOMMANDS } from './mail-lists/settings.js';
 import { SUPPRESSION_SUBCOMMANDS } from './mail-lists/suppressions.js';
 import { TOKEN_SUBCOMMAND } from './mail-lists/token.js';
 import { LOGIN_STATS_SUBCOMMAND } from './mail-login-stats.js';
@@ -80,6 +81,7 @@ const HELP_SECTIONS: readonly (readonly [heading: string, subcommands: readonly 
       MAIL_LIMITS_SUBCOMMAND,
       ...MAIL_OVERRIDE_SUBCOMMANDS,
       FORGET_RECIPIENTS_SUBCOMMAND,
+      ...SETTINGS_SUBCOMMANDS,
       ...LOGIN_SUBCOMMANDS,
       LOGIN_STATS_SUBCOMMAND,
       ...DOMAIN_SUBCOMMANDS,

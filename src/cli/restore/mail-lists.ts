@@ -1,5 +1,5 @@
-// Merges the logins, DKIM keys and suppressions of a backup into the running cluster, record by
-// record. Whatever the cluster or a running mail node knows is newer, and takes precedence.
+// Merges the logins, DKIM keys, settings and suppressions of a backup into the running cluster, one
+// by one. Whatever the cluster or a running mail node knows is newer, and takes precedence.
 
 import pLimit from 'p-limit';
 import { pluralize } from '../../base/quantities.js';
@@ -33,6 +33,9 @@ export interface MergedLists {
   readonly incomplete: MarkedList[];
 }
 
+/** The settings are in the key of the records. */
+export type FingerprintedList = Exclude<MarkedList, 'settings'>;
+
 const CONCURRENT_WRITES = 16;
 
 export class MailListRestore {
@@ -63,7 +66,7 @@ export class MailListRestore {
    */
   async run(
     matched: readonly string[],
-    isComplete: (list: MarkedList) => boolean,
+    isComplete: (list: FingerprintedList) => boolean,
   ): Promise<MergedLists | null> {
     const { sealed, suppressions, states } = this.#keys;
     if ((await this.#store.command('hget', sealed, 'version').then(String, nullIfDenied)) === null)
@@ -109,6 +112,10 @@ export class MailListRestore {
     );
     for (const kind of LIST_KINDS) {
       const names = await this.#write(kind, namesIn(kind, missing).sort(), records);
+      if (kind === 'settings') {
+        if (names.length > 0) lines.push('  the shared mail settings from the backup');
+        continue;
+      }
       (kind === 'login' ? logins : domains).push(...names);
       lines.push(
         `  ${pluralize(names.length, `mail ${kind}`)} from the backup`,

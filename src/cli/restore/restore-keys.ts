@@ -8,7 +8,6 @@ import { formatSlots, keySlot, SLOTS } from '../../base/key-slot.js';
 import { countText, pluralize } from '../../base/quantities.js';
 import { type InfoFields, infoOf } from '../../diagnostics/cluster-view.js';
 import { listKeys } from '../../mail/list-keys.js';
-import type { MarkedList } from '../../mail/lists/flush-markers.js';
 import { systemPlatform } from '../../platform/platform.js';
 import { hasBackups, type StoredBackup } from '../../store/backup/catalogue.js';
 import type { RestorePoint } from '../../store/backup/moment.js';
@@ -31,7 +30,7 @@ import { quoteKey } from '../import/large-values.js';
 import { type KeyOutcome, KeyRestoreReport } from './key-report.js';
 import { LiveCluster } from './live-cluster.js';
 import { LiveQueues } from './live-queues.js';
-import { MailListRestore } from './mail-lists.js';
+import { type FingerprintedList, MailListRestore } from './mail-lists.js';
 import { ACCEPT_OLDER_ADVICE, checkLogEnd, warningLogger, withAdvice } from './messages.js';
 import { OutdatedLists } from './outdated-lists.js';
 import { earlyEndError, isUnchangedSince, ShardBackups } from './shard-backups.js';
@@ -184,7 +183,7 @@ class KeyRestore {
     const flushed = (await this.#cluster.askShards('INFO', 'persistence')).flatMap(
       (reply) => infoOf(reply).get('helios_flushed_lists')?.split(',') ?? [],
     );
-    const isComplete = (list: MarkedList): boolean =>
+    const isComplete = (list: FingerprintedList): boolean =>
       isChosenPoint ||
       flushed.includes(listFingerprint(database, Buffer.from(namespace).latin1Slice(), list));
     const merged =
@@ -214,8 +213,8 @@ class KeyRestore {
     const protectedKeys = new ProtectedKeys(table, null);
     const selected: string[] = [];
     const lists: string[] = [];
-    const { sealed, login, domain, suppressions, expiries, states } = listKeys(namespace);
-    const listNames = new Set([sealed, login, domain, suppressions, expiries, states]);
+    const { sealed, login, domain, settings, suppressions, expiries, states } = listKeys(namespace);
+    const listNames = new Set([sealed, login, domain, settings, suppressions, expiries, states]);
     for (const key of database.unorderedKeys(machine.time)) {
       if (!(pattern === '*' || globMatches(pattern, key)) || !slots.has(keySlot(key))) continue;
       const name = Buffer.from(key, 'latin1').toString();

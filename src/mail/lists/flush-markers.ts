@@ -11,8 +11,9 @@ import { type Script, script } from '../../client/jobs/lua.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { type ListKeys, listKeys } from '../list-keys.js';
 import { QueueLayout } from '../queue-layout.js';
+import { SETTINGS_NAME } from './settings-record.js';
 
-export const MARKED_LISTS = ['records', 'suppressions'] as const;
+export const MARKED_LISTS = ['records', 'suppressions', 'settings'] as const;
 /** `records` are the logins and domains, which share one key. */
 export type MarkedList = (typeof MARKED_LISTS)[number];
 /** These count as lost only if they had entries at the flush (erasure-watch.ts). */
@@ -35,6 +36,7 @@ export interface SavedMarkers {
 const LIST_TITLES: Readonly<Record<MarkedData, string>> = {
   records: 'the mail logins and DKIM keys',
   suppressions: 'the suppression list',
+  settings: 'the shared mail settings',
   overrides: 'the rate limit overrides',
   queue: 'the mail queue',
 };
@@ -65,6 +67,16 @@ export class FlushMarkers {
 
   /** Writes nothing. A user who may not run scripts sees only the losses that are recorded. */
   async state(list: MarkedData): Promise<ListState> {
+    return this.#unlessReplaced(list, await this.#markerState(list));
+  }
+
+  /** The settings are one record, so any record that is stored after a flush ends their loss. */
+  async #unlessReplaced(list: MarkedData, state: ListState): Promise<ListState> {
+    const isReplaced = list === 'settings' && state === 'lost' && (await this.hasEntries(list));
+    return isReplaced ? 'intact' : state;
+  }
+
+  async #markerState(list: MarkedData): Promise<ListState> {
     const marker = this.#lossMarker(list);
     const recorded = await this.#recordedState(marker);
     if (recorded !== null) return recorded;
@@ -83,8 +95,8 @@ export class FlushMarkers {
   }
 
   async hasEntries(list: MarkedList): Promise<boolean> {
-    const { login, domain, suppressions } = this.#keys;
-    const keys = list === 'records' ? [login, domain] : [suppressions];
+    const { login, domain } = this.#keys;
+    const keys = list === 'records' ? [login, domain] : [this.#keys[list]];
     return Number(await this.#store.command('exists', ...keys)) > 0;
   }
 
@@ -92,8 +104,8 @@ export class FlushMarkers {
    * Marks the list as in use, and records an earlier flush. `wasMarked` is the caller's own
    * evidence, for a store that has lost its script cache too.
    */
-  mark(list: MarkedList, wasMarked = false): Promise<ListState> {
-    return this.#mark(this.#lossMarker(list), wasMarked);
+  async mark(list: MarkedList, wasMarked = false): Promise<ListState> {
+    return this.#unlessReplaced(list, await this.#mark(this.#lossMarker(list), wasMarked));
   }
 
   /** Has the store watch the data. True if there was a flush since the last rearm(). */
@@ -125,6 +137,8 @@ export class FlushMarkers {
 
   /** Like state() === 'lost', for a saved state of the store. */
   wasLostIn(saved: SavedMarkers, list: MarkedData): boolean {
+    if (list === 'settings' && saved.field(this.#keys.settings, SETTINGS_NAME) !== null)
+      return false;
     const marker = this.#lossMarker(list);
     const recorded = saved.field(marker.key, marker.field);
     if (recorded !== null) return parseState(recorded) === 'lost';

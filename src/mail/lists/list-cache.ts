@@ -1,5 +1,5 @@
-// A node's copy of the stored logins and domains. It follows the change log, and stays in use while
-// the store is unavailable.
+// A node's copy of the stored logins, domains and settings. It follows the change log, and stays in
+// use while the store is unavailable.
 
 import { createPrivateKey } from 'node:crypto';
 import { reasonOf } from '../../base/errors.js';
@@ -7,6 +7,7 @@ import { StoreUnavailableError } from '../../client/connection/store.js';
 import type { Logger } from '../../observe/logger.js';
 import type { DkimKey, StoredDkimKeys } from '../message/dkim.js';
 import { CachedList } from './cached-list.js';
+import { CachedSettings } from './cached-settings.js';
 import { type DomainRecord, keyInState, withVanishedKey } from './domain-record.js';
 import { withVanishedLogin } from './login-record.js';
 import type { SealedStore } from './sealed-store.js';
@@ -17,6 +18,7 @@ export class ListCache implements StoredDkimKeys {
   /** By case-folded name. */
   readonly logins = this.#logins.records;
   readonly domains = this.#domains.records;
+  readonly settings = new CachedSettings();
   /** The last recovery for which this node has written back its copies (recovery.ts). */
   finishedRecovery = '';
   /** The relayed request that the last refresh has found; empty if there was none. */
@@ -48,7 +50,10 @@ export class ListCache implements StoredDkimKeys {
   }
 
   namesLockedOutBy(secretIds: readonly string[]): string[] {
-    return [this.#logins, this.#domains].flatMap((list) => list.namesLockedOutBy(secretIds));
+    return [
+      ...[this.#logins, this.#domains].flatMap((list) => list.namesLockedOutBy(secretIds)),
+      ...(this.settings.isLockedOutBy(secretIds) ? ['the shared settings'] : []),
+    ];
   }
 
   /** Never rejects. */
@@ -93,6 +98,7 @@ export class ListCache implements StoredDkimKeys {
     // The version is read first, so the next refresh finds whatever changes during this one.
     const { version, recovery, request } = await store.state();
     this.request = request;
+    await this.settings.refresh(store, version);
     const loaded = this.#loaded;
     if (loaded?.from === store && loaded.version === version) {
       void this.#recover(store, recovery);
@@ -125,6 +131,7 @@ export class ListCache implements StoredDkimKeys {
     try {
       await this.#logins.writeBack(store);
       await this.#domains.writeBack(store);
+      await this.settings.writeBack(store);
       await this.refresh();
       this.finishedRecovery = recovery;
     } catch (error) {

@@ -1,4 +1,4 @@
-// Reads and changes the sealed logins and domains in the store. lua/put-record.lua has the layout.
+// Reads and changes the sealed logins, domains and settings. lua/put-record.lua has the layout.
 
 import { randomBytes } from 'node:crypto';
 import { isWrongTypeError } from '../../base/error-replies.js';
@@ -11,16 +11,22 @@ import { type DomainRecord, summarizeDomain } from './domain-record.js';
 import { type LoginRecord, summarizeLogin } from './login-record.js';
 import * as lua from './lua/texts.js';
 import { type Sealer, secretIdOf } from './sealing.js';
+import { type SettingsRecord, summarizeRevision } from './settings-record.js';
 
 export interface ListRecords {
   readonly login: LoginRecord;
   readonly domain: DomainRecord;
+  readonly settings: SettingsRecord;
 }
 export type ListKind = keyof ListRecords;
 export type OpenedRecord<K extends ListKind> = ListRecords[K] | 'unreadable';
 
-export const LIST_KINDS: readonly ListKind[] = ['login', 'domain'];
-export const RECORDS_MAX = { login: 20_000, domain: 2_000 } as const;
+export const LIST_KINDS: readonly ListKind[] = ['login', 'domain', 'settings'];
+export const RECORDS_MAX = {
+  login: 20_000,
+  domain: 2_000,
+  settings: Number.MAX_SAFE_INTEGER,
+} as const;
 const CHANGES_KEPT = 1_000;
 export const TOMBSTONES_KEPT = 10_000;
 const TOMBSTONE = 'removed:';
@@ -206,7 +212,7 @@ export class SealedStore {
   ): Promise<boolean> {
     const value =
       record && this.sealer.seal(this.#boundName(kind, name), JSON.stringify(record), secretId);
-    const summary = record && ('keys' in record ? summarizeDomain(record) : summarizeLogin(record));
+    const summary = record && summaryOf(record);
     // A full list still has room to disable the logins of files.
     const isRevocation = record !== null && 'isDisabled' in record && record.isDisabled;
     return writeRecord(this.#store, this.#keys, kind, name, {
@@ -235,6 +241,11 @@ export class SealedStore {
   async #getMany(fields: readonly string[]): Promise<(string | null)[]> {
     return (await this.#store.command('hmget', this.#keys.sealed, ...fields)) as (string | null)[];
   }
+}
+
+function summaryOf(record: ListRecords[ListKind]): object {
+  if ('revisions' in record) return summarizeRevision(record.revisions[0]!);
+  return 'keys' in record ? summarizeDomain(record) : summarizeLogin(record);
 }
 
 /** False after a conflict. Needs no secret. */

@@ -13,6 +13,7 @@ import type { ListFacts } from '../list-types.js';
 import { type DkimKey, DkimKeys } from '../message/dkim.js';
 import { ReportTokens } from '../message/report-token.js';
 import { externalAddresses, type MailPlatform } from '../platform.js';
+import type { CachedSettings } from './cached-settings.js';
 import { createResolver } from './dns-records.js';
 import { ErasureWatch } from './erasure-watch.js';
 import { FlushMarkers, MARKED_LISTS, type MarkedData } from './flush-markers.js';
@@ -165,6 +166,12 @@ export class SharedLists {
     await this.#watchForFlush();
   }
 
+  /** Shares the store call of a running poll. Null without lists.secret. */
+  async loadSettings(): Promise<CachedSettings | null> {
+    await this.#cache?.refresh();
+    return this.#cache?.settings ?? null;
+  }
+
   createResolver(): DnsResolver {
     return createResolver(this.#files.config.nextHopDns, this.#platform.dns);
   }
@@ -189,7 +196,11 @@ export class SharedLists {
 
   #watchForFlush(): Promise<void> {
     const cache = this.#cache;
-    const isUsed = { records: cache?.isLoaded, suppressions: this.suppressions !== null };
+    const isUsed = {
+      records: cache?.isLoaded,
+      suppressions: this.suppressions !== null,
+      settings: cache?.settings.record,
+    };
     const reportsRecords = cache !== null && cache.error === '' && cache.vanishedNames.length > 0;
     return this.#flushWatch.poll(
       MARKED_LISTS.filter((list) => isUsed[list]),

@@ -102,6 +102,10 @@ export interface NodeContext {
   readonly hostnames: () => readonly string[];
   /** 0 until the node is listening. */
   readonly smtpPort: () => number;
+  /** Called once per second. */
+  readonly pollSettings: () => void;
+  /** False while a starting node lacks the shared settings. */
+  readonly hasSettings: () => Promise<boolean>;
 }
 
 const STORE_CHECK_WAIT_MS = 86_400_000;
@@ -132,6 +136,7 @@ export class MailService {
   readonly lists: SharedLists;
   relay: RelayPolicy;
   #recipients: KnownRecipients;
+  #recipientFile: RecipientFile | null = null;
   #clientNames: ClientNames;
   readonly #hiddenProxies: HiddenProxies;
   #admission: ClientAdmission;
@@ -215,6 +220,11 @@ export class MailService {
     this.history.reload();
     this.reception.use(this.#receptionOptions());
     this.#warnOfProblems();
+  }
+
+  /** Like use(), but with the files as they are now, for a change of the shared settings. */
+  useConfig(config: MailConfig): void {
+    this.use({ ...this.#deps, config, recipientFile: this.#recipientFile?.contents ?? null });
   }
 
   /** Problems that need an operator, published in the heartbeat for `doctor`. */
@@ -438,10 +448,11 @@ export class MailService {
     const log = this.#deps.log.child('recipients');
     const { recipientFile: path, namespace, nextHopTimeoutMs } = config;
     const limits = phaseTimeouts(Math.min(nextHopTimeoutMs || ASK_MS, ASK_MS));
+    this.#recipientFile = recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log);
     return new KnownRecipients({
       config,
       relay,
-      file: recipientFile && new RecipientFile(path ?? '', recipientFile, clock, log),
+      file: this.#recipientFile,
       asked: new RecipientVerification({
         store: calls.advisory,
         namespace,
@@ -478,7 +489,10 @@ export class MailService {
         new OverrideStore(this.calls.advisory, config.namespace),
         clock,
         log.child('limits'),
-        () => void this.lists.poll(),
+        () => {
+          void this.lists.poll();
+          this.#nodeContext.pollSettings();
+        },
       ),
       namespace: config.namespace,
       ratePrefix: config.ratePrefix,
@@ -526,7 +540,9 @@ export class MailService {
     return {
       config,
       tls,
-      calls,
+      calls: {
+        isAvailable: async () => (await calls.isAvailable()) && this.#nodeContext.hasSettings(),
+      },
       sessions,
       metrics,
       clock,

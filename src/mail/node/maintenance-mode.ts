@@ -24,6 +24,8 @@ export interface NodeListener {
 export interface MaintenanceOptions {
   readonly listener: () => NodeListener;
   readonly openWorker: () => DeliveryWorker;
+  /** While this is false, no worker is opened. Call renewWorker() when it changes. */
+  readonly mayDeliver: () => boolean;
   readonly drainTimeoutMs: number;
   /** Extra time that shutdown waits for replies to messages that were sent in full. */
   readonly answerTimeoutMs: () => number;
@@ -77,6 +79,7 @@ export class MaintenanceMode {
   }
 
   #replaceWorker(): void {
+    if (!this.#options.mayDeliver()) return;
     const before = this.#worker;
     this.#worker = this.#options.openWorker();
     this.#worker.start();

@@ -32,7 +32,9 @@ import { ProxyKey } from '../receive/adapter/proxy-link.js';
 import { ProxyPort } from '../receive/adapter/proxy-port.js';
 import { commonSettingDigests } from '../settings/common-settings.js';
 import { planMailReload } from '../settings/reload.js';
-import type { MailConfig } from '../settings/settings.js';
+import { type MailConfig, type MailSettings, mailSettings } from '../settings/settings.js';
+import { SettingsFollower } from '../settings/settings-follower.js';
+import { withSharedSettings } from '../settings/shared-settings.js';
 import { requestAuditor } from '../status/audit.js';
 import {
   addClusterMetrics,
@@ -63,6 +65,7 @@ export class SmtpNode {
   readonly service: MailService;
   readonly cluster: Cluster;
   readonly callbacks: SmtpCallbacks;
+  readonly settings: SettingsFollower<MailSettings>;
   readonly #maintenance: MaintenanceMode;
   readonly #servers: SmtpListener;
   #listener: NodeListener;
@@ -82,8 +85,11 @@ export class SmtpNode {
       nodeCount: () => this.#runningNodeCount(),
       hostnames: () => this.cluster.view.nodes.map(({ facts }) => String(facts.hostname)),
       smtpPort: () => this.smtpPort,
+      pollSettings: () => void this.settings.poll(),
+      hasSettings: () => this.#hasSettings(),
     });
     this.service = service;
+    this.settings = this.#followSettings();
     this.cluster = this.#openCluster(parts, configStatus, version);
     const { reception, calls } = service;
     this.callbacks = new SmtpCallbacks(reception);
@@ -98,6 +104,7 @@ export class SmtpNode {
     this.#maintenance = new MaintenanceMode({
       listener: () => this.#listener,
       openWorker: () => service.openWorker(),
+      mayDeliver: () => this.settings.isReady,
       drainTimeoutMs: config.drainTimeoutMs,
       answerTimeoutMs: () => this.#config.nextHopDrainMs,
       announce: (state) => this.cluster.announce(state),
@@ -170,8 +177,7 @@ export class SmtpNode {
   async deliver(): Promise<void> {
     this.#resume();
     await this.service.calls.isAvailable(this.#config.commandTimeoutMs);
-    await this.service.capacity.measure();
-    await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
+    await this.#loadSharedState();
     if (this.#shutdown !== null) return;
     await this.#maintenance.start();
     this.service.start();
@@ -185,8 +191,7 @@ export class SmtpNode {
       if (!(await this.service.calls.isAvailable(this.#config.commandTimeoutMs))) {
         this.#log.warn('Starting without the store: mail is refused with 451 until it is up');
       }
-      await this.service.capacity.measure();
-      await Promise.all([this.service.limits.loadOverrides(), this.service.lists.poll()]);
+      await this.#loadSharedState();
       if (this.#shutdown !== null) return;
       if (this.#listener === this.#servers) await this.#listenForProxies();
       await this.#maintenance.start();
@@ -211,6 +216,42 @@ export class SmtpNode {
     });
   }
 
+  async #loadSharedState(): Promise<void> {
+    const { capacity, limits, lists } = this.service;
+    await this.settings.poll();
+    await capacity.measure();
+    await Promise.all([limits.loadOverrides(), lists.poll()]);
+  }
+
+  /** Lets the first client after an outage through without waiting for a poll. */
+  async #hasSettings(): Promise<boolean> {
+    if (!this.settings.isReady) await this.settings.poll();
+    return this.settings.isReady;
+  }
+
+  #followSettings(): SettingsFollower<MailSettings> {
+    return new SettingsFollower(this.#config, {
+      rows: mailSettings,
+      store: this.service.calls.waiting,
+      load: () => this.service.lists.loadSettings(),
+      merge: withSharedSettings,
+      use: (config) => {
+        if (this.#shutdown !== null) return;
+        this.service.useConfig(config);
+        this.#useConfig(config);
+      },
+      onReady: () => this.#maintenance.renewWorker(),
+      onChange: () => void this.cluster.announce(this.#maintenance.state),
+      log: this.#log,
+    });
+  }
+
+  #useConfig(config: MailConfig): void {
+    this.#config = config;
+    this.#settingDigests = commonSettingDigests(config);
+    this.#maintenance.renewWorker();
+  }
+
   /** A failed start has suspended the store connection, so that the process can exit. */
   #resume(): void {
     if (this.#shutdown !== null) return;
@@ -227,16 +268,14 @@ export class SmtpNode {
 
   /** Applies a new configuration without downtime, and returns the changes that need a restart. */
   reload(files: MailFiles): readonly string[] {
-    const reload = planMailReload(this.#config, files.config);
-    const { config } = reload;
-    this.service.lists.checkSecrets(config.listSecrets);
-    this.#config = config;
-    this.#settingDigests = commonSettingDigests(config);
+    const reload = planMailReload(this.settings.own, files.config);
+    this.service.lists.checkSecrets(reload.config.listSecrets);
+    const config = this.settings.reload(reload.config);
     this.#fileLogins = fileLoginDigests(config.authUsers);
     reload.updateCredentials(this.service.store, files.storeTls);
     this.service.use({ ...files, config });
+    this.#useConfig(config);
     this.#listener.renew();
-    this.#maintenance.renewWorker();
     logRelayRules(this.#log, config);
     logReload(this.#log, reload);
     return reload.kept;
@@ -308,9 +347,10 @@ export class SmtpNode {
           connections: this.#listener.active,
           accepted: this.service.reception.accepted,
           deliveries: this.#maintenance.deliveries,
-          delivers: this.#config.concurrency > 0,
+          delivers: this.#config.concurrency > 0 && this.settings.isReady,
           has_submissions: this.service.reception.hasSubmissions,
           settings: this.#settingDigests,
+          shared_settings: this.settings.facts,
           ...this.service.deliveryFacts,
           holds_refused: this.#config.holdsRefused,
           queue_bytes: capacity.use.bytes,
@@ -350,6 +390,9 @@ export class SmtpNode {
   #notReadyReasons(): string[] {
     return [
       ...(this.service.calls.isReady ? [] : ['the store is not connected']),
+      ...(this.service.calls.isReady && !this.settings.isReady
+        ? ['the shared settings are not loaded']
+        : []),
       ...(this.#shutdown === null ? [] : ['the node is stopping']),
       ...(this.#maintenance.state === 'active'
         ? []

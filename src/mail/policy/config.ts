@@ -1,5 +1,6 @@
 // Loads the configuration of helios-policy from flags, environment variables and YAML.
 
+import { ConfigError, InvalidValue } from '../../config/problem.js';
 import {
   type Invocation,
   type Loaded,
@@ -8,8 +9,10 @@ import {
   readCommand,
 } from '../../config/sources.js';
 import type { Counted, Limit } from '../limits/limit.js';
+import { nodeLimits } from '../limits/login-limit.js';
+import type { SettingTexts } from '../lists/settings-record.js';
 import { LIMIT_RULE, STORE_RULES } from '../settings/config.js';
-import { POLICY, type PolicySettings } from './settings.js';
+import { POLICY, type PolicyConfig, type PolicySettings } from './settings.js';
 
 /** Throws ConfigError with all problems. `machineName` is the default for the id. */
 export function loadPolicyConfig(
@@ -20,6 +23,14 @@ export function loadPolicyConfig(
     sources.takeOptions(options);
     return sources.finish(VALIDATION_RULES, { nodeId: () => machineName });
   });
+}
+
+/** Leaves out the shared limits that only mail nodes can enforce. Throws ConfigError. */
+export function withSharedLimits(own: PolicyConfig, texts: SettingTexts): PolicyConfig {
+  if (texts.limits === undefined) return own;
+  const limits = nodeLimits.parse(texts.limits);
+  if (limits instanceof InvalidValue) throw new ConfigError([`limits: ${limits.what}`]);
+  return { ...own, limits: limits.filter((limit) => whyUnsupported(limit) === null) };
 }
 
 const VALIDATION_RULES: readonly Rule<PolicySettings>[] = [

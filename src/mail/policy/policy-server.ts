@@ -30,17 +30,22 @@ import { RateLimits } from '../limits/limits.js';
 import { OverrideCache } from '../limits/override-cache.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { RecentRefusals } from '../limits/recent-refusals.js';
+import { CachedSettings } from '../lists/cached-settings.js';
+import { SealedStore } from '../lists/sealed-store.js';
+import { Sealer } from '../lists/sealing.js';
 import { readStoreFiles } from '../settings/key-files.js';
 import { openStore } from '../settings/open-store.js';
+import { SettingsFollower } from '../settings/settings-follower.js';
 import { planStoreReload } from '../settings/store-reload.js';
 import { addConfigMetrics } from '../telemetry/config-metrics.js';
+import { withSharedLimits } from './config.js';
 import { Decisions } from './decisions.js';
 import { PolicyListener } from './listener.js';
 import { PolicyMetrics } from './metrics.js';
 import type { PolicyRequest } from './protocol.js';
 import { rateLimitReply } from './replies.js';
 import { Reservations } from './reservations.js';
-import { type PolicyConfig, policySettings } from './settings.js';
+import { type PolicyConfig, type PolicySettings, policySettings } from './settings.js';
 
 export interface PolicyParts {
   readonly config: PolicyConfig;
@@ -62,6 +67,9 @@ export class PolicyServer {
   readonly #decisions: Decisions;
   readonly #listener: PolicyListener;
   readonly #cluster: Cluster;
+  readonly #settings: SettingsFollower<PolicySettings>;
+  /** Null without lists.secret. */
+  #sealed: SealedStore | null;
   #http: HttpListener | null = null;
   #isListening = false;
   #isStopping = false;
@@ -104,6 +112,8 @@ export class PolicyServer {
         };
       },
     });
+    this.#sealed = this.#openSealed(config);
+    this.#settings = this.#followSettings();
     this.#cluster = this.#openCluster(configStatus);
     addConfigMetrics(this.#metrics.registry, configStatus);
   }
@@ -123,7 +133,7 @@ export class PolicyServer {
     try {
       this.#http = await this.#listenHttp();
       await this.#calls.isAvailable(config.commandTimeoutMs);
-      await this.#limits.loadOverrides();
+      await Promise.all([this.#limits.loadOverrides(), this.#pollSettings()]);
       await this.#listener.listen();
       this.#isListening = true;
     } catch (error) {
@@ -132,7 +142,7 @@ export class PolicyServer {
     }
     const joined = this.#cluster.join();
     if (this.#calls.isReady) await joined;
-    if (config.limits.length === 0 && config.greylistMs === 0) {
+    if (this.#deps.config.limits.length === 0 && config.greylistMs === 0) {
       log.warn('No rate limits or greylisting are set; allowing all mail (limits, smtp.greylist)');
     }
     if (config.dryRun) log.warn('Dry run: nothing is refused (policy.dry_run)');
@@ -143,19 +153,52 @@ export class PolicyServer {
   /** Returns the changes that need a restart. Throws ConfigError before changing anything. */
   reload(next: PolicyConfig): readonly string[] {
     const { log } = this.#deps;
-    const reload = planStoreReload(policySettings, this.#deps.config, next);
-    const { config } = reload;
-    const exemptions = readExemptions(config, log);
-    reload.updateCredentials(this.#calls.store, readStoreFiles(config));
-    this.#deps = { ...this.#deps, config };
-    this.#metrics.list(config.limits);
-    this.#limits.use(config.limits);
+    const reload = planStoreReload(policySettings, this.#settings.own, next);
+    const exemptions = readExemptions(reload.config, log);
+    reload.updateCredentials(this.#calls.store, readStoreFiles(reload.config));
+    const config = this.#settings.reload(reload.config);
+    this.#sealed = this.#openSealed(config);
+    this.#useLimits(config);
     this.#decisions.use({
       config,
       greylist: new Greylist(this.#calls.waiting, config, exemptions),
     });
     logReload(log, reload);
     return reload.kept;
+  }
+
+  #useLimits(config: PolicyConfig): void {
+    this.#deps = { ...this.#deps, config };
+    this.#metrics.list(config.limits);
+    this.#limits.use(config.limits);
+  }
+
+  #openSealed({ listSecrets, namespace }: PolicyConfig): SealedStore | null {
+    if (listSecrets.length === 0) return null;
+    return new SealedStore(this.#calls.waiting, namespace, new Sealer(listSecrets));
+  }
+
+  /** A policy server fails open, so its own limits apply until it has the shared ones. */
+  #followSettings(): SettingsFollower<PolicySettings> {
+    const cache = new CachedSettings();
+    return new SettingsFollower(this.#deps.config, {
+      rows: policySettings,
+      store: this.#calls.waiting,
+      load: async () => {
+        const sealed = this.#sealed;
+        if (sealed === null) return null;
+        await cache.refresh(sealed, (await sealed.state()).version);
+        return cache;
+      },
+      merge: withSharedLimits,
+      use: (config) => this.#useLimits(config),
+      onChange: () => void this.#cluster.announce('active'),
+      log: this.#deps.log,
+    });
+  }
+
+  async #pollSettings(): Promise<void> {
+    if (this.#sealed !== null) await this.#settings.poll();
   }
 
   /** Answers pending requests before closing. */
@@ -197,6 +240,7 @@ export class PolicyServer {
         new OverrideStore(this.#calls.advisory, config.namespace),
         clock,
         log.child('limits'),
+        () => void this.#pollSettings(),
       ),
       namespace: config.namespace,
       ratePrefix: config.ratePrefix,
@@ -229,6 +273,8 @@ export class PolicyServer {
         would_refuse: this.#dryRunRefusals.counts,
         limits: this.#deps.config.limits,
         rate_limit_prefix: config.ratePrefix,
+        lists: { secrets: this.#sealed?.sealer.ids ?? [] },
+        shared_settings: this.#settings.facts,
         problems: [this.#limits.problem].filter(Boolean),
         stale_store_hosts: this.#calls.store.staleHosts,
         ...configStatusFields(configStatus()),

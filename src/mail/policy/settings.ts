@@ -67,6 +67,13 @@ export const policySettings = {
     'refuse nothing: Postfix logs a warning instead',
   ),
   limits: setting('limits', list(limitKind), '', 'rate limits shared by all servers'),
+  listSecrets: setting(
+    'lists.secret',
+    mailSettings.listSecrets.kind,
+    '',
+    "with the mail nodes' secret, the shared limits take precedence over limits",
+    { secret: true },
+  ),
   greylistMs,
   greylistClients,
   greylistClientFiles,

@@ -64,6 +64,8 @@ export class RecipientFile {
   #lastReadFingerprint: string;
   #lastPollFingerprint: string;
   #stablePolls = 0;
+  /** The last contents that were accepted. */
+  contents: FileContents;
   /** The last reload error; empty if there is none. */
   problem = '';
 
@@ -71,6 +73,7 @@ export class RecipientFile {
     this.#path = path;
     this.#clock = clock;
     this.#log = log;
+    this.contents = contents;
     this.#lastReadFingerprint = contents.state;
     this.#lastPollFingerprint = contents.state;
     this.#table = this.#warnAndGetTable(contents);
@@ -102,6 +105,7 @@ export class RecipientFile {
       if (!contents.isEnded && this.#stablePolls === 1) return;
       this.#detectMassRemoval(contents.table);
       this.#table = this.#warnAndGetTable(contents);
+      this.contents = contents;
       this.problem = '';
       this.#log.info('Recipient file reloaded', { file: this.#path, count: this.#table.size });
     } catch (error) {

@@ -37,6 +37,12 @@ const COMMON_SETTINGS = [
   'webhookSenders',
 ] as const;
 
+/** Those that `smtp settings apply` stores. Secrets and paths of files stay with each node. */
+export const SHAREABLE_SETTINGS: readonly (keyof MailConfig)[] = COMMON_SETTINGS.filter((name) => {
+  const { secret, needsRestart } = mailSettings[name];
+  return !secret && !needsRestart && name !== 'dkimKeys';
+});
+
 /** The YAML paths of those that act when a node accepts outgoing mail. */
 export const SUBMISSION_SETTINGS: readonly string[] = (
   [

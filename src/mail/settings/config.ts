@@ -75,7 +75,7 @@ function stringifyNonJson(value: unknown): unknown {
 }
 
 /** A Postfix-style relayhost such as `[smtp.isp.example]:587` also sets next_hop.port. */
-function splitNextHopPort(sources: Sources<MailSettings>): void {
+export function splitNextHopPort(sources: Sources<MailSettings>): void {
   const { nextHopHost, nextHopPort } = mailSettings;
   const given = sources.givenTo(nextHopHost);
   const found = given === undefined ? null : parseNextHop(given.text);
@@ -126,7 +126,7 @@ const ONE_PORT_RULE = rule(['smtpPorts'], ({ values, origins, problems }) => {
   problems.add(origins.smtpPorts.label, `SharedMail opens only one port; ${expectation}`);
 });
 
-const RULES: readonly Rule<MailSettings>[] = [
+export const RULES: readonly Rule<MailSettings>[] = [
   ...SHARED_RULES,
   ...bothOrNone('nextHopCert', 'nextHopKey'),
   ...bothOrNone('nextHopUser', 'nextHopPassword'),

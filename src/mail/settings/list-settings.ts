@@ -21,7 +21,7 @@ export const listSettings = {
     'lists.secret',
     listSecrets,
     '',
-    'enables and decrypts the logins and DKIM keys in the store; list several during rotation',
+    'enables and decrypts the logins, DKIM keys and shared settings in the store; list several during rotation',
     { secret: true },
   ),
   suppressionsEnabled: setting(

@@ -1,7 +1,9 @@
-// `smtp reseal`: encrypts all logins and domains with the first secret, to rotate lists.secret.
+// `smtp reseal`: encrypts the logins, domains and settings with the first secret, to rotate lists.secret.
 
 import { actionText } from '../../../base/audit-text.js';
 import { pluralize } from '../../../base/quantities.js';
+import { lookAtCluster } from '../../../client/coordination/cluster.js';
+import { policyPrefix } from '../../../client/coordination/refusals.js';
 import { prepareChange } from '../../../mail/admin/list-access.js';
 import { secretIdsOf } from '../../../mail/lists/followers.js';
 import { LIST_KINDS } from '../../../mail/lists/sealed-store.js';
@@ -16,7 +18,7 @@ const CONCURRENT_WRITES = 16;
 export const RESEAL_SUBCOMMAND: Subcommand = {
   name: 'smtp reseal',
   args: '',
-  help: 'encrypt all logins and domains with the first lists.secret',
+  help: 'encrypt the logins, domains and shared settings with the first lists.secret',
   options: [NAMESPACE],
   audit: (_, given) => actionText('reseal mail logins and domains', given),
   run: (session, _, given) => reseal(session, given),
@@ -27,7 +29,8 @@ async function reseal(session: CliSession, given: ListFlags): Promise<Answer> {
   await prepareChange(access);
   const { sealed, nodes } = access;
   const secretId = sealed.sealer.ids[0]!;
-  const behind = nodes.filter((node) => {
+  const policy = await lookAtCluster(access.store, policyPrefix(access.namespace));
+  const behind = [...nodes, ...policy.nodes].filter((node) => {
     const ids = secretIdsOf(node);
     return node.isRunning && ids.length > 0 && !ids.includes(secretId);
   });

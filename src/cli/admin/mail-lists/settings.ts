@@ -1,0 +1,184 @@
+// `smtp settings`: applies, shows and rolls back the settings that all mail nodes share.
+
+import { readFileSync } from 'node:fs';
+import { Document } from 'yaml';
+import { actionText } from '../../../base/audit-text.js';
+import { reasonOf } from '../../../base/errors.js';
+import { decodeText } from '../../../base/text-encoding.js';
+import type { SealedAccess } from '../../../mail/admin/list-access.js';
+import {
+  addRevision,
+  type FollowerStatus,
+  followerStatuses,
+  readSettings,
+  type StoredSettings,
+} from '../../../mail/admin/settings.js';
+import {
+  type SettingsRevision,
+  type SettingTexts,
+  summarizeRevision,
+} from '../../../mail/lists/settings-record.js';
+import { parseSharedSettings } from '../../../mail/settings/shared-settings.js';
+import { pause } from '../../../platform/deadline.js';
+import { CliError } from '../errors.js';
+import { NAMESPACE } from '../mail-nodes.js';
+import type { CliSession } from '../session.js';
+import { type Answer, STATUS, type Subcommand } from '../subcommand.js';
+import { type ListFlags, openSealed, timeText } from './list-access.js';
+
+const FOLLOW_TIMEOUT_MS = 5_000;
+const POLL_MS = 100;
+const DRY_RUN = { flags: '--dry-run', help: 'only show the difference' };
+const FORCE = { flags: '--force', help: 'replace settings that this secret cannot decrypt' };
+const UNUSABLE = {
+  lost: 'the store has lost the latest shared settings; run "smtp recover", or apply a file',
+  unreadable:
+    'the shared settings are damaged or were sealed with another secret; use that secret, or ' +
+    'apply a file with --force',
+};
+
+export const SETTINGS_SUBCOMMANDS: readonly Subcommand[] = [
+  {
+    name: 'smtp settings show',
+    args: '[revision]',
+    help: 'print the shared settings as YAML, and which nodes use them',
+    options: [NAMESPACE],
+    isDefault: true,
+    run: (session, [number], given) => show(session, number, given),
+  },
+  {
+    name: 'smtp settings apply',
+    args: '<file>',
+    help: 'replace the shared settings with the shareable ones of an smtp.yaml',
+    options: [DRY_RUN, FORCE, NAMESPACE],
+    audit: (args, given) => actionText('apply shared mail settings', given, args),
+    run: (session, [file], given) => apply(session, file!, given),
+  },
+  {
+    name: 'smtp settings rollback',
+    args: '[revision]',
+    help: "return to the previous or a given revision; 0: to each node's own settings",
+    options: [DRY_RUN, NAMESPACE],
+    audit: (args, given) => actionText('roll back shared mail settings', given, args),
+    run: (session, [number], given) => rollBack(session, number, given),
+  },
+];
+
+async function show(session: CliSession, number: string | undefined, given: ListFlags) {
+  const access = await openSealed(session, given);
+  const stored = await readSettings(access);
+  if (stored.state !== 'current') throw new CliError(UNUSABLE[stored.state]);
+  const shown = number === undefined ? stored.revisions[0] : findRevision(stored, number);
+  const nodes = await followerStatuses(access.store, access.namespace);
+  const revisions = stored.revisions.map(summarizeRevision);
+  const comments = [
+    ...revisions.map(
+      ({ number, at }) =>
+        `Revision ${number} of ${timeText(at)}${at === shown?.at ? ' is shown below' : ''}`,
+    ),
+    ...nodes.map(({ name, detail }) => `${name} ${detail}`),
+    "Settings that are not shown come from each node's own configuration.",
+  ];
+  const settings = shown?.texts ?? {};
+  // Any store user can write a heartbeat, which must not add a line to the YAML.
+  const commentOf = (text: string): string => `# ${text.replace(/[\s\p{Cc}]+/gu, ' ')}`;
+  return {
+    lines: [...comments.map(commentOf), ...yamlLines(settings)],
+    data: { revision: shown?.number ?? 0, settings, revisions, nodes },
+  };
+}
+
+async function apply(session: CliSession, file: string, given: ListFlags): Promise<Answer> {
+  const { texts, skipped } = parseSharedSettings(file, readText(file));
+  const access = await openSealed(session, given);
+  if (skipped.length > 0) access.warn(`these stay in each node's own file: ${skipped.join(', ')}`);
+  if (Object.keys(texts).length === 0)
+    throw new CliError(`${file} has no shareable setting; to share none, use "rollback 0"`);
+  const stored = await readSettings(access);
+  if (stored.state === 'unreadable' && !given.force) throw new CliError(UNUSABLE.unreadable);
+  return change(access, stored, texts, given);
+}
+
+async function rollBack(session: CliSession, number: string | undefined, given: ListFlags) {
+  const access = await openSealed(session, given);
+  const stored = await readSettings(access);
+  if (number === '0' && stored.state !== 'unreadable') return change(access, stored, {}, given);
+  if (stored.state !== 'current') throw new CliError(UNUSABLE[stored.state]);
+  const target = number === undefined ? stored.revisions[1] : findRevision(stored, number);
+  if (target !== undefined) return change(access, stored, target.texts, given);
+  throw new CliError('there is no previous revision; to share no settings, use "rollback 0"');
+}
+
+function findRevision({ revisions }: StoredSettings, number: string): SettingsRevision {
+  const found = revisions.find((revision) => String(revision.number) === number);
+  if (found !== undefined) return found;
+  const kept = revisions.map((revision) => revision.number).join(', ') || 'none';
+  throw new CliError(`there is no revision ${number}; the store has ${kept}`);
+}
+
+async function change(
+  access: SealedAccess,
+  stored: StoredSettings,
+  texts: SettingTexts,
+  given: ListFlags,
+): Promise<Answer> {
+  const [current] = stored.revisions;
+  const difference = differenceLines(current?.texts ?? {}, texts);
+  if (given.dryRun) return { lines: [...difference, 'Nothing was changed.'], data: { difference } };
+  const isSame = current !== undefined && stored.state === 'current' && difference.length === 0;
+  const revision = isSame ? current : await addRevision(access, stored, texts);
+  const nodes = await waitForFollowers(access, revision);
+  return {
+    lines: [
+      ...difference,
+      `Revision ${revision.number} is ${isSame ? 'unchanged' : 'stored'}.`,
+      ...nodes.map(({ name, detail }) => `${name} ${detail}`),
+    ],
+    data: { revision: revision.number, difference, nodes },
+    status: nodes.every(({ state }) => state === 'follows') ? STATUS.done : STATUS.failed,
+  };
+}
+
+async function waitForFollowers(
+  { store, namespace, clock }: SealedAccess,
+  revision: SettingsRevision,
+): Promise<FollowerStatus[]> {
+  const deadline = clock.monotonic() + FOLLOW_TIMEOUT_MS;
+  for (;;) {
+    const nodes = await followerStatuses(store, namespace, summarizeRevision(revision));
+    const isSettled = nodes.every(({ state }) => state !== 'pending');
+    if (isSettled || clock.monotonic() >= deadline) return nodes;
+    await pause(clock, POLL_MS);
+  }
+}
+
+/** A list has a line for each changed item, or for every item if only their order has changed. */
+function differenceLines(before: SettingTexts, after: SettingTexts): string[] {
+  const paths = Object.keys({ ...before, ...after }).filter((path) => before[path] !== after[path]);
+  return paths.flatMap((path) => {
+    const [old = [], next = []] = [before[path]?.split('\n'), after[path]?.split('\n')];
+    const linesOf = (sign: string, items: string[], unchanged: ReadonlySet<string>): string[] =>
+      items
+        .filter((item) => !unchanged.has(item))
+        .map((item) => `${sign} ${path}: ${item || '""'}`);
+    const changed = [...linesOf('-', old, new Set(next)), ...linesOf('+', next, new Set(old))];
+    if (changed.length > 0) return changed;
+    return [...linesOf('-', old, new Set()), ...linesOf('+', next, new Set())];
+  });
+}
+
+/** `apply` reads this form back. */
+function yamlLines(texts: SettingTexts): string[] {
+  const document = new Document({});
+  for (const [path, text] of Object.entries(texts))
+    document.setIn(path.split('.'), text.includes('\n') ? text.split('\n') : text);
+  return document.toString({ lineWidth: 0 }).trimEnd().split('\n');
+}
+
+function readText(file: string): string {
+  try {
+    return decodeText(readFileSync(file));
+  } catch (error) {
+    throw new CliError(`cannot read ${file}: ${reasonOf(error)}`);
+  }
+}

@@ -1,0 +1,113 @@
+// Changes the shared settings, and tells which programs do not follow them.
+
+import { lookAtCluster } from '../../client/coordination/cluster.js';
+import { policyPrefix } from '../../client/coordination/refusals.js';
+import type { ClusterNode } from '../../client/coordination/view.js';
+import { type JobStore, storeTime } from '../../client/jobs/store.js';
+import { secretIdsOf } from '../lists/followers.js';
+import {
+  latestRevision,
+  type RevisionSummary,
+  SETTINGS_NAME,
+  type SettingsRecord,
+  type SettingsRevision,
+  type SettingTexts,
+  settingsFactsOf,
+} from '../lists/settings-record.js';
+import { markList, prepareAdding, type SealedAccess } from './list-access.js';
+import { RefusedChangeError } from './refusal.js';
+
+const REVISIONS_KEPT = 10;
+
+export interface StoredSettings {
+  /** The current one comes first. Empty if the record is missing or unreadable. */
+  readonly revisions: readonly SettingsRevision[];
+  readonly latest: RevisionSummary | null;
+  readonly state: 'current' | 'lost' | 'unreadable';
+}
+
+export interface FollowerStatus {
+  /** Such as `SMTP node mx1`. */
+  readonly name: string;
+  /** `pending`: the program may follow at its next poll. */
+  readonly state: 'follows' | 'pending' | 'fails';
+  readonly detail: string;
+}
+
+export async function readSettings(access: SealedAccess): Promise<StoredSettings> {
+  const latest = await latestRevision(access.store, access.namespace, access.nodes);
+  const found = await access.sealed.read('settings', [`settings:${SETTINGS_NAME}`]);
+  const record = found.get(SETTINGS_NAME);
+  if (record === 'unreadable') return { revisions: [], latest, state: record };
+  const revisions = record?.revisions ?? [];
+  const isLost = (latest?.at ?? 0) > (revisions[0]?.at ?? 0);
+  return { revisions, latest, state: isLost ? 'lost' : 'current' };
+}
+
+/** Refuses if somebody else has added a revision since `before` was read. */
+export async function addRevision(
+  access: SealedAccess,
+  before: StoredSettings,
+  texts: SettingTexts,
+): Promise<SettingsRevision> {
+  const { sealed, store } = access;
+  const secretId = await prepareAdding(access);
+  const [previous] = before.revisions;
+  const after = (field: 'number' | 'at'): number =>
+    Math.max(previous?.[field] ?? 0, before.latest?.[field] ?? 0) + 1;
+  const at = Math.max(await storeTime(store), after('at'));
+  const revision = { number: after('number'), at, texts };
+  const add = (stored: SettingsRecord | null): SettingsRecord => {
+    if (stored?.revisions[0]?.at === previous?.at)
+      return { revisions: [revision, ...before.revisions].slice(0, REVISIONS_KEPT) };
+    const why = 'somebody else has just changed the shared settings';
+    throw new RefusedChangeError('conflict', `${why}; nothing was changed`);
+  };
+  if (before.state === 'unreadable') await sealed.remove('settings', SETTINGS_NAME);
+  await sealed.update('settings', SETTINGS_NAME, add, secretId);
+  await markList(access, 'settings');
+  return revision;
+}
+
+/** The running mail nodes and policy servers. `wanted` defaults to the latest revision. */
+export async function followerStatuses(
+  store: JobStore,
+  namespace: string,
+  wanted?: RevisionSummary,
+): Promise<FollowerStatus[]> {
+  const { nodes } = await lookAtCluster(store, namespace);
+  const servers = (await lookAtCluster(store, policyPrefix(namespace))).nodes;
+  const latest = wanted ?? (await latestRevision(store, namespace, nodes));
+  const statuses = (program: string, all: readonly ClusterNode[], isConcerned: boolean) =>
+    all
+      .filter(({ isRunning }) => isRunning)
+      .map((node) => ({ name: `${program} ${node.id}`, ...statusOf(node, latest, isConcerned) }));
+  return [
+    ...statuses('SMTP node', nodes, latest !== null && latest.paths.length > 0),
+    ...statuses('helios-policy at', servers, latest?.paths.includes('limits') === true),
+  ];
+}
+
+/** `isConcerned`: the revision has a setting that the program would use. */
+function statusOf(
+  node: ClusterNode,
+  latest: RevisionSummary | null,
+  isConcerned: boolean,
+): Omit<FollowerStatus, 'name'> {
+  const facts = settingsFactsOf(node);
+  if (facts?.problem) {
+    // The heartbeat may still tell of a problem that the latest revision has solved.
+    return { state: 'pending', detail: `cannot follow the shared settings: ${facts.problem}` };
+  }
+  if (facts === null || secretIdsOf(node).length === 0) {
+    if (!isConcerned) return { state: 'follows', detail: 'uses its own settings' };
+    const why = facts === null ? 'it runs 0.11.0 or older' : 'it has no lists.secret';
+    return { state: 'fails', detail: `ignores the shared settings: ${why}` };
+  }
+  const { revision, overridden } = facts;
+  const uses = `uses ${revision ? `revision ${revision.number}` : 'its own settings'}`;
+  if ((revision?.at ?? 0) < (latest?.at ?? 0) && (isConcerned || revision !== null))
+    return { state: 'pending', detail: `still ${uses}` };
+  const instead = overridden.length === 0 ? '' : `, instead of its own ${overridden.join(', ')}`;
+  return { state: 'follows', detail: uses + instead };
+}

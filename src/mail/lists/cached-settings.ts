@@ -1,0 +1,54 @@
+// A program's copy of the shared settings. Only a later revision replaces it, so it survives a
+// flush, a damaged record, and an earlier record that somebody puts back.
+
+import type { SealedStore, StoredRecord } from './sealed-store.js';
+import { SETTINGS_NAME, type SettingsRecord } from './settings-record.js';
+
+/** A direct write to the hash changes no version, so every so many polls read the record anyway. */
+const POLLS_PER_READ = 5;
+
+export class CachedSettings {
+  record: SettingsRecord | null = null;
+  /** What the store has, compared with `record`. */
+  state: 'current' | 'lost' | 'unreadable' = 'current';
+  #secretId = '';
+  #read: { readonly from: SealedStore; readonly version: string } | null = null;
+  #polls = 0;
+
+  /** `version` is that of the sealed hash, and was read just before. */
+  async refresh(store: SealedStore, version: string): Promise<void> {
+    const isDue = this.record !== null && ++this.#polls % POLLS_PER_READ === 0;
+    if (this.#read?.from === store && this.#read.version === version && !isDue) return;
+    const found = await store.readStored('settings', [`settings:${SETTINGS_NAME}`]);
+    this.state = this.#take(found.get(SETTINGS_NAME));
+    this.#read = { from: store, version };
+  }
+
+  /** True if the stored record is readable now, but not with these secrets. */
+  isLockedOutBy(secretIds: readonly string[]): boolean {
+    return this.record !== null && this.state === 'current' && !secretIds.includes(this.#secretId);
+  }
+
+  /** Leaves an unreadable record alone: it may be a later one, sealed with a new secret. */
+  async writeBack(store: SealedStore): Promise<void> {
+    const { record } = this;
+    if (record === null || this.state === 'unreadable') return;
+    const keepLater = (stored: SettingsRecord | null): SettingsRecord =>
+      stored !== null && timeOf(stored) >= timeOf(record) ? stored : record;
+    const secretId = store.sealer.ids.find((id) => id === this.#secretId);
+    await store.update('settings', SETTINGS_NAME, keepLater, secretId);
+  }
+
+  #take(stored: StoredRecord<'settings'> | undefined): CachedSettings['state'] {
+    if (stored === undefined) return this.record === null ? 'current' : 'lost';
+    if (stored.record === 'unreadable') return 'unreadable';
+    if (this.record !== null && timeOf(stored.record) < timeOf(this.record)) return 'lost';
+    this.record = stored.record;
+    this.#secretId = stored.secretId;
+    return 'current';
+  }
+}
+
+function timeOf({ revisions }: SettingsRecord): number {
+  return revisions[0]!.at;
+}
