@@ -14,7 +14,14 @@ import {
   type SettingTexts,
   settingsFactsOf,
 } from '../lists/settings-record.js';
-import { markList, prepareAdding, type SealedAccess } from './list-access.js';
+import { mailSettings } from '../settings/settings.js';
+import {
+  markList,
+  nodeIds,
+  prepareAdding,
+  runningNodes,
+  type SealedAccess,
+} from './list-access.js';
 import { RefusedChangeError } from './refusal.js';
 
 const REVISIONS_KEPT = 10;
@@ -42,6 +49,19 @@ export async function readSettings(access: SealedAccess): Promise<StoredSettings
   const revisions = record?.revisions ?? [];
   const isLost = (latest?.at ?? 0) > (revisions[0]?.at ?? 0);
   return { revisions, latest, state: isLost ? 'lost' : 'current' };
+}
+
+/** A node that ignores the pools would send their mail from its own address. */
+export function checkPoolsAreFollowed(access: SealedAccess, texts: SettingTexts): void {
+  const ignoring = runningNodes(access).filter(
+    (node) =>
+      node.facts.delivers !== false &&
+      (settingsFactsOf(node) === null || secretIdsOf(node).length === 0),
+  );
+  if (!texts[mailSettings.nextHopPools.path] || ignoring.length === 0) return;
+  const why = `these nodes would ignore the pools: ${nodeIds(ignoring)}`;
+  const advice = 'upgrade them and set lists.secret, or apply a file with --force';
+  throw new RefusedChangeError('conflict', `${why}; ${advice}`);
 }
 
 /** Refuses if somebody else has added a revision since `before` was read. */

@@ -360,7 +360,10 @@ export interface SharedMailSettings {
     readonly oauth_file?: string | undefined;
   };
   readonly lists?: {
-    /** Enables and decrypts the logins and DKIM keys in the store; list several during rotation. */
+    /**
+     * Enables and decrypts the logins, DKIM keys and shared settings in the store; list several
+     * during rotation.
+     */
     readonly secret?: Texts | undefined;
     /** A file with lists.secret. */
     readonly secret_file?: string | undefined;

@@ -79,7 +79,8 @@ describe('shared settings', () => {
   afterEach(() => redis.disconnect());
 
   it('take precedence on all nodes, also after a reload, until they are rolled back', async () => {
-    const [one, two] = [await rig.node(), await rig.node()];
+    const one = await rig.node();
+    const two = await rig.node();
     const dryRun = await apply(toShared(), ' --dry-run');
     expect(dryRun.out).toContain(`+ next_hop.port: ${shared.port}`);
     expect(await redis.hexists(SEALED_KEY, FIELD)).toBe(0);
@@ -128,6 +129,19 @@ describe('shared settings', () => {
     expect(await rig.smtp('settings show')).toMatchObject({ revision: 1 });
   });
 
+  it('include pools, and keep the HELO name that a node has for a route', async () => {
+    const host = `127.0.0.1:${shared.port}`;
+    const routes = [{ domain: 'a.test', host: 'mx', helo: 'own.test' }];
+    const node = await rig.node({ next_hop: { routes } });
+    const pools = [{ name: 'bulk', address: '127.0.0.2', helo: 'bulk.test' }];
+    const { code } = await apply({ next_hop: { pools, routes: [{ domain: 'a.test', host }] } });
+    expect(code).toBe(0);
+    expect(node.service.reception.options.config).toMatchObject({
+      nextHopPools: [{ heloName: 'bulk.test' }],
+      nextHopRoutes: [['a.test', { host: { port: shared.port }, helo: 'own.test' }]],
+    });
+  });
+
   it('name a node on which they are invalid, which follows once its file is fixed', async () => {
     const node = await rig.node({ history: { enabled: false } });
     const { code, out } = await apply({ ...toShared(), bounces: { return_domains: ['b.test'] } });
@@ -146,12 +160,17 @@ describe('shared settings', () => {
     const calls = await connectCalls(urlOf(store), ...clusterFlags(urlOf(store)));
     const released = new Cluster(calls.store, 'old', { prefix: 'helios:mail:' });
     await released.join();
+    const pools = [{ name: 'bulk', address: '127.0.0.2', helo: 'bulk.test' }];
+    const refused = await apply({ next_hop: { pools } });
+    expect(refused.error).toContain('would ignore the pools: n2, old');
+    expect(await redis.hexists(SEALED_KEY, FIELD)).toBe(0);
     const { code, out } = await apply(toShared());
     expect(code).toBe(1);
     for (const text of [out, await rig.doctor()]) {
       expect(text).toContain('n2 ignores the shared settings: it has no lists.secret');
       expect(text).toContain('old ignores the shared settings: it runs 0.11.0');
     }
+    await released.leave();
     await calls.close();
     await expectRefusal(await rig.node({ lists: {} }), 'lists.secret is not set');
   });
@@ -196,10 +215,8 @@ describe('shared settings', () => {
     const node = await rig.node();
     await apply({ queue: { destination_rate: 6000 } });
     const summaryKey = SEALED_KEY.replace('sealed', 'settings');
-    const [record, summary] = [
-      await redis.hget(SEALED_KEY, FIELD),
-      await redis.hgetall(summaryKey),
-    ];
+    const record = await redis.hget(SEALED_KEY, FIELD);
+    const summary = await redis.hgetall(summaryKey);
     await apply(toShared());
     await redis.hset(SEALED_KEY, FIELD, record!);
     await redis.hset(summaryKey, summary);

@@ -1,4 +1,4 @@
-// `smtp reseal`: encrypts the logins, domains and settings with the first secret, to rotate lists.secret.
+// `smtp reseal`: encrypts the logins, domains and settings with the first lists.secret.
 
 import { actionText } from '../../../base/audit-text.js';
 import { pluralize } from '../../../base/quantities.js';

@@ -8,6 +8,7 @@ import { decodeText } from '../../../base/text-encoding.js';
 import type { SealedAccess } from '../../../mail/admin/list-access.js';
 import {
   addRevision,
+  checkPoolsAreFollowed,
   type FollowerStatus,
   followerStatuses,
   readSettings,
@@ -29,7 +30,10 @@ import { type ListFlags, openSealed, timeText } from './list-access.js';
 const FOLLOW_TIMEOUT_MS = 5_000;
 const POLL_MS = 100;
 const DRY_RUN = { flags: '--dry-run', help: 'only show the difference' };
-const FORCE = { flags: '--force', help: 'replace settings that this secret cannot decrypt' };
+const FORCE = {
+  flags: '--force',
+  help: 'replace unreadable settings, or share pools that a node ignores',
+};
 const UNUSABLE = {
   lost: 'the store has lost the latest shared settings; run "smtp recover", or apply a file',
   unreadable:
@@ -123,6 +127,7 @@ async function change(
   given: ListFlags,
 ): Promise<Answer> {
   const [current] = stored.revisions;
+  if (!given.force) checkPoolsAreFollowed(access, texts);
   const difference = differenceLines(current?.texts ?? {}, texts);
   if (given.dryRun) return { lines: [...difference, 'Nothing was changed.'], data: { difference } };
   const isSame = current !== undefined && stored.state === 'current' && difference.length === 0;
