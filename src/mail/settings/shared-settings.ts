@@ -76,6 +76,7 @@ function withLocalFields(
 ): TableRule<MailRoute>[] {
   const ownRoutes = new Map(own);
   return shared.map(([key, route]) => {
+    if (route.pool !== undefined) return [key, route];
     const { sourceAddresses, helo } = ownRoutes.get(key) ?? {};
     return [key, { ...route, sourceAddresses, helo }];
   });
