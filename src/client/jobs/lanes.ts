@@ -9,7 +9,7 @@ export const LANE = Symbol('lane');
 
 /** Enables lanes: sub-queues of a job group that are served round-robin. */
 export interface LanePolicy {
-  /** The groups that this process leaves to other workers for now. */
+  /** The groups that this process leaves to others for now. `/b` also covers `a/b` and `a/b/c`. */
   avoidedGroups(): readonly string[];
   /** Delays the next lease, so that workers that avoid a group do not keep waking each other. */
   backOff(): Promise<void>;

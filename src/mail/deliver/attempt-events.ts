@@ -40,6 +40,7 @@ export function attemptEvents(
       node,
       attempt,
       server,
+      sourceAddress: result.sourceAddress ?? session?.sourceAddress,
       tls: server === session?.server ? session?.tls : undefined,
       status: enhancedCode(code, reason),
       reply: reason,

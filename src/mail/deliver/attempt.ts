@@ -158,9 +158,11 @@ export class DeliveryAttempt {
   /** Splits the recipients by destination, and by the number that it takes at once. */
   async #transactions(): Promise<[Destination, string[]][]> {
     const { routing, scheduler } = this.#parts;
-    const { from, to } = this.message.facts.envelope;
+    const { user, envelope, pool: acceptedPool } = this.message.facts;
+    const { from, to } = envelope;
+    const pool = routing.poolOf(user, from) ?? acceptedPool;
     const transactions: [Destination, string[]][] = [];
-    for (const [destination, recipients] of groupByDestination(routing, from, new Set(to))) {
+    for (const [destination, recipients] of groupByDestination(routing, from, new Set(to), pool)) {
       const size = await scheduler.transactionSize(destination, recipients.length);
       for (let at = 0; at < recipients.length; at += size) {
         transactions.push([destination, recipients.slice(at, at + size)]);
@@ -252,15 +254,17 @@ function groupByDestination(
   routing: Routing,
   from: string,
   to: Iterable<string>,
+  pool: string | undefined,
 ): Iterable<readonly [Destination, readonly string[]]> {
   const found = new Map<string, readonly [Destination, string[]]>();
   for (const recipient of to) {
-    const destination = routing.destinationOf(recipient, from);
+    const destination = routing.destinationOf(recipient, from, pool);
     const { fallback } = destination;
     const key = [
       connectionKey(destination),
       routing.limits.groupOf(destination),
       fallback && connectionKey(fallback),
+      destination.pool,
     ].join();
     const [, recipients] = found.get(key) ?? [destination, []];
     found.set(key, [destination, [...recipients, recipient]]);

@@ -4,6 +4,7 @@
 import type { Job } from '../../client/jobs/job.js';
 import type { Clock } from '../../platform/clock.js';
 import type { FigureRecorder } from '../queue/figure-recorder.js';
+import { withoutSource } from '../queue/source-groups.js';
 import { isBlockedSession } from '../reply-causes.js';
 import type { DeliveryTarget, NodeHealth } from './handover/node-health.js';
 import type { PeerHandover } from './handover/peer-handover.js';
@@ -13,6 +14,7 @@ import { rejectionOf } from './replies/rejections.js';
 import { LookupError, SendError } from './replies/send-error.js';
 import { sanitizeName } from './routing/destination-limits.js';
 import type { Destination } from './routing/routing.js';
+import type { PoolSender } from './scheduling/pool-sender.js';
 import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
 import { mergeResults, refusedBy, type SentTo, withEarlierDeferrals } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
@@ -34,6 +36,7 @@ type MessageContent = Omit<OutgoingMessage, 'to'>;
 
 interface DispatcherParts {
   readonly scheduler: Scheduler;
+  readonly pools: PoolSender;
   readonly nextHops: NextHops;
   readonly health: NodeHealth;
   readonly handover: PeerHandover;
@@ -49,7 +52,19 @@ export class Dispatcher {
     this.#parts = parts;
   }
 
-  async send(
+  send(
+    job: Job,
+    request: DeliveryRequest,
+    content: MessageContent,
+  ): Promise<RouteResult | Deferral> {
+    const { pool } = request.to;
+    if (pool === undefined) return this.#sendOrHandOver(job, request, content);
+    return this.#parts.pools.send(job, request, pool, (left, path) =>
+      this.#sendOrHandOver(left, path, content),
+    );
+  }
+
+  async #sendOrHandOver(
     job: Job,
     request: DeliveryRequest,
     content: MessageContent,
@@ -136,6 +151,7 @@ export class Dispatcher {
       isFromSmarthost: to.host !== null && !to.host.isLmtp,
       isFromLmtp: to.host?.isLmtp === true,
       endedAt: clock.now(),
+      sourceAddress: to.source?.address,
     };
     result = { ...result, refused: result.refused.map((one) => ({ ...one, ...details })) };
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
@@ -145,7 +161,7 @@ export class Dispatcher {
     const isUntouched =
       !isInDoubt && result.accepted.length === 0 && !result.refused.some(hasVerdict);
     if (wait !== null && isUntouched) return wait;
-    const destination = permit?.limits.name ?? sanitizeName(to.name);
+    const destination = withoutSource(permit?.limits.name ?? sanitizeName(to.name));
     const deferred = result.refused.filter((one) => !isRejected(one));
     this.#parts.figures.noteReplies(
       {
@@ -175,7 +191,9 @@ export class Dispatcher {
     const stopWatching = health.watchConnection(this.#targetOf(to, content));
     const onTransaction: OutgoingMessage['onTransaction'] = (offered, session) => {
       stopWatching(false);
-      content.onTransaction?.(offered, { ...session, destination: limits.name });
+      const destination = withoutSource(limits.name);
+      const sourceAddress = to.source?.address;
+      content.onTransaction?.(offered, { ...session, destination, sourceAddress });
     };
     try {
       return await nextHops.send(to, { ...content, to: recipients, onTransaction }, channel);

@@ -29,12 +29,13 @@ export interface AttemptVerdicts {
 export function mailboxVerdicts(
   { delivered, failed }: DeliveryOutcome,
   sessions: RecipientSessions,
-  source: string,
+  nodeSource: string,
 ): AttemptVerdicts {
   const offered = [...sessions];
   const lastDelivery = offered.findLastIndex(([to]) => delivered.includes(to));
   const mailboxes = offered.flatMap(([to, session], index) => {
     const { startedAt: at, destination = '', isBackup, recipients } = session;
+    const source = session.sourceAddress ?? nodeSource;
     const failure = failed.find((one) => one.to === to);
     const { is, stage = 'mail', reason: refusal } = failure ?? {};
     const isOwnReply = stage === 'rcpt' || (stage !== 'mail' && recipients === 1);

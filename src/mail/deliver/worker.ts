@@ -13,6 +13,7 @@ import type { Timer } from '../../platform/clock.js';
 import { settledWithin } from '../../platform/deadline.js';
 import type { Hashing } from '../../platform/hashing.js';
 import type { MailEventData } from '../history/history-types.js';
+import type { MailPlatform } from '../platform.js';
 import { QueueCensus } from '../queue/census.js';
 import { type DeliveringNode, deliveringNodes } from '../queue/destination-status.js';
 import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
@@ -22,8 +23,11 @@ import { Delivery, type DeliveryOptions, type DeliveryResult } from './delivery.
 import { Dispatcher } from './dispatcher.js';
 import { NodeHealth } from './handover/node-health.js';
 import { PeerHandover } from './handover/peer-handover.js';
+import { PoolMembers } from './handover/pool-members.js';
 import { TrackRecord } from './handover/track-record.js';
 import type { LimitSettings } from './routing/destination-limits.js';
+import type { Destination } from './routing/routing.js';
+import { PoolSender } from './scheduling/pool-sender.js';
 import { HANDOVER_MS, Scheduler } from './scheduling/scheduler.js';
 import { SLOT_LEASE_MS, SlotStore } from './scheduling/slot-store.js';
 import { startUnblocker } from './scheduling/unblocker.js';
@@ -32,6 +36,7 @@ export interface DeliveryWorkerOptions extends DeliveryOptions, LimitSettings {
   readonly concurrency: number;
   readonly calls: CallPolicy;
   readonly hashing: Hashing;
+  readonly interfaces: MailPlatform['interfaces'];
   readonly namespace: string;
   readonly onResult: (result: DeliveryResult, ms: number, attempt: number) => void;
   readonly onRecovered: () => void;
@@ -51,6 +56,7 @@ export class DeliveryWorker {
   readonly #health: NodeHealth;
   readonly #record: TrackRecord;
   readonly #handover: PeerHandover;
+  readonly #members: PoolMembers;
   #peers = { nodes: Promise.resolve<readonly DeliveringNode[]>([]), until: 0 };
   #worker: JobWorker | null = null;
   #saveTimer: Timer | null = null;
@@ -59,7 +65,16 @@ export class DeliveryWorker {
   constructor(options: DeliveryWorkerOptions) {
     this.#options = options;
     const { calls, nextHops, source, clock, log, leaseMs, retryScheduleMs } = options;
-    const peers = (): Promise<readonly DeliveringNode[]> => this.#readPeers();
+    const record = new TrackRecord(clock);
+    this.#members = new PoolMembers({
+      pools: options.routing.pools,
+      interfaces: options.interfaces,
+      nodes: () => this.#readPeers(),
+      record,
+      avoided: options.queue.avoided,
+    });
+    const peers = (to: Destination): Promise<readonly DeliveringNode[]> =>
+      this.#members.peersOf(to);
     this.#scheduler = new Scheduler({
       store: this.#slotStore(calls.owed),
       table: options.routing.limits,
@@ -82,7 +97,6 @@ export class DeliveryWorker {
       peers,
       canConnect: (to) => nextHops.canConnect(to),
     });
-    const record = new TrackRecord(clock);
     const handover = new PeerHandover({
       health,
       record,
@@ -99,6 +113,7 @@ export class DeliveryWorker {
     const { figures } = options.queue;
     const dispatcher = new Dispatcher({
       scheduler,
+      pools: this.#poolSender(),
       nextHops,
       health,
       handover,
@@ -112,6 +127,17 @@ export class DeliveryWorker {
     this.#delivery = new Delivery(options, this.#scheduler, dispatcher);
   }
 
+  #poolSender(): PoolSender {
+    const { routing, nextHops, random } = this.#options;
+    return new PoolSender({
+      pools: routing.pools,
+      members: this.#members,
+      scheduler: this.#scheduler,
+      servers: nextHops.servers,
+      random,
+    });
+  }
+
   /** A stopped worker makes no probes, so its findings could never end. */
   get problems(): readonly string[] {
     return this.#timers.length === 0 ? [] : this.#health.problems;
@@ -119,7 +145,8 @@ export class DeliveryWorker {
 
   /** What the other nodes read in the heartbeat (DeliveringNode). */
   get facts(): object {
-    return { source: this.#options.source, ...this.#record.heartbeat };
+    const pools = this.#members.heartbeat;
+    return { source: this.#options.source, pools, ...this.#record.heartbeat };
   }
 
   #slotStore(store: StoreCalls): SlotStore {
@@ -164,7 +191,10 @@ export class DeliveryWorker {
     this.#timers = [
       clock.every(SAVE_FIGURES_EVERY_MS, () => void census.refresh()),
       clock.every(PURGE_EVERY_MS, () => void this.#purge()),
-      clock.every(HANDOVER_MS, () => void this.#handover.check()),
+      clock.every(
+        HANDOVER_MS,
+        () => void Promise.all([this.#members.check(), this.#handover.check()]),
+      ),
       startUnblocker(slots, clock, (error) => onError(error, null)),
     ];
     // A restart or reload may have fixed the cause of a pause, such as a password.

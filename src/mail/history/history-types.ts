@@ -55,6 +55,8 @@ export interface MailEventData {
   readonly attempt?: number | undefined;
   /** The next hop. For a complaint: the server that took the message. */
   readonly server?: string | undefined;
+  /** For the mail of a pool: the address from which it was offered. */
+  readonly sourceAddress?: string | undefined;
   /** Protocol version and cipher; omitted for plaintext. */
   readonly tls?: string | undefined;
   /** The enhanced status code, such as 5.1.1. */

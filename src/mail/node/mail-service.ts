@@ -118,8 +118,8 @@ export class MailService {
   readonly #nodeContext: NodeContext;
   #routing: Routing;
   #tlsPolicies: PublishedTls;
-  readonly #destinationOf = (recipient: string, sender = ''): string =>
-    this.#routing.groupOf(recipient, sender);
+  readonly #destinationOf = (recipient: string, sender = '', pool?: string): string =>
+    this.#routing.groupOf(recipient, sender, pool);
   readonly #oauthTokens: OAuthTokens;
   readonly #resolverHealth = new ResolverHealth();
   /** Finds destinations at RCPT while the queue is full. */
@@ -184,6 +184,7 @@ export class MailService {
       ...config,
       commitTimeoutMs: this.calls.commitMsMax,
       destinationOf: this.#destinationOf,
+      poolOf: (login, sender) => this.#routing.poolOf(login, sender),
       history: this.history.recorder,
       onDamage: (id, reason) => {
         if (!id.startsWith(config.namespace)) log.error('Message lost', { id, reason });
@@ -311,6 +312,7 @@ export class MailService {
     const worker = new DeliveryWorker({
       ...config,
       source: sourceId(config, externalAddresses(platform.interfaces())),
+      interfaces: platform.interfaces,
       queue: this.queue,
       history: this.history.recorder,
       nextHops: this.#createNextHops(phaseTimeouts(config.nextHopTimeoutMs)),

@@ -40,6 +40,9 @@ interface PauseRecord {
   readonly reason: string;
 }
 
+/** By pool and address: whether the node has that address. */
+export type PoolFacts = Readonly<Record<string, Readonly<Record<string, boolean>>>>;
+
 export interface DeliveringNode {
   readonly id: string;
   /** Equal for nodes that are known to have the same addresses. */
@@ -50,6 +53,7 @@ export interface DeliveringNode {
   readonly confirmed: readonly string[];
   /** Where its first attempts succeed (deliver/handover/track-record.ts). */
   readonly accepted: readonly string[];
+  readonly pools: PoolFacts;
 }
 
 /** The nodes that deliver mail. */
@@ -60,12 +64,13 @@ export async function deliveringNodes(
   const { nodes } = await lookAtCluster(store, namespace);
   return nodes
     .filter(({ state, facts }) => state === 'active' && facts.delivers === true)
-    .map(({ id, facts: { source = '', rescued, confirmed, accepted_at } }) => ({
+    .map(({ id, facts: { source = '', rescued, confirmed, accepted_at, pools } }) => ({
       id,
       source: String(source),
       rescued: Array.isArray(rescued) ? rescued : [],
       confirmed: Array.isArray(confirmed) ? confirmed : [],
       accepted: Array.isArray(accepted_at) ? accepted_at : [],
+      pools: (pools ?? {}) as PoolFacts,
     }));
 }
 

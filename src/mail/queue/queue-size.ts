@@ -9,6 +9,7 @@ import { QueueLayout } from '../queue-layout.js';
 import { messageIdOf } from './bodies.js';
 import { PART_BYTES } from './queue.js';
 import { isBounceLane, scopeDigestIn } from './sender-lane.js';
+import { withoutSource } from './source-groups.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -81,7 +82,8 @@ export async function bytesByGroup(
   for (const [at, { state }] of jobs.entries()) {
     const body = bodies[2 * at] ?? bodies[2 * at + 1];
     const bytes = JOB_OVERHEAD_BYTES + state.size + (body ? bodyBytes(body) : 0);
-    groups.set(state.job.group, (groups.get(state.job.group) ?? 0) + scale * bytes);
+    const group = withoutSource(state.job.group);
+    groups.set(group, (groups.get(group) ?? 0) + scale * bytes);
   }
   return groups;
 }

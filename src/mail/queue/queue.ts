@@ -52,6 +52,8 @@ export interface MessageFacts extends ReceivedMessage {
   readonly rewrittenFrom?: string;
   /** `rewrittenFrom` is the catch-all sender, whose mailbox other people read. */
   readonly hasCatchAllSender?: boolean;
+  /** The pool that was chosen on acceptance, for nodes whose settings choose none. */
+  readonly pool?: string;
   /** True once a delay warning has been sent. */
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */
@@ -123,7 +125,8 @@ export interface QueueDepth {
 
 export interface QueueSettings {
   /** Recipients with the same destination share a job. The sender of a bounce is ''. */
-  readonly destinationOf: (recipient: string, sender: string) => string;
+  readonly destinationOf: (recipient: string, sender: string, pool?: string) => string;
+  readonly poolOf?: (login: string, sender: string) => string | undefined;
   /** The longest time that a call takes while a client waits. */
   readonly commitTimeoutMs: number;
   /** Time after which the parts of an uncommitted message expire. */
@@ -257,7 +260,9 @@ export class MailQueue {
   ): Promise<string> {
     // Only the first event needs the subject, and every deferral rewrites the stored facts.
     const { subject: _subject, ...stored } = facts;
-    const jobs = await this.jobsOf(id, this.#markRecorded(stored), body, storing);
+    const pool = this.#settings.poolOf?.(facts.user, facts.envelope.from);
+    const marked = this.#markRecorded(pool === undefined ? stored : { ...stored, pool });
+    const jobs = await this.jobsOf(id, marked, body, storing);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(
       jobs.map((job, at) => {
@@ -289,7 +294,7 @@ export class MailQueue {
   ): Promise<MailJob[]> {
     const { from, to: recipients } = facts.envelope;
     const groups = this.#groupRecipients(recipients, (to) =>
-      this.#settings.destinationOf(to, from),
+      this.#settings.destinationOf(to, from, facts.pool),
     );
     const lost = { large: { id, parts: 1, jobs: groups.length } };
     const stored =

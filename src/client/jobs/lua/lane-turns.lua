@@ -35,7 +35,12 @@ end
 
 lanes = { pop = popInTurn }
 function lanes.isAvoided(group)
-  return group ~= '' and (' ' .. avoided .. ' '):find(' ' .. group .. ' ', 1, true)
+  local function isListed(name) return (' ' .. avoided .. ' '):find(' ' .. name .. ' ', 1, true) end
+  if avoided == '' or group == '' then return false end
+  for part in group:gmatch('/[^/]*') do
+    if isListed(part) then return true end
+  end
+  return isListed(group)
 end
 -- The group to serve instead of the first one in `turns`, or nil.
 function lanes.groupInTurn()

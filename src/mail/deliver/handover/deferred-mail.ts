@@ -3,6 +3,7 @@
 
 import type { Clock } from '../../../platform/clock.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
+import type { Destination } from '../routing/routing.js';
 import { BoundedMap } from './bounded-map.js';
 import { GREYLISTING_MS, type NextStep } from './next-step.js';
 import type { NodeFailure } from './node-health.js';
@@ -19,8 +20,8 @@ interface DeferredMessage {
 
 export interface DeferredMailOptions {
   readonly clock: Clock;
-  /** The other nodes that deliver mail. Never rejects. */
-  readonly peers: () => Promise<readonly DeliveringNode[]>;
+  /** The other nodes that deliver mail, or the other addresses of a pool. Never rejects. */
+  readonly peers: (to: Destination) => Promise<readonly DeliveringNode[]>;
   /** Makes jobs due, and tells which of them were waiting for a retry. */
   readonly hurry: (ids: readonly string[]) => Promise<readonly boolean[]>;
 }
@@ -34,14 +35,13 @@ export class DeferredMail extends BoundedMap<DeferredMessage> {
     if (this.#isChecking) return;
     this.#isChecking = true;
     const now = clock.monotonic();
-    let others: readonly DeliveringNode[] | undefined;
     for (const [id, message] of [...this].reverse()) {
-      const { at, route, destination } = message.failure;
+      const { to, at, route, destination } = message.failure;
       const mayLeave =
         now - at < COMPARABLE_MS || [route.state, destination.state].includes('sick');
       if (now - at > GREYLISTING_MS) this.delete(id);
       else if (mayLeave && message.rule === undefined) {
-        others ??= await peers();
+        const others = await peers(to);
         const next = this.get(id) === message ? message.decide(others) : null;
         if (next?.step !== 'try a peer') continue;
         message.rule = next.rule;

@@ -3,6 +3,7 @@
 //
 // A failure is only a suspicion until another node reports that it has delivered the same message.
 // Where that makes this node sick (standing.ts), it makes no attempts until a probe succeeds.
+// All of this holds for each address of a pool separately (pool-members.ts).
 
 import type { Logger } from '../../../observe/logger.js';
 import type { Clock } from '../../../platform/clock.js';
@@ -39,8 +40,8 @@ interface Fault {
 interface NodeHealthOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** The other nodes that deliver mail. Never rejects. */
-  readonly peers: () => Promise<readonly DeliveringNode[]>;
+  /** The other nodes that deliver mail, or the other addresses of a pool. Never rejects. */
+  readonly peers: (to: Destination) => Promise<readonly DeliveringNode[]>;
   /** Never rejects. */
   readonly canConnect: (to: Destination) => Promise<boolean>;
 }
@@ -69,8 +70,9 @@ export class NodeHealth {
   get problems(): string[] {
     const texts = [...this.#faults].map(([standing, { failure }]) => {
       const { to, route, reason } = failure;
-      if (standing === route) return `${NODE_FAULT} to MX hosts: ${reason}`;
-      return `${to.host === null ? ROUTE_FAULT : `${NODE_FAULT} to`} ${to.name}: ${reason}`;
+      const why = `${to.source ? ` from ${to.source.address}` : ''}: ${reason}`;
+      if (standing === route) return `${NODE_FAULT} to MX hosts${why}`;
+      return `${to.host === null ? ROUTE_FAULT : `${NODE_FAULT} to`} ${to.name}${why}`;
     });
     return texts.sort().slice(0, PROBLEMS_SHOWN);
   }
@@ -116,13 +118,13 @@ export class NodeHealth {
       else if (fault.failure.kind === 'connection' && this.#now >= fault.probeAt)
         void this.#probe(fault);
     }
-    const peers = this.suspicions.size === 0 ? [] : await this.#options.peers();
-    const rescued = new Set(peers.flatMap((peer) => peer.rescued));
-    const confirmed = new Set(peers.flatMap((peer) => peer.confirmed));
-    for (const [id, failure] of this.suspicions) {
+    for (const [id, failure] of [...this.suspicions]) {
+      const peers = await this.#options.peers(failure.to);
+      if (this.suspicions.get(id) !== failure) continue;
       if (this.#now - failure.at <= SUSPICION_TTL_MS) {
-        if (rescued.has(id)) this.#noteRescue(id, failure);
-        else if (confirmed.has(id)) failure.sender.noteConfirmation(this.#now);
+        if (peers.some(({ rescued }) => rescued.includes(id))) this.#noteRescue(id, failure);
+        else if (peers.some(({ confirmed }) => confirmed.includes(id)))
+          failure.sender.noteConfirmation(this.#now);
         else continue;
       }
       this.suspicions.delete(id);
@@ -173,6 +175,7 @@ export class NodeHealth {
     this.#faults.set(isWide ? route : destination, fault);
     this.#options.log.warn('Only this node fails; leaving its mail to other nodes', {
       destination: isWide ? 'all MX hosts' : to.name,
+      source: to.source?.address,
       reason,
     });
   }

@@ -30,7 +30,7 @@ import { DeferredMail, type DeferredMailOptions } from './deferred-mail.js';
 import { type AttemptRecord, type NextStep, nextStep, OWNERSHIP_MS } from './next-step.js';
 import type { DeliveryTarget, NodeFailure, NodeHealth } from './node-health.js';
 import { hintOf, mayBeGreylisting } from './refusal-hint.js';
-import { allOf, type TrackRecord } from './track-record.js';
+import { acceptanceOf, allOf, type TrackRecord } from './track-record.js';
 
 interface HandoverParts extends DeferredMailOptions {
   readonly health: NodeHealth;
@@ -80,14 +80,19 @@ export class PeerHandover {
   ): Promise<Deferral | null> {
     // A message must expire even if no other node ever takes it.
     if (job === null || (isLastAttempt && isHandedOver(job))) return null;
-    const reserved = await this.#waitForOwner(job);
+    // The mail of a pool stays in the job group of its address.
+    const reserved = target.to.source ? null : await this.#waitForOwner(job, target);
     if (reserved !== null) return reserved;
     const { refusedFrom = [], handoverRule = 'second-try' } = factsOf(job);
-    const wasRefused = refusedFrom.includes(this.#parts.source);
+    const wasRefused = refusedFrom.includes(this.#sourceOf(target));
     const wait = wasRefused ? this.#leaveRefused(job, handoverRule) : this.#obstacle(job, target);
     const mayDeliver = ({ id, source }: DeliveringNode): boolean =>
       !refusedFrom.includes(source) && (wasRefused || !isHandedOver(job, id));
-    return wait !== null && (await this.#parts.peers()).some(mayDeliver) ? wait : null;
+    return wait !== null && (await this.#parts.peers(target.to)).some(mayDeliver) ? wait : null;
+  }
+
+  #sourceOf({ to }: DeliveryTarget): string {
+    return to.source?.address ?? this.#parts.source;
   }
 
   /**
@@ -100,12 +105,12 @@ export class PeerHandover {
   }
 
   /** A greylisting server accepts a message only if it returns from the same address. */
-  async #waitForOwner(job: Job): Promise<Deferral | null> {
+  async #waitForOwner(job: Job, { to }: DeliveryTarget): Promise<Deferral | null> {
     const { source, clock, peers } = this.#parts;
     const { owner } = factsOf(job);
     if (owner === undefined || owner.source === source || isHandedOver(job)) return null;
     if (clock.now() - owner.since >= OWNERSHIP_MS) return null;
-    if (!(await peers()).some((peer) => peer.source === owner.source)) return null;
+    if (!(await peers(to)).some((peer) => peer.source === owner.source)) return null;
     const attempt = `${job.id} ${job.tries}`;
     const leftAt = this.#leftAt.get(attempt) ?? clock.monotonic();
     this.#leftAt.set(attempt, leftAt);
@@ -118,11 +123,13 @@ export class PeerHandover {
     const { health } = this.#parts;
     const watched = this.#deferred.get(job.id);
     this.#deferred.delete(job.id);
-    if (watched?.rule !== undefined) {
+    const isOurs = (one: NodeFailure): boolean => this.#sourceOf(one) === this.#sourceOf(target);
+    if (watched?.rule !== undefined && isOurs(watched.failure)) {
       const { rule, failure } = watched;
       return leave(job, failure.reason, { rule, mark: rule === 'sick-node' ? undefined : 'trial' });
     }
-    const failure = health.suspicions.get(job.id);
+    const suspicion = health.suspicions.get(job.id);
+    const failure = suspicion && isOurs(suspicion) ? suspicion : undefined;
     // Busy peers may take a while to lease a message that this node has handed over.
     if (failure && isHandedOver(job) && !failure.sender.wasHealthySince(failure.at)) {
       const { rule = 'sick-node', mark } = handoverOf(job);
@@ -144,7 +151,7 @@ export class PeerHandover {
     const at = clock.monotonic();
     const isTelling = result.accepted.length === 0 && !isSubstitute;
     if (isTelling) this.#noteRefusals(ended, result.refused.filter(isReply));
-    const decisions = this.#decide(ended, await this.#parts.peers());
+    const decisions = this.#decide(ended, await this.#parts.peers(target.to));
     const suspect = decisions.filter(({ recipient }) => recipient.hint !== 'explained');
     if (result.accepted.length === 0 && suspect.some(({ rule }) => rule === 'confirmed')) {
       target.sender.noteConfirmation(at);
@@ -167,7 +174,9 @@ export class PeerHandover {
 
   #decide(ended: HandoverCase, peers: readonly DeliveringNode[]): Decision[] {
     const { job, target, result, isLastAttempt, isSubstitute } = ended;
-    const { nodeId, source, record, clock, retryScheduleMs } = this.#parts;
+    const { record, clock, retryScheduleMs } = this.#parts;
+    const source = this.#sourceOf(target);
+    const nodeId = target.to.source?.address ?? this.#parts.nodeId;
     const view = record.viewOf(target, peers, source);
     const facts = factsOf(job);
     const { owner, progress } = facts;
@@ -219,7 +228,8 @@ export class PeerHandover {
   }
 
   #watch(id: string, failure: NodeFailure, recipient: AttemptRecord): void {
-    const { health, record, source } = this.#parts;
+    const { health, record } = this.#parts;
+    const { source } = recipient;
     const decide = (peers: readonly DeliveringNode[]): NextStep => {
       const next = nextStep(recipient, record.viewOf(failure, peers, source));
       if (next.step === 'try a peer') {
@@ -245,7 +255,8 @@ export class PeerHandover {
     const { health, record, clock } = this.#parts;
     health.noteSuccess(target);
     if (job.tries === 0) {
-      for (const { digest } of allOf(target)) record.accepted.set(digest, clock.monotonic());
+      for (const standing of allOf(target))
+        record.accepted.set(acceptanceOf(target.to, standing), clock.monotonic());
     }
     const facts = factsOf(job);
     // A trial of a message that has no owner reaches this node directly, ahead of its schedule.
@@ -261,7 +272,7 @@ export class PeerHandover {
     const endsSuccess = isFirstTry && replies.some((one) => !causeOf(one).endsWith('mailbox'));
     const refusal = replies.find((one) => hintOf(one) !== 'greylisting');
     for (const standing of allOf(target)) {
-      if (endsSuccess) this.#parts.record.accepted.delete(standing.digest);
+      if (endsSuccess) this.#parts.record.accepted.delete(acceptanceOf(target.to, standing));
       if (refusal !== undefined) standing.noteRefusal(refusal.to);
     }
   }

@@ -20,6 +20,15 @@ export function allOf({ sender, destination, route }: Standings): NodeStanding[]
   return [sender, destination, route];
 }
 
+/** The entry of `accepted` for a standing. The addresses of pools share their node's list. */
+export function acceptanceOf({ source }: Destination, { digest }: NodeStanding): string {
+  return source === undefined ? digest : `${source.address} ${digest}`;
+}
+
+export function acceptedFrom(address: string, accepted: readonly string[]): string[] {
+  return accepted.flatMap((one) => (one.startsWith(`${address} `) ? one.split(' ')[1]! : []));
+}
+
 export class TrackRecord {
   /** When each entry of these lists of DeliveringNode was added. */
   readonly accepted = new BoundedMap<number>(REPORTS_MAX);
@@ -33,18 +42,23 @@ export class TrackRecord {
   }
 
   get heartbeat(): object {
+    const { rescued, confirmed, accepted } = this.outcomes;
+    return { rescued, confirmed, accepted_at: accepted };
+  }
+
+  get outcomes(): Pick<DeliveringNode, 'rescued' | 'confirmed' | 'accepted'> {
     const recent = (times: Map<string, number>, ms: number): string[] =>
       [...times].filter(([, at]) => this.#clock.monotonic() - at < ms).map(([name]) => name);
     return {
       rescued: recent(this.rescued, COMPARABLE_MS),
       confirmed: recent(this.confirmed, COMPARABLE_MS),
-      accepted_at: recent(this.accepted, ACCEPTANCE_TTL_MS),
+      accepted: recent(this.accepted, ACCEPTANCE_TTL_MS),
     };
   }
 
   standingsOf(to: Destination, from: string): Standings {
     return {
-      sender: this.#standing(`${to.name} from ${domainOf(from)}`, ''),
+      sender: this.#standing(`${to.name} from ${domainOf(from)}`, to.source?.address ?? ''),
       destination: this.#standing(to.name, connectionKey(to)),
       route: this.#standing(`via ${to.host === null ? 'mx' : to.name}`, `${to.sourceAddresses}`),
     };

@@ -45,6 +45,8 @@ export interface RefusalDetails extends Omit<RecipientFailure, 'code'> {
   readonly isDeniedByDns?: boolean;
   /** When the conversation with the servers ended, as Unix time in ms. */
   readonly endedAt?: number;
+  /** The address of the pool from which the message was offered. */
+  readonly sourceAddress?: string | undefined;
   /** The node that should make the next attempt. */
   readonly owner?: MessageFacts['owner'];
 }

@@ -59,6 +59,8 @@ export interface Destination {
   readonly pool?: string;
   /** The address of the pool, once one is chosen. It is then the only one in `sourceAddresses`. */
   readonly source?: PoolAddress;
+  /** The addresses of the pool that could send in its place. */
+  readonly otherSources?: readonly string[];
 }
 
 /** Equal for destinations that may share a connection. Contains secrets: never log or store it. */

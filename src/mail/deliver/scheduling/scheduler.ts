@@ -65,8 +65,8 @@ export interface SchedulerOptions {
   readonly groupHints: GroupHints;
   readonly avoided: AvoidedGroups;
   readonly nodeId: string;
-  /** The other nodes that deliver mail. Never rejects. */
-  readonly peers: () => Promise<readonly DeliveringNode[]>;
+  /** The other nodes that deliver mail, or the other addresses of a pool. Never rejects. */
+  readonly peers: (to: Destination) => Promise<readonly DeliveringNode[]>;
   readonly servers: Pick<MxLookup, 'namesOf'>;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -88,6 +88,7 @@ export interface DeliveryRequest {
 }
 
 interface DeliveryPlan {
+  readonly to: Destination;
   readonly job: Job | null;
   readonly limits: DestinationLimits;
   readonly route: ScopedRoute;
@@ -123,6 +124,8 @@ export interface Deferral {
   readonly parking?: readonly string[];
   /** Set if other nodes should take the message, because this node failed or is paused. */
   readonly handover?: NodeHandover;
+  /** Replaces the job's reason. */
+  readonly jobReason?: string;
   /** Set if the message is reserved for another node: how long this node avoids its group. */
   readonly avoidMs?: number;
   /** A server has throttled the path. The message is due again after `pauseMs`, in its turn. */
@@ -141,6 +144,8 @@ const FAILURES_TO_PAUSE = 5;
 const FIRST_PAUSE_MS = 10_000;
 /** Providers lock an account after a few refused logins in quick succession. */
 const FIRST_LOGIN_PAUSE_MS = 60_000;
+/** The store checks pauses first, and grants nothing to a lease that it does not know. */
+const NO_LEASE = { id: '', token: '0' };
 const POSTPONE_MS_MIN = 1_000;
 /** After a failure, other nodes get this long to take the message before this node tries again. */
 export const HANDOVER_MS = 1_000;
@@ -236,17 +241,32 @@ export class Scheduler {
   }
 
   /** A failed DNS lookup goes to one peer, and a denial to all. Null if this node has to decide. */
-  async handOver({ job }: DeliveryRequest, { kind, message }: SendError): Promise<Deferral | null> {
-    const { nodeId } = this.#options;
+  async handOver(
+    { job, to }: DeliveryRequest,
+    { kind, message }: SendError,
+  ): Promise<Deferral | null> {
+    const nodeId = to.source?.address ?? this.#options.nodeId;
     if (job === null || isHandedOver(job, nodeId)) return null;
     // The paused node has found the domain, and may not return to the job before its pause ends.
     if (isLeftInPause(job)) return null;
     if (isHandedOver(job) && kind.is === 'unanswered') return null;
-    const peers = await this.#readPeers();
+    const peers = await this.#readPeers(to);
     if (peers.length === 0 || isDenialConfirmed(job, nodeId, peers)) return null;
     const reason = oneLine(message);
     const handover = { rule: 'second-lookup', isNew: true };
     return { is: 'wait', group: job.group, pauseMs: 0, reason, handover };
+  }
+
+  /** The pause of an address that another node has; null if it has none. Takes no slot. */
+  async pauseOf(request: DeliveryRequest, sender: string): Promise<Deferral | null> {
+    // The node that has the address repeats a failed lookup, and reports its error.
+    const plan = await this.#planOf(request, sender).catch(() => null);
+    if (plan === null) return null;
+    const { limits, route, source } = plan;
+    const { isLastAttempt } = request;
+    const asked = { limits, slot: '', leaseMs: 0, route, source, isLastAttempt, lease: NO_LEASE };
+    const reply = await this.#options.store.acquire(asked);
+    return 'reason' in reply ? this.#waitForPause(plan, reply) : null;
   }
 
   /** The time until a pause is checked again. */
@@ -268,13 +288,13 @@ export class Scheduler {
     else if (handover?.pauseMs !== undefined) avoided.extend(group, handover.pauseMs);
     else if (handover !== undefined) avoided.add(group, HANDOVER_MS);
     const ms = this.postponementMs(wait);
-    const pauseReason = wait.pauseMs > 0 ? wait.reason : '';
+    const pauseReason = wait.jobReason ?? (wait.pauseMs > 0 ? wait.reason : '');
     const isRequeued = await store.requeue({
       lease: { id, token },
       group,
       lane: senderLane((payload as MailPayload).facts),
       delayMs,
-      reason: handover === undefined ? pauseReason : this.#noteHandover(job, handover, wait.reason),
+      reason: handover === undefined ? pauseReason : this.noteHandover(job, wait),
       parking: parking === undefined ? undefined : { names: parking, ms },
     });
     if (parking !== undefined) this.#unparker.runWithin(ms);
@@ -285,8 +305,9 @@ export class Scheduler {
    * Returns the job's new reason, which lists this node. Nodes with different routes or logins do
    * not see each other's pauses, and would otherwise pass the message back and forth.
    */
-  #noteHandover(job: Job, { rule, mark, isNew }: NodeHandover, reason: string): string {
-    const { log, nodeId } = this.#options;
+  noteHandover(job: Job, { handover, reason }: Deferral, nodeId = this.#options.nodeId): string {
+    const { log } = this.#options;
+    const { rule, mark, isNew } = handover ?? {};
     const { leftBy } = handoverOf(job);
     if (isNew && !leftBy.includes(nodeId)) log.info(HANDOVER_EVENT, { id: job.id, rule, reason });
     return handoverReason({ leftBy: [...leftBy, nodeId], rule, mark, cause: oneLine(reason) });
@@ -330,16 +351,18 @@ export class Scheduler {
     const route = await this.#scopes.routeOf(to, names, sender, recipients, user);
     // A message must expire even if no other node ever takes it.
     const mayHandOver = job !== null && !(isLastAttempt && isHandedOver(job));
-    return { job, limits, route, source, mayHandOver };
+    return { to, job, limits, route, source, mayHandOver };
   }
 
   async #waitForPause(
-    { job, limits, mayHandOver }: DeliveryPlan,
+    { to, job, limits, mayHandOver }: DeliveryPlan,
     reply: PausedReply,
   ): Promise<Deferral> {
     const { ms, parking, pausedNodes } = reply;
     const wait = { ...waitAtLimit(limits.name), reason: PAUSED_REASON + reply.reason };
-    const peers = mayHandOver && pausedNodes !== undefined ? await this.#readPeers() : [];
+    // In a pool, the pause of each address is asked for (pool-sender.ts).
+    const asksPeers = mayHandOver && pausedNodes !== undefined && to.source === undefined;
+    const peers = asksPeers ? await this.#readPeers(to) : [];
     const peerPauses = peers.flatMap((peer) => pausedNodes?.[peer] ?? []);
     const mayDeliver = (peer: string): boolean =>
       pausedNodes?.[peer] === undefined && !isHandedOver(job, peer);
@@ -349,9 +372,9 @@ export class Scheduler {
   }
 
   async #finishFailed(permit: Permit): Promise<Deferral | null> {
-    const { job, slot, limits, mayHandOver } = permit;
+    const { to, job, slot, limits, mayHandOver } = permit;
     const hadSession = slot.channel.connection !== null;
-    const [peers] = await Promise.all([this.#readPeers(), this.#pool.retire(slot)]);
+    const [peers] = await Promise.all([this.#readPeers(to), this.#pool.retire(slot)]);
     const untried = peers.filter((peer) => !isHandedOver(job, peer));
     const reply = await this.#reportFeedback(permit, hadSession, untried);
     const reason = oneLine(slot.channel.feedback.reason);
@@ -363,8 +386,8 @@ export class Scheduler {
     return reply?.isOverLimit || slot.channel.isAborted ? waitAtLimit(limits.name) : null;
   }
 
-  async #readPeers(): Promise<string[]> {
-    return (await this.#options.peers()).map(({ id }) => id);
+  async #readPeers(to: Destination): Promise<string[]> {
+    return (await this.#options.peers(to)).map(({ id }) => id);
   }
 
   /** Waits for the granted start. A slot that is not granted goes back to the pool or is freed. */

@@ -62,6 +62,8 @@ export interface ServerSession {
   readonly isBackup: boolean;
   /** The name under which the scheduler knows the servers. */
   readonly destination?: string;
+  /** Only for the mail of a pool. */
+  readonly sourceAddress?: string | undefined;
 }
 
 export interface SendResult {

@@ -1,0 +1,137 @@
+// Chooses the address of a pool from which a message leaves. The addresses of this node are tried
+// in turn. If none takes the message, it moves to the job group of another node's address, or waits
+// without using an attempt.
+
+import { isIP } from 'node:net';
+import type { Job } from '../../../client/jobs/job.js';
+import { PAUSED_REASON } from '../../queue/destination-status.js';
+import { isHandedOver } from '../../queue/handover-format.js';
+import type { MailPayload } from '../../queue/queue.js';
+import { addressOfGroup, withAddress, withPool } from '../../queue/source-groups.js';
+import type { MxLookup } from '../dns/mx-lookup.js';
+import type { PoolMembers } from '../handover/pool-members.js';
+import type { PoolAddress } from '../routing/pools.js';
+import type { Destination } from '../routing/routing.js';
+import { unreservedGroup } from './reservation.js';
+import { type Deferral, type DeliveryRequest, HANDOVER_MS, type Scheduler } from './scheduler.js';
+
+interface PoolSenderParts {
+  readonly pools: ReadonlyMap<string, readonly PoolAddress[]>;
+  readonly members: PoolMembers;
+  readonly scheduler: Pick<Scheduler, 'pauseOf' | 'noteHandover'>;
+  readonly servers: Pick<MxLookup, 'find'>;
+  readonly random: () => number;
+}
+
+/** How often mail without an address checks whether a node has one. */
+const NO_ADDRESS_MS = 5_000;
+
+export class PoolSender {
+  readonly #parts: PoolSenderParts;
+
+  constructor(parts: PoolSenderParts) {
+    this.#parts = parts;
+  }
+
+  /** `sendFrom` gets the job with a reason that lists the addresses that have left it. */
+  async send<Tried extends { readonly is: 'tried' }>(
+    leased: Job,
+    request: DeliveryRequest,
+    pool: string,
+    sendFrom: (job: Job, request: DeliveryRequest) => Promise<Tried | Deferral>,
+  ): Promise<Tried | Deferral> {
+    const { members, scheduler } = this.#parts;
+    const { refusedFrom = [], envelope } = (leased.payload as MailPayload).facts;
+    const sources = await this.#sourcesOf(leased, request.to, pool);
+    const pauses: Deferral[] = [];
+    let job = leased;
+    let atLimit: Deferral | undefined;
+    for (const source of sources) {
+      const { address } = source;
+      const path = {
+        ...request,
+        to: sentFrom(request.to, source, sources),
+        job: request.job && job,
+      };
+      if (!members.isLocal(address)) {
+        if (atLimit || refusedFrom.includes(address) || isHandedOver(job, address)) continue;
+        const pause = await scheduler.pauseOf(path, envelope.from);
+        if (pause === null) return moveTo(job, address);
+        pauses.push(pause);
+        continue;
+      }
+      const sent = await sendFrom(job, path);
+      if (sent.is === 'tried') return sent;
+      if (sent.handover) job = { ...job, reason: scheduler.noteHandover(job, sent, address) };
+      else if (sent.pauseMs > 0) pauses.push(sent);
+      else {
+        atLimit = { ...sent, jobReason: job.reason };
+        // Otherwise a backlog would move back and forth between the groups.
+        if (address === addressOfGroup(job.group)) break;
+      }
+    }
+    if (atLimit !== undefined) return atLimit;
+    if (pauses.length > 0) return earliestOf(pauses);
+    // Each address has left the message to the others, so the next one that gets it has to try.
+    const next = sources.find(({ address }) => !refusedFrom.includes(address)) ?? sources[0];
+    if (next !== undefined) return { ...moveTo(job, next.address), restMs: HANDOVER_MS };
+    return this.#waitForAddress(job, pool);
+  }
+
+  /** The addresses that running nodes have, in the order to try them. */
+  async #sourcesOf(job: Job, to: Destination, pool: string): Promise<PoolAddress[]> {
+    const { pools, members, random } = this.#parts;
+    const all = pools.get(pool) ?? [];
+    const isLocal = ({ address }: PoolAddress): boolean => members.isLocal(address);
+    const remote = all.every(isLocal) ? [] : await members.remoteAddresses(pool);
+    const usable = await this.#ofServersVersion(all, to);
+    // Greylisting expects a retry from the same address. A budget grows only if it is used.
+    const rankOf = (one: PoolAddress): number =>
+      one.address === addressOfGroup(job.group) ? 0 : (isLocal(one) ? 1 : 3) + Number(!one.warmsUp);
+    return usable
+      .filter((one) => isLocal(one) || remote.includes(one.address))
+      .map((one) => ({ one, rank: rankOf(one) + random() }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ one }) => one);
+  }
+
+  /** Drops the addresses of an IP version that the preferred server does not have. */
+  async #ofServersVersion(
+    all: readonly PoolAddress[],
+    to: Destination,
+  ): Promise<readonly PoolAddress[]> {
+    if (new Set(all.map(({ address }) => isIP(address))).size < 2) return all;
+    // The delivery repeats a failed lookup, and reports its error.
+    const found = await this.#parts.servers.find({ ...to, sourceAddresses: [] }).catch(() => []);
+    const preferred = found.filter(({ name }) => name === found[0]?.name);
+    const versions = preferred.map(({ address }) => isIP(address));
+    return found.length === 0 ? all : all.filter(({ address }) => versions.includes(isIP(address)));
+  }
+
+  async #waitForAddress(job: Job, pool: string): Promise<Deferral> {
+    const { pools, members } = this.#parts;
+    const group = withPool(unreservedGroup(job.group), pool);
+    const isKnownToOthers = !pools.has(pool) && (await members.remoteAddresses(pool)).length > 0;
+    if (isKnownToOthers)
+      return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: HANDOVER_MS };
+    const reason = `${PAUSED_REASON}4.3.5 no running node has a usable address of the pool ${pool}`;
+    return { is: 'wait', group, pauseMs: NO_ADDRESS_MS, reason, parking: [`pool:${pool}`] };
+  }
+}
+
+function sentFrom(to: Destination, source: PoolAddress, all: readonly PoolAddress[]): Destination {
+  const otherSources = all.filter((one) => one !== source).map(({ address }) => address);
+  return { ...to, source, otherSources, sourceAddresses: [source.address], helo: source.heloName };
+}
+
+function moveTo({ group, reason }: Job, address: string): Deferral {
+  const target = withAddress(unreservedGroup(group), address);
+  return { is: 'wait', group: target, pauseMs: 0, reason, jobReason: reason };
+}
+
+/** Parking under all names stops the release of the other lists (lua/requeue.lua). */
+function earliestOf(pauses: readonly Deferral[]): Deferral {
+  const sorted = pauses.toSorted((a, b) => a.pauseMs - b.pauseMs);
+  const first = sorted[0]!;
+  return first.parking ? { ...first, parking: sorted.flatMap((one) => one.parking ?? []) } : first;
+}
