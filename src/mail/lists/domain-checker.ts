@@ -11,6 +11,7 @@ import { addressesFor, type SendingAddress, type SendingProfile } from './sendin
 
 const NO_PROFILE = 'its keys and addresses are unknown; it needs this lists.secret';
 const NO_ADDRESS = 'its public address is unknown; set next_hop.public_addresses';
+const NO_POOL_ADDRESS = 'it has a private address; set public_address in next_hop.pools';
 
 export class DomainChecker {
   readonly #resolver: DnsResolver;
@@ -141,14 +142,18 @@ export class DomainChecker {
       return [note('SPF', domain, 'unchecked', 'no mail node is running')];
     const all = publicAddresses(this.#nodes, domain);
     const checks: (DnsCheck | Promise<DnsCheck>)[] = [];
+    const subjects = new Set<string>();
     for (const { id, profile } of this.#nodes) {
       if (profile === null) checks.push(note('SPF', id, 'unchecked', NO_PROFILE));
       for (const from of profile === null ? [] : addressesFor(profile, domain)) {
-        const subject = `${id} ${from.address}`.trim();
+        const subject = `${from.pool ? `pool ${from.pool}` : id} ${from.address}`.trim();
+        // Every node lists the whole pool.
+        if (subjects.has(subject)) continue;
+        subjects.add(subject);
         const badName = heloProblem(from.helo);
         if (badName !== '') checks.push(note('PTR', subject, 'wrong', badName));
         if (from.address === '') {
-          checks.push(note('SPF', id, 'unchecked', NO_ADDRESS));
+          checks.push(note('SPF', subject, 'unchecked', from.pool ? NO_POOL_ADDRESS : NO_ADDRESS));
           continue;
         }
         checks.push(dnsCheck('SPF', subject, spfVerdict(this.#resolver, domain, from, all)));

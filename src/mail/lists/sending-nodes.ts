@@ -7,6 +7,7 @@ import { listFactsOf } from './followers.js';
 import { isProven } from './profile-proof.js';
 import type { SealedStore } from './sealed-store.js';
 import { addressesFor, readSendingProfile, type SendingProfile } from './sending-profile.js';
+import { ListSummaries } from './summaries.js';
 
 interface NodeSource {
   readonly store: JobStore;
@@ -34,10 +35,24 @@ export function sendingNodes(
         facts !== null &&
         (sealed === null ||
           isProven(sealed.sealer, [namespace, node.id, facts.profile], facts.proof, now));
-      const profile = isTrusted ? await readSendingProfile(store, namespace, facts.profile) : null;
+      const read = isTrusted ? await readSendingProfile(store, namespace, facts.profile) : null;
+      const profile = read && (await withStoredSenders(read, new ListSummaries(store, namespace)));
       return { id: escapeControls(node.id), hasSecret: Boolean(facts?.secrets.length), profile };
     }),
   );
+}
+
+/** A customer's own pool need not be in the SPF records of the other customers. */
+async function withStoredSenders(
+  profile: SendingProfile,
+  summaries: ListSummaries,
+): Promise<SendingProfile> {
+  if (profile.loginRoutes === undefined) return profile;
+  const stored = await summaries.loginsNamed(profile.loginRoutes.map(({ login }) => login));
+  const loginRoutes = profile.loginRoutes.map((route, at) =>
+    route.senders.length > 0 ? route : { ...route, senders: stored[at]?.senders ?? [] },
+  );
+  return { ...profile, loginRoutes };
 }
 
 /** The known addresses from which the nodes deliver a domain's mail directly. */

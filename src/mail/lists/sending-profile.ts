@@ -7,6 +7,9 @@ import { BlockList, isIP } from 'node:net';
 import { canonicalIp } from '../../base/ip-address.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { foldCase } from '../access/auth.js';
+import type { SenderRule } from '../access/sender-rules.js';
+import type { PoolAddress } from '../deliver/routing/pools.js';
 import { type Destination, Routing, type RoutingSettings } from '../deliver/routing/routing.js';
 import { listKeys } from '../list-keys.js';
 import type { PublicDkimKey } from '../list-types.js';
@@ -17,6 +20,15 @@ export interface SendingAddress {
   /** Empty if the node does not know its public address. */
   readonly address: string;
   readonly helo: string;
+  readonly pool?: string;
+}
+
+/** A login that has a pool. */
+export interface LoginRoute {
+  readonly login: string;
+  /** The senders that it may use; empty for any. */
+  readonly senders: readonly string[];
+  readonly from: readonly SendingAddress[];
 }
 
 /** Where a node receives late bounces. */
@@ -33,6 +45,7 @@ export interface SendingProfile {
   readonly defaultRoute: readonly SendingAddress[];
   readonly recipientRoutes: readonly SendingAddress[];
   readonly senderRoutes: readonly (readonly [sender: string, from: readonly SendingAddress[]])[];
+  readonly loginRoutes?: readonly LoginRoute[];
 }
 
 export interface ProfileSettings extends RoutingSettings {
@@ -40,6 +53,7 @@ export interface ProfileSettings extends RoutingSettings {
   readonly concurrency: number;
   readonly publicAddresses: readonly string[];
   readonly returnDomains: readonly string[];
+  readonly authSenders: readonly SenderRule[];
 }
 
 export const EMPTY_PROFILE: SendingProfile = {
@@ -101,26 +115,44 @@ export function sendingProfile(
   const returns = domains.length > 0 && { returns: { domains, hostname, addresses } };
   if (settings.concurrency === 0) return { ...EMPTY_PROFILE, keys, ...returns };
   const routing = new Routing(settings);
-  const routeOf = (recipient: string, sender: string): SendingAddress[] => {
-    const to = routing.destinationOf(recipient, sender);
+  const routeOf = (recipient: string, sender: string, pool?: string): SendingAddress[] => {
+    const to = routing.destinationOf(recipient, sender, pool);
     if (to.host !== null) return [];
+    if (to.pool !== undefined) return (routing.pools.get(to.pool) ?? []).map(sendingAddressOf);
     return publicAddressesOf(to, settings.publicAddresses, interfaces).map((address) => ({
       address: canonicalIp(address),
       helo: to.helo ?? settings.hostname,
     }));
   };
+  const routed = settings.nextHopRoutes.map(([key]) => `any@${key.replace(/^\./, 'any-sub.')}`);
+  const senders = settings.nextHopSenderRoutes.map(([key]) => (key === '<>' ? '' : key));
+  /** A pool sends directly if any route of its mail leads to MX hosts. */
+  const routeOfPool = (pool: string, from: readonly string[]): SendingAddress[] =>
+    [UNROUTED, ...routed]
+      .flatMap((recipient) => from.map((sender) => routeOf(recipient, sender, pool)))
+      .find((found) => found.length > 0) ?? [];
+  const loginRoutes = settings.nextHopLoginPools.map(([login, pool]) => ({
+    login,
+    senders: settings.authSenders.flatMap((one) =>
+      foldCase(one.user) === login ? one.sender : [],
+    ),
+    from: routeOfPool(pool, [UNROUTED, ...senders]),
+  }));
   return {
     keys,
     ...returns,
+    ...(loginRoutes.length > 0 && { loginRoutes }),
     defaultRoute: routeOf(UNROUTED, UNROUTED),
-    recipientRoutes: settings.nextHopRoutes.flatMap(([domain]) =>
-      routeOf(`any@${domain.replace(/^\./, 'any-subdomain.')}`, UNROUTED),
-    ),
-    senderRoutes: settings.nextHopSenderRoutes.map(([sender]) => [
-      sender,
-      routeOf(UNROUTED, sender === '<>' ? '' : sender),
+    recipientRoutes: routed.flatMap((recipient) => routeOf(recipient, UNROUTED)),
+    senderRoutes: settings.nextHopSenderRoutes.map(([key, { pool }], at) => [
+      key,
+      pool === undefined ? routeOf(UNROUTED, senders[at]!) : routeOfPool(pool, [senders[at]!]),
     ]),
   };
+}
+
+function sendingAddressOf({ pool, publicAddress, heloName }: PoolAddress): SendingAddress {
+  return { address: isPublic(publicAddress) ? publicAddress : '', helo: heloName, pool };
 }
 
 function publicAddressesOf(
@@ -141,13 +173,18 @@ function publicAddressesOf(
 /** The addresses from which the node may deliver the mail of a sender domain. */
 export function addressesFor(profile: SendingProfile, domain: string): SendingAddress[] {
   const routes = profile.senderRoutes.filter(([sender]) => sender.endsWith(`@${domain}`));
-  const isWholeDomain = routes.some(([sender]) => sender === `@${domain}`);
+  const ofDomain = routes.find(([sender]) => sender === `@${domain}`);
+  // A recipient's route chooses only the host for the mail of a pool.
+  const isPooled = ofDomain !== undefined && routes.every(([, from]) => from[0]?.pool);
+  const mayUse = ({ senders }: LoginRoute): boolean =>
+    senders.length === 0 || senders.some((one) => one === '*' || one.endsWith(`@${domain}`));
   const all = [
-    ...profile.recipientRoutes,
+    ...(isPooled ? [] : profile.recipientRoutes),
+    ...(profile.loginRoutes ?? []).filter(mayUse).flatMap(({ from }) => from),
     ...routes.flatMap(([, from]) => from),
-    ...(isWholeDomain ? [] : profile.defaultRoute),
+    ...(ofDomain ? [] : profile.defaultRoute),
   ];
-  return [...new Map(all.map((each) => [each.address, each])).values()];
+  return [...new Map(all.map((each) => [each.address || each.pool, each])).values()];
 }
 
 function digestOf(text: string): string {

@@ -61,6 +61,11 @@ export class ListSummaries {
     return { ...page, items: logins.flatMap((login) => login ?? []) };
   }
 
+  /** Null for a name that is not stored. */
+  loginsNamed(names: readonly string[]): Promise<(LoginSummary | null)[]> {
+    return this.#read(this.#keys.login, names, loginSchema);
+  }
+
   async domains(query: SummaryQuery): Promise<ListPage<CheckedDomain>> {
     const page = await this.#names(this.#keys.domain, query);
     const domains = await this.#read(this.#keys.domain, page.items, domainSchema);

@@ -106,6 +106,7 @@ export interface NodeContext {
   readonly pollSettings: () => void;
   /** False while a starting node lacks the shared settings. */
   readonly hasSettings: () => Promise<boolean>;
+  readonly hasNodeWithoutPools?: () => boolean;
 }
 
 const STORE_CHECK_WAIT_MS = 86_400_000;
@@ -530,6 +531,9 @@ export class MailService {
       names: this.#clientNames,
       users: this.lists.logins,
       suppressions: this.lists.suppressions,
+      couldLeavePool: (login: string, sender: string) =>
+        this.#routing.poolOf(login, sender) !== undefined &&
+        this.#nodeContext.hasNodeWithoutPools?.() === true,
     };
     return new ClientAdmission(options);
   }

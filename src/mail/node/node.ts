@@ -24,6 +24,7 @@ import { listenStatus } from '../../service/endpoints.js';
 import { logReload } from '../../service/reload.js';
 import { fileLoginDigests } from '../access/file-logins.js';
 import { mailKeys } from '../keys.js';
+import { nodesWithoutPools } from '../queue/destination-status.js';
 import { QueueControl } from '../queue/queue-control.js';
 import { SmtpCallbacks } from '../receive/adapter/callbacks.js';
 import { SmtpListener } from '../receive/adapter/listener.js';
@@ -87,6 +88,7 @@ export class SmtpNode {
       smtpPort: () => this.smtpPort,
       pollSettings: () => void this.settings.poll(),
       hasSettings: () => this.#hasSettings(),
+      hasNodeWithoutPools: () => nodesWithoutPools(this.cluster.view.nodes).length > 0,
     });
     this.service = service;
     this.settings = this.#followSettings();

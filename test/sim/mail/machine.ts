@@ -5,6 +5,7 @@ import { SmtpNode } from '../../../src/mail/node/node.js';
 import type { MailPlatform } from '../../../src/mail/platform.js';
 import { formatText, type LogFields, type Logger } from '../../../src/observe/logger.js';
 import { pause } from '../../../src/platform/deadline.js';
+import type { SocketTarget } from '../../../src/platform/dial.js';
 import type { SimLoop } from '../runtime/loop.js';
 import { SimProcess } from '../runtime/process.js';
 import type { SimStore } from '../runtime/store.js';
@@ -64,13 +65,15 @@ export class MailMachine {
   readonly logged: LoggedEvent[] = [];
   /** All machines behind NAT have the same interface address, as containers do. */
   isBehindNat = false;
+  /** Further addresses of the machine, for pools. */
+  poolAddresses: readonly string[] = [];
   /** Replaces every random fraction that the node draws, such as the jitter of a retry. */
   jitter: number | null = null;
   /** True once the machine has had a fault that its peers do not have. */
   wasSick = false;
   files: MailFiles;
   readonly #world: MachineSurroundings;
-  #isListed = false;
+  #listedAddress: string | null = null;
   #hasReverseDns = true;
   #hasPort25 = true;
   #resolver: ResolverState = 'working';
@@ -176,9 +179,9 @@ export class MailMachine {
     if (link) link.state = this.#partition === null ? this.#world.storeState() : 'silent';
   }
 
-  blocklist(): void {
+  blocklist(address = this.address): void {
     this.#sicken('blocklisted');
-    this.#isListed = true;
+    this.#listedAddress = address;
   }
 
   removeReverseDns(): void {
@@ -198,7 +201,7 @@ export class MailMachine {
 
   cure(): void {
     if (this.isSick) this.#world.loop.note(this.name, 'is cured');
-    this.#isListed = false;
+    this.#listedAddress = null;
     this.#hasReverseDns = true;
     this.#hasPort25 = true;
     this.#resolver = 'working';
@@ -206,7 +209,7 @@ export class MailMachine {
 
   get isSick(): boolean {
     const isReachable = this.#hasPort25 && this.#resolver === 'working';
-    return this.#isListed || !this.#hasReverseDns || !isReachable;
+    return this.#listedAddress !== null || !this.#hasReverseDns || !isReachable;
   }
 
   #sicken(how: string): void {
@@ -229,12 +232,15 @@ export class MailMachine {
     this.reconnect();
   }
 
-  #callerOf({ name }: SimProcess): Caller | null {
+  #callerOf({ name }: SimProcess, target: SocketTarget): Caller | null {
     if (!this.#hasPort25) return null;
+    const address = ('host' in target && target.localAddress) || this.address;
+    if (![this.address, ...this.poolAddresses].includes(address))
+      this.#world.ledger.violations.push(`source address: ${name} does not have ${address}`);
     return {
       process: name,
-      address: this.address,
-      isListed: this.#isListed,
+      address,
+      isListed: address === this.#listedAddress,
       hasReverseDns: this.#hasReverseDns,
     };
   }
@@ -253,12 +259,13 @@ export class MailMachine {
         verifyCrypt: () => Promise.reject(new Error('no simulated user has a crypt hash')),
       },
       dns: internet.dnsOf(process, () => this.#resolver),
-      dial: (target) => internet.dial(process, target, this.#callerOf(process)),
+      dial: (target) => internet.dial(process, target, this.#callerOf(process, target)),
       httpRequest: (url, call) => internet.request(process, url, call),
       createRedis: link.createRedis,
       machineName: this.name,
       interfaces: () => [
         { address: this.isBehindNat ? '172.17.0.2' : this.address, internal: false },
+        ...this.poolAddresses.map((address) => ({ address, internal: false })),
       ],
       loadMeter: () => () => 0,
     };

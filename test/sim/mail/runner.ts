@@ -14,6 +14,7 @@ import { OPERATOR_SCENARIOS } from './scenarios/operator.js';
 import { ORDINARY_DAY_SCENARIOS } from './scenarios/ordinary-days.js';
 import { OUTAGE_SCENARIOS } from './scenarios/outage.js';
 import { PACE_SCENARIOS } from './scenarios/pace.js';
+import { POOL_SCENARIOS } from './scenarios/pools.js';
 import { QUEUE_SCENARIOS } from './scenarios/queue.js';
 import { REFUSAL_SCENARIOS } from './scenarios/refusals.js';
 import { RESOLVER_SCENARIOS } from './scenarios/resolvers.js';
@@ -41,6 +42,7 @@ const SCENARIOS = [
   ...DELIVERY_SCENARIOS,
   ...QUEUE_SCENARIOS,
   ...SICK_NODE_SCENARIOS,
+  ...POOL_SCENARIOS,
   ...REFUSAL_SCENARIOS,
   ...PACE_SCENARIOS,
   ...RESOLVER_SCENARIOS,

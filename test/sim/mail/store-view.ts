@@ -13,6 +13,8 @@ export interface HistoryEvent {
   readonly to: string;
   readonly messageId?: string;
   readonly reply?: string;
+  readonly attempt?: number;
+  readonly sourceAddress?: string;
   readonly user?: string;
   readonly cause?: string;
   readonly late?: true;

@@ -330,13 +330,18 @@ export class MailWorld {
   }
 
   #checkConnectionLimit({ name, connections }: Provider): void {
-    const { destinationConcurrency: limit } = this.node(1).files.config;
+    const { destinationConcurrency: limit, nextHopPools } = this.node(1).files.config;
+    // Each address of a pool has the limit to itself.
+    const pathOf = (from: string) => nextHopPools.find(({ address }) => address === from)?.address;
+    const newest = [...connections.values()].at(-1)!;
     const { now } = this.loop;
     // A node that has just resumed may take a moment to notice that it has lost its slots.
     const kinds = ['freeze', 'partition', 'outage', 'flush'] as const;
     const counted = [...connections].filter(
-      ([socket, { process }]) =>
-        !socket.isClosedByNode && !this.ledger.wasDisturbed(process, kinds, now - 15_000),
+      ([socket, { process, address }]) =>
+        pathOf(address) === pathOf(newest.address) &&
+        !socket.isClosedByNode &&
+        !this.ledger.wasDisturbed(process, kinds, now - 15_000),
     );
     // A sick node probes without a slot, which a hanging probe would keep from the healthy nodes.
     const probes = this.machines.filter(
