@@ -4,7 +4,7 @@
 
 import { isIP } from 'node:net';
 import type { Job } from '../../../client/jobs/job.js';
-import { PAUSED_REASON } from '../../queue/destination-status.js';
+import { PACED_MARK, PAUSED_REASON } from '../../queue/destination-status.js';
 import { isHandedOver } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
 import { addressOfGroup, withAddress, withPool } from '../../queue/source-groups.js';
@@ -46,6 +46,7 @@ export class PoolSender {
     const pauses: Deferral[] = [];
     let job = leased;
     let atLimit: Deferral | undefined;
+    const hasQuickTurn = (): boolean => atLimit?.group.includes(PACED_MARK) === false;
     for (const source of sources) {
       const { address } = source;
       const path = {
@@ -54,7 +55,7 @@ export class PoolSender {
         job: request.job && job,
       };
       if (!members.isLocal(address)) {
-        if (atLimit || refusedFrom.includes(address) || isHandedOver(job, address)) continue;
+        if (hasQuickTurn() || refusedFrom.includes(address) || isHandedOver(job, address)) continue;
         const pause = await scheduler.pauseOf(path, envelope.from);
         if (pause === null) return moveTo(job, address);
         pauses.push(pause);
@@ -64,11 +65,9 @@ export class PoolSender {
       if (sent.is === 'tried') return sent;
       if (sent.handover) job = { ...job, reason: scheduler.noteHandover(job, sent, address) };
       else if (sent.pauseMs > 0) pauses.push(sent);
-      else {
-        atLimit = { ...sent, jobReason: job.reason };
-        // Otherwise a backlog would move back and forth between the groups.
-        if (address === addressOfGroup(job.group)) break;
-      }
+      else if (!hasQuickTurn()) atLimit = { ...sent, jobReason: job.reason };
+      // Otherwise a backlog would move back and forth between the groups.
+      if (atLimit !== undefined && address === addressOfGroup(job.group)) break;
     }
     if (atLimit !== undefined) return atLimit;
     if (pauses.length > 0) return earliestOf(pauses);
