@@ -1,7 +1,11 @@
 // helios-cli, the HTTP API and the dashboard show a paused destination and the reason.
 
 import { join } from 'node:path';
+import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { JobQueue } from '../../src/client/jobs/jobs.js';
+import { RedisJobStore } from '../../src/client/jobs/store.js';
+import { newQueueId } from '../../src/mail/queue/queue.js';
 import { HAS_BROWSER, openBrowser, openPage } from '../harness/browser.js';
 import { type Daemon, startAlone } from '../harness/daemon.js';
 import { freePort } from '../harness/ports.js';
@@ -62,3 +66,16 @@ it.skipIf(!HAS_BROWSER)(
     expect(errors).toEqual([]);
   },
 );
+
+it('a mail node saves its count of a long queue, without the held mail', async () => {
+  const redis = new Redis(store.port, '127.0.0.1');
+  const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
+  onTestFinished(() => {
+    queue.close();
+    redis.disconnect();
+  });
+  const held = () => ({ id: newQueueId(Date.now()), payload: 0, held: true });
+  await Promise.all(Array.from({ length: 2_500 }, () => queue.enqueue(held())));
+  const saved = async () => JSON.parse(`${await redis.get('helios:mail:{q}:census:backlog')}`);
+  await expect.poll(saved, { timeout: 25_000 }).toMatchObject({ value: { waiting: { count: 1 } } });
+});
