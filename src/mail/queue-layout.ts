@@ -32,6 +32,7 @@ type SideKey =
   | `test:${string}`
   // deliver/scheduling/slot-store.ts
   | 'destinations'
+  | 'budgets'
   | 'throttled'
   | 'wanted'
   | 'pauses'

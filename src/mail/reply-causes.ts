@@ -204,6 +204,7 @@ export function wordingOf(reply: string): string {
 /** What a temporary refusal or a refused session is about. Several of these may apply. */
 const EXTENTS = {
   greylisting: GREYLISTING_TEXT,
+  spam: /\b(?:spam|unsolicited)\b/,
   'full mailbox': /\b(?:full|over ?quota|quota exceeded|storage)\b/,
   connections: /too many (?:\w+ ){0,2}(?:connections|sessions)|concurren|connection limit/,
   'sender domain': /\b(?:spf|dkim|your|sender'?s?|sending) domain\b/,

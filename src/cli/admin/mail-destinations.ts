@@ -5,6 +5,7 @@ import type {
   DestinationOverview,
   DestinationReport,
   DestinationStatus,
+  WarmUpBudget,
 } from '../../mail/queue/mail-entry.js';
 import { table } from './table.js';
 
@@ -18,7 +19,23 @@ const HEADING = [
   'LAST DELIVERY',
 ];
 
-export function overviewLines({ overview, total }: DestinationOverview, now: number): string[] {
+export function overviewLines(found: DestinationOverview, now: number): string[] {
+  return [...destinationLines(found, now), ...budgetLines(found.budgets)];
+}
+
+function budgetLines(budgets: readonly WarmUpBudget[]): string[] {
+  if (budgets.length === 0) return [];
+  const rows = budgets.map(({ address, provider, state, limit, used }) => [
+    address,
+    provider,
+    state,
+    countText(used),
+    state === 'warm' ? '-' : countText(limit),
+  ]);
+  return ['', ...table(['ADDRESS', 'PROVIDER', 'WARM-UP', ' USED TODAY', ' BUDGET'], rows)];
+}
+
+function destinationLines({ overview, total }: DestinationOverview, now: number): string[] {
   if (total === 0) return ['No mail waits, and none was sent in the last day.'];
   const [heading, ...rows] = table(
     HEADING,

@@ -18,6 +18,7 @@ import {
 import { describeRefusal, type ResendRefusal } from '../../mail/queue/resend.js';
 import { systemClock } from '../../platform/clock.js';
 import { CliError } from './errors.js';
+import { BUDGET_SUBCOMMAND } from './mail-budget.js';
 import { overviewLines, restrictionLines } from './mail-destinations.js';
 import { LOGIN_FILTER, MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
 import { envelopeLines, HISTORY_SUBCOMMAND, summaryLines, timelineLines } from './mail-history.js';
@@ -82,6 +83,7 @@ export const QUEUE_SUBCOMMANDS: readonly Subcommand[] = [
     ],
     run: listDestinations,
   },
+  BUDGET_SUBCOMMAND,
   HISTORY_SUBCOMMAND,
   {
     name: 'queue show',

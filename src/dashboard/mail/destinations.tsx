@@ -7,6 +7,7 @@ import type {
   DomainPage,
   DomainSummary,
   OutcomeCounts,
+  WarmUpBudget,
 } from '../../mail/queue/mail-entry.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
@@ -100,6 +101,18 @@ const columns: readonly TableColumn<DestinationReport>[] = [
   },
 ];
 
+const budgetColumns: readonly TableColumn<WarmUpBudget>[] = [
+  { name: 'Address', cell: ({ address }) => address },
+  { name: 'Provider', cell: ({ provider }) => provider },
+  { name: 'Warm-up', kind: 'short', cell: ({ state }) => <Badge>{state}</Badge> },
+  { name: 'Used today', kind: 'number', cell: ({ used }) => count(used) },
+  {
+    name: 'Budget',
+    kind: 'number',
+    cell: ({ state, limit }) => (state === 'warm' ? 'none' : count(limit)),
+  },
+];
+
 function Overview() {
   const page = useApi<DestinationPage>(
     withQuery('v1/mail/destinations', { limit: String(DESTINATIONS_SHOWN) }),
@@ -108,7 +121,7 @@ function Overview() {
   return (
     <Card title="Destinations, worst first">
       <Loaded from={page}>
-        {({ overview, total }) => (
+        {({ overview, total, budgets }) => (
           <>
             <Table
               id="destinations"
@@ -123,6 +136,15 @@ function Overview() {
                 {total > overview.length &&
                   ` These are the worst ${overview.length} of ${count(total)} destinations.`}
               </p>
+            )}
+            {budgets.length > 0 && (
+              <Table
+                id="warm-up"
+                columns={budgetColumns}
+                items={budgets}
+                keyOf={({ address, provider }) => `${address} ${provider}`}
+                empty={null}
+              />
             )}
           </>
         )}

@@ -16,6 +16,7 @@ import { sanitizeName } from './routing/destination-limits.js';
 import type { Destination } from './routing/routing.js';
 import type { PoolSender } from './scheduling/pool-sender.js';
 import type { Deferral, DeliveryRequest, Permit, Scheduler } from './scheduling/scheduler.js';
+import { warmUpVerdict } from './scheduling/warm-up.js';
 import { mergeResults, refusedBy, type SentTo, withEarlierDeferrals } from './smtp/answers.js';
 import type { NextHops } from './smtp/next-hop.js';
 import { type OutgoingMessage, oneLine } from './smtp/sending.js';
@@ -156,7 +157,7 @@ export class Dispatcher {
     result = { ...result, refused: result.refused.map((one) => ({ ...one, ...details })) };
     const isInDoubt = permit?.slot.channel.isInDoubt ?? false;
     const isFromBackupMx = permit?.slot.channel.connection?.at.isBackup === true;
-    const wait = permit === null ? null : await scheduler.finish(permit);
+    const wait = permit && (await scheduler.finish({ ...permit, verdict: warmUpVerdict(result) }));
     if (handover !== null) return handover;
     const isUntouched =
       !isInDoubt && result.accepted.length === 0 && !result.refused.some(hasVerdict);

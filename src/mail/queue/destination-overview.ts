@@ -19,6 +19,7 @@ import type {
   OutcomeCounts,
 } from './mail-entry.js';
 import { OUTAGE_MESSAGES } from './stalled-mail.js';
+import { readBudgets } from './warm-up-budgets.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -40,10 +41,11 @@ export async function readOverview(
   limit: number,
 ): Promise<DestinationOverview> {
   const now = await storeTime(store);
-  const [counts, figures, restricted] = await Promise.all([
+  const [counts, figures, restricted, budgets] = await Promise.all([
     new QueueCensus(store, namespace).read('destinations'),
     readAllFigures(store, namespace),
     restrictedDestinations(store, namespace, RESTRICTIONS_READ_MAX),
+    readBudgets(store, namespace, now),
   ]);
   const waiting = new Map(counts.map((one) => [one.name, one]));
   const restrictions = new Map<string, DestinationStatus[]>();
@@ -69,6 +71,7 @@ export async function readOverview(
   return {
     overview: ranked.slice(0, limit).map(({ facts }) => reportOf(facts, now)),
     total: names.size,
+    budgets,
   };
 }
 

@@ -114,7 +114,19 @@ export interface DestinationReport {
   readonly restrictions: readonly DestinationStatus[];
 }
 
+/** The recipients that an address may send to at one provider today (UTC), while it warms up. */
+export interface WarmUpBudget {
+  readonly address: string;
+  /** A destination, or `others`. */
+  readonly provider: string;
+  /** `halved` today after refusals, `fixed` by the operator, or `warm` and no longer limited. */
+  readonly state: 'warming' | 'halved' | 'fixed' | 'warm';
+  readonly limit: number;
+  readonly used: number;
+}
+
 export interface DestinationOverview {
+  readonly budgets: readonly WarmUpBudget[];
   /** Worst first. */
   readonly overview: readonly DestinationReport[];
   /** The number of destinations, including those beyond the limit. */

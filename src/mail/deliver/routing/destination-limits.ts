@@ -68,6 +68,10 @@ const PROVIDER_LIMITS: ReadonlyMap<string, DestinationLimits> = new Map([
   ['smtp.office365.com', MICROSOFT_MAILBOX],
 ]);
 
+export function isBuiltInProvider(destination: string): boolean {
+  return [...PROVIDER_LIMITS.values()].some(({ name }) => name === destination);
+}
+
 /** Postfix's default. Amazon SES refuses a message with more recipients. */
 const RECIPIENTS_PER_MESSAGE = 50;
 /** A job group has at most 200 characters. */

@@ -58,6 +58,7 @@ import {
   type SlotStore,
 } from './slot-store.js';
 import { Unparker } from './unparker.js';
+import type { WarmUpVerdict } from './warm-up.js';
 
 export interface SchedulerOptions {
   readonly store: SlotStore;
@@ -100,6 +101,8 @@ interface DeliveryPlan {
 export interface Permit extends DeliveryPlan {
   readonly is: 'permit';
   readonly slot: DeliverySlot;
+  /** Set for finish(), after the transaction. */
+  readonly verdict?: WarmUpVerdict | undefined;
 }
 
 export interface NodeHandover {
@@ -442,7 +445,7 @@ export class Scheduler {
 
   /** Returns null after a store error. */
   async #reportFeedback(
-    { slot, limits, route, source }: Permit,
+    { slot, limits, route, source, verdict }: Permit,
     hadSession: boolean,
     peers: readonly string[],
   ): Promise<ReportReply | null> {
@@ -462,6 +465,7 @@ export class Scheduler {
         reason,
         route,
         source,
+        verdict,
         peers,
         mayBeLimit: signal === 'refused' && !isBlockedSession(reason),
         mayBeBlock: signal === 'refused' && !namesLimit && !this.#pool.holds(limits.name),

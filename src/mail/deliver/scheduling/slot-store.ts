@@ -4,6 +4,7 @@
 //   <q>destinations        hash, name -> JSON: concurrency window, next start under the rate limit;
 //                          <name>/paced -> JSON: the learned pace (lua/pace.lua)
 //   <q>slots:<name>        zset, slot -> end of its lease; one slot per open connection
+//   <q>budgets             hash, `<address> <provider>` -> JSON: warm-up (lua/warm-up.lua)
 //   <q>wanted              set of destinations for which a node is waiting for a slot
 //   <q>pauses              hash, scope -> JSON: the pause of each failing path (lua/pauses.lua)
 //   <q>parked              zset, all scores 0: `<pause> <position> <id>` of each parked message
@@ -27,11 +28,13 @@ import {
   PAUSED_REASON,
   resumeDestinations,
 } from '../../queue/destination-status.js';
+import { WARM_UP } from '../../queue/warm-up-budgets.js';
 import { QueueLayout } from '../../queue-layout.js';
 import type { Signal } from '../replies/feedback.js';
 import type { DestinationLimits } from '../routing/destination-limits.js';
 import * as lua from './lua/texts.js';
 import type { FailureScopes, ScopedRoute, SourcePath } from './scopes.js';
+import { budgetOf, type WarmUpVerdict } from './warm-up.js';
 
 export const PAUSE_MS_MAX = 300_000;
 /** Shorter than a job's lease, since the slots of a crashed node hold up other mail. */
@@ -39,6 +42,7 @@ export const SLOT_LEASE_MS = 7_500;
 const SWEEP_BATCH = 200;
 
 const LUA_CONSTANTS = {
+  ...WARM_UP,
   GROUP_PREFIX,
   PACED_MARK,
   PAUSE_SUFFIX,
@@ -64,6 +68,7 @@ const requeue = queueScript('delivery_requeue', lua.requeue, LUA_CONSTANTS);
 const renew = queueScript('delivery_renew', lua.renew, LUA_CONSTANTS);
 const unpark = queueScript('delivery_unpark', lua.unpark, LUA_CONSTANTS);
 const unblock = queueScript('delivery_unblock', lua.unblock, LUA_CONSTANTS);
+const overrideBudget = queueScript('delivery_override_budget', lua.overrideBudget, LUA_CONSTANTS);
 const sweep = queueScript('delivery_sweep', lua.sweep, LUA_CONSTANTS);
 
 interface JobLease {
@@ -121,6 +126,7 @@ export interface DeliveryFeedback extends FailureScopes {
   readonly reason: string;
   readonly route: ScopedRoute;
   readonly source?: SourcePath | undefined;
+  readonly verdict?: WarmUpVerdict | undefined;
   /** The other nodes that deliver mail. */
   readonly peers: readonly string[];
   /** A refused session may mean a connection limit, a block of this node, or either. */
@@ -177,11 +183,11 @@ export class SlotStore {
   }
 
   acquire(request: SlotRequest): Promise<SlotReply> {
-    return this.#runScript(acquire, request);
+    return this.#runScript(acquire, { ...request, budget: budgetOf(request.source) });
   }
 
   report(request: DeliveryFeedback): Promise<ReportReply> {
-    return this.#runScript(report, request);
+    return this.#runScript(report, { ...request, budget: budgetOf(request.source) });
   }
 
   /** False if the job's lease is lost. */
@@ -193,6 +199,11 @@ export class SlotStore {
   async renew(held: readonly SlotName[], leaseMs: number): Promise<string[]> {
     const slots = held.map(({ destination, id }) => ({ destination, id }));
     return (await this.#runScript<string>(renew, { slots, leaseMs })).split(' ').filter(Boolean);
+  }
+
+  /** Without a `limit`, the budget adjusts by itself again. False if there is no such budget. */
+  async overrideBudget(budget: string, limit: number | undefined): Promise<boolean> {
+    return (await this.#runScript(overrideBudget, { budget, limit })) === 1;
   }
 
   /** True if mail waits for the limit of its job group. */

@@ -1,6 +1,6 @@
 --- Asks for permission to start one delivery. The request and the reply are SlotRequest and
 --- SlotReply of slot-store.ts.
---- include destination pauses pace
+--- include destination pauses pace warm-up
 --- role: drains
 local name, slot = request.limits.name, request.slot
 local destination, learned = loadDestination(request.limits), loadPace()
@@ -12,6 +12,12 @@ local function reply(answer)
   if pace then savePace(pace, destination) end
   if pace and (answer.is == 'backlog' or answer.is == 'full') then answer.group = group end
   return done(cjson.encode(answer))
+end
+
+local function replyPaused(answer)
+  -- Mail that is not sent must not use up the rate of its job group.
+  if ofGroup.rate > 0 then call('ZADD', RATES, ofGroup.nextStart, group) end
+  return reply(answer)
 end
 
 -- Returns the pause's remaining time or its probe's age, and the state. Nil if a probe is due.
@@ -49,14 +55,22 @@ for _, scope in ipairs(scopes) do
         pause.nodes[route.node] = true
         savePauses(scope.field)
       end
-      -- Mail that is not sent must not use up the rate of its job group.
-      if ofGroup.rate > 0 then call('ZADD', RATES, ofGroup.nextStart, group) end
-      return reply({ is = is, ms = ms, reason = pause.reason,
+      return replyPaused({ is = is, ms = ms, reason = pause.reason,
         parking = parkingNames(scope, probed),
         pausedNodes = scope.path ~= '*' and byNode(holdOf) or nil })
     end
     probed[#probed + 1] = scope
   end
+end
+
+local budget = loadBudget()
+local budgetMs = budget and budgetWaitMs(budget, request.source.recipients) or 0
+if budgetMs > 0 then
+  budget.wasLimiting = true
+  saveBudget(budget)
+  return replyPaused({ is = 'paused', ms = budgetMs, parking = { budgetParking() },
+    reason = '4.4.5 ' .. request.source.address .. ' is warming up, and its budget is spent',
+    pausedNodes = { [route.node] = budgetMs } })
 end
 
 if request.lease then
@@ -129,8 +143,12 @@ for _, scope in ipairs(probed) do
     savePauses(scope.field)
   end
 end
+if budget then
+  spendBudget(budget, request.source.recipients)
+  saveBudget(budget)
+end
 if call('ZADD', slotsOf(name), now + request.leaseMs, slot) == 1 then call('SREM', WANTED, name) end
 local isSteady = destination.window == destination.concurrency and destination.rate == 0
-  and not hasFailures and not learned
+  and not hasFailures and not learned and not budget
   and now - math.max(destination.shrunkAt, destination.throttledAt or 0) > PAUSE_MS_MAX
 return reply({ is = 'granted', ms = math.ceil(waitMs), isSteady = isSteady })

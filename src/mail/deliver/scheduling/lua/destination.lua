@@ -9,6 +9,7 @@ local DESTINATIONS, DESTINATION_EXPIRY = keyOf('destinations'), keyOf('destinati
 local PAUSES, PAUSE_EXPIRY = keyOf('pauses'), keyOf('pause-expiry')
 local THROTTLED, PAUSED, WANTED = keyOf('throttled'), keyOf('paused'), keyOf('wanted')
 local PARKED, PARKING, UNPARKING = keyOf('parked'), keyOf('parking'), keyOf('unparking')
+local BUDGETS = keyOf('budgets')
 
 local function slotsOf(name) return keyOf('slots:' .. name) end
 local function groupOf(name) return 'GROUP_PREFIX' .. name end
@@ -45,8 +46,10 @@ local function saveDestination(name, destination, expiresAt)
   end
 end
 
+-- Paces and warm-up budgets expire through the same index.
 local function deleteDestination(name)
   call('HDEL', DESTINATIONS, name)
+  call('HDEL', BUDGETS, name)
   call('HDEL', SETTINGS, 'limit:' .. groupOf(name))
   call('DEL', slotsOf(name))
   call('ZREM', THROTTLED, name)

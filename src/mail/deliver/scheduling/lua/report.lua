@@ -1,6 +1,6 @@
 --- Adjusts a destination's concurrency window, pace and pauses after one delivery. The request and
 --- the reply are DeliveryFeedback and ReportReply of slot-store.ts.
---- include destination pauses pace
+--- include destination pauses pace warm-up
 --- role: drains
 local name, slot, signal = request.limits.name, request.slot, request.signal
 local destination, others = loadDestination(request.limits), countOthers(name, slot)
@@ -136,4 +136,10 @@ elseif pace and signal == 'answered' then
   raisePace(pace)
 end
 if pace then savePace(pace, destination) end
+
+local budget = request.verdict and not request.namesSender and loadBudget()
+if budget then
+  judgeBudget(budget, request.verdict)
+  saveBudget(budget)
+end
 return done(cjson.encode(answer))

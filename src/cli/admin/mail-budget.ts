@@ -1,0 +1,33 @@
+// `queue budget`: overrides the warm-up budget of a source address.
+
+import { canonicalIp } from '../../base/ip-address.js';
+import { pluralize } from '../../base/quantities.js';
+import { SlotStore } from '../../mail/deliver/scheduling/slot-store.js';
+import { budgetField } from '../../mail/queue/warm-up-budgets.js';
+import { systemClock } from '../../platform/clock.js';
+import { CliError } from './errors.js';
+import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
+import type { Subcommand } from './subcommand.js';
+
+const TIMEOUT_MS = 10_000;
+
+export const BUDGET_SUBCOMMAND: Subcommand = {
+  name: 'queue budget',
+  args: '<address> <provider> <recipients>',
+  help: 'fix a daily warm-up budget; "auto" lets it adjust again',
+  options: [NAMESPACE],
+  audit: (args) => `set warm-up budget ${args.join(' ')}`,
+  async run(session, [address = '', provider = '', recipients = ''], given) {
+    if (!/^(?:auto|\d{1,9})$/.test(recipients))
+      throw new CliError(`the budget is "${recipients}"; expected a number of recipients or auto`);
+    const limit = recipients === 'auto' ? undefined : Number(recipients);
+    const options = { timeoutMs: TIMEOUT_MS };
+    const slots = new SlotStore(await session.store(), mailKeyPrefix(given), systemClock, options);
+    const field = budgetField(canonicalIp(address), provider.toLowerCase());
+    if (!(await slots.overrideBudget(field, limit)))
+      throw new CliError(`${address} has no budget at ${provider}; see \`queue destinations\``);
+    const state =
+      limit === undefined ? 'adjusts by itself' : `is ${pluralize(limit, 'recipient')} a day`;
+    return { lines: [`The budget of ${address} at ${provider} ${state}.`], data: { changed: 1 } };
+  },
+};

@@ -1,0 +1,68 @@
+// The daily budgets of addresses that warm up: their steps, and the operator's view of them.
+// deliver/scheduling/lua/warm-up.lua spends and adjusts them.
+
+import type { JobStore } from '../../client/jobs/store.js';
+import { QueueLayout } from '../queue-layout.js';
+import type { WarmUpBudget } from './mail-entry.js';
+
+/** The budget that all destinations share which are neither built in nor configured. */
+export const OTHER_PROVIDERS = 'others';
+
+const DAY_MS = 86_400_000;
+
+/**
+ * In recipients a day at one provider. Twilio SendGrid's automated warm-up allows an address 20
+ * messages an hour at all providers together, adds 40% a day, and advises a new warm-up after 30
+ * idle days: https://www.twilio.com/docs/sendgrid/concepts/reputation/warm-up-ip-addresses
+ */
+export const WARM_UP = {
+  BUDGET_FIRST: 100,
+  BUDGET_GROWTH: 1.4,
+  /** One transaction of the default size. */
+  BUDGET_MIN: 50,
+  /** Reached after 28 good days. This budget limits nothing. */
+  BUDGET_WARM: 1_000_000,
+  BUDGET_TTL_MS: 30 * DAY_MS,
+  DAY_MS,
+};
+
+/** The fields that operators see. The counts are those of `day`, in days since 1970. */
+interface StoredBudget {
+  readonly field: string;
+  readonly limit: number;
+  readonly day: number;
+  readonly used: number;
+  readonly hasShrunk: boolean;
+  readonly isFixed?: boolean;
+}
+
+export function budgetField(address: string, provider: string): string {
+  return `${address} ${provider}`;
+}
+
+export async function readBudgets(
+  store: Pick<JobStore, 'command'>,
+  namespace: string,
+  now: number,
+): Promise<WarmUpBudget[]> {
+  const key = new QueueLayout(namespace).key('budgets');
+  const texts = (await store.command('hvals', key)) as string[];
+  return texts
+    .map((text) => JSON.parse(text) as StoredBudget)
+    .sort((a, b) => (a.field < b.field ? -1 : 1))
+    .map((stored) => {
+      const [address = '', provider = ''] = stored.field.split(' ');
+      const isToday = stored.day >= Math.floor(now / DAY_MS);
+      const used = isToday ? stored.used : 0;
+      return { address, provider, state: stateOf(stored, isToday), limit: stored.limit, used };
+    });
+}
+
+function stateOf(
+  { isFixed, limit, hasShrunk }: StoredBudget,
+  isToday: boolean,
+): WarmUpBudget['state'] {
+  if (isFixed) return 'fixed';
+  if (limit >= WARM_UP.BUDGET_WARM) return 'warm';
+  return hasShrunk && isToday ? 'halved' : 'warming';
+}
