@@ -169,6 +169,7 @@ function eventText(event: MailEvent): string {
     client && `client ${client}`,
     client && user && `login ${user}`,
     attempt && `attempt ${attempt}`,
+    event.sourceAddress && `from ${event.sourceAddress}`,
     server && (late ? `reported by ${server}` : `server ${server} (${tls ?? 'no TLS'})`),
     finalTo && `forwarded to <${finalTo}>`,
   ];

@@ -204,6 +204,7 @@ function TimelineStep({ event }: { event: MailEvent }) {
     server && (late ? `reported by ${server}` : `to ${server}`),
     finalTo && `forwarded to ${finalTo}`,
     tls,
+    event.sourceAddress && `from ${event.sourceAddress}`,
     status && `status ${status}`,
     cause && `cause: ${cause}`,
   ];

@@ -28,6 +28,7 @@ const ALLOWED: readonly (readonly [test: RegExp, reason: string])[] = [
     'rspamd installs as a service that fetches rules from the Internet',
   ],
   [/^e2e\/deploy-files\..* docker compose config$/, 'needs Docker with its Compose plugin'],
+  [/^e2e\/smtp\/pools\..* IP version of each host$/, 'needs IPv6 on loopback'],
   [/^e2e\/smtp\/maintenance\..* hides mail addresses from remote clients/, NO_ADDRESS],
   [
     /^e2e\/smtp\/relay\..* (?:to other machines by default|a client that is not listed)$/,

@@ -57,7 +57,7 @@ export class PoolSender {
       if (!members.isLocal(address)) {
         if (hasQuickTurn() || refusedFrom.includes(address) || isHandedOver(job, address)) continue;
         const pause = await scheduler.pauseOf(path, envelope.from);
-        if (pause === null) return moveTo(job, address);
+        if (pause === null) return { ...moveTo(job, address), avoidMs: HANDOVER_MS };
         pauses.push(pause);
         continue;
       }

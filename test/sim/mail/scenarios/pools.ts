@@ -94,6 +94,24 @@ async function retriesFromSameAddress(world: MailWorld, placement: string[][]): 
   for (let at = 0; at < 20; at += 1) assert.equal(addressesOf(offers, `bulk${at}@`).length, 1);
 }
 
+async function passesThrottledAddress(world: MailWorld, placement: string[][]): Promise<void> {
+  const provider = world.provider('b.test');
+  await prepare(world, placement, provider);
+  let nextAt = 0;
+  provider.judgeSender = ({ address }) => {
+    if (address !== A) return null;
+    if (world.loop.now < nextAt) return 'throttled';
+    nextAt = world.loop.now + 5_000;
+    return null;
+  };
+  for (let round = 0; round < 10; round += 1) {
+    send(world, 20, `bulk${round}-`);
+    await world.advance('1s');
+  }
+  // Half of the mail would take the throttled address over eight minutes.
+  await world.settle('2m');
+}
+
 async function waitsForAnAddress(world: MailWorld): Promise<void> {
   const offers = await prepare(world, [], world.provider('b.test'));
   send(world, 50);
@@ -166,6 +184,11 @@ export const POOL_SCENARIOS: readonly Scenario[] = [
       name: `a pool on ${where} retries greylisted mail from the same address`,
       options: OPTIONS,
       story: (world) => retriesFromSameAddress(world, placement),
+    },
+    {
+      name: `a pool on ${where} does not wait for its throttled address`,
+      options: OPTIONS,
+      story: (world) => passesThrottledAddress(world, placement),
     },
     {
       name: `a pool on ${where} takes no fallback`,

@@ -17,3 +17,23 @@ it.each([
   const profile = sendingProfile(mailConfigOf(`next_hop: ${nextHop}`), [], interfaces);
   expect(addressesFor(profile, 'a.test').map(({ address }) => address)).toEqual(expected);
 });
+
+const POOLS = `pools: [{ name: bulk, address: 192.0.2.7, helo: b.test },
+  { name: bulk, address: 10.0.0.8, public_address: 192.0.2.8, helo: b.test }]`;
+const BULK = ['192.0.2.7', '192.0.2.8'];
+
+it.each([
+  ['', [], ['192.0.2.1']],
+  ['sender_routes: ["@a.test:mx pool=bulk"], routes: ["b.test:mx"]', [], BULK],
+  ['sender_routes: ["@a.test:relay.test pool=bulk"], routes: ["b.test:mx"]', [], BULK],
+  ['sender_routes: ["news@a.test:mx pool=bulk"]', [], [...BULK, '192.0.2.1']],
+  ['login_pools: ["news:bulk"]', [], [...BULK, '192.0.2.1']],
+  ['login_pools: ["news:bulk"]', ['news:ann@a.test'], [...BULK, '192.0.2.1']],
+  ['login_pools: ["news:bulk"]', ['news:@other.test'], ['192.0.2.1']],
+  ['login_pools: ["news:bulk"], host: relay.test', [], []],
+])('a pool with %s and the senders %j', (more, senders, expected) => {
+  const auth = `smtp: { auth: { senders: ${JSON.stringify(senders)} } }`;
+  const config = mailConfigOf(`${auth}\nnext_hop: { ${POOLS}, ${more} }`);
+  const profile = sendingProfile(config, [], ['192.0.2.1']);
+  expect(addressesFor(profile, 'a.test').map(({ address }) => address)).toEqual(expected);
+});

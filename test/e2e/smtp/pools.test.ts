@@ -1,0 +1,128 @@
+// Pools of source addresses, as receivers see them.
+
+import { createServer } from 'node:net';
+import { describe, expect, it } from 'vitest';
+import type { Daemon } from '../../harness/daemon.js';
+import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
+import { authUser } from '../../harness/smtp-user.js';
+import { HAS_LOOPBACK_NETWORK } from '../../harness/system-features.js';
+import { eventually } from '../../harness/waiting.js';
+import { sendOne } from './client.js';
+import { endProcess, registeredPorts } from './node.js';
+import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
+import type { Provider } from './provider.js';
+
+let store: Daemon;
+let rig: OutboundRig;
+
+useOutboundRig((opened, shared) => {
+  rig = opened;
+  store = shared;
+});
+
+const HAS_IPV6 = await new Promise<boolean>((resolve) => {
+  const server = createServer().on('error', () => resolve(false));
+  server.listen(0, '::1', () => server.close(() => resolve(true)));
+});
+
+const item = (name: string, address: string): string =>
+  `{ name: ${name}, address: "${address}", helo: ${name}.test }`;
+const bulkRoute = (host: string): string =>
+  `sender_routes: [{ sender: "@news.test", host: "${host}", pool: bulk }]`;
+
+/** The address and HELO name from which each recipient got its mail. */
+function sourcesAt({ received }: Provider): Record<string, string> {
+  return Object.fromEntries(
+    received.map(({ to, session }) => [to[0], `${session.client} ${session.commands[0]}`]),
+  );
+}
+
+describe.skipIf(!HAS_LOOPBACK_NETWORK)('a pool', () => {
+  it('is chosen by the login, then the sender, and never by the recipient', async () => {
+    const hop = await rig.provider();
+    const users = ['shop', 'other'].map((name) => authUser(name, 'secret'));
+    await rig.start(
+      `host: "${hop.address}", ${bulkRoute(hop.address)}, login_pools: ["Shop:orders"],
+      pools: [${item('bulk', '127.0.0.2')}, ${item('orders', '127.0.0.3')}],
+      routes: [{ domain: routed.test, host: "${hop.address}", source_address: 127.0.0.9 }]`,
+      '',
+      2,
+      {
+        smtp: `{ hostname: mx.test, drain_timeout: 0,
+          auth: { users: ${JSON.stringify(users)}, allow_without_tls: true } }`,
+      },
+    );
+    const letters = [
+      { from: 'a@news.test', to: ['bulk@b.test'] },
+      { from: 'a@news.test', to: ['bulk@routed.test'] },
+      { from: 'a@news.test', to: ['order@b.test'], login: ['shop', 'secret'] },
+      { from: 'a@a.test', to: ['plain@b.test'], login: ['other', 'secret'] },
+      { from: 'a@a.test', to: ['plain@routed.test'] },
+    ];
+    // One after the other, so that each finds the open connections of the others.
+    for (const [at, letter] of letters.entries()) {
+      expect(await sendOne(rig.nodes[0]!.smtpPort, letter)).toMatch(/^250 /);
+      await rig.logged('sent', at + 1);
+    }
+    expect(sourcesAt(hop)).toEqual({
+      'bulk@b.test': '127.0.0.2 EHLO bulk.test',
+      'bulk@routed.test': '127.0.0.2 EHLO bulk.test',
+      'order@b.test': '127.0.0.3 EHLO orders.test',
+      'plain@b.test': '127.0.0.1 EHLO mx.test',
+      'plain@routed.test': '127.0.0.9 EHLO mx.test',
+    });
+    expect(await rig.doctor()).toBe('');
+  });
+
+  it('keeps its mail from a node whose settings lack it', async () => {
+    const hop = await rig.provider();
+    const pools = `host: "${hop.address}", ${bulkRoute(hop.address)},
+      pools: [${item('bulk', '127.0.0.2')}]`;
+    await rig.start(pools, 'concurrency: 0');
+    await rig.start(`host: "${hop.address}"`);
+    await sendOne(rig.nodes[0]!.smtpPort, { from: 'a@news.test', to: ['bulk@b.test'] });
+    expect((await rig.logged('deferred'))[0]?.reply).toContain('address of the pool bulk');
+    await eventually('doctor names the address', async () =>
+      (await rig.doctor()).includes('problem: no running node has 127.0.0.2 of the pool bulk'),
+    );
+    await rig.start(pools);
+    expect(await rig.logged('sent')).toMatchObject([{ attempt: 1 }]);
+    expect(sourcesAt(hop)).toEqual({ 'bulk@b.test': '127.0.0.2 EHLO bulk.test' });
+  });
+
+  it.skipIf(!HAS_IPV6)('named default sends directly, in the IP version of each host', async () => {
+    const four = await rig.provider();
+    const six = await rig.provider(undefined, '::1', four.port);
+    Object.assign(rig.dns.zones, {
+      'four.test': { addresses: ['127.0.0.1'] },
+      'six.test': { addresses: ['::1'] },
+    });
+    await rig.start(
+      `port: ${four.port}, pools: [${item('default', '127.0.0.2')}, ${item('default', '::1')}]`,
+    );
+    await rig.send(10, { to: ['a@four.test', 'a@six.test'] });
+    await rig.logged('sent', 20);
+    expect(rig.events('Delivery left to other nodes')).toEqual([]);
+    expect({ ...sourcesAt(four), ...sourcesAt(six) }).toEqual({
+      'a@four.test': '127.0.0.2 EHLO default.test',
+      'a@six.test': '::1 EHLO default.test',
+    });
+  });
+
+  it.skipIf(!hasRelease(PREVIOUS_RELEASE))('takes no mail beside a node of 0.11.0', async () => {
+    const hop = await rig.provider();
+    const released = rig.spawn('released', hop.port, '', releaseDirectory(PREVIOUS_RELEASE));
+    await registeredPorts('released', store);
+    await rig.start(
+      `host: "${hop.address}", ${bulkRoute(hop.address)}, pools: [${item('bulk', '127.0.0.2')}]`,
+    );
+    const send = (from: string) => sendOne(rig.nodes[0]!.smtpPort, { from, to: [`to-${from}`] });
+    expect(await send('a@news.test')).toMatch(/^451 4.3.5 Mail of a pool/);
+    expect(await send('a@a.test')).toMatch(/^250 /);
+    expect(await rig.doctor()).toContain('problem: SMTP node released is too old for pools');
+    await endProcess(released, 'SIGTERM');
+    await eventually('it is accepted', async () => /^250 /.test(await send('a@news.test')), 20_000);
+    await eventually('both messages arrive', () => hop.received.length === 2);
+    expect(sourcesAt(hop)['to-a@news.test']).toBe('127.0.0.2 EHLO bulk.test');
+  });
+});
