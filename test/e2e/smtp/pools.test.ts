@@ -8,9 +8,11 @@ import { authUser } from '../../harness/smtp-user.js';
 import { HAS_LOOPBACK_NETWORK } from '../../harness/system-features.js';
 import { eventually } from '../../harness/waiting.js';
 import { sendOne } from './client.js';
+import { ListsRig } from './lists-rig.js';
 import { endProcess, registeredPorts } from './node.js';
 import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import type { Provider } from './provider.js';
+import { urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
@@ -125,4 +127,28 @@ describe.skipIf(!HAS_LOOPBACK_NETWORK)('a pool', () => {
     await eventually('both messages arrive', () => hop.received.length === 2);
     expect(sourcesAt(hop)['to-a@news.test']).toBe('127.0.0.2 EHLO bulk.test');
   });
+});
+
+it('smtp domains check covers the pools from which a domain can send, once each', async () => {
+  const lists = await ListsRig.open(urlOf(store));
+  const next_hop = {
+    public_addresses: ['192.0.2.1'],
+    pools: [
+      { name: 'ours', address: '192.0.2.7', helo: 'ours.example.org' },
+      { name: 'theirs', address: '192.0.2.8', helo: 'out.example.net' },
+    ],
+    login_pools: ['shop:ours', 'customer:theirs'],
+  };
+  await lists.node({ next_hop });
+  await lists.node({ next_hop });
+  await lists.addDomain();
+  await lists.smtp('logins add shop --senders example.org');
+  await lists.smtp('logins add customer --senders example.net');
+  lists.dns.zones['example.org'] = { txt: 'v=spf1 ip4:192.0.2.1 -all' };
+  const { out } = await lists.cli(`smtp domains check --dns ${lists.dns.address}`);
+  const lines = out.split('\n').filter((line) => line.includes('pool '));
+  expect(lines).toEqual([
+    expect.stringMatching(/SPF +wrong +pool ours 192.0.2.7/),
+    expect.stringMatching(/PTR +missing +pool ours 192.0.2.7/),
+  ]);
 });

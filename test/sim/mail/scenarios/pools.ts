@@ -2,17 +2,19 @@
 
 import assert from 'node:assert/strict';
 import type { Provider } from '../provider.js';
-import { SMARTHOST } from '../settings.js';
+import { filesOf, SMARTHOST } from '../settings.js';
 import type { MailWorld } from '../world.js';
 import { NO_RETRY, type Scenario, timesLogged } from './scenario.js';
 
-const [A, B] = ['203.0.113.1', '203.0.113.2'];
+const A = '203.0.113.1';
+const B = '203.0.113.2';
 const NEXT_HOP = {
   pools: [A, B].map((address) => ({ name: 'bulk', address, helo: 'bulk.app.test' })),
   sender_routes: [{ sender: 'news@app.test', host: 'mx', pool: 'bulk' }],
 };
 const OPTIONS = { settings: { next_hop: NEXT_HOP } };
 const WITHOUT_RETRY = { settings: { next_hop: NEXT_HOP, queue: NO_RETRY } };
+const WARMING = { ...NEXT_HOP, pools: NEXT_HOP.pools.map((one) => ({ ...one, warm_up: true })) };
 const PLACEMENTS = { 'one node': [[A, B]], 'two nodes': [[A], [B]] };
 
 /** Gives the nodes their addresses, and returns the source of each RCPT from then on. */
@@ -112,6 +114,22 @@ async function passesThrottledAddress(world: MailWorld, placement: string[][]): 
   await world.settle('2m');
 }
 
+async function restsWithoutBudget(world: MailWorld, placement: string[][]): Promise<void> {
+  const offers = await prepare(world, placement, world.provider('b.test'));
+  send(world, 200);
+  await world.advance('30s');
+  assert.deepEqual(addressesOf(offers, 'bulk'), [A, B]);
+  const requeues = countRequeues(world);
+  await world.advance('6m');
+  assert(world.view.queued > 0, 'the budgets are not spent');
+  assert(requeues() <= 20, `${requeues()} requeues`);
+  for (const machine of world.machines) {
+    await world.finish(machine.stop());
+    machine.files = filesOf(machine.name, OPTIONS.settings, world.userQuota);
+    machine.start();
+  }
+}
+
 async function waitsForAnAddress(world: MailWorld): Promise<void> {
   const offers = await prepare(world, [], world.provider('b.test'));
   send(world, 50);
@@ -189,6 +207,11 @@ export const POOL_SCENARIOS: readonly Scenario[] = [
       name: `a pool on ${where} does not wait for its throttled address`,
       options: OPTIONS,
       story: (world) => passesThrottledAddress(world, placement),
+    },
+    {
+      name: `a pool on ${where} rests when its budgets are spent`,
+      options: { settings: { next_hop: WARMING } },
+      story: (world) => restsWithoutBudget(world, placement),
     },
     {
       name: `a pool on ${where} takes no fallback`,

@@ -3,17 +3,22 @@
 // without using an attempt.
 
 import { isIP } from 'node:net';
-import type { Job } from '../../../client/jobs/job.js';
-import { PACED_MARK, PAUSED_REASON } from '../../queue/destination-status.js';
-import { isHandedOver } from '../../queue/handover-format.js';
-import type { MailPayload } from '../../queue/queue.js';
-import { addressOfGroup, withAddress, withPool } from '../../queue/source-groups.js';
-import type { MxLookup } from '../dns/mx-lookup.js';
-import type { PoolMembers } from '../handover/pool-members.js';
-import type { PoolAddress } from '../routing/pools.js';
-import type { Destination } from '../routing/routing.js';
-import { unreservedGroup } from './reservation.js';
-import { type Deferral, type DeliveryRequest, HANDOVER_MS, type Scheduler } from './scheduler.js';
+import type { Job } from '../../client/jobs/job.js';
+import { PACED_MARK, PAUSED_REASON } from '../queue/destination-status.js';
+import { isHandedOver } from '../queue/handover-format.js';
+import type { MailPayload } from '../queue/queue.js';
+import { addressOfGroup, withAddress, withPool } from '../queue/source-groups.js';
+import type { MxLookup } from './dns/mx-lookup.js';
+import type { PoolMembers } from './handover/pool-members.js';
+import type { PoolAddress } from './routing/pools.js';
+import type { Destination } from './routing/routing.js';
+import { unreservedGroup } from './scheduling/reservation.js';
+import {
+  type Deferral,
+  type DeliveryRequest,
+  HANDOVER_MS,
+  type Scheduler,
+} from './scheduling/scheduler.js';
 
 interface PoolSenderParts {
   readonly pools: ReadonlyMap<string, readonly PoolAddress[]>;
