@@ -8,6 +8,11 @@ import { SUBMISSION_SETTINGS } from '../mail/settings/common-settings.js';
 import { editAndDeploy } from './deployed-advice.js';
 import type { Finding } from './findings.js';
 
+const IGNORING_ADVICE = 'Give it this release and lists.secret. Until then, its own file applies.';
+const BEHIND_ADVICE =
+  'If the store has lost them, run helios-cli smtp recover. Otherwise, fix and reload the node, ' +
+  'or apply the settings again. A mail node that starts without them handles no mail.';
+
 interface SettingDifference {
   readonly name: string;
   readonly sides: string;
@@ -19,13 +24,11 @@ export async function sharedSettingFindings(
 ): Promise<Finding[]> {
   return (await followerStatuses(store, namespace))
     .filter(({ state }) => state !== 'follows')
-    .map(({ name, detail }) => ({
+    .map(({ name, state, detail }) => ({
       level: 'problem',
       member: '',
       what: `${name} ${detail}`,
-      advice:
-        'A mail node that starts without them accepts and delivers no mail. If the store has ' +
-        'lost them, run helios-cli smtp recover. See docs/mail/mail-nodes.md#shared-settings.',
+      advice: state === 'fails' ? IGNORING_ADVICE : BEHIND_ADVICE,
     }));
 }
 

@@ -334,3 +334,24 @@ it('a resend is signed with a key that was added after the failure', {
   const { text } = await eventually('it arrives', () => rig.sink.received[0] ?? null);
   expect(await rig.signaturesOf(text)).toHaveLength(1);
 });
+
+it.each(['smtp recover', 'restore --match *'])(
+  '%s brings back the shared settings, but never replaces later ones',
+  async (command) => {
+    const { store, rig } = await open();
+    await rig.applySettings({ queue: { max_age: '1h' } });
+    const backups = temporaryDirectory();
+    await rig.cli(`backup --to ${backups}`);
+    await ask(store.port, 'FLUSHALL');
+    const { settings } = await rig.node();
+    expect(settings.isReady).toBe(false);
+    const restore = () => rig.cli(`${command} --from ${backups}`);
+    expect((await restore()).out).toContain('the shared mail settings from the backup');
+    await eventually('the node has them', () => settings.facts.revision?.number === 1);
+    expect(await rig.doctor()).not.toContain('shared mail settings');
+    await rig.applySettings({ queue: { max_age: '2h' } });
+    await restore();
+    expect(await rig.smtp('settings show')).toMatchObject({ settings: { 'queue.max_age': '2h' } });
+  },
+  60_000,
+);

@@ -1,5 +1,7 @@
 // Mail nodes with shared lists, their DNS server and next hop, and helios-cli, for one test.
 
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { dkimVerify } from 'mailauth/lib/dkim/verify.js';
 import { expect, onTestFinished } from 'vitest';
 import { stringify } from 'yaml';
@@ -8,6 +10,7 @@ import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { readFiles } from '../../../src/mail/settings/key-files.js';
 import { DnsServer } from '../../harness/dns-server.js';
 import { mailConfigOf } from '../../harness/settings.js';
+import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { type CliOutput, cli } from '../../integration/cli/run-cli.js';
 import { queueIdOf, SmtpClient, sendOne } from './client.js';
@@ -91,6 +94,12 @@ export class ListsRig {
     expect(code, error + out).toBe(0);
     await this.settle();
     return JSON.parse(out) as T;
+  }
+
+  applySettings(settings: object, flags = ''): Promise<CliOutput> {
+    const file = join(temporaryDirectory(), 'smtp.yaml');
+    writeFileSync(file, stringify(settings));
+    return this.cli(`smtp settings apply ${file}${flags}`);
   }
 
   /** The first poll may join one that began before the change. */

@@ -24,6 +24,7 @@ async function setUp(url: string) {
   const { password } = await rig.smtp('logins add shop --senders any');
   await rig.addDomain();
   await rig.smtp('suppressions add gone@b.test');
+  await rig.applySettings({ queue: { max_age: '1h' } });
   const verify = async (): Promise<void> => {
     const send = () => sendOne(node.smtpPort, { to: ['gone@b.test'] });
     await eventually('the recipient is refused', async () => (await send()).startsWith('550'));
@@ -33,6 +34,8 @@ async function setUp(url: string) {
     expect(await rig.loginCode(node, 'shop', password)).toBe(535);
     await rig.smtp('suppressions remove b.test');
     expect(await send()).toMatch(/^250/);
+    expect((await rig.applySettings({ queue: { max_age: '2h' } })).out).toContain('Revision 2');
+    await eventually('the node follows', () => node.settings.facts.revision?.number === 2);
   };
   return { rig, node, password, verify };
 }

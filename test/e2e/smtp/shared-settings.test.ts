@@ -1,11 +1,9 @@
 // Mail nodes and policy servers follow `helios-cli smtp settings`, and keep to it when the store
 // loses the settings.
 
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { stringify } from 'yaml';
+import { parse } from 'yaml';
 import { Cluster } from '../../../src/client/coordination/cluster.js';
 import { addRevision, readSettings } from '../../../src/mail/admin/settings.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
@@ -15,7 +13,6 @@ import { systemClock } from '../../../src/platform/clock.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { PolicyClient } from '../../harness/policy-client.js';
 import { policyConfigOf } from '../../harness/settings.js';
-import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { queueIdOf, sendOne } from './client.js';
 import { ListsRig, SEALED_KEY, SECRET } from './lists-rig.js';
@@ -41,13 +38,7 @@ describe('shared settings', () => {
   /** The next hop of the shared settings. `rig.sink` is that of the nodes' files. */
   let shared: Sink;
 
-  const fileWith = (text: string): string => {
-    const file = join(temporaryDirectory(), 'smtp.yaml');
-    writeFileSync(file, text);
-    return file;
-  };
-  const apply = (settings: object, flags = '') =>
-    rig.cli(`smtp settings apply ${fileWith(stringify(settings))}${flags}`);
+  const apply = (settings: object, flags = '') => rig.applySettings(settings, flags);
   const toShared = (): object => ({ next_hop: { host: `127.0.0.1:${shared.port}` } });
   const arrival = (sink: Sink, reply: string) =>
     eventually('the message arrives', () =>
@@ -121,7 +112,7 @@ describe('shared settings', () => {
     const { out } = await rig.cli('smtp settings show');
     expect(out).toContain('a.test:mx');
     expect(out).not.toMatch(/hunter2|192\.0\.2\.1/);
-    const again = await rig.cli(`smtp settings apply ${fileWith(out)}`);
+    const again = await apply(parse(out));
     expect(again.out).toContain('Revision 1 is unchanged');
 
     expect((await apply({ queue: { max_age: 'soon' } })).error).toMatch(/:2:12: queue\.max_age/);
