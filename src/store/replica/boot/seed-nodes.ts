@@ -14,7 +14,8 @@ import { SeedNode } from './seed-node.js';
 
 const RETRY_DELAY_MS = 1000;
 const BOOTSTRAP_ADVICE =
-  'if the cluster does not exist yet, start this node once with an empty -raft-seed-nodes=';
+  'a bootstrap node that lists seed nodes only joins them; if the cluster does not exist yet, ' +
+  'start this node once with an empty -raft-seed-nodes=';
 
 export interface SeedNodesParts {
   readonly config: Config;
