@@ -873,6 +873,32 @@ const SHARED_FATES: readonly MailMutant[] = [
   },
 ];
 
+const SCHEDULER_LUA = 'mail/deliver/scheduling/lua/texts.ts';
+
+const PACE_FAULTS: readonly MailMutant[] = [
+  {
+    name: 'throttled-mail-loses-its-turn',
+    file: 'mail/deliver/dispatcher.ts',
+    from: 'wait?.isThrottled && isAllDeferred',
+    to: 'false',
+    scenario: 'pace: a throttled password reset',
+  },
+  {
+    name: 'one-login-sets-the-pace-for-all',
+    file: SCHEDULER_LUA,
+    from: ' and timesThrottled(pace) >= STRIKES_TO_CUT',
+    to: '',
+    scenario: 'pace: a limit for one login',
+  },
+  {
+    name: 'budget-does-not-shrink',
+    file: SCHEDULER_LUA,
+    from: 'math.floor(budget.limit / 2)',
+    to: 'budget.limit',
+    scenario: 'warm-up: 30 days',
+  },
+];
+
 export const MUTANTS: readonly MailMutant[] = [
   ...REVERTED_FIXES,
   ...OUTCOME_RULES,
@@ -883,4 +909,5 @@ export const MUTANTS: readonly MailMutant[] = [
   ...SLOW_LINK_FAULTS,
   ...SETTING_FAULTS,
   ...SHARED_FATES,
+  ...PACE_FAULTS,
 ];

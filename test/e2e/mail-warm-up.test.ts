@@ -1,0 +1,60 @@
+// helios-cli and the dashboard show the budget of an address that warms up, and the operator can
+// override it.
+
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { HAS_BROWSER, openBrowser, openPage } from '../harness/browser.js';
+import { type Daemon, startAlone } from '../harness/daemon.js';
+import { freePort } from '../harness/ports.js';
+import { temporaryDirectory } from '../harness/temporary-directory.js';
+import { at } from '../integration/cli/run-cli.js';
+import { OutboundRig } from './smtp/outbound-rig.js';
+import { removeStore, urlOf } from './smtp/store.js';
+
+const ADDRESS = '127.0.0.1';
+let store: Daemon;
+let rig: OutboundRig;
+let gateway: string;
+let provider: string;
+
+beforeAll(async () => {
+  gateway = `127.0.0.1:${await freePort()}`;
+  store = await startAlone(join(temporaryDirectory(), 'data'), [`-gateway-listen=${gateway}`]);
+  rig = await OutboundRig.open(urlOf(store));
+  provider = (await rig.provider()).address;
+  const pools = `pools: [{ name: new, address: ${ADDRESS}, helo: out.example, warm_up: true }]`;
+  const route = `{ sender: example.org, host: "${provider}", pool: new }`;
+  await rig.start(`tls: none, ${pools}, sender_routes: [${route}]`);
+  await rig.send(8, { from: 'ann@example.org' });
+  await rig.logged('sent', 5);
+  await rig.logged('deferred', 3);
+});
+afterAll(async () => {
+  await rig.close();
+  await removeStore(store);
+});
+
+it('helios-cli shows the budget', async () => {
+  const { out } = await at(store, 'queue', 'destinations');
+  expect(out).toMatch(/^127\.0\.0\.1 +127\.0\.0\.1:\d+ +warming +5 +100$/m);
+});
+
+it.skipIf(!HAS_BROWSER)('the dashboard shows the budget', async () => {
+  const browser = await openBrowser();
+  onTestFinished(() => browser.close());
+  const { page, errors } = await openPage(browser, `http://${gateway}/#/mail/destinations`);
+  await page.locator('#warm-up', { hasText: provider }).waitFor();
+  expect(errors).toEqual([]);
+});
+
+it('queue budget refuses an unknown budget and a malformed number', async () => {
+  expect((await at(store, 'queue', 'budget', ADDRESS, 'gmail', '5')).err).toMatch(/has no budget/);
+  expect((await at(store, 'queue', 'budget', ADDRESS, provider, '5k')).err).toMatch(/expected a/);
+});
+
+it('queue budget raises the budget, so that the waiting mail can leave', async () => {
+  await at(store, 'queue', 'budget', ADDRESS, provider, '5000');
+  await at(store, 'queue', 'flush');
+  await rig.logged('sent', 8);
+  expect((await at(store, 'queue', 'destinations')).out).toMatch(/ fixed +8 +5,000$/m);
+});
