@@ -23,7 +23,7 @@ beforeAll(async () => {
   rig = await OutboundRig.open(urlOf(store));
   provider = (await rig.provider()).address;
   const pools = `pools: [{ name: new, address: ${ADDRESS}, helo: out.example, warm_up: true }]`;
-  const route = `{ sender: example.org, host: "${provider}", pool: new }`;
+  const route = `{ sender: ann@example.org, host: "${provider}", pool: new }`;
   await rig.start(`tls: none, ${pools}, sender_routes: [${route}]`);
   await rig.send(8, { from: 'ann@example.org' });
   await rig.logged('sent', 5);
@@ -48,8 +48,10 @@ it.skipIf(!HAS_BROWSER)('the dashboard shows the budget', async () => {
 });
 
 it('queue budget refuses an unknown budget and a malformed number', async () => {
-  expect((await at(store, 'queue', 'budget', ADDRESS, 'gmail', '5')).err).toMatch(/has no budget/);
-  expect((await at(store, 'queue', 'budget', ADDRESS, provider, '5k')).err).toMatch(/expected a/);
+  expect((await at(store, 'queue', 'budget', ADDRESS, 'gmail', '5')).error).toMatch(
+    /has no budget/,
+  );
+  expect((await at(store, 'queue', 'budget', ADDRESS, provider, '5k')).error).toMatch(/expected a/);
 });
 
 it('queue budget raises the budget, so that the waiting mail can leave', async () => {

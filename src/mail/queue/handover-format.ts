@@ -42,8 +42,12 @@ export function isHandedOver(job: Job | null, node?: string): boolean {
   return node === undefined ? leftBy.length > 0 : leftBy.includes(node);
 }
 
-/** True if a node has left the job because its servers are paused there, so it has found them. */
-export function isLeftInPause(job: Job): boolean {
+/** Before the first attempt, only throttling and its pause store a reply as the reason. */
+const THROTTLED = /^(?:delivery paused: )?4\d\d[ -]/;
+
+/** True if the job's servers have throttled it, or are paused on a node that has left it. */
+export function hasFoundServers(job: Job): boolean {
+  if (job.tries === 0 && THROTTLED.test(job.reason)) return true;
   return isHandedOver(job) && handoverOf(job).rule === 'paused';
 }
 

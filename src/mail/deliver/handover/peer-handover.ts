@@ -6,9 +6,9 @@ import type { Logger } from '../../../observe/logger.js';
 import type { DeliveringNode } from '../../queue/destination-status.js';
 import {
   handoverOf,
+  hasFoundServers,
   isDenialConfirmed,
   isHandedOver,
-  isLeftInPause,
   refusalsOf,
   withRefusals,
 } from '../../queue/handover-format.js';
@@ -180,7 +180,7 @@ export class PeerHandover {
     const view = record.viewOf(target, peers, source);
     const facts = factsOf(job);
     const { owner, progress } = facts;
-    const wasReached = facts.wasReached === true || isLeftInPause(job);
+    const wasReached = facts.wasReached === true || hasFoundServers(job);
     const { leftBy, mark } = handoverOf(job);
     const deferredMs = owner === undefined ? 0 : clock.now() - owner.since;
     const isOwner = owner?.source === source;

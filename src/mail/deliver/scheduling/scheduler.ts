@@ -27,9 +27,9 @@ import type { GroupHints } from '../../queue/group-hints.js';
 import {
   handoverOf,
   handoverReason,
+  hasFoundServers,
   isDenialConfirmed,
   isHandedOver,
-  isLeftInPause,
   type StoredHandover,
 } from '../../queue/handover-format.js';
 import type { MailPayload } from '../../queue/queue.js';
@@ -250,8 +250,8 @@ export class Scheduler {
   ): Promise<Deferral | null> {
     const nodeId = to.source?.address ?? this.#options.nodeId;
     if (job === null || isHandedOver(job, nodeId)) return null;
-    // The paused node has found the domain, and may not return to the job before its pause ends.
-    if (isLeftInPause(job)) return null;
+    // A paused node may not return to the job before its pause ends.
+    if (hasFoundServers(job)) return null;
     if (isHandedOver(job) && kind.is === 'unanswered') return null;
     const peers = await this.#readPeers(to);
     if (peers.length === 0 || isDenialConfirmed(job, nodeId, peers)) return null;

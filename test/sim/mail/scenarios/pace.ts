@@ -88,6 +88,23 @@ async function limitForOneLogin(world: MailWorld): Promise<void> {
   provider.heal();
 }
 
+async function overtakenMail(world: MailWorld): Promise<void> {
+  const provider = throttling(world, Infinity);
+  provider.scriptedRefusal = (to) => (to.startsWith('stuck') ? 'throttled' : null);
+  await world.finish(mailing(world, 'stuck', 2));
+  for (let second = 0; second < 8; second += 1) {
+    await world.finish(mailing(world, `reader${second}-`, 3));
+    await world.advance('1s');
+  }
+  const waiting = await world.finish(world.operator.list(['deferred']));
+  assert.deepEqual(
+    waiting.map(({ attempts }) => attempts),
+    [1, 1],
+  );
+  provider.scriptedRefusal = () => null;
+  await world.skip('70m');
+}
+
 /** `isRefused` gets the number of the recipient, and of the node. */
 function setsNoPace(reply: string, isRefused: (number: number, node: string) => boolean) {
   return async (world: MailWorld): Promise<void> => {
@@ -114,6 +131,11 @@ export const PACE_SCENARIOS: readonly Scenario[] = [
     name: 'pace: a throttled password reset keeps its turn',
     options: { ...SITE, nodes: 1 },
     story: resetKeepsItsTurn,
+  },
+  {
+    name: 'pace: mail that is throttled while other mail passes follows the retry schedule',
+    options: { ...SITE, nodes: 1 },
+    story: overtakenMail,
   },
   {
     name: 'pace: a limit for one login does not slow another',
