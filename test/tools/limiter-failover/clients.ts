@@ -20,7 +20,7 @@ export const store = await connectStore('valkeys://shop:PASSWORD@' + hosts, { tl
 /** An application of BullMQ gives its connection options to an ioredis client of its own. */
 function withExport({ name, mode, code }: Example): DrillClient {
   const own = code
-    .replace("import { Queue } from 'bullmq'", "import { Redis } from 'ioredis'")
+    .replace(/import .* from 'bullmq'/, "import { Redis } from 'ioredis'")
     .replace(/const queue = [\s\S]*/, "const redis = new Redis(connection).on('error', () => {});")
     .replace("redis.on('error', console.error)", "redis.on('error', () => {})");
   return { name, mode, code: `${own}\nexport { redis };\n` };
