@@ -30,6 +30,7 @@ interface PoolSenderParts {
 
 /** How often mail without an address checks whether a node has one. */
 const NO_ADDRESS_MS = 5_000;
+const SAME_PAUSE_MS = 1_000;
 
 export class PoolSender {
   readonly #parts: PoolSenderParts;
@@ -135,7 +136,9 @@ function moveTo({ group, reason }: Job, address: string): Deferral {
 
 /** Parking under all names stops the release of the other lists (lua/requeue.lua). */
 function earliestOf(pauses: readonly Deferral[]): Deferral {
-  const sorted = pauses.toSorted((a, b) => a.pauseMs - b.pauseMs);
-  const first = sorted[0]!;
-  return first.parking ? { ...first, parking: sorted.flatMap((one) => one.parking ?? []) } : first;
+  const shortestMs = Math.min(...pauses.map(({ pauseMs }) => pauseMs));
+  // A message keeps its address among nearly equal pauses, since each new reason is logged.
+  const first = pauses.find(({ pauseMs }) => pauseMs < shortestMs + SAME_PAUSE_MS)!;
+  const parking = [...new Set([first, ...pauses].flatMap((one) => one.parking ?? []))];
+  return first.parking ? { ...first, parking } : first;
 }

@@ -120,9 +120,12 @@ async function restsWithoutBudget(world: MailWorld, placement: string[][]): Prom
   await world.advance('30s');
   assert.deepEqual(addressesOf(offers, 'bulk'), [A, B]);
   const requeues = countRequeues(world);
-  await world.advance('6m');
+  const logged = timesLogged(world, 'deferred');
+  await world.advance('1m');
   assert(world.view.queued > 0, 'the budgets are not spent');
-  assert(requeues() <= 20, `${requeues()} requeues`);
+  // Each address is probed with one message every ten seconds.
+  assert(requeues() <= 14, `${requeues()} requeues`);
+  assert.equal(timesLogged(world, 'deferred'), logged);
   for (const machine of world.machines) {
     await world.finish(machine.stop());
     machine.files = filesOf(machine.name, OPTIONS.settings, world.userQuota);
