@@ -9,6 +9,7 @@ import { mailboxesOf, NO_RETRY, type Scenario } from './scenario.js';
 const SLOW_DOWN = '421 4.7.0 Too many messages, slow down';
 /** A message that used an attempt would not arrive within a scenario. */
 const SITE: WorldOptions = { settings: { queue: NO_RETRY }, userQuota: 10_000 };
+const POOL = [{ name: 'default', address: '203.0.113.1', helo: 'out.app.test' }];
 const RESET = { user: 'billing', from: 'reset@app.test' };
 
 function throttling(world: MailWorld, sharedThrottle: number): Provider {
@@ -127,6 +128,14 @@ export const PACE_SCENARIOS: readonly Scenario[] = [
     options: { ...SITE, nodes },
     story: steadyLimit,
   })),
+  {
+    name: 'pace: a provider takes 40 messages in 20 s from the address of a pool',
+    options: { ...SITE, nodes: 2, settings: { queue: NO_RETRY, next_hop: { pools: POOL } } },
+    story(world) {
+      world.node(1).poolAddresses = POOL.map(({ address }) => address);
+      return steadyLimit(world);
+    },
+  },
   {
     name: 'pace: a throttled password reset keeps its turn',
     options: { ...SITE, nodes: 1 },

@@ -4,6 +4,7 @@
 export const VARIANTS: readonly string[] = [
   'retries that are refused for 15 minutes follow their schedule',
   'pace: a provider takes 40 messages in 20 s, and later any number (1 nodes)',
+  'pace: a provider takes 40 messages in 20 s from the address of a pool',
   'long greylisting pauses nothing',
   'a denied domain bounces at once beside a peer whose port 25 is blocked',
   'a listed node that is told 5.1.1 leaves nobody suppressed',

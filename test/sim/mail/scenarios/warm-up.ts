@@ -6,7 +6,8 @@ import { CALL_FAULTS } from '../../runtime/store-link.js';
 import type { MailWorld, WorldOptions } from '../world.js';
 import type { Scenario } from './scenario.js';
 
-const [NEW, OLD] = ['203.0.113.1', '203.0.113.2'];
+const NEW = '203.0.113.1';
+const OLD = '203.0.113.2';
 const DAY_MS = 86_400_000;
 const RECIPIENTS = 10;
 /** The 30-day windows of the rate limits begin here. The checks expect a single window. */
@@ -67,7 +68,8 @@ async function crashAndFailOver(world: MailWorld, node: number): Promise<void> {
 }
 
 async function thirtyDays(world: MailWorld): Promise<void> {
-  const [messages, refusingDays] = [5, [12, 13]];
+  const messages = 5;
+  const refusingDays = [12, 13];
   const offered = await prepare(world, refusingDays);
   const limits: number[] = [];
   for (let day = 0; day < 30; day += 1) {
