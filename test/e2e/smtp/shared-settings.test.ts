@@ -28,6 +28,8 @@ import {
   urlOf,
 } from './store.js';
 
+/** `doctor` and the audit log need Helios. */
+const IS_HELIOS = !process.env.HELIOS_TEST_STORE?.startsWith('redis');
 const FIELD = 'settings:mail';
 const NEW_SECRET = 'the-second-secret-of-these-tests-0123456789';
 
@@ -52,7 +54,8 @@ describe('shared settings', () => {
   const expectRefusal = async (node: SmtpNode, problem: string): Promise<void> => {
     expect(await sendOne(node.smtpPort)).toMatch(/^451/);
     expect((await fetch(`http://127.0.0.1:${node.httpPort}/readyz`)).status).toBe(503);
-    expect(await rig.doctor()).toContain(problem);
+    expect(node.settings.facts.problem).toContain('not loaded since the start');
+    if (IS_HELIOS) expect(await rig.doctor()).toContain(problem);
   };
   const notices = (node: SmtpNode, problem: string) =>
     eventually(problem, async () => {
@@ -157,7 +160,7 @@ describe('shared settings', () => {
     expect(await redis.hexists(SEALED_KEY, FIELD)).toBe(0);
     const { code, out } = await apply(toShared());
     expect(code).toBe(1);
-    for (const text of [out, await rig.doctor()]) {
+    for (const text of IS_HELIOS ? [out, await rig.doctor()] : [out]) {
       expect(text).toContain('n2 ignores the shared settings: it has no lists.secret');
       expect(text).toContain('old ignores the shared settings: it runs 0.11.0');
     }
