@@ -19,13 +19,20 @@ export async function queueSizeFindings(store: JobStore, namespace: string): Pro
       bytes: Number(facts.queue_bytes ?? 0),
       maxBytes: Number(facts.queue_max_bytes ?? 0),
       refusal: String(facts.queue_refusal ?? ''),
+      login: String(facts.queue_login ?? ''),
     }));
   const worst =
+    reports.find(({ login }) => login !== '') ??
     reports.find(({ refusal }) => refusal !== '') ??
     reports.find(({ bytes, maxBytes }) => maxBytes > 0 && bytes >= WARNING_RATIO * maxBytes);
   if (worst === undefined) return [];
-  const { bytes, maxBytes, refusal } = worst;
+  const { bytes, maxBytes, refusal, login } = worst;
   const size = bytesText(bytes) + (maxBytes > 0 ? ` of ${bytesText(maxBytes)}` : '');
+  if (login !== '') {
+    const what = `login ${login} fills the mail queue, and its new mail gets 452 (${size} queued)`;
+    const advice = `Smaller logins can still send. ${FULL_QUEUE_ADVICE}`;
+    return [{ level: 'problem', member: '', what, advice }];
+  }
   const state = refusal === '' ? 'the mail queue is nearly full' : `new mail gets 452: ${refusal}`;
   const level = refusal === '' ? 'warning' : 'problem';
   return [{ level, member: '', what: `${state} (${size} queued)`, advice: FULL_QUEUE_ADVICE }];

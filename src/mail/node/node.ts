@@ -358,6 +358,7 @@ export class SmtpNode {
           queue_bytes: capacity.use.bytes,
           queue_max_bytes: capacity.use.maxBytes,
           queue_refusal: capacity.use.refusal,
+          queue_login: capacity.fillingLogin,
           load: load(),
           refused: this.service.refusals.counts,
           limits: this.#config.limits,

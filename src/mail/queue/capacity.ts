@@ -41,6 +41,11 @@ const SMALL_DESTINATION_SHARE = 0.05;
  */
 const LOGIN_RESERVE_SHARE = 1.2;
 const LOGIN_ROOM_FACTOR = 4;
+/**
+ * Messages in transit can use up that room. Each login is therefore guaranteed its max-min fair
+ * share of this part of the limit, which does not depend on the size of any larger login.
+ */
+const GUARANTEED_SHARE = 0.2;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
 /** Kept mail may use the room that the queue leaves, within these shares of the limit. */
@@ -94,6 +99,10 @@ export class QueueCapacity {
   #measuredSize = EMPTY_QUEUE;
   /** Accepted by this node since the last measurement began. */
   #acceptedBytes = 0;
+  /** The same bytes, by login. */
+  readonly #acceptedByUser = new Map<string, number>();
+  /** The logins that have sent mail to this node, by their digests. */
+  readonly #users = new Map<string, string>();
   #budget: StoreBudget = { memoryBytes: Number.POSITIVE_INFINITY, diskBytes: 0 };
   #wasFull = false;
   #wasReserveFull = false;
@@ -131,8 +140,16 @@ export class QueueCapacity {
       maxBytes: Number.isFinite(this.#maxBytes) ? this.#maxBytes : 0,
       refusal:
         this.#storageProblem || (this.#isFull ? 'the mail queue has reached queue.max_size' : ''),
-      refusesAll: this.#storageProblem !== '' || this.#loginBytesMax <= 0,
+      refusesAll: this.#storageProblem !== '',
     };
+  }
+
+  /** The login that holds most of a full queue. Empty unless this node has seen such a login. */
+  get fillingLogin(): string {
+    if (!this.#isFull || this.#storageProblem !== '') return '';
+    const { bytes, bytesByScope } = this.#measuredSize;
+    const [digest = ''] = [...bytesByScope].find(([, held]) => held > bytes / 2) ?? [];
+    return this.#users.get(digest) ?? '';
   }
 
   /** The reply to MAIL if there is no room. `sender` is empty for a bounce. */
@@ -164,8 +181,9 @@ export class QueueCapacity {
     }
   }
 
-  noteAccepted(bytes: number): void {
+  noteAccepted(user: string, bytes: number): void {
     this.#acceptedBytes += bytes;
+    this.#acceptedByUser.set(user, (this.#acceptedByUser.get(user) ?? 0) + bytes);
     const share = this.#isFull ? MEASURE_SHARE_IF_FULL : MEASURE_SHARE;
     if (this.#acceptedBytes >= share * this.#maxBytes) void this.measure();
   }
@@ -196,16 +214,24 @@ export class QueueCapacity {
     return this.#queueBytes >= share * this.#maxBytes;
   }
 
-  get #loginBytesMax(): number {
+  #hasLoginReserve(user: string): boolean {
     const limit = this.#maxBytes;
-    if (!Number.isFinite(limit)) return limit;
-    return LOGIN_ROOM_FACTOR * (LOGIN_RESERVE_SHARE * limit - Math.max(limit, this.#queueBytes));
+    const digest = this.#noteUser(user);
+    const { bytesByScope } = this.#measuredSize;
+    const own = (bytesByScope.get(digest) ?? 0) + (this.#acceptedByUser.get(user) ?? 0);
+    const room = LOGIN_RESERVE_SHARE * limit - Math.max(limit, this.#queueBytes);
+    if (own < LOGIN_ROOM_FACTOR * room) return true;
+    let claimed = own;
+    for (const [other, bytes] of bytesByScope)
+      if (other !== digest) claimed += Math.min(bytes, own);
+    return claimed < GUARANTEED_SHARE * limit;
   }
 
-  /** Mail that has not been measured yet may be this login's. */
-  #hasLoginReserve(user: string): boolean {
-    const measured = this.#measuredSize.bytesByScope.get(scopeDigestOf(user)) ?? 0;
-    return measured + this.#acceptedBytes < this.#loginBytesMax;
+  /** Returns the login's digest. */
+  #noteUser(user: string): string {
+    const digest = scopeDigestOf(user);
+    this.#users.set(digest, user);
+    return digest;
   }
 
   async #measure(): Promise<void> {
@@ -233,9 +259,15 @@ export class QueueCapacity {
   }
 
   async #measureQueue(): Promise<void> {
-    const included = this.#acceptedBytes;
+    const included = [...this.#acceptedByUser];
     this.#measuredSize = await queueSize(this.#options.store, this.#options.namespace);
-    this.#acceptedBytes -= included;
+    for (const [user, bytes] of included) {
+      this.#noteUser(user);
+      this.#acceptedBytes -= bytes;
+      const rest = this.#acceptedByUser.get(user)! - bytes;
+      if (rest > 0) this.#acceptedByUser.set(user, rest);
+      else this.#acceptedByUser.delete(user);
+    }
   }
 
   async #measureKept(): Promise<void> {

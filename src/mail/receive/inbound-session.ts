@@ -269,7 +269,7 @@ export class InboundSession implements TransactionOwner {
     metrics.accepted.inc();
     this.#reception.accepted += 1;
     if (facts.isOwn) this.#reception.hasSubmissions = true;
-    capacity.noteAccepted(facts.sizeBytes);
+    capacity.noteAccepted(facts.user, facts.sizeBytes);
     if (this.#listing !== null) this.#listing.state.accepted += 1;
     if (isDropped) {
       logDropped(log, id, facts);

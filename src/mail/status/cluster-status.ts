@@ -33,9 +33,9 @@ const EVENT_MESSAGES = {
   nodeFailed: 'Node has failed',
 };
 
-/** This list needs no password, so it omits the digests from which logins could be guessed. */
+/** This list needs no password, so it omits logins and the digests that could reveal them. */
 export function nodeList({ nodes }: ClusterView): Record<string, unknown>[] {
-  return nodes.map(({ id, state, start, facts: { file_logins: _, ...facts } }) => ({
+  return nodes.map(({ id, state, start, facts: { file_logins, queue_login, ...facts } }) => ({
     node_id: id,
     state,
     owner: `${id}.${start}`,

@@ -152,6 +152,22 @@ for (const [name, start, isInstalled] of [
       expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
     });
 
+    test('leaves the same room for a small login however far the largest has overshot', async () => {
+      const users = ['acme', 'shop'].map((one) => authUser(one, 'secret'));
+      const smtp = JSON.stringify({ auth: { allow_without_tls: true, users } });
+      const node = await startWith('{ concurrency: 0, max_size: 1mb }', { smtp });
+      const send = (login: string, bytes: number): Promise<string> =>
+        sendOne(node.smtpPort, { login: [login, 'secret'], body: largeMessage(bytes) });
+      expect(await send('acme', 2 * MB)).toMatch(/^250 /);
+      expect(await send('shop', 0.06 * MB)).toMatch(/^250 /);
+      expect(await send('acme', 100)).toMatch(NO_STORAGE);
+      expect(await doctor(node)).toMatch(/^problem: login acme fills the mail queue/);
+      expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
+      expect(JSON.stringify(await httpJson(node.httpPort, '/nodes'))).not.toContain('acme');
+      expect(await send('shop', 0.06 * MB)).toMatch(/^250 /);
+      expect(await send('shop', 100)).toMatch(NO_STORAGE);
+    });
+
     test('may use half of maxmemory by default, and has no limit with max_size 0', async () => {
       await redis.config('SET', 'maxmemory', '20mb');
       expect((await startWith('{}')).service.capacity.use.maxBytes).toBe(10 * MB);

@@ -237,8 +237,6 @@ it('a full queue still accepts mail for destinations with little queued mail', a
   expect([await send('other', 100_000), await send('other')]).toEqual(['250', '452']);
   // Other logins could still send.
   expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'ready' });
-  await sendOne(smtpPort, { from: '', to: ['a@dead.test'], body: largeMessage(110_000) });
-  expect(await httpJson(httpPort, '/readyz')).toMatchObject({ status: 'not ready' });
 });
 
 it('mail refused by a full queue uses no rate-limit quota, but mail accepted into its reserve does', async () => {

@@ -860,8 +860,8 @@ const SHARED_FATES: readonly MailMutant[] = [
   {
     name: 'one-login-fills-the-queue',
     file: 'mail/queue/capacity.ts',
-    from: 'return measured + this.#acceptedBytes < this.#loginBytesMax;',
-    to: 'return false;',
+    from: 'const digest = this.#noteUser(user);',
+    to: 'const digest = this.#noteUser(user); if (limit > 0) return false;',
     scenario: 'one login fills the queue',
   },
   {
