@@ -8,6 +8,7 @@
 //   <ns>{cluster}:lists:...   logins, sending domains and suppressions (list-keys.ts)
 //   <ns>{cluster}:reports:proxy-key  string, the key that seals report tokens
 //   <ns>{cluster}:reports  zset, the reports that have counted (reports/counted-reports.ts)
+//   <ns>{cluster}:reports:purged:<digest>  string, when a login was purged (reports/purge-times.ts)
 //   <ns>policy:{cluster}:...  the same for policy servers of Postfix
 // <ns>mta-sts:<domain>   string, a domain's cached MTA-STS policy
 //   <ns>recipient:<address>  string, a cached result of recipient verification
@@ -42,6 +43,7 @@ export interface MailKeys {
   readonly limitOverrides: string;
   readonly reportKey: string;
   readonly countedReports: string;
+  purgeTime(digest: string): string;
   recipient(address: string): string;
   refreshToken(id: string): string;
   session(id: string): string;
@@ -59,6 +61,7 @@ export function mailKeys(namespace: string): MailKeys {
     // Its reader could forge reports. Every release of the store reserves keys with this suffix.
     reportKey: `${namespace}{cluster}:reports:proxy-key`,
     countedReports: `${namespace}{cluster}:reports`,
+    purgeTime: (digest) => `${namespace}{cluster}:reports:purged:${digest}`,
     refreshToken: (id) => `${namespace}{cluster}:oauth:${id}`,
     recipient: (address) => `${namespace}recipient:${address}`,
     session: (id) => `${namespace}session:${id}`,

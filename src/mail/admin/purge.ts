@@ -14,6 +14,7 @@ import { KeptMail } from '../queue/kept-mail.js';
 import { deleteLoginCounts } from '../queue/login-counts.js';
 import { MAIL_STATES, QueueControl } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
+import { PurgeTimes } from '../reports/purge-times.js';
 import { type ListAccess, runningNodes } from './list-access.js';
 
 export const PURGE_REMAINS =
@@ -35,6 +36,7 @@ export async function purgeLogin(access: ListAccess, login: LoginScope): Promise
   } else {
     access.warn('no mail node is running, so its rate limit counters are left to expire');
   }
+  await new PurgeTimes(store, namespace).note(login);
   const limits = await runningLimits(store, namespace);
   return {
     messages,

@@ -58,6 +58,7 @@ import { KnownRecipients } from '../recipients/known-recipients.js';
 import { type FileContents, RecipientFile } from '../recipients/recipient-file.js';
 import { ASK_MS, probeSenderOf, RecipientVerification } from '../recipients/verification.js';
 import { CountedReports } from '../reports/counted-reports.js';
+import { PurgeTimes } from '../reports/purge-times.js';
 import { REPORT_RESULTS, ReportHandler } from '../reports/report-handler.js';
 import { ReturnAddresses } from '../reports/return-addresses.js';
 import { ReturnedMail } from '../reports/returned-mail.js';
@@ -281,6 +282,7 @@ export class MailService {
       history: this.history.recorder,
       tokens: this.lists.reportTokens,
       counted: new CountedReports(this.calls, config.namespace),
+      purges: new PurgeTimes(this.calls.waiting, config.namespace),
       suppressions: this.lists.suppressions,
       onReport: (result) => reports.inc({ result }),
       onRecorded: (event) => void this.#latestWorker?.noteReport(event),

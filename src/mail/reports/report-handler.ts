@@ -14,6 +14,7 @@ import { timeOfQueueId } from '../queue/queue.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { type Complaint, type ComplaintMatch, matchComplaint } from './complaint-match.js';
 import type { CountedReports } from './counted-reports.js';
+import type { PurgeTimes } from './purge-times.js';
 import {
   addressKey,
   failuresIn,
@@ -29,7 +30,7 @@ import {
   type StatusReport,
 } from './status-report.js';
 
-/** `ignored`: a report of a delay or of success. */
+/** `ignored`: a report of a delay or of success, or about the mail of a purged login. */
 export const REPORT_RESULTS = [
   'matched',
   'repeated',
@@ -47,6 +48,7 @@ export interface ReportHandlerParts {
   readonly history: HistoryRecorder;
   readonly tokens: ReportTokens;
   readonly counted: CountedReports;
+  readonly purges: PurgeTimes;
   readonly suppressions: SuppressionGuard | null;
   readonly onReport: (result: ReportResult) => void;
   /** Called on one node, once, for each late bounce and complaint. */
@@ -110,6 +112,7 @@ export class ReportHandler {
       return 'unreadable';
     }
     if (report.is === 'report' && failuresIn(report).length === 0) return 'ignored';
+    if (await this.#isAboutPurgedMail(report)) return 'ignored';
     let { match, events } = await this.#match(report);
     for (const ms of EARLY_PAUSES_MS) {
       if (match.is !== 'early') break;
@@ -127,6 +130,15 @@ export class ReportHandler {
             this.#once(one.event, one.routedTo, events, () => this.#recordComplaint(one)),
           );
     return (await Promise.all(recording)).includes(true) ? 'matched' : 'repeated';
+  }
+
+  async #isAboutPurgedMail(report: StatusReport | FeedbackReport): Promise<boolean> {
+    const { tokens, purges } = this.#parts;
+    for (const quoted of report.tokens) {
+      const user = tokens.open(quoted)?.user;
+      if (user && (await purges.isPurgedSince(user, timeOfQueueId(quoted.queueId)))) return true;
+    }
+    return false;
   }
 
   /** `events` are those of the matched message. */

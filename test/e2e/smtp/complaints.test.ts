@@ -2,9 +2,11 @@
 
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { purgeLogin } from '../../../src/mail/admin/purge.js';
 import type { ListPage, Suppression } from '../../../src/mail/list-types.js';
 import type { SmtpNode } from '../../../src/mail/node/node.js';
 import { CountedReports } from '../../../src/mail/reports/counted-reports.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import { startAlone } from '../../harness/daemon.js';
 import { complaintText } from '../../harness/feedback-report.js';
 import { FREE_HTTP_PORT } from '../../harness/http-api.js';
@@ -95,6 +97,29 @@ it('suppresses for the login, once, from a feedback ID that another node has sea
   expect(await complain('xxx@xxx.com')).toEqual(['ann@b.test news']);
   await rig.smtp('suppressions remove --all');
   expect(await complain('redacted@')).toEqual([]);
+});
+
+it('ignores a complaint about mail from before a purge, but not one about later mail', async () => {
+  const node = await rig.node(RETURNS);
+  const { store, queue } = node.service;
+  const { password } = await rig.smtp('logins add News --senders *');
+  const { client } = await rig.login(node, 'News', password);
+  const send = async (to: string): Promise<string> =>
+    (await arrivalOf(await client.message({ from: SENDER, to: [to] }))).text;
+  const before = await send('old@b.test');
+  await eventually('it has left', async () => (await queue.depth()).leased === 0);
+  // Without a list of nodes, the purge does not wait for them.
+  const access = { store, db: 0, namespace: NAMESPACE, nodes: [], clock: systemClock, warn() {} };
+  await purgeLogin(access, 'news');
+  for (const text of [before, await send('new@b.test')]) {
+    const body = complaintText(text.split('\r\n\r\n')[0]!, ['Feedback-Type: abuse']);
+    expect(await sendOne(node.smtpPort, { from: '', to: [SENDER], body })).toMatch(/^250/);
+  }
+  const { items } = await rig.smtp<ListPage<Suppression>>('suppressions list');
+  expect(items.map(({ address }) => address)).toEqual(['new@b.test']);
+  const { out } = await rig.cli('queue history --outcome complained');
+  expect(out).toContain('new@b.test');
+  expect(out).not.toContain('old@b.test');
 });
 
 it('hides the key from users without access to the mail keys, and doctor names such a node', async () => {
