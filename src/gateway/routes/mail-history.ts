@@ -9,7 +9,7 @@ import {
   showHistory,
 } from '../../mail/history/history-api.js';
 import { type Route, route } from '../route.js';
-import { namespace } from './mail.js';
+import { namespace, refusedLogin } from './mail.js';
 
 const readSpec = { method: 'GET', permission: 'hget' } as const;
 
@@ -37,7 +37,7 @@ export const mailHistoryRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/mail/activity',
       summary: 'Counts accepted, delivered, deferred, bounced and expired recipients over time',
-      input: z.object({ namespace, hours: hoursField }),
+      input: z.object({ namespace, hours: hoursField, login: refusedLogin }),
     },
     async (call) => (await call.services.mail.read(call)).history.counts(call.input.hours),
   ),

@@ -18,7 +18,7 @@ import { SuppressionStore } from '../../mail/lists/suppression-store.js';
 import { HttpError } from '../../platform/http.js';
 import { nameOf } from '../access/roles.js';
 import { type Call, type Route, route } from '../route.js';
-import { namespace } from './mail.js';
+import { namespace, refusedLogin } from './mail.js';
 
 type ListCall = Call<{ readonly namespace: string }>;
 
@@ -104,9 +104,9 @@ export const mailListRoutes: readonly Route[] = [
       path: '/v1/mail/logins',
       permission: 'hget',
       summary: 'Lists the stored SMTP logins',
-      input: nameSearch,
+      input: nameSearch.extend({ login: loginField.describe('Only the login with this name') }),
     },
-    (call) => summaries(call).logins(call.input),
+    (call) => summaries(call).logins({ ...call.input, name: call.input.login }),
   ),
   route(
     {
@@ -114,7 +114,7 @@ export const mailListRoutes: readonly Route[] = [
       path: '/v1/mail/domains',
       permission: 'hget',
       summary: 'Lists the sending domains with their last DNS check',
-      input: nameSearch,
+      input: nameSearch.extend({ login: refusedLogin }),
     },
     (call) => summaries(call).domains(call.input),
   ),

@@ -2,7 +2,8 @@
 
 import { z } from 'zod';
 import { actionText } from '../../base/audit-text.js';
-import { removeOverride, setOverride } from '../../mail/admin/overrides.js';
+import { overridesOfLogin, removeOverride, setOverride } from '../../mail/admin/overrides.js';
+import { loginField } from '../../mail/history/history-api.js';
 import { OverrideStore } from '../../mail/limits/override-store.js';
 import { type Route, route } from '../route.js';
 import { namespace } from './mail.js';
@@ -21,11 +22,16 @@ export const mailOverrideRoutes: readonly Route[] = [
       path: PATH,
       permission: 'hgetall',
       summary: 'Lists the overrides of mail limits',
-      input: z.object({ namespace }),
+      input: z.object({
+        namespace,
+        login: loginField.describe('Only the overrides that name this login'),
+      }),
     },
     async (call) => {
       const store = call.services.mail.storeForCaller(call);
-      return { overrides: await new OverrideStore(store, call.input.namespace).list() };
+      const { namespace: prefix, login } = call.input;
+      if (login !== undefined) return { overrides: await overridesOfLogin(store, prefix, login) };
+      return { overrides: await new OverrideStore(store, prefix).list() };
     },
   ),
   route(

@@ -23,7 +23,7 @@ import { HttpError } from '../../platform/http.js';
 import type { IdPage } from '../api-types.js';
 import { cursorSchema, IDS_BODY_MAX, IDS_PER_REQUEST_MAX, idListSchema } from '../counted-ids.js';
 import { type Route, route } from '../route.js';
-import { namespace } from './mail.js';
+import { namespace, refusedLogin } from './mail.js';
 
 const filterShape = { namespace, ...filterFields };
 const scanShape = {
@@ -45,7 +45,7 @@ const readRoutes: readonly Route[] = [
       ...readSpec,
       path: '/v1/mail/destinations',
       summary: 'Figures, refusals and pauses of mail destinations, worst first',
-      input: z.object({ namespace, limit: limitField(100) }),
+      input: z.object({ namespace, limit: limitField(100), login: refusedLogin }),
     },
     (call) => call.services.mail.destinations(call, call.input.limit),
   ),

@@ -22,6 +22,12 @@ export const namespace = z
   .default('helios:mail:')
   .describe('store.namespace of the mail nodes');
 
+/** A GET ignores unknown fields, but a portal would show the result to the wrong customer. */
+export const refusedLogin = z
+  .never('this route covers all logins, and cannot be filtered by one')
+  .optional()
+  .describe('Refused: this route covers all logins');
+
 type MailCall<More = object> = Call<{ readonly namespace: string } & More>;
 
 async function nodesOf(
@@ -71,7 +77,7 @@ export const mailRoutes: readonly Route[] = [
       path: '/v1/mail/nodes',
       permission: 'get',
       summary: 'Lists the mail nodes, including failed nodes',
-      input: z.object({ namespace }),
+      input: z.object({ namespace, login: refusedLogin }),
     },
     async (call) => ({
       nodes: (await mailNodes(call)).map(

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import type { JobStore } from '../../client/jobs/store.js';
 import { InvalidValue } from '../../config/problem.js';
+import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import type { Limit } from '../limits/limit.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { applyOverride, parseTarget } from '../limits/override-table.js';
@@ -59,6 +60,26 @@ export async function removeOverride(
     throw new RefusedChangeError('missing', `${name} has no override for ${who}`);
   await stored.delete(found);
   return found;
+}
+
+/** Omits the overrides for `@domain`, which the login shares with others. */
+export async function overridesOfLogin(
+  store: JobStore,
+  namespace: string,
+  login: LoginScope,
+): Promise<Override[]> {
+  const limits = await runningLimits(store, namespace);
+  const countsByUser = (name: string): boolean => {
+    const named = limits.filter(({ row }) => row.name === name);
+    return named.length > 0 ? named.some(({ row }) => row.by === 'user') : !mayBeOtherTarget(login);
+  };
+  const all = await new OverrideStore(store, namespace).list();
+  return all.filter(({ target, limit }) => loginScopeOf(target) === login && countsByUser(limit));
+}
+
+/** True if the name could also be the target of a limit by domain, client or cluster. */
+function mayBeOtherTarget(login: LoginScope): boolean {
+  return login === 'all' || (login.includes('.') && !login.includes('@'));
 }
 
 /** Null if the target names a login, or if one of the nodes has logins that it does not publish. */

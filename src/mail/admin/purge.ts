@@ -2,7 +2,7 @@
 
 import { InvalidValue } from '../../config/problem.js';
 import { pause } from '../../platform/deadline.js';
-import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
+import type { LoginScope } from '../address/login-scope.js';
 import { deleteLoginPauses } from '../deliver/scheduling/slot-store.js';
 import { purgeLoginEvents } from '../history/purge.js';
 import { OverrideStore } from '../limits/override-store.js';
@@ -16,6 +16,7 @@ import { MAIL_STATES, QueueControl } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
 import { PurgeTimes } from '../reports/purge-times.js';
 import { type ListAccess, runningNodes } from './list-access.js';
+import { overridesOfLogin } from './overrides.js';
 
 export const PURGE_REMAINS =
   "Backups still hold the login and its mail until they are deleted, and so do the store's log " +
@@ -75,13 +76,7 @@ async function deleteLimits(
 ) {
   const store = new OverrideStore(access.store, access.namespace);
   const byUser = limits.filter(({ row }) => row.by === 'user');
-  const countsByUser = (name: string): boolean =>
-    limits.some(({ row }) => row.name === name)
-      ? byUser.some(({ row }) => row.name === name)
-      : !mayBeOtherTarget(login);
-  const own = (await store.list()).filter(
-    ({ target, limit }) => loginScopeOf(target) === login && countsByUser(limit),
-  );
+  const own = await overridesOfLogin(access.store, access.namespace, login);
   // An override can give the login a counter with another key.
   const keys = await counterKeys(access, login, byUser);
   for (const override of own) await store.delete(override);
@@ -92,11 +87,6 @@ async function deleteLimits(
     await access.store.command('del', `${key}:lockout`);
   }
   return { overrides: own.length, limitCounters };
-}
-
-/** True if the name could also be the target of a limit by domain, client or cluster. */
-function mayBeOtherTarget(login: LoginScope): boolean {
-  return login === 'all' || (login.includes('.') && !login.includes('@'));
 }
 
 async function counterKeys(

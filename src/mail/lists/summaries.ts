@@ -9,6 +9,8 @@ import type { CheckedDomain, DnsCheck, DnsReport, ListPage, LoginSummary } from 
 export interface SummaryQuery {
   /** A part of the name. */
   readonly find?: string | undefined;
+  /** The whole name, case-folded. */
+  readonly name?: string | undefined;
   readonly cursor?: string | undefined;
   readonly limit?: number;
 }
@@ -98,7 +100,8 @@ export class ListSummaries {
     const { find = '', cursor = '', limit = Number.POSITIVE_INFINITY } = query;
     const part = find.trim().toLowerCase();
     const all = (await this.#store.command('hkeys', key)) as string[];
-    const matches = all.filter((name) => name > cursor && name.includes(part)).sort();
+    const named = query.name === undefined ? all : all.filter((name) => name === query.name);
+    const matches = named.filter((name) => name > cursor && name.includes(part)).sort();
     const items = matches.slice(0, limit);
     return { total: all.length, items, next: matches.length > limit ? items.at(-1)! : null };
   }
