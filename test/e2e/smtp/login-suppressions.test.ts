@@ -99,3 +99,10 @@ it('expires, replaces and pages the entries of an address separately', async () 
   expect(await store.command('zcard', listKeys(NAMESPACE).expiries)).toBe(1);
   expect(await list.get('ann@b.test', NO_LOGIN)).toEqual(entry(undefined, later));
 });
+
+it('says when an entry for everybody outlasts the removal for a login', async () => {
+  await rig.smtp('suppressions add ann@b.test');
+  await rig.smtp('suppressions add bob@b.test --login shop');
+  const { out } = await rig.cli('smtp suppressions remove ann@b.test bob@b.test --login shop');
+  expect(out).toMatch(/^Removed 1 suppression\.\nann@b.test is still suppressed .*:everybody\.$/);
+});

@@ -287,5 +287,14 @@ async function removeEntries(session: CliSession, targets: readonly string[], gi
   const list = await openList(session, given);
   let changed = 0;
   for (const filter of filters) changed += await list.remove(filter);
-  return { lines: [`Removed ${pluralize(changed, 'suppression')}.`], data: { changed } };
+  const lines = [`Removed ${pluralize(changed, 'suppression')}.`];
+  if (given.login !== undefined && given.login !== EVERYBODY) {
+    for (const find of targets) {
+      const { items } = await list.search({ find, login: EVERYBODY }, { limit: 1 });
+      if (items.length === 0) continue;
+      const hint = `to remove it, use --login ${EVERYBODY}`;
+      lines.push(`${items[0]!.address} is still suppressed by an entry for everybody; ${hint}.`);
+    }
+  }
+  return { lines, data: { changed } };
 }
