@@ -1,6 +1,6 @@
-// Reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (RFC 5965).
-// Anybody can send one, so the parser's work is bounded. The returned message is never parsed: a
-// report inside it does not count.
+// Reads a delivery status notification (RFC 3464, RFC 6533) or a feedback report (RFC 5965, or
+// Outlook's older format). Anybody can send one, so the parser's work is bounded. The returned
+// message is never parsed: a report inside it does not count.
 
 import PostalMime, { type Attachment } from 'postal-mime';
 import { reasonOf } from '../../base/errors.js';
@@ -71,6 +71,10 @@ const FIELD_LENGTH_MAX = 2_000;
 const STATUS_TYPE = /^message\/(?:global-)?delivery-status$/;
 const RETURNED_TYPE = /^(?:message|text)\/(?:rfc822|global)(?:-headers?)?$/;
 const STATUS_CODE = /\b[245]\.\d{1,3}\.\d{1,3}\b/;
+/** Outlook's older complaint has no report part, only this subject and the attached message. */
+const OUTLOOK_SUBJECT = /^Subject:\s*complaint about message from [\da-f.:]+\s*$/im;
+/** Outlook adds this field to the copy in a complaint, so a forwarded message lacks it. */
+const OUTLOOK_RECIPIENT = /^X-HmXmrOriginalRecipient:[ \t]*(.{0,320})/im;
 const RECIPIENT_FIELDS = [
   'original-recipient',
   'final-recipient',
@@ -88,6 +92,7 @@ type ReportFields = Map<string, string>;
 export function isAutomatic(message: Buffer): boolean {
   const beginning = message.toString('latin1', 0, PARSER_LIMITS.maxHeadersSize);
   const [header = ''] = beginning.split(/(?:^|\n)\r?\n/, 1);
+  if (OUTLOOK_SUBJECT.test(header)) return true;
   return /^(?:Content-Type:\s*multipart\/report\b|Auto-Submitted:\s*auto-)/im.test(header);
 }
 
@@ -109,7 +114,10 @@ export async function parseReport(message: Buffer): Promise<ParsedReport> {
   const status = parts.find(({ mimeType }) => STATUS_TYPE.test(mimeType));
   if (status === undefined) {
     const feedback = parts.find(({ mimeType }) => mimeType === 'message/feedback-report');
-    if (feedback === undefined) return unreadable('it has no message/delivery-status part');
+    if (feedback === undefined) {
+      const complaint = outlookComplaintOf(subject, parts);
+      return complaint ?? unreadable('it has no message/delivery-status part');
+    }
     return { ...feedbackOf(fieldGroups(textOf(feedback)), returnedHeaderIn(parts)), subject };
   }
   const groups = fieldGroups(textOf(status));
@@ -129,13 +137,29 @@ export async function parseReport(message: Buffer): Promise<ParsedReport> {
   };
 }
 
-function returnedHeaderIn(parts: readonly Attachment[]): ReturnedHeader {
+function outlookComplaintOf(subject: string, parts: readonly Attachment[]): ParsedReport | null {
+  const [, recipient] = OUTLOOK_RECIPIENT.exec(returnedHeaderText(parts)) ?? [];
+  if (recipient === undefined || !OUTLOOK_SUBJECT.test(`Subject: ${subject}`)) return null;
+  const fields = new Map([
+    ['feedback-type', 'abuse'],
+    ['user-agent', 'Outlook'],
+    ['original-rcpt-to', recipient],
+  ]);
+  return { ...feedbackOf([fields], returnedHeaderIn(parts)), subject };
+}
+
+function returnedHeaderText(parts: readonly Attachment[]): string {
   const returned = parts.find(({ mimeType }) => RETURNED_TYPE.test(mimeType));
   const [header = ''] = returned
     ? textOf(returned)
         .trimStart()
         .split(/\r?\n\r?\n/, 1)
     : [];
+  return header;
+}
+
+function returnedHeaderIn(parts: readonly Attachment[]): ReturnedHeader {
+  const header = returnedHeaderText(parts);
   return {
     tokens: reportTokensIn(header),
     messageId: withoutBrackets(/^Message-ID:\s*(.{1,998})/im.exec(header)?.[1] ?? ''),

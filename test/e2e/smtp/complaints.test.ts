@@ -122,6 +122,24 @@ it('ignores a complaint about mail from before a purge, but not one about later 
   expect(out).not.toContain('old@b.test');
 });
 
+it("accepts Outlook's older complaint, but not a person's forward or reply", async () => {
+  const node = await rig.node(RETURNS);
+  const text = await deliver(node, SENDER, 'From: shop@example.org');
+  const send = (subject: string, attached: string): Promise<string> => {
+    const head = `Subject: ${subject}\r\nContent-Type: multipart/mixed; boundary=b`;
+    const body = `${head}\r\n\r\n--b\r\nContent-Type: message/rfc822\r\n\r\n${attached}\r\n--b--\r\n`;
+    return sendOne(node.smtpPort, { from: 'staff@b.test', to: [SENDER], body });
+  };
+  const suppressed = async () => (await rig.smtp<ListPage<Suppression>>('suppressions list')).items;
+  const subject = ' complaint about message from 192.0.2.1';
+  const marked = `X-HmXmrOriginalRecipient: <ann@b.test>\r\n${text}`;
+  for (const prefix of ['Fwd:', 'Re:']) await send(prefix + subject, marked);
+  await send(subject, text);
+  expect(await suppressed()).toEqual([]);
+  expect(await send(subject, marked)).toMatch(/^250/);
+  expect(await suppressed()).toMatchObject([{ address: 'ann@b.test', source: 'complaint' }]);
+});
+
 it('hides the key from users without access to the mail keys, and doctor names such a node', async () => {
   const { store } = (await rig.node(RETURNS)).service;
   await store.command('acl', 'setuser', 'app', 'on', '>pw', '~*', '+@all', '-@admin');
