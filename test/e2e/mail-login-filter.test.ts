@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { startAlone } from '../harness/daemon.js';
-import { FREE_HTTP_PORT, httpAddressOf } from '../harness/http-api.js';
+import { FREE_HTTP_PORT, httpPort } from '../harness/http-api.js';
 import { temporaryDirectory } from '../harness/temporary-directory.js';
 import { ListsRig } from './smtp/lists-rig.js';
 import { removeStore, urlOf } from './smtp/store.js';
@@ -17,7 +17,7 @@ it('shows a login only its own record and overrides, and refuses shared figures'
     await rig.smtp(`logins add ${name} --senders *`);
     await rig.smtp(`set-limit quota ${name} 500`);
   }
-  const gateway = await httpAddressOf(store);
+  const gateway = `127.0.0.1:${httpPort(store)}`;
   const get = (path: string) => fetch(`http://${gateway}/v1/mail/${path}`);
   expect(await (await get('logins?login=SHOP')).json()).toMatchObject({
     items: [{ name: 'Shop' }],
