@@ -102,7 +102,7 @@ const readRoutes: readonly Route[] = [
       method: 'GET',
       path: '/admin/audit',
       permission: 'acl|log',
-      summary: 'Lists administrative actions on all nodes, newest first',
+      summary: "Lists administrative actions on this shard's nodes, newest first",
       input: z.object({
         count: z.coerce.number().int().min(1).max(1000).default(100),
         before: z
