@@ -461,6 +461,7 @@ export class Scheduler {
         slot: slot.id,
         releases: signal !== 'answered',
         signal,
+        wasReuseThrottled: throttlesPath(replyIn(slot.channel.reuseFailure)),
         isRateLimit: signal === 'throttled' && throttlesPath(replyIn(reason, stage)),
         reason,
         route,

@@ -123,6 +123,8 @@ export interface DeliveryFeedback extends FailureScopes {
   readonly signal: Signal;
   /** The server has deferred the transaction because of our rate. */
   readonly isRateLimit?: boolean;
+  /** It has done so on a reused connection, before the transaction was repeated on a new one. */
+  readonly wasReuseThrottled?: boolean;
   readonly reason: string;
   readonly route: ScopedRoute;
   readonly source?: SourcePath | undefined;

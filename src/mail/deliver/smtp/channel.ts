@@ -22,6 +22,8 @@ export interface OpenConnection {
 export class Channel {
   connection: OpenConnection | null = null;
   feedback: Feedback = NO_FEEDBACK;
+  /** What the reused connection failed with, if the delivery then went on over a new one. */
+  reuseFailure = '';
   /** The last delivery ended without a reply to its data, so the server may have the message. */
   isInDoubt = false;
   /** The slot is lost, so the channel must not be used any more. */

@@ -96,6 +96,7 @@ export class NextHops {
     const asked: MxHost[] = [];
     channel.feedback = NO_FEEDBACK;
     channel.isInDoubt = false;
+    channel.reuseFailure = '';
     const open = (at: MxHost) => this.#openSession(to, at, attempt);
     // IPv4 comes first, so a deferred message might otherwise never reach an IPv6 address.
     const prefersOtherIpVersion = (message.attempt ?? 1) % 2 === 0;
@@ -241,9 +242,11 @@ export class NextHops {
       const unconfirmed = isReused ? sending.refusedBeforeData : [];
       answers.add({ ...result, server }, unconfirmed);
       if (channel.isInDoubt) answers.stop();
+      if (unconfirmed.length > 0) channel.reuseFailure = channel.feedback.reason;
       return unconfirmed.length === 0;
     } catch (error) {
       const kind = kindOfError(error);
+      if (isReused && !sending.dataStarted) channel.reuseFailure = errorTextOf(error);
       const isUnanswered = kind.is === 'unanswered';
       const reason = isUnanswered ? `${server}: ${errorTextOf(error)}` : errorTextOf(error);
       const failure = new SendError(kind, reason, server, 'none', sending.stage);

@@ -40,7 +40,7 @@ async function paceOf(world: MailWorld): Promise<number | undefined> {
 async function steadyLimit(world: MailWorld): Promise<void> {
   const { ledger, loop } = world;
   const provider = throttling(world, 40);
-  world.spawn(mailing(world, 'reader', 700));
+  world.spawn(mailing(world, 'reader', 620));
   await world.advance('2m');
   const from = loop.now;
   for (let reset = 0; reset < 4; reset += 1) {
@@ -57,10 +57,11 @@ async function steadyLimit(world: MailWorld): Promise<void> {
   const pace = (await paceOf(world)) ?? 0;
   assert.ok(pace > 80 && pace < 150, `a pace of ${pace}`);
   provider.heal();
-  await world.settle('2m');
-  await world.skip('7m');
+  const liftedAt = loop.now;
+  await world.settle('3m');
+  await world.skip(liftedAt + 590_000 - loop.now);
   await world.finish(mailing(world, 'later', 100));
-  await world.advance('1s');
+  await world.advance('3s');
   assert.equal(arrived(world, 'later'), 100);
   assert.equal(await paceOf(world), undefined);
 }

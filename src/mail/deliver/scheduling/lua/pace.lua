@@ -7,6 +7,7 @@
 local ofSource = match(request.limits.name, '/from:[^/]*$') or ''
 local PACE_NAME = sub(request.limits.name, 1, -#ofSource - 1) .. 'PACED_MARK' .. ofSource
 local MEASURING_MS_MIN, MEASURING_MS_MAX, PACE_TTL_MS = 5000, 180000, 480000
+local CUT_INTERVAL_MS = 20000
 -- In messages per minute. At the pace, FAST_RISE per delivery doubles it every 30 seconds.
 local PACE_MIN, SLOW_RISE, FAST_RISE = 10, 0.1, 1.4
 -- Throttling must exceed one message in 20 to add up to a cut.
@@ -56,6 +57,8 @@ local function raisePace(pace)
   pace.strikes = math.max(0, pace.strikes - STRIKE_DECAY)
   pace.messages[messageKey()] = nil
   if pace.rate == 0 then return end
+  -- This may be a limit per connection, so it only prepares a cut, and does not cause one.
+  if request.wasReuseThrottled then pace.strikes = math.min(pace.strikes + 1, STRIKES_TO_CUT) end
   local isNearLimit = pace.rate < 1.15 * pace.throttledRate
   pace.rate = pace.rate + (isNearLimit and SLOW_RISE or FAST_RISE)
 end
@@ -75,8 +78,10 @@ local function cutPace(pace)
   if pace.rate == 0 and (elapsedMs < MEASURING_MS_MIN or not isThrottledEverywhere(pace)) then
     return
   end
+  -- A provider counts over a window, so refusals go on for a while after a sufficient cut.
+  if pace.rate > 0 and elapsedMs < CUT_INTERVAL_MS then return end
   -- Halving each time would use only three quarters of a steady limit.
-  local rate = pace.rate * (pace.accepted >= 20 and 0.75 or 0.5)
+  local rate = pace.rate * (pace.accepted >= 20 and 0.8 or 0.5)
   pace.throttledRate = pace.rate
   pace.rate = math.max(PACE_MIN, rate > 0 and rate or pace.accepted * 60000 / elapsedMs)
   pace.changedAt, pace.accepted, pace.strikes, pace.nodes = now, 0, 0, {}
