@@ -59,7 +59,9 @@ async function steadyLimit(world: MailWorld): Promise<void> {
   provider.heal();
   const liftedAt = loop.now;
   await world.settle('3m');
-  await world.skip(liftedAt + 590_000 - loop.now);
+  await world.skip(liftedAt + 585_000 - loop.now);
+  // After a skip, a node counts as failed until its next heartbeat.
+  await world.advance('5s');
   await world.finish(mailing(world, 'later', 100));
   await world.advance('3s');
   assert.equal(arrived(world, 'later'), 100);
