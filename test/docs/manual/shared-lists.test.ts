@@ -36,6 +36,8 @@ it.skipIf(!CAN_RUN)(
     expect(nodes).toHaveLength(3);
     await run(blockWith(LISTS_PAGE, 'LISTS_SECRET_FILE').trim());
     await runListsPage({ run, until: sandbox.until.bind(sandbox) }, nodes, 'data/mailbox');
+    // runListsPage() has removed the login that the examples name.
+    await run(blockWith(LISTS_PAGE, 'logins add').trim());
     for (const command of blockWith(LISTS_PAGE, 'suppressions add').trim().split('\n'))
       await run(command);
     expect(await run('helios-cli smtp suppressions remove --all')).toContain('Removed 1 ');
