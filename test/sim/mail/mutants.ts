@@ -778,8 +778,8 @@ const COMPLAINT_FAULTS: readonly MailMutant[] = [
   {
     name: 'report-needs-the-history',
     file: REPORT_HANDLER,
-    from: 'tokens.open(quoted)',
-    to: 'null',
+    from: 'sealed: tokens.open(quoted)',
+    to: 'sealed: null',
     scenario: 'the history has lost',
   },
   {

@@ -179,7 +179,7 @@ function connect(
   );
   const shards = isAllowed ? Shards.of(server) : null;
   return (
-    shards?.connect(target, answerMs) ??
+    shards?.connectToServer(target, answerMs) ??
     refusal('MIGRATE to this address is not allowed: add it to the setting migrate_to')
   );
 }

@@ -490,10 +490,14 @@ export class Shards implements ShardsHost {
     return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
-  /** `answerMs` is the reply timeout. */
-  connect(to: { host: string; port: number }, answerMs?: number): ShardLink {
+  connect(to: { host: string; port: number }): ShardLink {
     const { net, tls, entropy } = this.#parts;
-    return new ShardLink(net, this.server.clock, to, answerMs, tls ? undefined : entropy);
+    return new ShardLink(net, this.server.clock, to, undefined, tls ? undefined : entropy);
+  }
+
+  /** The server may be Redis, which cannot encrypt a link itself. `answerMs` limits each reply. */
+  connectToServer(to: { host: string; port: number }, answerMs: number): ShardLink {
+    return new ShardLink(this.#parts.net, this.server.clock, to, answerMs);
   }
 
   randomText(): string {
