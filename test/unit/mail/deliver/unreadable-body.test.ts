@@ -43,7 +43,11 @@ async function lastAttemptWith(readError: Error) {
     retryScheduleMs: [1000],
     random: () => 0,
     onVerdicts() {},
-    routing: { destinationOf: () => ({ name: 'mx', host: null }), limits: { groupOf: () => 'mx' } },
+    routing: {
+      poolOf: () => undefined,
+      destinationOf: () => ({ name: 'mx', host: null }),
+      limits: { groupOf: () => 'mx' },
+    },
   } as unknown as DeliveryOptions;
   const scheduler = { transactionSize: async () => 50 } as unknown as Scheduler;
   const delivery = new Delivery(options, scheduler, { send } as unknown as Dispatcher);
