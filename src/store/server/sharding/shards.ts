@@ -490,12 +490,13 @@ export class Shards implements ShardsHost {
     return { host, port: this.#parts.tls ? tlsPort : port };
   }
 
-  connect(to: { host: string; port: number }): ShardLink {
+  /** `answerMs` is the reply timeout. */
+  connect(to: { host: string; port: number }, answerMs?: number): ShardLink {
     const { net, tls, entropy } = this.#parts;
-    return new ShardLink(net, this.server.clock, to, undefined, tls ? undefined : entropy);
+    return new ShardLink(net, this.server.clock, to, answerMs, tls ? undefined : entropy);
   }
 
-  /** The server may be Redis, which cannot encrypt a link itself. `answerMs` limits each reply. */
+  /** The server may be Redis, which cannot encrypt a link itself. */
   connectToServer(to: { host: string; port: number }, answerMs: number): ShardLink {
     return new ShardLink(this.#parts.net, this.server.clock, to, answerMs);
   }
