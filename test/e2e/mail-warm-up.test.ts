@@ -54,9 +54,8 @@ it('queue budget refuses an unknown budget and a malformed number', async () => 
   expect((await at(store, 'queue', 'budget', ADDRESS, provider, '5k')).error).toMatch(/expected a/);
 });
 
-it('queue budget raises the budget, so that the waiting mail can leave', async () => {
+it('queue budget raises the budget, and releases the waiting mail', async () => {
   await at(store, 'queue', 'budget', ADDRESS, provider, '5000');
-  await at(store, 'queue', 'flush');
   await rig.logged('sent', 8);
   expect((await at(store, 'queue', 'destinations')).out).toMatch(/ fixed +8 +5,000$/m);
 });

@@ -5,11 +5,14 @@ import { pluralize } from '../../base/quantities.js';
 import { SlotStore } from '../../mail/deliver/scheduling/slot-store.js';
 import { budgetField } from '../../mail/queue/warm-up-budgets.js';
 import { systemClock } from '../../platform/clock.js';
+import { pause } from '../../platform/deadline.js';
 import { CliError } from './errors.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { Subcommand } from './subcommand.js';
 
 const TIMEOUT_MS = 10_000;
+const RELEASE_ROUNDS_MAX = 20;
+const RELEASE_WAIT_MS_MAX = 1_000;
 
 export const BUDGET_SUBCOMMAND: Subcommand = {
   name: 'queue budget',
@@ -26,8 +29,18 @@ export const BUDGET_SUBCOMMAND: Subcommand = {
     const field = budgetField(canonicalIp(address), provider.toLowerCase());
     if (!(await slots.overrideBudget(field, limit)))
       throw new CliError(`${address} has no budget at ${provider}; see \`queue destinations\``);
+    await startRelease(slots);
     const state =
       limit === undefined ? 'adjusts by itself' : `is ${pluralize(limit, 'recipient')} a day`;
     return { lines: [`The budget of ${address} at ${provider} ${state}.`], data: { changed: 1 } };
   },
 };
+
+/** Releases the first batches of parked mail, because the nodes may take a minute to notice. */
+async function startRelease(slots: SlotStore): Promise<void> {
+  for (let round = 0; round < RELEASE_ROUNDS_MAX; round += 1) {
+    const ms = await slots.unpark();
+    if (ms < 0 || ms > RELEASE_WAIT_MS_MAX) return;
+    await pause(systemClock, ms);
+  }
+}

@@ -68,9 +68,8 @@ local budgetMs = budget and budgetWaitMs(budget, request.source.recipients) or 0
 if budgetMs > 0 then
   budget.wasLimiting = true
   saveBudget(budget)
-  return replyPaused({ is = 'paused', ms = budgetMs,
-    parking = { parkingOf({ field = request.budget, path = '' }) },
-    reason = '4.4.5 ' .. request.source.address .. ' is warming up, and its budget is spent',
+  return replyPaused({ is = 'paused', ms = budgetMs, parking = { budgetParking() },
+    reason = '4.4.5 ' .. request.source.address .. ' is warming up, and mail waits for its budget',
     pausedNodes = { [route.node] = budgetMs } })
 end
 

@@ -8,4 +8,5 @@ budget.isFixed = request.limit ~= nil
 budget.limit = request.limit or math.max(budget.limit, BUDGET_MIN)
 budget.nextAt = now
 saveBudget(budget)
+call('ZADD', PARKING, 'XX', now, budgetParking())
 return done('1')

@@ -34,6 +34,8 @@ local function saveBudget(budget)
   call('ZADD', DESTINATION_EXPIRY, now + BUDGET_TTL_MS, request.budget)
 end
 
+local function budgetParking() return sub(redis.sha1hex(request.budget), 1, 12) end
+
 local function isWarm(budget) return budget.limit >= BUDGET_WARM and not budget.isFixed end
 
 -- The ms until the budget has room for these recipients. Sending may run an hour ahead of an even
