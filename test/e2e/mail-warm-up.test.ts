@@ -49,7 +49,7 @@ it.skipIf(!HAS_BROWSER)('the dashboard shows the budget', async () => {
 
 it('queue budget refuses an unknown budget and a malformed number', async () => {
   expect((await at(store, 'queue', 'budget', ADDRESS, 'gmail', '5')).error).toMatch(
-    /has no budget/,
+    /has no budget .* first message .* send one/,
   );
   expect((await at(store, 'queue', 'budget', ADDRESS, provider, '5k')).error).toMatch(/expected a/);
 });

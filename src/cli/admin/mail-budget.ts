@@ -28,7 +28,10 @@ export const BUDGET_SUBCOMMAND: Subcommand = {
     const slots = new SlotStore(await session.store(), mailKeyPrefix(given), systemClock, options);
     const field = budgetField(canonicalIp(address), provider.toLowerCase());
     if (!(await slots.overrideBudget(field, limit)))
-      throw new CliError(`${address} has no budget at ${provider}; see \`queue destinations\``);
+      throw new CliError(
+        `${address} has no budget at ${provider} yet. An address with warm_up gets one with its ` +
+          'first message to a provider: send one, then use the names in `queue destinations`',
+      );
     await startRelease(slots);
     const state =
       limit === undefined ? 'adjusts by itself' : `is ${pluralize(limit, 'recipient')} a day`;
