@@ -17,7 +17,7 @@ import { KeptMail } from '../mail/queue/kept-mail.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { editAndDeploy, restartOrReplace } from './deployed-advice.js';
 import type { Finding } from './findings.js';
-import { poolFindings } from './pool-findings.js';
+import { poolFindings, undefinedPoolFindings } from './pool-findings.js';
 
 const FILE_ADVICE = 'Fix the configured file, then send SIGHUP to the node.';
 const NO_NODE_ADVICE =
@@ -41,6 +41,7 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
     .filter(({ isRunning }) => isRunning)
     .flatMap((node) => heartbeatFindings(node, 'SMTP node'));
   reported.push(...poolFindings(nodes));
+  reported.push(...(await undefinedPoolFindings(store, namespace, nodes)));
   reported.push(...(await keptMailFindings(store, namespace)));
   if (nodes.some(({ facts }) => facts.holds_refused === true)) {
     reported.push(...(await heldMailFindings(store, namespace)));

@@ -1,7 +1,9 @@
-// What `doctor` finds about pools of source addresses, from the heartbeats of the mail nodes.
+// What `doctor` finds about pools of source addresses.
 
 import type { ClusterNode } from '../client/coordination/view.js';
+import type { JobStore } from '../client/jobs/store.js';
 import { nodesWithoutPools, type PoolFacts } from '../mail/queue/destination-status.js';
+import { QueueLayout } from '../mail/queue-layout.js';
 import type { Finding } from './findings.js';
 
 export function poolFindings(nodes: readonly ClusterNode[]): Finding[] {
@@ -18,6 +20,34 @@ export function poolFindings(nodes: readonly ClusterNode[]): Finding[] {
   }
   const outdated = pools.size === 0 ? [] : nodesWithoutPools(nodes);
   return [...[...pools].flatMap(missingAddresses), ...outdated.map(outdatedNode)];
+}
+
+/** Mail without an address is parked under the name of its pool (mail/deliver/pool-sender.ts). */
+export async function undefinedPoolFindings(
+  store: JobStore,
+  namespace: string,
+  nodes: readonly ClusterNode[],
+): Promise<Finding[]> {
+  const running = nodes.filter(({ isRunning }) => isRunning);
+  if (running.length === 0) return [];
+  const defined = running.flatMap(({ facts }) => Object.keys(facts.pools ?? {}));
+  const parked = (await store.command(
+    'zrange',
+    new QueueLayout(namespace).key('parking'),
+    '0',
+    '-1',
+  )) as unknown[];
+  return parked
+    .flatMap((name) => /^pool:([\w-]+)$/.exec(String(name))?.[1] ?? [])
+    .filter((pool) => !defined.includes(pool))
+    .map((pool) => ({
+      level: 'problem',
+      member: '',
+      what: `mail waits for the pool ${pool}, which no running node defines`,
+      advice:
+        'If you have removed the pool, its mail leaves shortly, provided that the node which ' +
+        'accepted it is in service or the pool was shared. Otherwise, define the pool again.',
+    }));
 }
 
 function missingAddresses([pool, addresses]: [string, Map<string, boolean>]): Finding[] {

@@ -37,6 +37,7 @@ type SideKey =
   | 'wanted'
   | 'pauses'
   | 'paused'
+  | 'parking'
   | 'pause-expiry';
 
 export class QueueLayout {

@@ -10,7 +10,7 @@ import { headerOf } from '../message/message-head.js';
 import type { ReportTokens } from '../message/report-token.js';
 import { messageIdOf, PartMissingError } from '../queue/bodies.js';
 import { LeaseLostError } from '../queue/lease-check.js';
-import type { MailQueue, QueuedMessage } from '../queue/queue.js';
+import type { MailQueue, MessageFacts, QueuedMessage } from '../queue/queue.js';
 import { crashesBefore } from '../queue/retry.js';
 import type { RecipientSessions } from './attempt-events.js';
 import type { Dispatcher } from './dispatcher.js';
@@ -33,6 +33,7 @@ export type AttemptResult =
 export interface AttemptParts {
   readonly queue: MailQueue;
   readonly routing: Routing;
+  readonly isPoolRemoved: (facts: MessageFacts) => boolean;
   readonly dkim: DkimKeys;
   readonly scheduler: Pick<Scheduler, 'transactionSize'>;
   readonly dispatcher: Pick<Dispatcher, 'send'>;
@@ -157,10 +158,12 @@ export class DeliveryAttempt {
 
   /** Splits the recipients by destination, and by the number that it takes at once. */
   async #transactions(): Promise<[Destination, string[]][]> {
-    const { routing, scheduler } = this.#parts;
+    const { routing, scheduler, isPoolRemoved } = this.#parts;
     const { user, envelope, pool: acceptedPool } = this.message.facts;
     const { from, to } = envelope;
-    const pool = routing.poolOf(user, from) ?? acceptedPool;
+    const isUnknown = acceptedPool !== undefined && !routing.pools.has(acceptedPool);
+    const keptPool = isUnknown && isPoolRemoved(this.message.facts) ? undefined : acceptedPool;
+    const pool = routing.poolOf(user, from) ?? keptPool;
     const transactions: [Destination, string[]][] = [];
     for (const [destination, recipients] of groupByDestination(routing, from, new Set(to), pool)) {
       const size = await scheduler.transactionSize(destination, recipients.length);

@@ -39,6 +39,7 @@ export interface DeliveryOptions extends OutcomeSettings, NoticeParts {
   readonly history: HistoryRecorder;
   readonly nextHops: NextHops;
   readonly routing: Routing;
+  readonly isPoolRemoved: AttemptParts['isPoolRemoved'];
   readonly reportTokens: AttemptParts['reportTokens'];
   readonly bounceFate: LastCopyParts['bounceFate'];
   /** Identifies the addresses from which this node sends. */
@@ -72,6 +73,7 @@ export class Delivery {
     this.#attemptParts = {
       queue,
       routing,
+      isPoolRemoved: options.isPoolRemoved,
       dkim: options.dkim,
       scheduler,
       dispatcher,

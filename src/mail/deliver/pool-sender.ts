@@ -119,7 +119,10 @@ export class PoolSender {
     const isKnownToOthers = !pools.has(pool) && (await members.remoteAddresses(pool)).length > 0;
     if (isKnownToOthers)
       return { is: 'wait', group, pauseMs: 0, reason: job.reason, avoidMs: HANDOVER_MS };
-    const reason = `${PAUSED_REASON}4.3.5 no running node has a usable address of the pool ${pool}`;
+    const why = pools.has(pool)
+      ? `no running node has a usable address of the pool ${pool}`
+      : `the pool ${pool} is not defined on this node, and no other node can send its mail`;
+    const reason = `${PAUSED_REASON}4.3.5 ${why}`;
     return { is: 'wait', group, pauseMs: NO_ADDRESS_MS, reason, parking: [`pool:${pool}`] };
   }
 }

@@ -43,7 +43,7 @@ import { QueueCapacity } from '../queue/capacity.js';
 import { GROUP_PREFIX } from '../queue/destination-status.js';
 import { KeptMail } from '../queue/kept-mail.js';
 import { LegacyMigration } from '../queue/legacy-migration.js';
-import { MailQueue } from '../queue/queue.js';
+import { MailQueue, type MessageFacts } from '../queue/queue.js';
 import { Removals } from '../queue/removals.js';
 import { cancelBounces } from '../queue/waiting-bounces.js';
 import { QueueLayout } from '../queue-layout.js';
@@ -108,6 +108,8 @@ export interface NodeContext {
   /** False while a starting node lacks the shared settings. */
   readonly hasSettings: () => Promise<boolean>;
   readonly hasNodeWithoutPools?: () => boolean;
+  readonly poolsSharedAt?: () => number | undefined;
+  readonly isPoolRemoved?: (facts: MessageFacts) => boolean;
 }
 
 const STORE_CHECK_WAIT_MS = 86_400_000;
@@ -187,6 +189,7 @@ export class MailService {
       commitTimeoutMs: this.calls.commitMsMax,
       destinationOf: this.#destinationOf,
       poolOf: (login, sender) => this.#routing.poolOf(login, sender),
+      poolsSharedAt: () => nodeContext.poolsSharedAt?.(),
       history: this.history.recorder,
       onDamage: (id, reason) => {
         if (!id.startsWith(config.namespace)) log.error('Message lost', { id, reason });
@@ -325,6 +328,7 @@ export class MailService {
       reportTokens: this.lists.reportTokens,
       bounceFate: (address) => returnAddresses.bounceFate(address),
       routing: this.#routing,
+      isPoolRemoved: (facts) => this.#nodeContext.isPoolRemoved?.(facts) === true,
       aliases: this.#deps.aliases,
       clock,
       log: log.child('delivery'),

@@ -51,6 +51,7 @@ import type { SmtpMetrics } from '../telemetry/metrics.js';
 import { addCapacityMetrics } from '../telemetry/metrics.js';
 import { type MailFiles, type MailParts, MailService } from './mail-service.js';
 import { MaintenanceMode, type NodeListener } from './maintenance-mode.js';
+import { isPoolRemoved, poolsSharedAt } from './pool-origin.js';
 
 const FAILURES_SHOWN = 50;
 const HEARTBEAT_MS = 2_000;
@@ -89,6 +90,8 @@ export class SmtpNode {
       pollSettings: () => void this.settings.poll(),
       hasSettings: () => this.#hasSettings(),
       hasNodeWithoutPools: () => nodesWithoutPools(this.cluster.view.nodes).length > 0,
+      poolsSharedAt: () => poolsSharedAt(this.settings.facts),
+      isPoolRemoved: (facts) => isPoolRemoved(facts, this.settings.facts, this.cluster.view.nodes),
     });
     this.service = service;
     this.settings = this.#followSettings();

@@ -54,6 +54,8 @@ export interface MessageFacts extends ReceivedMessage {
   readonly hasCatchAllSender?: boolean;
   /** The pool that was chosen on acceptance, for nodes whose settings choose none. */
   readonly pool?: string;
+  /** The time of the shared settings that defined it. Absent if the node's own file did. */
+  readonly poolSharedAt?: number | undefined;
   /** True once a delay warning has been sent. */
   readonly isDelayTold?: boolean;
   /** A deferred message's position in the retry schedule. */
@@ -127,6 +129,7 @@ export interface QueueSettings {
   /** Recipients with the same destination share a job. The sender of a bounce is ''. */
   readonly destinationOf: (recipient: string, sender: string, pool?: string) => string;
   readonly poolOf?: (login: string, sender: string) => string | undefined;
+  readonly poolsSharedAt?: () => number | undefined;
   /** The longest time that a call takes while a client waits. */
   readonly commitTimeoutMs: number;
   /** Time after which the parts of an uncommitted message expire. */
@@ -261,7 +264,8 @@ export class MailQueue {
     // Only the first event needs the subject, and every deferral rewrites the stored facts.
     const { subject: _subject, ...stored } = facts;
     const pool = this.#settings.poolOf?.(facts.user, facts.envelope.from);
-    const marked = this.#markRecorded(pool === undefined ? stored : { ...stored, pool });
+    const poolSharedAt = this.#settings.poolsSharedAt?.();
+    const marked = this.#markRecorded(pool ? { ...stored, pool, poolSharedAt } : stored);
     const jobs = await this.jobsOf(id, marked, body, storing);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
     const ids = await Promise.all(

@@ -83,7 +83,7 @@ describe.skipIf(!HAS_LOOPBACK_NETWORK)('a pool', () => {
     await rig.start(pools, 'concurrency: 0');
     await rig.start(`host: "${hop.address}"`);
     await sendOne(rig.nodes[0]!.smtpPort, { from: 'a@news.test', to: ['bulk@b.test'] });
-    expect((await rig.logged('deferred'))[0]?.reply).toContain('address of the pool bulk');
+    expect((await rig.logged('deferred'))[0]?.reply).toContain('the pool bulk is not defined');
     await eventually('doctor names the address', async () =>
       (await rig.doctor()).includes('problem: no running node has 127.0.0.2 of the pool bulk'),
     );
@@ -126,6 +126,23 @@ describe.skipIf(!HAS_LOOPBACK_NETWORK)('a pool', () => {
     await eventually('it is accepted', async () => /^250 /.test(await send('a@news.test')), 20_000);
     await eventually('both messages arrive', () => hop.received.length === 2);
     expect(sourcesAt(hop)['to-a@news.test']).toBe('127.0.0.2 EHLO bulk.test');
+  });
+});
+
+describe.skipIf(!HAS_LOOPBACK_NETWORK)('a shared pool', () => {
+  it('releases its queued mail when it is rolled back', async () => {
+    const lists = await ListsRig.open(urlOf(store));
+    const node = await lists.node();
+    const host = `127.0.0.1:${lists.sink.port}`;
+    const pools = [{ name: 'bulk', address: '192.0.2.7', helo: 'bulk.test' }];
+    const sender_routes = [{ sender: '@news.test', host, pool: 'bulk' }];
+    expect((await lists.applySettings({ next_hop: { pools, sender_routes } })).code).toBe(0);
+    await sendOne(node.smtpPort, { from: 'a@news.test' });
+    await eventually('the message waits', async () =>
+      (await lists.cli('queue list')).out.includes('address of the pool bulk'),
+    );
+    await lists.smtp('settings rollback 0');
+    await eventually('the message arrives', () => lists.sink.received.length === 1, 20_000);
   });
 });
 

@@ -149,6 +149,26 @@ async function waitsForAnAddress(world: MailWorld): Promise<void> {
   assert.deepEqual([...new Set(delivered.map(({ attempt }) => attempt))], [1]);
 }
 
+async function leavesRemovedPool(world: MailWorld): Promise<void> {
+  const offers = await prepare(world, [], world.provider('b.test'));
+  send(world, 30);
+  await world.advance('10s');
+  for (const machine of world.machines) {
+    await world.finish(machine.stop());
+    machine.files = filesOf(machine.name, {}, world.userQuota);
+  }
+  world.node(1).start();
+  await world.advance('1m');
+  // The stopped nodes may still have the pool, so the mail that they accepted waits.
+  assert(offers.length < 30, `${offers.length} offers`);
+  assert.match((await world.doctor()).join(), /mail waits for the pool bulk, which no running/);
+  for (const machine of world.machines) machine.start();
+  await world.settle('2m');
+  assert.equal(offers.length, 30);
+  await world.advance('10s');
+  assert.doesNotMatch((await world.doctor()).join(), /pool/);
+}
+
 async function outlivesItsNode(world: MailWorld): Promise<void> {
   const offers = await prepare(world, PLACEMENTS['two nodes'], world.provider('b.test'));
   world.provider('b.test').delayMs = (step) => (step === 'MAIL' ? 500 : 0);
@@ -189,6 +209,7 @@ async function bouncesUnknownDomain(world: MailWorld, placement: string[][]): Pr
 
 export const POOL_SCENARIOS: readonly Scenario[] = [
   { name: 'a pool waits until a node has an address', options: OPTIONS, story: waitsForAnAddress },
+  { name: 'a pool that is removed releases its mail', options: OPTIONS, story: leavesRemovedPool },
   { name: 'a pool outlives one of its nodes', options: OPTIONS, story: outlivesItsNode },
   ...Object.entries(PLACEMENTS).flatMap(([where, placement]): Scenario[] => [
     {
