@@ -48,7 +48,9 @@ export class PoolSender {
   ): Promise<Tried | Deferral> {
     const { members, scheduler } = this.#parts;
     const { refusedFrom = [], envelope } = (leased.payload as MailPayload).facts;
-    const sources = await this.#sourcesOf(leased, request.to, pool);
+    const usable = await this.#ofServersVersion(this.#parts.pools.get(pool) ?? [], request.to);
+    const sources = await this.#sourcesOf(leased, usable, pool);
+    const absentSources = usable.flatMap((one) => (sources.includes(one) ? [] : one.address));
     const pauses: Deferral[] = [];
     let job = leased;
     let atLimit: Deferral | undefined;
@@ -57,7 +59,7 @@ export class PoolSender {
       const { address } = source;
       const path = {
         ...request,
-        to: sentFrom(request.to, source, sources),
+        to: sentFrom({ ...request.to, absentSources }, source, sources),
         job: request.job && job,
       };
       if (!members.isLocal(address)) {
@@ -84,12 +86,10 @@ export class PoolSender {
   }
 
   /** The addresses that running nodes have, in the order to try them. */
-  async #sourcesOf(job: Job, to: Destination, pool: string): Promise<PoolAddress[]> {
-    const { pools, members, random } = this.#parts;
-    const all = pools.get(pool) ?? [];
+  async #sourcesOf(job: Job, usable: readonly PoolAddress[], pool: string): Promise<PoolAddress[]> {
+    const { members, random } = this.#parts;
     const isLocal = ({ address }: PoolAddress): boolean => members.isLocal(address);
-    const remote = all.every(isLocal) ? [] : await members.remoteAddresses(pool);
-    const usable = await this.#ofServersVersion(all, to);
+    const remote = usable.every(isLocal) ? [] : await members.remoteAddresses(pool);
     // Greylisting expects a retry from the same address. A budget grows only if it is used.
     const rankOf = (one: PoolAddress): number =>
       one.address === addressOfGroup(job.group) ? 0 : (isLocal(one) ? 1 : 3) + Number(!one.warmsUp);

@@ -12,6 +12,8 @@ export interface AttemptRecord {
   readonly hint: RefusalHint;
   readonly isAfterData: boolean;
   readonly earlier: readonly PassedRefusal[];
+  /** The addresses of its pool that no running node has. */
+  readonly absentSources: readonly string[];
   /** For how long its message has been getting temporary refusals. */
   readonly deferredMs: number;
   /** This node has also made the earlier retries. */
@@ -69,9 +71,11 @@ function afterRejection(recipient: AttemptRecord, view: DestinationView): NextSt
   const isSick = view.standing === 'sick';
   // The node that delivered this mail before may only be restarting.
   if (isSick && view.peers.length === 0) return { step: 'retry here', rule: 'await-peer' };
+  const awaitsAddress =
+    hint === 'node' && !isLastTry && hasUntriedPeer(recipient, { peers: recipient.absentSources });
   if (earlier.some((one) => one.source === source)) {
     // Another recipient has brought the message back. Passing it on at once could loop.
-    if (hasPeer && !isLastTry) return { step: 'retry here', rule: 'await-peer' };
+    if (awaitsAddress || (hasPeer && !isLastTry)) return { step: 'retry here', rule: 'await-peer' };
     return { step: 'bounce', rule: 'final' };
   }
   if (isSick && hasPeer) return { step: 'try a peer', rule: 'sick-node' };
@@ -82,6 +86,7 @@ function afterRejection(recipient: AttemptRecord, view: DestinationView): NextSt
       return { step: 'retry here', rule: 'greylisting' };
     return { step: 'try a peer', rule: 'second-try' };
   }
+  if (awaitsAddress) return { step: 'retry here', rule: 'await-peer' };
   // A bounce cannot wait for the verdict, so further refusals join a running trial.
   const mayTry =
     view.trial === 'due' || (view.trial === 'awaits verdict' && !recipient.isAfterData);
@@ -105,7 +110,10 @@ function afterDeferral(recipient: AttemptRecord, view: DestinationView): NextSte
   return { step: 'retry here', rule: 'schedule' };
 }
 
-function hasUntriedPeer(recipient: AttemptRecord, { peers }: DestinationView): boolean {
+function hasUntriedPeer(
+  recipient: AttemptRecord,
+  { peers }: Pick<DestinationView, 'peers'>,
+): boolean {
   const tried = [recipient, ...recipient.earlier].map(({ source }) => source);
   return peers.some((source) => !tried.includes(source));
 }

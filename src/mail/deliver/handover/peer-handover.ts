@@ -199,6 +199,7 @@ export class PeerHandover {
         hint: hintOf(refusal),
         isAfterData: refusal.stage === 'message',
         earlier: refusalsOf(facts, refusal.to),
+        absentSources: target.to.absentSources ?? [],
         deferredMs,
         isOwner,
         isLastTry:

@@ -61,6 +61,8 @@ export interface Destination {
   readonly source?: PoolAddress;
   /** The addresses of the pool that could send in its place. */
   readonly otherSources?: readonly string[];
+  /** The addresses that could too, if a running node had them. */
+  readonly absentSources?: readonly string[];
 }
 
 /** Equal for destinations that may share a connection. Contains secrets: never log or store it. */

@@ -169,6 +169,17 @@ async function leavesRemovedPool(world: MailWorld): Promise<void> {
   assert.doesNotMatch((await world.doctor()).join(), /pool/);
 }
 
+async function awaitsRestartingAddress(world: MailWorld): Promise<void> {
+  await prepare(world, PLACEMENTS['two nodes'], world.provider('b.test'));
+  world.node(1).blocklist(A);
+  await world.finish(world.node(2).stop());
+  send(world, 5);
+  await world.advance('20s');
+  world.node(2).start();
+  await world.settle('5m');
+  assert.equal(world.ledger.copies.filter(({ to }) => to.startsWith('bulk')).length, 5);
+}
+
 async function outlivesItsNode(world: MailWorld): Promise<void> {
   const offers = await prepare(world, PLACEMENTS['two nodes'], world.provider('b.test'));
   world.provider('b.test').delayMs = (step) => (step === 'MAIL' ? 500 : 0);
@@ -210,6 +221,7 @@ async function bouncesUnknownDomain(world: MailWorld, placement: string[][]): Pr
 export const POOL_SCENARIOS: readonly Scenario[] = [
   { name: 'a pool waits until a node has an address', options: OPTIONS, story: waitsForAnAddress },
   { name: 'a pool that is removed releases its mail', options: OPTIONS, story: leavesRemovedPool },
+  { name: 'a pool awaits its unlisted address', options: OPTIONS, story: awaitsRestartingAddress },
   { name: 'a pool outlives one of its nodes', options: OPTIONS, story: outlivesItsNode },
   ...Object.entries(PLACEMENTS).flatMap(([where, placement]): Scenario[] => [
     {

@@ -21,6 +21,7 @@ const ORDINARY: Omit<Situation, 'reply'> = {
   hasWaitingCompanion: false,
   wasReached: false,
   isDenialConfirmed: true,
+  absentSources: [],
   standing: 'healthy',
   peers: ['b', 'c'],
   standsOut: false,
@@ -29,6 +30,7 @@ const ORDINARY: Omit<Situation, 'reply'> = {
 };
 const MINUTE = 60_000;
 const RUN = { hint: 'explained', standsOut: true } as const;
+const ALONE = { hint: 'node', peers: [], absentSources: ['b'] } as const;
 const refusedAt = (source: string, wasSick = false) => [{ source, wasSick }];
 
 function table(reply: Situation['reply'], rows: [Partial<Situation>, string][]): void {
@@ -61,6 +63,13 @@ table('permanent', [
   [{ hasWaitingCompanion: true, deferredMs: 60 * MINUTE }, 'try a peer, second-try'],
   [{ hasWaitingCompanion: true, isLastTry: true }, 'try a peer, second-try'],
   [{ hasWaitingCompanion: true, peers: [] }, 'bounce, final'],
+  [ALONE, 'retry here, await-peer'],
+  [{ ...ALONE, earlier: refusedAt('a') }, 'retry here, await-peer'],
+  [{ ...ALONE, earlier: refusedAt('b', true) }, 'bounce, final'],
+  [{ ...ALONE, isLastTry: true }, 'bounce, final'],
+  [{ ...ALONE, hint: 'explained' }, 'bounce, final'],
+  [{ ...ALONE, hint: 'unexplained' }, 'bounce, final'],
+  [{ ...ALONE, peers: ['c'] }, 'try a peer, second-try'],
   [RUN, 'try a peer, trial-on-evidence'],
   [{ ...RUN, trial: 'awaits verdict' }, 'try a peer, trial-on-evidence'],
   [{ ...RUN, trial: 'awaits verdict', isAfterData: true }, 'bounce, final'],
