@@ -25,10 +25,11 @@ const POLL_MS = 3000;
 const DOMAINS_SHOWN = 50;
 
 function restrictionText(status: DestinationStatus): string {
-  const { name, destination, state, cause, connections } = status;
-  if (cause === 'pace') return 'Throttled';
-  if (state === 'throttled') return `Throttled to ${pluralize(connections, 'connection')}`;
-  return name === destination ? 'All mail is paused' : `Paused (${name})`;
+  const { name, destination, state, cause, connections, nodes, addresses } = status;
+  const path = name === destination ? '' : ` (${name})`;
+  if (cause === 'pace') return `Throttled${path}`;
+  if (state === 'throttled') return `Throttled to ${pluralize(connections, 'connection')}${path}`;
+  return name === destination && !nodes && !addresses ? 'All mail is paused' : `Paused (${name})`;
 }
 
 function destinationCell({ name, refusal, restrictions }: DestinationReport) {

@@ -1,11 +1,13 @@
 // Which destinations are throttled or paused, for helios-cli, the dashboard and metrics.
 // slot-store.ts describes the keys.
 
+import { isIP } from 'node:net';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import type { DestinationStatus } from './mail-entry.js';
+import { withoutSource } from './source-groups.js';
 
 type Commands = Pick<JobStore, 'command'>;
 
@@ -115,16 +117,16 @@ export async function restrictedDestinations(
   const pauses = stored.filter(([, { destination }]) => destination !== undefined);
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
-  const delivering = nodes?.map(({ id }) => id) ?? [];
-  const statuses = pauses.map((pause) => pausedStatus(pause, delivering));
+  const statuses = pauses.map((pause) => pausedStatus(pause, nodes ?? []));
   // The limit of a destination that takes no mail at all explains nothing.
   const closed = new Set(statuses.filter(pausesAllMail).map(({ destination }) => destination));
-  return [...statuses, ...destinations.filter(([name]) => !closed.has(name)).map(throttledStatus)];
+  const limited = destinations.filter(([name]) => !closed.has(withoutSource(name)));
+  return [...statuses, ...limited.map(throttledStatus)];
 }
 
-/** False for the pause of one sender, domain, mailbox or node. */
-export function pausesAllMail({ name, state, nodes }: DestinationStatus): boolean {
-  return state === 'paused' && nodes === undefined && WHOLE_SCOPE.test(name);
+/** False for the pause of one sender, domain, mailbox, node or source address. */
+export function pausesAllMail({ name, state, nodes, addresses }: DestinationStatus): boolean {
+  return state === 'paused' && !nodes && !addresses && WHOLE_SCOPE.test(name);
 }
 
 async function recordsOf<T>(store: Commands, key: string, names: string[]): Promise<[string, T][]> {
@@ -141,40 +143,49 @@ async function recordsOf<T>(store: Commands, key: string, names: string[]): Prom
 
 function pausedStatus(
   [field, { paths, destination, endsAt, reason }]: [string, PauseRecord],
-  delivering: readonly string[],
+  running: readonly DeliveringNode[],
 ): DestinationStatus {
   const name = field.slice(0, -PAUSE_SUFFIX.length);
   const cause = name.startsWith('login ') ? 'login' : 'failures';
+  const paused = Object.keys(paths).filter((path) => paths[path]!.round > 0);
+  // The path of a pool's address is that address.
+  const addresses = paused.filter((path) => isIP(path)).sort();
   const status = {
     name,
-    destination,
+    destination: withoutSource(destination),
     state: 'paused',
     cause,
     connections: 0,
     until: endsAt,
-    reason,
+    reason: addresses.length === 0 ? reason : `from ${addresses.join(', ')}: ${reason}`,
   } as const;
+  if (addresses.length > 0 && addresses.length === paused.length) {
+    const pools = running.flatMap((node) => Object.values(node.pools));
+    const isHealthy = ([address, isUsable]: [string, boolean]) =>
+      isUsable && !addresses.includes(address);
+    return pools.flatMap(Object.entries).some(isHealthy) ? { ...status, addresses } : status;
+  }
+  const delivering = running.map(({ id }) => id);
   const pausesOf = (id: string) => Object.values(paths).filter((pause) => id in pause.nodes);
   const nodes = delivering.filter((id) => pausesOf(id).some(({ round }) => round > 0)).sort();
   const hasHealthyNode = !('*' in paths) && delivering.some((id) => pausesOf(id).length === 0);
   if (!hasHealthyNode || nodes.length === 0) return status;
-  return { ...status, nodes, reason: `only on ${nodes.join(', ')}: ${reason}` };
+  return { ...status, nodes, reason: `only on ${nodes.join(', ')}: ${status.reason}` };
 }
 
 function throttledStatus([name, record]: [string, DestinationRecord]): DestinationStatus {
   const { window, concurrency, rate, reason } = record;
   const status = {
     name,
-    destination: name,
+    destination: withoutSource(name.replace(PACED_MARK, '')),
     state: 'throttled',
     connections: window,
     until: null,
   } as const;
   if (name.includes(PACED_MARK)) {
-    const destination = name.replace(PACED_MARK, '');
     const pace = Math.round(rate);
     const text = `learned pace of ${pace} messages per minute: ${reason}`;
-    return { ...status, name: destination, destination, cause: 'pace', pace, reason: text };
+    return { ...status, name: name.replace(PACED_MARK, ''), cause: 'pace', pace, reason: text };
   }
   if (reason !== '') return { ...status, cause: 'feedback', reason };
   const connections = `${window} of ${concurrency} connections`;

@@ -75,6 +75,8 @@ export interface DestinationStatus {
   readonly until: number | null;
   /** The paused nodes, if other nodes have no such failures. */
   readonly nodes?: readonly string[];
+  /** The paused source addresses, if pools have other addresses that are not paused. */
+  readonly addresses?: readonly string[];
   readonly reason: string;
 }
 
