@@ -11,7 +11,7 @@ import {
   NO_FIGURES,
   readAllFigures,
 } from './destination-figures.js';
-import { pausesAllMail, restrictedDestinations } from './destination-status.js';
+import { isOfMailbox, pausesAllMail, restrictedDestinations } from './destination-status.js';
 import type {
   DestinationOverview,
   DestinationReport,
@@ -120,7 +120,7 @@ function reportOf(facts: DestinationFacts, now: number): DestinationReport {
 function breadthOf(status: DestinationStatus): number {
   if (pausesAllMail(status)) return 3;
   if (status.state === 'throttled') return 1;
-  return status.nodes !== undefined || status.name.startsWith('mailbox ') ? 0 : 2;
+  return status.nodes !== undefined || isOfMailbox(status.name) ? 0 : 2;
 }
 
 function stateOf(

@@ -4,7 +4,7 @@
 import { isIP } from 'node:net';
 import { lookAtCluster } from '../../client/coordination/cluster.js';
 import type { ClusterNode } from '../../client/coordination/view.js';
-import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
+import { type JobStore, nullIfDenied, storeTime } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
 import type { DestinationStatus } from './mail-entry.js';
 import { withoutSource } from './source-groups.js';
@@ -114,7 +114,10 @@ export async function restrictedDestinations(
     recordsOf<DestinationRecord>(store, layout.key('destinations'), throttled.sort()),
   ]);
   // A store may still hold a record of an earlier release, until it expires.
-  const pauses = stored.filter(([, { destination }]) => destination !== undefined);
+  const known = stored.filter(([, { destination }]) => destination !== undefined);
+  const now = known.length === 0 ? 0 : await storeTime(store);
+  // A mailbox may get no further mail, so no probe would delete its ended pause.
+  const pauses = known.filter(([field, { endsAt }]) => endsAt > now || !isOfMailbox(field));
   const nodes =
     pauses.length === 0 ? null : await deliveringNodes(store, namespace).catch(nullIfDenied);
   const statuses = pauses.map((pause) => pausedStatus(pause, nodes ?? []));
@@ -127,6 +130,10 @@ export async function restrictedDestinations(
 /** False for the pause of one sender, domain, mailbox, node or source address. */
 export function pausesAllMail({ name, state, nodes, addresses }: DestinationStatus): boolean {
   return state === 'paused' && !nodes && !addresses && WHOLE_SCOPE.test(name);
+}
+
+export function isOfMailbox(scope: string): boolean {
+  return scope.startsWith('mailbox ');
 }
 
 async function recordsOf<T>(store: Commands, key: string, names: string[]): Promise<[string, T][]> {

@@ -86,3 +86,13 @@ it('names the paused addresses, and shows a destination as paused once all are',
   expect(await shown()).not.toMatch(/partly|\/from:/);
   expect(await shown()).toContain(`from ${FIRST}, ${SECOND}: 421 Not now`);
 });
+
+it('lists the pause of a mailbox only until it ends, but a wider one until its probe', async () => {
+  const { clock, report, shown } = await poolOfTwo();
+  await report(FIRST, { failed: [{ kind: 'mailbox', across: [] }] });
+  await report(FIRST, { failed: [{ kind: 'sender', across: [] }] });
+  expect(await shown()).toContain('mailbox at mx.test');
+  await clock.advance(PAUSE_MS + 1);
+  expect(await shown()).not.toContain('mailbox at mx.test');
+  expect(await shown()).toContain('mail at mx.test for sender');
+});
