@@ -17,7 +17,7 @@ import { KeptMail } from '../mail/queue/kept-mail.js';
 import type { DestinationStatus } from '../mail/queue/mail-entry.js';
 import { editAndDeploy, restartOrReplace } from './deployed-advice.js';
 import type { Finding } from './findings.js';
-import { poolFindings, undefinedPoolFindings } from './pool-findings.js';
+import { poolFindings, undefinedPoolFindings, unknownLoginFindings } from './pool-findings.js';
 
 const FILE_ADVICE = 'Fix the configured file, then send SIGHUP to the node.';
 const NO_NODE_ADVICE =
@@ -42,6 +42,7 @@ export async function mailFindings(store: JobStore, namespace: string): Promise<
     .flatMap((node) => heartbeatFindings(node, 'SMTP node'));
   reported.push(...poolFindings(nodes));
   reported.push(...(await undefinedPoolFindings(store, namespace, nodes)));
+  reported.push(...(await unknownLoginFindings(store, namespace, nodes)));
   reported.push(...(await keptMailFindings(store, namespace)));
   if (nodes.some(({ facts }) => facts.holds_refused === true)) {
     reported.push(...(await heldMailFindings(store, namespace)));

@@ -1,7 +1,10 @@
 // What `doctor` finds about pools of source addresses.
 
+import { escapeControls } from '../base/visible-text.js';
 import type { ClusterNode } from '../client/coordination/view.js';
-import type { JobStore } from '../client/jobs/store.js';
+import { clockOf, type JobStore, nullIfDenied } from '../client/jobs/store.js';
+import { mayMatchLogin } from '../mail/admin/known-logins.js';
+import { sendingNodes } from '../mail/lists/sending-nodes.js';
 import { nodesWithoutPools, type PoolFacts } from '../mail/queue/destination-status.js';
 import { QueueLayout } from '../mail/queue-layout.js';
 import type { Finding } from './findings.js';
@@ -48,6 +51,29 @@ export async function undefinedPoolFindings(
         'If you have removed the pool, its mail leaves shortly, provided that the node which ' +
         'accepted it is in service or the pool was shared. Otherwise, define the pool again.',
     }));
+}
+
+export async function unknownLoginFindings(
+  store: JobStore,
+  namespace: string,
+  nodes: readonly ClusterNode[],
+): Promise<Finding[]> {
+  const running = nodes.filter(({ isRunning }) => isRunning);
+  const withPools = running.filter(({ facts }) => Object.keys(facts.pools ?? {}).length > 0);
+  const source = { store, namespace, nodes: withPools, sealed: null };
+  const sending = (await sendingNodes(source, clockOf(store).now()).catch(nullIfDenied)) ?? [];
+  const routes = sending.flatMap(({ profile }) => profile?.loginRoutes ?? []);
+  const unknown: string[] = [];
+  for (const login of new Set(routes.map((route) => route.login)))
+    if (!(await mayMatchLogin(store, namespace, running, login))) unknown.push(login);
+  return unknown.map((login) => ({
+    level: 'warning',
+    member: '',
+    what: `next_hop.login_pools: no node knows the login ${escapeControls(login)}`,
+    advice:
+      'If the name is misspelt, the mail of the intended login leaves from another address. ' +
+      'Correct the name, or add the login.',
+  }));
 }
 
 function missingAddresses([pool, addresses]: [string, Map<string, boolean>]): Finding[] {

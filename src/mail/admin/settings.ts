@@ -15,6 +15,7 @@ import {
   settingsFactsOf,
 } from '../lists/settings-record.js';
 import { mailSettings } from '../settings/settings.js';
+import { mayMatchLogin } from './known-logins.js';
 import {
   markList,
   nodeIds,
@@ -62,6 +63,15 @@ export function checkPoolsAreFollowed(access: SealedAccess, texts: SettingTexts)
   const why = `these nodes would ignore the pools: ${nodeIds(ignoring)}`;
   const advice = 'upgrade them and set lists.secret, or apply a file with --force';
   throw new RefusedChangeError('conflict', `${why}; ${advice}`);
+}
+
+/** Does not refuse: a login that is added after its pool never sends from another address. */
+export async function warnOfUnknownLogins(access: SealedAccess, texts: SettingTexts) {
+  const { path, kind } = mailSettings.nextHopLoginPools;
+  const items = kind.parse(texts[path] ?? '');
+  for (const [name] of Array.isArray(items) ? items : [])
+    if (!(await mayMatchLogin(access.store, access.namespace, runningNodes(access), name)))
+      access.warn(`${path}: no node knows the login ${name}; correct the name, or add the login`);
 }
 
 /** Refuses if somebody else has added a revision since `before` was read. */

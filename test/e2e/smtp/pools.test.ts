@@ -1,7 +1,7 @@
 // Pools of source addresses, as receivers see them.
 
 import { createServer } from 'node:net';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Daemon } from '../../harness/daemon.js';
 import { hasRelease, PREVIOUS_RELEASE, releaseDirectory } from '../../harness/releases.js';
 import { authUser } from '../../harness/smtp-user.js';
@@ -12,7 +12,7 @@ import { ListsRig } from './lists-rig.js';
 import { endProcess, registeredPorts } from './node.js';
 import { type OutboundRig, useOutboundRig } from './outbound-rig.js';
 import type { Provider } from './provider.js';
-import { urlOf } from './store.js';
+import { removeStore, startStore, urlOf } from './store.js';
 
 let store: Daemon;
 let rig: OutboundRig;
@@ -129,9 +129,16 @@ describe.skipIf(!HAS_LOOPBACK_NETWORK)('a pool', () => {
   });
 });
 
-describe.skipIf(!HAS_LOOPBACK_NETWORK)('a shared pool', () => {
+/** After a flush of shared settings, the nodes of later tests would wait for those settings. */
+async function openOnOwnStore(): Promise<ListsRig> {
+  const own = await startStore();
+  onTestFinished(() => removeStore(own));
+  return ListsRig.open(urlOf(own));
+}
+
+describe('a shared pool', () => {
   it('releases its queued mail when it is rolled back', async () => {
-    const lists = await ListsRig.open(urlOf(store));
+    const lists = await openOnOwnStore();
     const node = await lists.node();
     const host = `127.0.0.1:${lists.sink.port}`;
     const pools = [{ name: 'bulk', address: '192.0.2.7', helo: 'bulk.test' }];
@@ -144,6 +151,32 @@ describe.skipIf(!HAS_LOOPBACK_NETWORK)('a shared pool', () => {
     await lists.smtp('settings rollback 0');
     await eventually('the message arrives', () => lists.sink.received.length === 1, 20_000);
   });
+
+  it('is stored for an unknown login, with a warning until that login is added', async () => {
+    const lists = await openOnOwnStore();
+    await lists.node({
+      smtp: { auth: { users: [authUser('app', 'secret')], allow_without_tls: true } },
+    });
+    await lists.smtp('logins add shop --senders any');
+    const pools = [{ name: 'bulk', address: '192.0.2.7', helo: 'bulk.test' }];
+    const login_pools = ['App:bulk', 'Shop:bulk', 'news:bulk'];
+    const { code, error } = await lists.applySettings({ next_hop: { pools, login_pools } });
+    const named = (text: string) => text.match(/(?<=no node knows the login )\w+/g);
+    expect([code, named(error)]).toEqual([0, ['news']]);
+    expect(await eventually('doctor warns', async () => named(await lists.doctor()))).toEqual([
+      'news',
+    ]);
+    await lists.smtp('logins add news --senders any');
+    expect(named(await lists.doctor())).toBeNull();
+  });
+});
+
+it("doctor names an unknown login in a node's own login_pools, without lists.secret", async () => {
+  const lists = await ListsRig.open(urlOf(store));
+  const pools = [{ name: 'bulk', address: '192.0.2.7', helo: 'bulk.test' }];
+  const next_hop = { pools, login_pools: ['nwes:bulk'] };
+  await lists.node({ lists: {}, suppressions: { enabled: false }, next_hop });
+  await eventually('doctor warns', async () => (await lists.doctor()).includes('the login nwes'));
 });
 
 it('smtp domains check covers the pools from which a domain can send, once each', async () => {

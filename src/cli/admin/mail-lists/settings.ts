@@ -13,6 +13,7 @@ import {
   followerStatuses,
   readSettings,
   type StoredSettings,
+  warnOfUnknownLogins,
 } from '../../../mail/admin/settings.js';
 import {
   type SettingsRevision,
@@ -128,6 +129,7 @@ async function change(
 ): Promise<Answer> {
   const [current] = stored.revisions;
   if (!given.force) checkPoolsAreFollowed(access, texts);
+  await warnOfUnknownLogins(access, texts);
   const difference = differenceLines(current?.texts ?? {}, texts);
   if (given.dryRun) return { lines: [...difference, 'Nothing was changed.'], data: { difference } };
   const isSame = current !== undefined && stored.state === 'current' && difference.length === 0;
