@@ -113,7 +113,7 @@ it('lets the store decide every call while the leader freezes, by default', asyn
     sentinels: ports.map((port) => ({ host: '127.0.0.1', port })),
     socketTimeout: 2_000,
     connectTimeout: 1_000,
-    sentinelCommandTimeout: 500,
+    sentinelCommandTimeout: 2000,
   }).on('error', () => {});
   cleanUps.push(() => redis.disconnect());
   const stores = [new RedisJobStore(redis), await connect(ports)];
