@@ -54,6 +54,10 @@ const PAGES_TESTED_ELSEWHERE: Readonly<Record<string, string>> = {
 const EXCLUDED_COMMANDS: Readonly<Record<string, string>> = {
   'npm ci': 'needs the registry: test/docs/manual/installation.test.ts',
   'npm test': 'would run itself',
+  'bin/helios-cli smtp settings apply smtp.yaml':
+    'needs lists.secret: test/e2e/smtp/shared-settings.test.ts',
+  'bin/helios-cli queue budget 192.0.2.11 google.com 5000':
+    'needs a pool: test/e2e/mail-warm-up.test.ts',
   'docker compose up --build':
     'needs a container engine: test/e2e/deploy-files.test.ts reads its file',
 };
