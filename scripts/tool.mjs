@@ -129,6 +129,7 @@ const SECTIONS = {
   ],
   Benchmarks: [
     ['bench', 'compares Helios with redis-server', program('tools/bench/main')],
+    ['survey', 'ranks the slowest paths of every interface', program('tools/survey/main')],
     [
       'bench-failover',
       'write downtime when the leader fails',

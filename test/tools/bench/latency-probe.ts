@@ -1,21 +1,28 @@
-// A client that sends small writes during a benchmark and records its maximum latency. It runs in
+// A client that repeats a command during a benchmark and records its maximum latency. It runs in
 // its own thread, so that only the server can delay it.
 
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { RespClient } from '../../harness/resp-client.js';
+import { type Command, RespClient } from '../../harness/resp-client.js';
 import { sleep } from '../../harness/waiting.js';
 
 const REPLY_MS_MAX = 120_000;
 
+interface ProbeOptions {
+  readonly port: number;
+  readonly command: Command;
+  readonly pauseMs: number;
+}
+
 export class LatencyProbe {
   readonly #worker: Worker;
 
-  constructor(port: number) {
-    this.#worker = new Worker(new URL(import.meta.url), { workerData: port });
+  constructor(port: number, command: Command = ['SET', 'other client', 'x'], pauseMs = 1) {
+    const options: ProbeOptions = { port, command, pauseMs };
+    this.#worker = new Worker(new URL(import.meta.url), { workerData: options });
   }
 
-  /** Maximum latency in ms since the last call, including any pending write. */
+  /** Maximum latency in ms since the last call, including any pending command. */
   async longestWait(): Promise<number> {
     this.#worker.postMessage(null);
     const [longest] = (await once(this.#worker, 'message')) as [number];
@@ -27,7 +34,7 @@ export class LatencyProbe {
   }
 }
 
-async function write(port: number): Promise<void> {
+async function repeat({ port, command, pauseMs }: ProbeOptions): Promise<void> {
   const client = await RespClient.connect('127.0.0.1', port, REPLY_MS_MAX);
   let longest = 0;
   let asked = false;
@@ -36,15 +43,15 @@ async function write(port: number): Promise<void> {
   });
   for (;;) {
     const begun = performance.now();
-    await client.call(['SET', 'other client', 'x']);
+    await client.call(command);
     longest = Math.max(longest, performance.now() - begun);
     if (asked) {
       parentPort!.postMessage(longest);
       longest = 0;
       asked = false;
     }
-    await sleep(1);
+    await sleep(pauseMs);
   }
 }
 
-if (!isMainThread) await write(workerData as number);
+if (!isMainThread) await repeat(workerData as ProbeOptions);

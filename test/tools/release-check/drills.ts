@@ -258,5 +258,9 @@ export function drills(seed: number): Drill[] {
     ...inArea(COMMANDS, benchmark('workloads', 6), benchmark('shapes', 35)),
     ...inArea([...MAIL_QUEUE, ...SMTP], benchmark('relay', 6)),
     ...inArea(['src/client/jobs'], benchmark('jobs', 4)),
+    ...inArea(
+      ['src/cli/admin', 'src/client', 'src/gateway', 'src/mail', 'src/store/server'],
+      tool('survey', 6, { env: serverOf('valkey-9'), needs: [VALKEY] }),
+    ),
   ];
 }
