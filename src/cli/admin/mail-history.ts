@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import { bytesText, pluralize } from '../../base/quantities.js';
+import { escapeControls } from '../../base/visible-text.js';
 import { StoreUnavailableError } from '../../client/connection/store.js';
 import type {
   HistoryPage,
@@ -24,7 +25,7 @@ import { CliError } from './errors.js';
 import { MESSAGE_FILTER_OPTIONS } from './mail-filter.js';
 import { mailKeyPrefix, NAMESPACE } from './mail-nodes.js';
 import type { CliSession } from './session.js';
-import type { Answer, Subcommand } from './subcommand.js';
+import type { Subcommand } from './subcommand.js';
 import { table } from './table.js';
 import { wholeNumber, wordListParser } from './values.js';
 
@@ -65,7 +66,7 @@ export const HISTORY_SUBCOMMAND: Subcommand = {
     const { outcome: outcomes, limit, follow, ...filters } = given as HistoryFlags;
     const query = { ...filters, outcomes };
     const { history } = new QueueControl(await session.store(), mailKeyPrefix(given), systemClock);
-    return follow ? printEvents(session, history, query, limit) : search(history, query, limit);
+    return (follow ? printEvents : printMessages)(session, history, query, limit);
   },
 };
 
@@ -75,24 +76,33 @@ function readTime(text: string): number {
   return time;
 }
 
-async function search(
+/** Prints each page at once, so that memory does not grow with the result. */
+async function printMessages(
+  { terminal, isJson }: CliSession,
   history: MailHistory,
   query: HistoryQuery,
   limit = DEFAULT_LIMIT,
-): Promise<Answer> {
-  let page = await history.search(query, limit);
-  const messages = [...page.messages];
-  while (page.next !== null && messages.length < limit) {
-    page = await history.search(query, limit - messages.length, page.next);
-    messages.push(...page.messages);
+): Promise<undefined> {
+  const write = (json: string): void => terminal.write(Buffer.from(escapeControls(json)));
+  let count = 0;
+  let last: HistoryPage | undefined;
+  for await (const page of history.pages(query, limit)) {
+    if (isJson && last === undefined) write('{"messages":[');
+    if (isJson && page.messages.length > 0)
+      write((count > 0 ? ',' : '') + JSON.stringify(page.messages).slice(1, -1));
+    if (!isJson) for (const line of page.messages.flatMap(summaryLines)) terminal.out(line);
+    count += page.messages.length;
+    last = page;
   }
-  const data = { ...page, messages };
-  return { lines: [...messages.flatMap(summaryLines), totalLine(data)], data };
+  const { next, oldestAt } = last!;
+  terminal.out(
+    isJson ? `],${JSON.stringify({ next, oldestAt }).slice(1)}` : totalLine(count, last!),
+  );
 }
 
-function totalLine({ messages, next, oldestAt }: HistoryPage): string {
-  const count = messages.length === 0 ? 'No messages' : pluralize(messages.length, 'message');
-  return `${count}; ${next === null ? describeReach(oldestAt) : 'raise --limit for older ones'}.`;
+function totalLine(count: number, { next, oldestAt }: HistoryPage): string {
+  const found = count === 0 ? 'No messages' : pluralize(count, 'message');
+  return `${found}; ${next === null ? describeReach(oldestAt) : 'raise --limit for older ones'}.`;
 }
 
 async function printEvents(

@@ -33,7 +33,8 @@ export async function purgeLoginEvents(
       .filter(matches)
       .map(({ id }) => id);
   let count = 0;
-  for (const { firstId, lastId } of (await HistoryView.open(store, keys)).segmentsFor({ login })) {
+  const view = await HistoryView.open(store, keys);
+  for await (const { firstId, lastId } of view.segmentsFor({ login })) {
     const ids = idsIn(await readRange(store, keys.events, [firstId, lastId], SEGMENT_EVENTS));
     if (ids.length > 0) count += Number(await store.script(purge, scriptKeys, ids));
   }

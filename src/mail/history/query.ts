@@ -45,15 +45,19 @@ export function termsOf(event: MailEventData): string[] {
   // Another program may have added the event.
   const given = Array.isArray(originalTo) ? originalTo.map(String) : [];
   const terms = messageTerms({ from, to: [to, ...given], user });
-  terms.push(`type:${type}`.toLowerCase(), `id:${queueId}`.toLowerCase());
+  terms.push(`type:${type}`.toLowerCase(), idTerm(queueId));
   if (messageId !== undefined) terms.push(`message-id:${messageId}`.toLowerCase());
   return terms;
+}
+
+export function idTerm(queueId: string): string {
+  return `id:${queueId}`.toLowerCase();
 }
 
 export function conditionsOf(query: HistoryQuery): TermConditions {
   const { domain, messageId, id, outcomes } = query;
   const conditions = filterConditions(query);
-  if (id !== undefined) conditions.push([`id:${id.replace(/\.\d+$/, '')}`.toLowerCase()]);
+  if (id !== undefined) conditions.push([idTerm(id.replace(/\.\d+$/, ''))]);
   if (messageId !== undefined)
     conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`.toLowerCase()]);
   if (domain !== undefined)
@@ -73,5 +77,7 @@ export function eventMatcher(query: HistoryQuery): (event: MailEvent) => boolean
   const { since = 0, until = Number.POSITIVE_INFINITY } = query;
   const conditions = conditionsOf(query);
   return (event) =>
-    event.at >= since && event.at <= until && meetsConditions(termsOf(event), conditions);
+    event.at >= since &&
+    event.at <= until &&
+    (conditions.length === 0 || meetsConditions(termsOf(event), conditions));
 }

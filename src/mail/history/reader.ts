@@ -15,7 +15,6 @@ import type {
 } from './history-types.js';
 import { eventMatcher, type HistoryQuery } from './query.js';
 import { HistorySearch } from './search.js';
-import { SEGMENT_EVENTS } from './segments.js';
 import {
   advanceId,
   BEFORE_ALL,
@@ -28,11 +27,12 @@ import {
   readPages,
   timeOf,
 } from './streams.js';
-import { type QueueLookup, readTimeline } from './timeline.js';
+import { type QueueLookup, readTimelines } from './timeline.js';
 import { HistoryView } from './view.js';
 
 /** The gateway reads within the store's process, so the reader yields after this long. */
 const SLICE_MS = 5;
+const PAGE_EVENTS = 512;
 /** Added to the sequence number of these events, so that IDs are unique across the streams. */
 const ID_OFFSETS: Partial<Record<MailEventType, number>> = {
   refused: 1_000_000_000,
@@ -57,19 +57,27 @@ export class MailHistory {
     this.#lookUp = lookUp;
   }
 
+  /** The first page of pages(). */
   async search(query: HistoryQuery, limit: number, cursor?: string): Promise<HistoryPage> {
-    const view = await HistoryView.open(this.#store, this.#keys);
+    return (await this.pages(query, limit, cursor).next()).value as HistoryPage;
+  }
+
+  /** Yields up to `limit` messages in all, in at least one page. */
+  async *pages(query: HistoryQuery, limit: number, cursor?: string): AsyncGenerator<HistoryPage> {
+    const view = await HistoryView.open(this.#store, this.#keys, () => this.#yieldIfDue());
     const refusals: MailEvent[] = [];
     for (const key of [this.#keys.refusals, this.#keys.unmatched]) {
-      for await (const page of readPages(this.#store, key, BEFORE_ALL, SEGMENT_EVENTS)) {
+      for await (const page of readPages(this.#store, key, BEFORE_ALL, PAGE_EVENTS)) {
         refusals.push(...decodeEvents(page).map(withUniqueId));
       }
     }
     refusals.sort((a, b) => compareIds(a.id, b.id));
-    const timeline = (id: string): Promise<MessageHistory | null> =>
-      readTimeline(view, this.#lookUp, id).finally(() => this.#yieldIfDue());
-    const page = await new HistorySearch({ view, refusals, timeline }, query, cursor).page(limit);
-    return { ...page, oldestAt: (await this.oldestAt()) ?? refusals[0]?.at ?? null };
+    const timelines = (ids: readonly string[]): Promise<MessageHistory[]> =>
+      readTimelines(view, this.#lookUp, ids).finally(() => this.#yieldIfDue());
+    const search = new HistorySearch({ view, refusals, timelines }, query, cursor);
+    for await (const page of search.pages(limit)) {
+      yield { ...page, oldestAt: (await this.oldestAt()) ?? refusals[0]?.at ?? null };
+    }
   }
 
   /** `id` is a queue ID, or the ID of one of its queue entries. */
@@ -103,7 +111,7 @@ export class MailHistory {
     }
     return async function* () {
       for (const [key, position] of positions) {
-        for await (const page of readPages(store, key, position, SEGMENT_EVENTS)) {
+        for await (const page of readPages(store, key, position, PAGE_EVENTS)) {
           positions.set(key, page.at(-1)!.id);
           yield* decodeEvents(page).filter(matches).map(withUniqueId);
         }

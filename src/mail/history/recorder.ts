@@ -41,8 +41,6 @@ const UPKEEP_EVERY_MS = 60_000;
 const FLUSH_DELAY_MS = 200;
 /** Refusals beyond this many per flush are dropped, so that a flood costs the store little. */
 const BUFFERED_REFUSALS_MAX = 200;
-/** How far the clock of a mail node is usually ahead of the store's, at most. */
-const CLOCK_SKEW_MS = 60_000;
 
 export class HistoryRecorder {
   readonly #options: RecorderOptions;
@@ -105,14 +103,10 @@ export class HistoryRecorder {
     await this.#appendTo(historyKeys(this.#options.namespace).events, 0, this.encode(events));
   }
 
-  /** All events of a message. Its time of acceptance, in Unix ms, usually spares most of the index. */
-  async eventsOf(queueId: string, acceptedAt: number): Promise<MailEvent[]> {
+  /** All events of a message, oldest first. */
+  async eventsOf(queueId: string): Promise<MailEvent[]> {
     const { store, namespace } = this.#options;
-    const keys = historyKeys(namespace);
-    const startId = `${Math.max(0, acceptedAt - CLOCK_SKEW_MS)}-0`;
-    const recent = await (await HistoryView.open(store, keys, startId)).eventsOf(queueId);
-    if (recent[0]?.type === 'accepted') return recent;
-    return (await HistoryView.open(store, keys)).eventsOf(queueId);
+    return (await HistoryView.open(store, historyKeys(namespace))).eventsOf(queueId);
   }
 
   /** Writes a late bounce or a complaint, unless a concurrent report has just recorded it. */

@@ -1,12 +1,13 @@
-// One page of a history search. It walks the matching events from the newest to the oldest, and
-// lists each message at its newest matching event. A page ends early when its budget is spent.
+// A history search. It walks the matching events from the newest to the oldest, a few segments at a
+// time, and lists each message at its newest matching event.
 
 import { isFinal } from './events.js';
 import type { HistoryPage, MailEvent, MessageHistory } from './history-types.js';
 import { eventMatcher, type HistoryQuery } from './query.js';
+import type { IndexSegment } from './segments.js';
 import { compareIds } from './streams.js';
 import { timelineOf } from './timeline.js';
-import type { HistoryView } from './view.js';
+import { CONCURRENT_SEGMENTS, type HistoryView } from './view.js';
 
 /**
  * A cursor has two stream IDs: the end of the history when the search began, and the position
@@ -16,18 +17,20 @@ export const CURSOR_PATTERN = /^\d{1,16}-\d{1,16}_\d{1,16}-\d{1,16}$/;
 const AFTER_ALL = `${Number.MAX_SAFE_INTEGER}-0`;
 const SEGMENTS_PER_PAGE_MAX = 200;
 const MESSAGES_PER_PAGE_MAX = 1_000;
+/** Bounds the sets that only save repeated work. */
+const REMEMBERED_MAX = 100_000;
 
 export interface SearchSources {
   readonly view: HistoryView;
   /** Refusals and unmatched reports, which belong to no message. Oldest first. */
   readonly refusals: readonly MailEvent[];
-  readonly timeline: (queueId: string) => Promise<MessageHistory | null>;
+  readonly timelines: (queueIds: readonly string[]) => Promise<MessageHistory[]>;
 }
 
-/** A position in the walk, with its event if that event matches. */
+/** A position in the walk, with the message that is listed there. */
 interface WalkStep {
   readonly id: string;
-  readonly event?: MailEvent;
+  readonly message?: MessageHistory;
 }
 
 export class HistorySearch {
@@ -36,9 +39,8 @@ export class HistorySearch {
   readonly #matches: (event: MailEvent) => boolean;
   readonly #newestId: string;
   readonly #beforeId: string;
-  readonly #examined = new Set<string>();
-  /** Matching messages, by the ID of the event at which they are listed. */
-  readonly #listedAt = new Map<string, MessageHistory>();
+  /** Messages that the rest of the walk will not list. */
+  readonly #passed = new Set<string>();
   /** Recipients whose final event the walk has passed. */
   readonly #settled = new Set<string>();
 
@@ -51,48 +53,80 @@ export class HistorySearch {
     this.#beforeId = beforeId;
   }
 
-  async page(limit: number): Promise<Pick<HistoryPage, 'messages' | 'next'>> {
-    const messages: MessageHistory[] = [];
+  /** Yields `limit` messages in all, in at least one page. A page ends when its budget is spent. */
+  async *pages(limit: number): AsyncGenerator<Pick<HistoryPage, 'messages' | 'next'>> {
+    const { view } = this.#sources;
+    let messages: MessageHistory[] = [];
+    let left = limit;
     let reachedId = this.#beforeId;
-    const unfinished = () => ({ messages, next: `${this.#newestId}_${reachedId}` });
-    for await (const { id, event } of this.#walkWithRefusals()) {
-      const message = event && (await this.#messageAt(event));
-      if (message !== undefined && messages.length === limit) return unfinished();
-      if (message !== undefined) messages.push(message);
-      reachedId = id;
-      // Finishing the segment ensures progress through a message with thousands of recipients.
-      const isSpent = (event === undefined || message !== undefined) && this.#isBudgetSpent;
-      if (isSpent) return unfinished();
+    let readsMax = SEGMENTS_PER_PAGE_MAX;
+    for await (const steps of this.#walk()) {
+      for (const { id, message } of steps) {
+        if (message === undefined) reachedId = id;
+        // Only the end of a batch checks the reads, which ensures progress.
+        const isSpent = message
+          ? left === 0 || messages.length === MESSAGES_PER_PAGE_MAX
+          : view.segmentReads >= readsMax;
+        if (isSpent) {
+          yield { messages, next: `${this.#newestId}_${reachedId}` };
+          if (left === 0) return;
+          messages = [];
+          readsMax = view.segmentReads + SEGMENTS_PER_PAGE_MAX;
+        }
+        if (message === undefined) continue;
+        messages.push(message);
+        left -= 1;
+        reachedId = id;
+      }
     }
-    return { messages, next: null };
+    yield { messages, next: null };
   }
 
-  get #isBudgetSpent(): boolean {
-    const { loadedSegments } = this.#sources.view;
-    return loadedSegments >= SEGMENTS_PER_PAGE_MAX || this.#examined.size >= MESSAGES_PER_PAGE_MAX;
-  }
-
-  async *#walkWithRefusals(): AsyncGenerator<WalkStep> {
+  /** Yields batches of steps, newest first. */
+  async *#walk(): AsyncGenerator<WalkStep[]> {
     const refusals = this.#sources.refusals
       .filter((event) => this.#isCandidate(event))
-      .map((event) => ({ id: event.id, event }));
-    for await (const step of this.#walk()) {
-      while (refusals.length > 0 && compareIds(refusals.at(-1)!.id, step.id) > 0)
-        yield refusals.pop()!;
-      yield step;
+      .map((event) => ({ id: event.id, message: timelineOf([event]) }));
+    for await (const segments of this.#segmentBatches()) {
+      const endId = segments.at(-1)!.firstId;
+      const older = refusals.findLastIndex(({ id }) => compareIds(id, endId) < 0);
+      const steps = [...(await this.#listedIn(segments)), ...refusals.splice(older + 1)];
+      yield [...steps.sort((a, b) => compareIds(b.id, a.id)), { id: endId }];
     }
-    yield* refusals.reverse();
+    yield refusals.reverse();
   }
 
-  async *#walk(): AsyncGenerator<WalkStep> {
-    const { view } = this.#sources;
-    for (const segment of view.segmentsFor(this.#query).reverse()) {
-      if (compareIds(segment.firstId, this.#beforeId) >= 0) continue;
-      for (const event of (await view.eventsIn(segment)).toReversed()) {
-        if (!this.#isSuperseded(event) && this.#isCandidate(event)) yield { id: event.id, event };
-      }
-      yield { id: segment.firstId };
+  /** The batches grow, so that a short page reads little. */
+  async *#segmentBatches(): AsyncGenerator<IndexSegment[]> {
+    let batch: IndexSegment[] = [];
+    let size = 1;
+    for await (const segment of this.#sources.view.segmentsFor(this.#query)) {
+      if (compareIds(segment.firstId, this.#beforeId) < 0) batch.push(segment);
+      if (batch.length < size) continue;
+      yield batch;
+      batch = [];
+      size = Math.min(2 * size, CONCURRENT_SEGMENTS);
     }
+    if (batch.length > 0) yield batch;
+  }
+
+  async #listedIn(segments: readonly IndexSegment[]): Promise<WalkStep[]> {
+    const { view, timelines } = this.#sources;
+    for (const set of [this.#passed, this.#settled]) if (set.size > REMEMBERED_MAX) set.clear();
+    const candidates = (await view.eventsIn(segments)).filter(
+      (event) =>
+        !this.#isSuperseded(event) && !this.#passed.has(event.queueId) && this.#isCandidate(event),
+    );
+    if (candidates.length === 0) return [];
+    const eventIds = new Set(candidates.map(({ id }) => id));
+    const steps: WalkStep[] = [];
+    for (const message of await timelines([...new Set(candidates.map(({ queueId }) => queueId))])) {
+      const step = this.#stepOf(message);
+      if (step !== null && eventIds.has(step.id)) steps.push(step);
+      const isAhead = step !== null && compareIds(step.id, segments.at(-1)!.firstId) < 0;
+      if (!isAhead) this.#passed.add(message.id);
+    }
+    return steps;
   }
 
   #isCandidate(event: MailEvent): boolean {
@@ -109,17 +143,8 @@ export class HistorySearch {
     return false;
   }
 
-  async #messageAt(event: MailEvent): Promise<MessageHistory | undefined> {
-    if (event.type === 'refused' || event.type === 'unmatched') return timelineOf([event]);
-    if (!this.#examined.has(event.queueId)) {
-      this.#examined.add(event.queueId);
-      const message = await this.#sources.timeline(event.queueId);
-      if (message !== null) this.#examine(message);
-    }
-    return this.#listedAt.get(event.id);
-  }
-
-  #examine(message: MessageHistory): void {
+  /** Null if no recipient of the message matches. */
+  #stepOf(message: MessageHistory): WalkStep | null {
     const { outcomes } = this.#query;
     const isMatch = (event: MailEvent): boolean =>
       compareIds(event.id, this.#newestId) <= 0 && this.#matches(event);
@@ -127,6 +152,6 @@ export class HistorySearch {
       ({ outcome, events }) => (outcomes?.includes(outcome) ?? true) && events.some(isMatch),
     );
     const ids = recipients.map(({ events }) => events.findLast(isMatch)!.id).sort(compareIds);
-    if (ids.length > 0) this.#listedAt.set(ids.at(-1)!, { ...message, recipients });
+    return ids.length === 0 ? null : { id: ids.at(-1)!, message: { ...message, recipients } };
   }
 }

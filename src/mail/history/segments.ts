@@ -4,7 +4,7 @@
 
 import type { MailEvent } from './history-types.js';
 import { LOGIN_TERM, type TermConditions } from './message-filter.js';
-import { termsOf } from './query.js';
+import { idTerm, termsOf } from './query.js';
 import type { HistoryEntry } from './streams.js';
 
 export const SEGMENT_EVENTS = 128;
@@ -24,6 +24,8 @@ export interface IndexSegment {
   readonly hashes: Buffer;
   /** False for a segment of 0.11.0 or earlier, which may contain any login. */
   readonly hasLogins: boolean;
+  /** See queueIdHashes(). Not stored; a reader sets it once it has read the events. */
+  queueIds?: Int32Array;
 }
 
 /** `events` are the decoded `entries`. */
@@ -76,6 +78,31 @@ export function segmentMatcher(conditions: TermConditions): (segment: IndexSegme
     );
 }
 
+/**
+ * Longer hashes than the index has. A walk through millions of events looks up so many messages
+ * that it would otherwise read each segment many times, for false positives.
+ */
+export function queueIdHashes(events: readonly MailEvent[]): Int32Array {
+  const ids = new Set(events.map(({ queueId }) => queueId));
+  return Int32Array.from(ids, (id) => fullHashOf(idTerm(id)));
+}
+
+/** Like segmentMatcher(), for any of many messages. Its cost does not depend on their number. */
+export function queueIdMatcher(ids: readonly string[]): (segment: IndexSegment) => boolean {
+  const wanted = new Set(ids.map(idTerm).flatMap((term) => [hashOf(term), fullHashOf(term)]));
+  // This table rejects most hashes much faster than the set.
+  const hasLowBits = new Uint8Array(0x10000);
+  for (const hash of wanted) hasLowBits[hash & 0xffff] = 1;
+  const isWanted = (hash: number): boolean => hasLowBits[hash & 0xffff] === 1 && wanted.has(hash);
+  return ({ hashes, queueIds }) => {
+    if (queueIds !== undefined) return queueIds.some(isWanted);
+    for (let at = 0; at + HASH_BYTES <= hashes.length; at += HASH_BYTES) {
+      if (isWanted((hashes[at]! << 16) | (hashes[at + 1]! << 8) | hashes[at + 2]!)) return true;
+    }
+    return false;
+  };
+}
+
 function contains(hashes: Buffer, wanted: number): boolean {
   let low = 0;
   let high = Math.floor(hashes.length / HASH_BYTES);
@@ -91,8 +118,13 @@ function contains(hashes: Buffer, wanted: number): boolean {
 
 /** FNV-1a, folded to 24 bits. Stored indexes depend on it. */
 function hashOf(term: string): number {
+  const hash = fullHashOf(term);
+  return (hash ^ (hash >>> 24)) & 0xffffff;
+}
+
+function fullHashOf(term: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < term.length; at += 1)
     hash = Math.imul(hash ^ term.charCodeAt(at), 0x01000193);
-  return (hash ^ (hash >>> 24)) & 0xffffff;
+  return hash;
 }

@@ -5,33 +5,66 @@ import { isFinal, safeText } from './events.js';
 import type { MailEvent, MessageHistory, RecipientHistory } from './history-types.js';
 import type { HistoryView } from './view.js';
 
+/** A queue entry that still awaits delivery. */
+export interface WaitingEntry {
+  readonly id: string;
+  readonly to: readonly string[];
+  readonly isHeld: boolean;
+}
+
 /** Finds those of the queue entries that still await delivery. */
-export type QueueLookup = (
-  entryIds: readonly string[],
-) => Promise<readonly { readonly to: readonly string[]; readonly isHeld: boolean }[]>;
+export type QueueLookup = (entryIds: readonly string[]) => Promise<readonly WaitingEntry[]>;
 
 type WaitingState = 'held' | 'pending';
 
-/** Null if the history has no event of the message. */
-export async function readTimeline(
+/** Omits the messages of which the history has no event. */
+export async function readTimelines(
   view: HistoryView,
   lookUp: QueueLookup,
-  id: string,
-): Promise<MessageHistory | null> {
-  const events = await view.eventsOf(id);
-  if (events.length === 0) return null;
-  const recorded = timelineOf(events);
-  const open = recorded.recipients.filter(({ outcome }) => !isFinal(outcome));
-  if (open.length === 0) return recorded;
-  const entryIds = new Set(open.map((recipient) => recipient.events[0]!.entryId ?? id));
-  const waiting = new Map<string, WaitingState>();
-  for (const { to, isHeld } of await lookUp([...entryIds])) {
-    for (const address of to) waiting.set(safeText(address), isHeld ? 'held' : 'pending');
+  ids: readonly string[],
+): Promise<MessageHistory[]> {
+  const eventsById = await view.eventsOfEach(ids);
+  const recorded = [...eventsById.values()].flatMap((events) =>
+    events.length === 0 ? [] : timelineOf(events),
+  );
+  const waiting = await readWaiting(lookUp, recorded);
+  const isUnexplained = (message: MessageHistory): boolean =>
+    openRecipients(message).some(({ to }) => !waiting.get(message.id)!.has(to));
+  const unexplained = recorded.filter(isUnexplained).map(({ id }) => id);
+  if (unexplained.length > 0) {
+    // A recipient may have been delivered since its events were read.
+    await view.catchUp();
+    for (const [id, events] of await view.eventsOfEach(unexplained)) {
+      if (events.length > 0) eventsById.set(id, events);
+    }
   }
-  if (open.every(({ to }) => waiting.has(to))) return timelineOf(events, waiting);
-  // A recipient may have been delivered since its events were read.
-  await view.catchUp();
-  return timelineOf(await view.eventsOf(id), waiting);
+  return recorded.map((message) => {
+    const states = waiting.get(message.id);
+    return states === undefined ? message : timelineOf(eventsById.get(message.id)!, states);
+  });
+}
+
+function openRecipients({ recipients }: MessageHistory): RecipientHistory[] {
+  return recipients.filter(({ outcome }) => !isFinal(outcome));
+}
+
+/** For each message with open recipients: the states of those that are in the queue. */
+async function readWaiting(
+  lookUp: QueueLookup,
+  messages: readonly MessageHistory[],
+): Promise<Map<string, Map<string, WaitingState>>> {
+  const byMessage = new Map<string, Map<string, WaitingState>>();
+  const byEntry = new Map<string, Map<string, WaitingState>>();
+  for (const message of messages) {
+    for (const { events } of openRecipients(message)) {
+      if (!byMessage.has(message.id)) byMessage.set(message.id, new Map());
+      byEntry.set(events[0]!.entryId ?? message.id, byMessage.get(message.id)!);
+    }
+  }
+  for (const { id, to, isHeld } of await lookUp([...byEntry.keys()])) {
+    for (const address of to) byEntry.get(id)!.set(safeText(address), isHeld ? 'held' : 'pending');
+  }
+  return byMessage;
 }
 
 /** `events` belong to one message and must not be empty. */

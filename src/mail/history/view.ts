@@ -1,5 +1,5 @@
-// One request's view of the history: the whole index, and the events of the segments that the
-// request has needed. Events that no node has indexed yet are indexed in memory.
+// One reader's view of the history. It loads the index from the newest segment backwards, as far as
+// needed, and caches events. Events that no node has indexed yet are indexed in memory.
 
 import { decodeEvents } from './events.js';
 import type { MailEvent } from './history-types.js';
@@ -8,6 +8,8 @@ import {
   buildSegment,
   decodeSegment,
   type IndexSegment,
+  queueIdHashes,
+  queueIdMatcher,
   SEGMENT_EVENTS,
   segmentMatcher,
 } from './segments.js';
@@ -15,83 +17,142 @@ import {
   BEFORE_ALL,
   type HistoryCommands,
   type HistoryKeys,
+  readBackwards,
   readPages,
   readRange,
   timeOf,
 } from './streams.js';
 
 const INDEX_PAGE_SEGMENTS = 256;
+export const CONCURRENT_SEGMENTS = 8;
+/** Enough for a history of the default size. */
+const CACHED_SEGMENTS_MAX = 768;
+/** The `accepted` events of a message come first, and lie within this time of each other. */
+const ACCEPTANCE_MS_MAX = 60_000;
 
 export class HistoryView {
   readonly #store: HistoryCommands;
   readonly #keys: HistoryKeys;
-  readonly #startId: string;
-  readonly #segments: IndexSegment[] = [];
-  readonly #loaded = new Map<IndexSegment, readonly MailEvent[]>();
+  readonly #yieldIfDue: () => Promise<void>;
+  /** The loaded pages of the index. Pages and their segments are sorted newest first. */
+  readonly #index: IndexSegment[][] = [];
+  #isIndexComplete = false;
+  /** The segments after the end of the index, oldest first. */
+  readonly #tail: IndexSegment[] = [];
+  /** Least recently used first. */
+  readonly #cache = new Map<IndexSegment, readonly MailEvent[]>();
+  /** The number of segments that were read from the store. */
+  segmentReads = 0;
 
-  private constructor(store: HistoryCommands, keys: HistoryKeys, startId: string) {
+  private constructor(store: HistoryCommands, keys: HistoryKeys, yieldIfDue: () => Promise<void>) {
     this.#store = store;
-    this.#startId = startId;
     this.#keys = keys;
+    this.#yieldIfDue = yieldIfDue;
   }
 
-  /** The view may lack the events up to `startId`. */
+  /** `yieldIfDue` is awaited between the parts of work that needs no command. */
   static async open(
     store: HistoryCommands,
     keys: HistoryKeys,
-    startId = BEFORE_ALL,
+    yieldIfDue = async (): Promise<void> => {},
   ): Promise<HistoryView> {
-    const view = new HistoryView(store, keys, startId);
-    for await (const page of readPages(store, keys.index, startId, INDEX_PAGE_SEGMENTS)) {
-      view.#segments.push(...page.map(decodeSegment));
-    }
+    const view = new HistoryView(store, keys, yieldIfDue);
+    await view.#loadIndexPage();
     await view.catchUp();
     return view;
   }
 
   get lastId(): string {
-    return this.#segments.at(-1)?.lastId ?? this.#startId;
-  }
-
-  get loadedSegments(): number {
-    return this.#loaded.size;
+    return (this.#tail.at(-1) ?? this.#index[0]?.[0])?.lastId ?? BEFORE_ALL;
   }
 
   /** Extends the view to the end of the stream. */
   async catchUp(): Promise<void> {
-    for await (const page of readPages(
-      this.#store,
-      this.#keys.events,
-      this.lastId,
-      SEGMENT_EVENTS,
-    )) {
-      this.#segments.push(buildSegment(page, decodeEvents(page), 0));
+    const pages = readPages(this.#store, this.#keys.events, this.lastId, SEGMENT_EVENTS);
+    for await (const page of pages) this.#tail.push(buildSegment(page, decodeEvents(page), 0));
+  }
+
+  /** The segments that may contain a match, newest first. */
+  async *segmentsFor(query: HistoryQuery): AsyncGenerator<IndexSegment> {
+    const { since = 0, until = Number.POSITIVE_INFINITY } = query;
+    const mayMatch = segmentMatcher(conditionsOf(query));
+    for await (const page of this.#pages()) {
+      for (const segment of page) {
+        if (timeOf(segment.lastId) < since) return;
+        if (timeOf(segment.firstId) <= until && mayMatch(segment)) yield segment;
+      }
     }
   }
 
-  /** The segments that may contain a match, oldest first. */
-  segmentsFor(query: HistoryQuery): IndexSegment[] {
-    const { since = 0, until = Number.POSITIVE_INFINITY } = query;
-    return this.#segments
-      .filter(segmentMatcher(conditionsOf(query)))
-      .filter(({ firstId, lastId }) => timeOf(lastId) >= since && timeOf(firstId) <= until);
+  /** The events of a few consecutive results of segmentsFor(), newest first. */
+  async eventsIn(segments: readonly IndexSegment[]): Promise<MailEvent[]> {
+    return (await Promise.all(segments.map((segment) => this.#load(segment)))).flat();
   }
 
-  async eventsIn(segment: IndexSegment): Promise<readonly MailEvent[]> {
-    const range = [segment.firstId, segment.lastId] as const;
-    const events =
-      this.#loaded.get(segment) ??
-      decodeEvents(await readRange(this.#store, this.#keys.events, range, SEGMENT_EVENTS));
-    this.#loaded.set(segment, events);
-    return events;
+  /** All events of each message, oldest first. One pass over the index serves all messages. */
+  async eventsOfEach(queueIds: readonly string[]): Promise<Map<string, MailEvent[]>> {
+    const found = new Map(queueIds.map((id) => [id, [] as MailEvent[]]));
+    const acceptedAt = new Map<string, number>();
+    let open = queueIds;
+    let mayMatch = queueIdMatcher(open);
+    for await (const page of this.#pages()) {
+      const candidates = page.filter(mayMatch);
+      while (candidates.length > 0) {
+        for (const event of await this.eventsIn(candidates.splice(0, CONCURRENT_SEGMENTS))) {
+          const events = found.get(event.queueId);
+          events?.push(event);
+          if (events && event.type === 'accepted') acceptedAt.set(event.queueId, event.at);
+        }
+        await this.#yieldIfDue();
+      }
+      const reachedAt = timeOf(page.at(-1)!.firstId);
+      const left = open.filter((id) => (acceptedAt.get(id) ?? 0) - ACCEPTANCE_MS_MAX <= reachedAt);
+      if (left.length === 0) break;
+      if (left.length < open.length) mayMatch = queueIdMatcher(left);
+      open = left;
+    }
+    for (const events of found.values()) events.reverse();
+    return found;
   }
 
   /** All events of a message, oldest first. */
-  async eventsOf(id: string): Promise<MailEvent[]> {
-    const events: MailEvent[] = [];
-    for (const segment of this.segmentsFor({ id })) {
-      events.push(...(await this.eventsIn(segment)).filter(({ queueId }) => queueId === id));
+  async eventsOf(queueId: string): Promise<MailEvent[]> {
+    return (await this.eventsOfEach([queueId])).get(queueId)!;
+  }
+
+  /** All segments, newest first. No page is empty. */
+  async *#pages(): AsyncGenerator<readonly IndexSegment[]> {
+    if (this.#tail.length > 0) yield this.#tail.toReversed();
+    for (let at = 0; ; at += 1) {
+      if (at === this.#index.length && !this.#isIndexComplete) await this.#loadIndexPage();
+      if (at === this.#index.length) return;
+      yield this.#index[at]!;
+      await this.#yieldIfDue();
     }
+  }
+
+  async #loadIndexPage(): Promise<void> {
+    const oldest = this.#index.at(-1)?.at(-1);
+    const range = ['-', oldest === undefined ? '+' : `(${oldest.lastId}`] as const;
+    const page = await readBackwards(this.#store, this.#keys.index, range, INDEX_PAGE_SEGMENTS);
+    if (page.length > 0) this.#index.push(page.map(decodeSegment));
+    this.#isIndexComplete = page.length < INDEX_PAGE_SEGMENTS;
+  }
+
+  /** Newest first. */
+  async #load(segment: IndexSegment): Promise<readonly MailEvent[]> {
+    const cache = this.#cache;
+    let events = cache.get(segment);
+    if (events === undefined) {
+      const range = [segment.firstId, segment.lastId] as const;
+      const entries = await readRange(this.#store, this.#keys.events, range, SEGMENT_EVENTS);
+      events = decodeEvents(entries).reverse();
+      segment.queueIds ??= queueIdHashes(events);
+      this.segmentReads += 1;
+    }
+    cache.delete(segment);
+    cache.set(segment, events);
+    if (cache.size > CACHED_SEGMENTS_MAX) cache.delete(cache.keys().next().value!);
     return events;
   }
 }

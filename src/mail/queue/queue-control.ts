@@ -14,6 +14,7 @@ import type { Clock } from '../../platform/clock.js';
 import { encodeEvent } from '../history/events.js';
 import { type MessageFilter, messageMatcher } from '../history/message-filter.js';
 import { MailHistory } from '../history/reader.js';
+import type { WaitingEntry } from '../history/timeline.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
@@ -301,15 +302,16 @@ export class QueueControl {
     }
   }
 
-  async #waitingRecipients(
-    ids: readonly string[],
-  ): Promise<{ to: readonly string[]; isHeld: boolean }[]> {
-    const jobs = (await this.#jobs.admin.outlines(ids)).filter(({ place }) => place !== 'dead');
-    const contents = await this.#readPayloads(jobs);
-    return jobs.map(({ place }, at) => ({
-      to: contents[at]?.facts.envelope.to ?? [],
-      isHeld: place === 'held',
-    }));
+  async #waitingRecipients(ids: readonly string[]): Promise<WaitingEntry[]> {
+    const entries: WaitingEntry[] = [];
+    for await (const page of this.#jobPages({ ids }, new QueueScan())) {
+      const jobs = page.filter(({ place }) => place !== 'dead');
+      const contents = await this.#readPayloads(jobs);
+      for (const [at, { id, place }] of jobs.entries()) {
+        entries.push({ id, to: contents[at]?.facts.envelope.to ?? [], isHeld: place === 'held' });
+      }
+    }
+    return entries;
   }
 
   /** Frees large bodies at once: operators delete mail to make room. */

@@ -149,9 +149,7 @@ export class ReportHandler {
     let match: ReportMatch | ComplaintMatch = { is: 'unmatched', reason: 'it quotes no token' };
     for (const quoted of report.tokens) {
       const token = { ...quoted, sealed: tokens.open(quoted) };
-      const events = await this.#lookups(() =>
-        history.eventsOf(token.queueId, timeOfQueueId(token.queueId)),
-      );
+      const events = await this.#lookups(() => history.eventsOf(token.queueId));
       match =
         report.is === 'report'
           ? matchReport(report, token, events)

@@ -9,7 +9,6 @@ import type { HistoryRecorder } from '../history/recorder.js';
 import type { Envelope } from '../message/envelope.js';
 import { headerOf, QUEUE_ID_HEADER } from '../message/message-head.js';
 import type { KeptMail } from '../queue/kept-mail.js';
-import { timeOfQueueId } from '../queue/queue.js';
 
 interface ReturnedMailParts {
   readonly history: Pick<HistoryRecorder, 'eventsOf'>;
@@ -37,7 +36,7 @@ export class ReturnedMail {
   async countPasses(message: Buffer, { from, to }: Envelope): Promise<number> {
     let passes = 0;
     for (const id of new Set(queueIdsIn(headerOf(message)).slice(0, QUEUE_IDS_MAX))) {
-      const events = await this.#lookups(() => this.#parts.history.eventsOf(id, timeOfQueueId(id)));
+      const events = await this.#lookups(() => this.#parts.history.eventsOf(id));
       if (to.every((recipient) => wasSent(events, from, recipient))) passes += 1;
     }
     return passes;

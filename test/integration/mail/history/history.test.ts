@@ -5,10 +5,14 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, 
 import { parseInfo } from '../../../../src/base/info-reply.js';
 import { connectStore } from '../../../../src/client/connection/connect-store.js';
 import { encodeEvent } from '../../../../src/mail/history/events.js';
-import type { MailEventData, MailEventType } from '../../../../src/mail/history/history-types.js';
+import type {
+  MailEvent,
+  MailEventData,
+  MailEventType,
+} from '../../../../src/mail/history/history-types.js';
 import type { HistoryQuery } from '../../../../src/mail/history/query.js';
 import { HistoryRecorder, REFUSALS_MAX } from '../../../../src/mail/history/recorder.js';
-import { buildSegment } from '../../../../src/mail/history/segments.js';
+import { buildSegment, encodeSegment } from '../../../../src/mail/history/segments.js';
 import { BEFORE_ALL, historyKeys, readAfter } from '../../../../src/mail/history/streams.js';
 import { HistoryUpkeep } from '../../../../src/mail/history/upkeep.js';
 import { WebhookSender } from '../../../../src/mail/history/webhook-sender.js';
@@ -336,6 +340,45 @@ for (const { name, start, isMissing } of STORES) {
           .map(({ queueId }) => queueId)
           .reverse(),
       );
+    });
+
+    it('reads each segment once for all pages, and asks the queue about many messages at once', async () => {
+      const { commit } = openQueue();
+      await Promise.all(Array.from({ length: 1_500 }, (_, at) => commit(at)));
+      await write([...eventsOf('deferred', 500), ...eventsOf('delivered', 1_200, 1_500)]);
+      await openRecorder().maintain();
+      const commands = vi.spyOn(store, 'command');
+      const outcomes: string[] = [];
+      for await (const { messages } of control.history.pages({}, 2_699)) {
+        outcomes.push(...messages.map(({ recipients }) => recipients[0]!.outcome));
+      }
+      const expected = { delivered: 1_200, deferred: 500, pending: 999 };
+      expect(outcomes).toEqual(
+        Object.entries(expected).flatMap(([outcome, count]) => Array(count).fill(outcome)),
+      );
+      const readsOf = (key: string) => commands.mock.calls.filter((call) => call[1] === key).length;
+      // 25 segments, the unindexed end, and the oldest event for each of three pages.
+      expect(readsOf(historyKeys(namespace).events)).toBe(29);
+      expect(readsOf(historyKeys(namespace).index)).toBe(1);
+      expect(commands.mock.calls.length).toBeLessThan(100);
+    });
+
+    it('reads the index only back to the acceptance of the messages on a page', async () => {
+      const { index } = historyKeys(namespace);
+      const old = { ...eventOf('accepted', 0), id: '1-0', at: 1 };
+      await write([eventOf('accepted', 0)], 1);
+      const segmentAt = (id: string, events: MailEvent[]) => {
+        const text = encodeSegment(buildSegment([{ id, text: '' }], events, 0));
+        return store.command('xadd', index, id, 'segment', text);
+      };
+      await segmentAt('1-0', [old]);
+      await Promise.all(Array.from({ length: 600 }, (_, at) => segmentAt(`${at + 2}-0`, [])));
+      await write([...eventsOf('accepted', 2, 1), ...eventsOf('delivered', 2, 1)]);
+      const commands = vi.spyOn(store, 'command');
+      expect((await control.history.search({}, 1)).messages).toMatchObject([{ id: 'm2' }]);
+      expect(commands.mock.calls.filter(([, key]) => key === index)).toHaveLength(1);
+      await write([eventOf('delivered', 0)]);
+      expect(await timeline('m0')).toBe('delivered: accepted delivered');
     });
 
     it('trims by age and by size, and bounds refusals separately', async () => {
