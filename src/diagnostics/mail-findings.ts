@@ -89,8 +89,8 @@ async function keptMailFindings(store: JobStore, namespace: string): Promise<Fin
       member: '',
       what: `${pluralize(recentlyDropped, 'failed message')} dropped before a bounce was delivered`,
       advice:
-        'helios-cli queue --state failed lists the senders. Raise queue.max_size, the memory of ' +
-        'the store, or queue.failed_retention. This finding ends a day after the last drop.',
+        'helios-cli queue --state failed lists the senders. Raise queue.max_size or ' +
+        'queue.failed_retention. This finding ends a day after the last drop.',
     });
   }
   return findings;

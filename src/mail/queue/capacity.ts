@@ -14,6 +14,7 @@ import { QueueLayout } from '../queue-layout.js';
 import { SmtpReply } from '../smtp-reply.js';
 import { defaultMaxSize, readStoreBudget, type StoreBudget } from './default-size.js';
 import { KeptMail } from './kept-mail.js';
+import { KeptRoom } from './kept-room.js';
 import { bytesByGroup, EMPTY_QUEUE, queueSize } from './queue-size.js';
 import { scopeDigestOf } from './sender-lane.js';
 
@@ -36,25 +37,12 @@ const RESERVE_RESUME_SHARE = 1.05;
 /** A destination that holds less than this share of the limit may use the reserve. */
 const SMALL_DESTINATION_SHARE = 0.05;
 /**
- * A login may exceed the limit while it holds less than four times the room that is left below
- * 120%. The largest login therefore stops first, and always leaves room for the smaller ones.
- */
-const LOGIN_RESERVE_SHARE = 1.2;
-const LOGIN_ROOM_FACTOR = 4;
-/**
- * Messages in transit can use up that room. Each login is therefore guaranteed its max-min fair
- * share of this part of the limit, which does not depend on the size of any larger login.
+ * However large the queue is, each login may hold its max-min fair share of this part of the limit.
+ * That share does not depend on the size of any larger login.
  */
 const GUARANTEED_SHARE = 0.2;
 /** Anybody can use the null sender, so incoming bounces have a limit too. */
 const BOUNCE_SHARE = 1.25;
-/** Kept mail may use the room that the queue leaves, within these shares of the limit. */
-const KEPT_SHARE_MIN = 0.05;
-const KEPT_SHARE_MAX = 0.5;
-const KEPT_BYTES_WITHOUT_LIMIT = 256 * 2 ** 20;
-/** While the store is full, each measurement leaves this share of the kept mail. */
-const KEPT_SHARE_IF_FULL = 0.9;
-const NEGLIGIBLE_BYTES = 2 ** 20;
 
 export interface CapacityOptions {
   readonly store: StoreCalls;
@@ -92,8 +80,7 @@ function isIncomingBounce(user: string, sender: string): boolean {
 
 export class QueueCapacity {
   readonly #options: CapacityOptions;
-  readonly #kept: KeptMail;
-  #keptBytes = 0;
+  readonly #kept: KeptRoom;
   #timer: Timer | null = null;
   #pendingMeasurement: Promise<void> | null = null;
   #measuredSize = EMPTY_QUEUE;
@@ -101,7 +88,7 @@ export class QueueCapacity {
   #acceptedBytes = 0;
   /** The same bytes, by login. */
   readonly #acceptedByUser = new Map<string, number>();
-  /** The logins that have sent mail to this node, by their digests. */
+  /** The logins that have sent mail to this node and still have some queued, by their digests. */
   readonly #users = new Map<string, string>();
   #budget: StoreBudget = { memoryBytes: Number.POSITIVE_INFINITY, diskBytes: 0 };
   #wasFull = false;
@@ -114,7 +101,8 @@ export class QueueCapacity {
 
   constructor(options: CapacityOptions) {
     this.#options = options;
-    this.#kept = new KeptMail(options.store, options.namespace, options.clock);
+    const { store, namespace, clock, log } = options;
+    this.#kept = new KeptRoom(new KeptMail(store, namespace, clock), clock, log);
   }
 
   start(): void {
@@ -197,7 +185,7 @@ export class QueueCapacity {
   }
 
   get #queueBytes(): number {
-    return this.#measuredSize.bytes + this.#acceptedBytes;
+    return this.#measuredSize.bytes + this.#acceptedBytes + this.#kept.neededBytes;
   }
 
   get #maxBytes(): number {
@@ -215,16 +203,13 @@ export class QueueCapacity {
   }
 
   #hasLoginReserve(user: string): boolean {
-    const limit = this.#maxBytes;
     const digest = this.#noteUser(user);
     const { bytesByScope } = this.#measuredSize;
     const own = (bytesByScope.get(digest) ?? 0) + (this.#acceptedByUser.get(user) ?? 0);
-    const room = LOGIN_RESERVE_SHARE * limit - Math.max(limit, this.#queueBytes);
-    if (own < LOGIN_ROOM_FACTOR * room) return true;
     let claimed = own;
     for (const [other, bytes] of bytesByScope)
       if (other !== digest) claimed += Math.min(bytes, own);
-    return claimed < GUARANTEED_SHARE * limit;
+    return claimed < GUARANTEED_SHARE * this.#maxBytes;
   }
 
   /** Returns the login's digest. */
@@ -241,7 +226,7 @@ export class QueueCapacity {
       this.#measureQueue(),
       this.#readBudget(),
       this.#probeStore(),
-      this.#measureKept(),
+      this.#kept.measure(),
     ];
     const failed = (await Promise.allSettled(steps)).find((step) => step.status === 'rejected');
     if (failed !== undefined) this.#logFailure(failed.reason);
@@ -261,6 +246,8 @@ export class QueueCapacity {
   async #measureQueue(): Promise<void> {
     const included = [...this.#acceptedByUser];
     this.#measuredSize = await queueSize(this.#options.store, this.#options.namespace);
+    for (const digest of this.#users.keys())
+      if (!this.#measuredSize.bytesByScope.has(digest)) this.#users.delete(digest);
     for (const [user, bytes] of included) {
       this.#noteUser(user);
       this.#acceptedBytes -= bytes;
@@ -270,28 +257,12 @@ export class QueueCapacity {
     }
   }
 
-  async #measureKept(): Promise<void> {
-    this.#keptBytes = await this.#kept.bytes();
-  }
-
-  get #keptBytesMax(): number {
-    const limit = this.#maxBytes;
-    if (!Number.isFinite(limit)) return KEPT_BYTES_WITHOUT_LIMIT;
-    const room = Math.max(limit - this.#queueBytes, KEPT_SHARE_MIN * limit);
-    return Math.min(room, KEPT_SHARE_MAX * limit);
-  }
-
-  /** Failed mail that is kept for a resend gives way to new mail. */
-  async #trimKept(): Promise<void> {
-    // A store that other data has filled would refuse new mail even without a little kept mail.
-    const isInTheWay = this.#storageProblem !== '' && this.#keptBytes > NEGLIGIBLE_BYTES;
-    const maxBytes = Math.min(
-      this.#keptBytesMax,
-      this.#keptBytes * (isInTheWay ? KEPT_SHARE_IF_FULL : 1),
-    );
-    if (this.#keptBytes <= maxBytes) return;
-    for await (const ids of this.#kept.trim(maxBytes))
-      this.#options.log.warn('Dropped kept messages to make room', { ids });
+  #trimKept(): Promise<void> {
+    return this.#kept.trim({
+      limit: this.#maxBytes,
+      queuedBytes: this.#queueBytes - this.#kept.neededBytes,
+      isStoreFull: this.#storageProblem !== '',
+    });
   }
 
   async #readBudget(): Promise<void> {

@@ -4,7 +4,7 @@
 // A copy is written before its failure is recorded, and counts only for the recipients that its job
 // lists as failed. These keys all expire (<q> as in client/jobs/keys.ts):
 //
-//   <q>kept                    hash, job id -> KeptCopy
+//   <q>kept                    hash, job id -> KeptRecord
 //   <q>job:kept:<message>:<n>  string, part n of the body; Helios keeps keys with this name on disk
 //   <q>kept-bodies             hash, message id -> size and reference count; '' -> all kept bytes
 //   <q>kept-expiry             zset, job id -> expiry
@@ -49,11 +49,31 @@ export interface KeptCopy {
   readonly batches: readonly KeptBatch[];
 }
 
+/** The stored form of a copy. */
+interface KeptRecord extends KeptCopy {
+  /** Without the body. */
+  readonly bytes: number;
+  /** Absent in the copies of 0.11.0. */
+  readonly scope?: string;
+}
+
+/** What kept-room.ts needs to know of a copy. */
+export interface KeptSize {
+  readonly id: string;
+  /** The digest of its login scope. */
+  readonly scope: string;
+  /** Includes its share of the body. */
+  readonly bytes: number;
+  readonly expiresAt: number;
+  readonly use: 'none' | 'relayed' | 'needed';
+}
+
 interface KeepRequest {
   /** The job, and the token of its lease. */
   readonly id: string;
   readonly token: string;
   readonly batches: readonly KeptBatch[];
+  readonly scope: string;
   readonly parts: number;
   readonly bytes: number;
   readonly retentionMs: number;
@@ -81,13 +101,19 @@ const LUA_CONSTANTS = {
   FUTILE_OFFSET: 10_000_000_000_000,
 };
 const TIMEOUT_MS = 10_000;
+const SCAN_PAGE_SIZE = 500;
 
 const keep = queueScript('kept_add', lua.keep, LUA_CONSTANTS);
 const keepPart = queueScript('kept_part', lua.keepPart, LUA_CONSTANTS);
 const releaseKept = queueScript('kept_release', lua.releaseKept, LUA_CONSTANTS);
 const reviewKept = queueScript('kept_review', lua.reviewKept, LUA_CONSTANTS);
 const splitKept = queueScript('kept_split', lua.splitKept, LUA_CONSTANTS);
-const trimKept = queueScript('kept_trim', lua.trimKept, LUA_CONSTANTS);
+const dropKept = queueScript('kept_drop', lua.dropKept, LUA_CONSTANTS);
+
+function useOf({ batches, expiresAt }: KeptCopy, now: number): KeptSize['use'] {
+  if (expiresAt <= now || batches.every(({ isFutile }) => isFutile)) return 'none';
+  return batches.every(({ state }) => state === 'relayed') ? 'relayed' : 'needed';
+}
 
 /** Every write runs exactly once, also in a full store. */
 export class KeptMail {
@@ -172,12 +198,39 @@ export class KeptMail {
     }
   }
 
-  /** Drops copies until the rest fits, the least needed first, and yields their job IDs. */
-  async *trim(maxBytes: number): AsyncGenerator<string[]> {
-    for (;;) {
-      const ids = await this.#run(trimKept, { maxBytes });
-      if (ids === '') return;
-      yield ids.split(' ');
+  /** Reads every record. */
+  async sizes(): Promise<KeptSize[]> {
+    const sizes = new Map<string, KeptSize>();
+    let cursor = '0';
+    do {
+      const scan = ['hscan', `${this.#prefix}kept`, cursor, 'COUNT', SCAN_PAGE_SIZE] as const;
+      const [next, pairs] = (await this.#store.command(...scan)) as [string, string[]];
+      const ids = pairs.filter((_, at) => at % 2 === 0);
+      const shares = await this.#sharesOfBodies(ids);
+      for (const [at, id] of ids.entries()) {
+        const record = JSON.parse(pairs[2 * at + 1]!) as KeptRecord;
+        const { scope = '', expiresAt } = record;
+        const use = useOf(record, this.#clock.now());
+        sizes.set(id, { id, scope, bytes: record.bytes + shares[at]!, expiresAt, use });
+      }
+      cursor = next;
+    } while (cursor !== '0');
+    return [...sizes.values()];
+  }
+
+  /** Drops these copies in order until kept mail fits, and yields their job IDs. */
+  async *drop(
+    candidates: readonly string[],
+    bound: { readonly maxBytes: number; readonly mayLose: boolean },
+  ): AsyncGenerator<string[]> {
+    for (let at = 0; at < candidates.length; ) {
+      const ids = candidates.slice(at, at + LUA_CONSTANTS.BATCH_SIZE);
+      const [handled, ...dropped] = (await this.#run(dropKept, { ids, ...bound }))
+        .trim()
+        .split(' ');
+      if (handled === '0') return;
+      at += Number(handled);
+      if (dropped.length > 0) yield dropped;
     }
   }
 
@@ -214,6 +267,17 @@ export class KeptMail {
       this.#number('get', 'kept-dropped'),
     ]);
     return { bytes, unreported: resendable + futile, resendable, dropped, recentlyDropped };
+  }
+
+  async #sharesOfBodies(ids: readonly string[]): Promise<number[]> {
+    if (ids.length === 0) return [];
+    const key = `${this.#prefix}kept-bodies`;
+    const texts = await this.#store.command('hmget', key, ...ids.map(messageIdOf));
+    return (texts as (string | null)[]).map((text) => {
+      if (text === null) return 0;
+      const { bytes, jobs } = JSON.parse(text) as { bytes: number; jobs: number };
+      return bytes / jobs;
+    });
   }
 
   async #number(command: string, key: string, ...args: string[]): Promise<number> {

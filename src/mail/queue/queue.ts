@@ -468,6 +468,7 @@ export class MailQueue {
       id,
       token,
       batches,
+      scope: scopeDigestOf(facts.user),
       parts: large?.parts ?? 1,
       bytes: Math.max(facts.sizeBytes, inline.length),
       retentionMs: this.#settings.failedRetentionMs,

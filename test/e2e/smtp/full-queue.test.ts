@@ -147,7 +147,7 @@ for (const [name, start, isInstalled] of [
       const alone = await fill(user, from, bytes);
       expect(alone).toBeGreaterThanOrEqual(MB);
       expect(alone).toBeLessThan(1.08 * MB);
-      expect(await fill('bank', 'news@example.org', 15_000)).toBeGreaterThan(1.15 * MB);
+      expect(await fill('bank', 'news@example.org', 15_000)).toBeGreaterThan(alone + 0.09 * MB);
       expect(await send('club', {})).toMatch(/^250 /);
       expect(await httpJson(node.httpPort, '/readyz')).toMatchObject({ status: 'ready' });
     });

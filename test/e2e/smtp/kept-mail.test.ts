@@ -7,6 +7,7 @@ import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { startAlone } from '../../harness/daemon.js';
 import { FREE_HTTP_PORT, httpPort } from '../../harness/http-api.js';
+import { authUser } from '../../harness/smtp-user.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 import { eventually } from '../../harness/waiting.js';
 import { at } from '../../integration/cli/run-cli.js';
@@ -185,8 +186,8 @@ it('lets mail without a bounce expire, and keeps no inbound mail', async () => {
   expect(await rig.doctor()).toBe('');
 });
 
-it('drops the oldest copies for new mail, and reports that', async () => {
-  const hop = await start(refusesAll, 'max_size: 1mb');
+it('drops the oldest copies beyond half of the limit, and reports that', async () => {
+  await start(refusesAll, 'max_size: 1mb');
   const body = largeMessage(200_000);
   const ids: string[] = [];
   for (const count of [1, 2, 3]) {
@@ -199,10 +200,44 @@ it('drops the oldest copies for new mail, and reports that', async () => {
   expect((await rig.queue.list({ unreported: true }, 9)).messages.map(({ id }) => id)).toEqual(
     ids.slice(1),
   );
-  hop.script = answering({ RCPT: '450 wait' });
-  await submit({ body: largeMessage(700_000) });
+});
+
+it('drops the copies of the login that has the most, although another has older ones', async () => {
+  const hop = await rig.provider(refusesAll);
+  const users = ['bank', 'shop'].map((name) => authUser(name, 'secret'));
+  await rig.start(`host: "${hop.address}"`, 'max_size: 1mb', 1, {
+    smtp: JSON.stringify({ drain_timeout: 0, auth: { allow_without_tls: true, users } }),
+  });
+  const ids: string[] = [];
+  for (const user of ['bank', 'shop', 'shop', 'shop']) {
+    ids.push(await submit({ login: [user, 'secret'], body: largeMessage(140_000) }));
+    await rig.logged('bounced', 2 * ids.length);
+  }
+  await eventually('one is dropped', async () => (await service().queue.kept.status()).dropped > 0);
+  await untilUnreported(3);
+  const { messages } = await rig.queue.list({ unreported: true }, 9);
+  expect(messages.map(({ id }) => id)).toEqual([ids[0], ids[2], ids[3]]);
+});
+
+it('refuses new mail before it drops a copy that a resend may deliver', async () => {
+  const hop = await start(refusesAll, 'max_size: 1mb');
+  const needed = await submit({ body: largeMessage(200_000) });
   await untilUnreported(1);
-  expect(await service().queue.kept.status()).toMatchObject({ dropped: 2 });
+  hop.script = answering({ RCPT: '550 5.1.1 No such user' });
+  await submit({ body: largeMessage(200_000) });
+  await untilUnreported(2);
+  hop.script = answering({ RCPT: '450 wait' });
+  await submit({ body: largeMessage(900_000) });
+  await untilUnreported(1);
+  await service().capacity.measure();
+  expect(await rig.queue.show(needed)).toMatchObject({ kept: { isUnreported: true } });
+  expect(await service().queue.kept.status()).toMatchObject({ dropped: 0 });
+  expect(await sendOne(rig.nodes[0]!.smtpPort, {})).toMatch(/^452 /);
+
+  await rig.queue.changeAll('delete', { unreported: true });
+  await rig.queue.changeAll('delete', {});
+  await service().capacity.measure();
+  await submit();
 });
 
 const REPLIES = [

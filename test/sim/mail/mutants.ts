@@ -861,7 +861,7 @@ const SHARED_FATES: readonly MailMutant[] = [
     name: 'one-login-fills-the-queue',
     file: 'mail/queue/capacity.ts',
     from: 'const digest = this.#noteUser(user);',
-    to: 'const digest = this.#noteUser(user); if (limit > 0) return false;',
+    to: 'const digest = this.#noteUser(user); if (this.#maxBytes > 0) return false;',
     scenario: 'one login fills the queue',
   },
   {

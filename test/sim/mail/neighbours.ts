@@ -60,7 +60,7 @@ export const MISDEEDS: Readonly<Record<string, Misdeed>> = {
     mailing(world, offender, 12, (at) => ({
       to: [at % 2 === 0 ? `dead${at}@p2.test` : MAILBOXES[at % MAILBOXES.length]!],
       isSpam: true,
-      // Its failures need no kept copy, which a full queue would drop.
+      // Its failures need no kept copy, which would take the room of its other mail.
       from: WEBHOOK_SENDER,
     })),
   'draws complaints': async (world, offender = '') => {

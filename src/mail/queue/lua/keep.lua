@@ -22,7 +22,8 @@ end
 -- These batches are from an attempt whose outcome was never recorded.
 removeBatches(record, function(batch) return batch.offset >= request.batches[1].offset end)
 for _, batch in ipairs(request.batches) do table.insert(record.batches, batch) end
-record.parts, record.keptAt, record.expiresAt = request.parts, now, now + request.retentionMs
+record.parts, record.scope = request.parts, request.scope
+record.keptAt, record.expiresAt = now, now + request.retentionMs
 saveRecord(id, record)
 
 if inlineBody then call('SET', partKey(message, 0), inlineBody, 'PX', request.retentionMs, 'NX') end

@@ -207,7 +207,10 @@ const LOOPS: readonly Scenario[] = [
       const [first, second] = failed.filter(({ from }) => from === 'news@app.test');
       assert(await world.finish(world.operator.change('resend', second!.id)));
       const { kept } = world.node(1).run!.node.service.queue;
-      const dropped = await world.finish(kept.trim(world.view.keptBytes().counted - 1).next());
+      const sizes = await world.finish(kept.sizes());
+      assert.equal(sizes.find(({ id }) => id === first!.id)?.use, 'relayed');
+      const all = sizes.map(({ id }) => id);
+      const dropped = await world.finish(kept.drop(all, { maxBytes: 0, mayLose: false }).next());
       assert.deepEqual(dropped.value, [first!.id]);
     },
   },
