@@ -57,6 +57,7 @@ export class ScorePack {
 
   /** The number of members with a lower score or, if `inclusive`, one that is not higher. */
   countBelow(score: number, inclusive: boolean): number {
+    if (inclusive && score === Number.POSITIVE_INFINITY) return this.size;
     const { listpack } = this;
     let count = 0;
     for (let at = listpack.first; at < listpack.end; count++) {
