@@ -17,6 +17,10 @@ export interface ChargeRequest<Unit extends LimitCharge = LimitCharge> {
   readonly amount: number;
   /** A key to set if the event is charged. */
   readonly marker?: string;
+  /** True if the caller has named the units. A sliding window admits a name that it has counted. */
+  readonly isNamed?: boolean;
+  /** True if another process may have charged these names, which rules out a cached refusal. */
+  readonly mayBeCounted?: boolean;
   /** When the event was admitted without the store, in monotonic ms. It is charged unchecked. */
   readonly admittedAt?: number;
 }
@@ -46,6 +50,8 @@ export interface LimitDecision<Unit extends LimitCharge = LimitCharge> {
   readonly isRepeat: boolean;
   /** The time of the charge, by the store's clock. */
   readonly time: number;
+  /** True if this process has repeated an earlier refusal of the store (refusal-cache.ts). */
+  readonly isCached?: boolean;
 }
 
 /** The store's decision, or why there is none. */
@@ -166,14 +172,11 @@ export class ChargeBatcher<Unit extends LimitCharge> {
   async #sendBatch(events: readonly SentCharge<Unit>[]): Promise<void> {
     const { hasExactTimes, nodes } = this.#parts;
     const keys: string[] = [];
-    const args: (string | number)[] = [
-      Number(this.#usesThrottle),
-      Number(hasExactTimes),
-      nodes?.nextRegistration() ?? '',
-    ];
+    const inexactMode = this.#usesThrottle ? 'throttle' : '';
+    const args = [hasExactTimes ? 'exact' : inexactMode, nodes?.nextRegistration() ?? ''];
     for (const [at, event] of events.entries()) {
-      if (at > 0 && haveSameTerms(event, events[at - 1]!)) args.push('');
-      else args.push(...termsOf(event));
+      const isLikePrevious = at > 0 && haveSameTerms(event, events[at - 1]!);
+      args.push(isLikePrevious ? '' : termsOf(event), event.request.marker ?? '');
       for (const { key, member, limit } of event.units) {
         args.push(member);
         keys.push(key);
@@ -196,8 +199,25 @@ export class ChargeBatcher<Unit extends LimitCharge> {
 
 type EventTerms = Omit<SentCharge<LimitCharge>, 'resolve'>;
 
-function termsOf({ request, units, ageMs }: EventTerms): (string | number)[] {
-  const { action = 'charge', amount, marker = '' } = request;
+/**
+ * When the script looks for names that a sliding window has counted. `on-add` saves a read per
+ * window: the script finds a repeat as it adds the name, or before it refuses the event.
+ */
+type RepeatCheck = 'never' | 'first' | 'on-add';
+
+function repeatCheckOf({ request, units, ageMs }: EventTerms): RepeatCheck {
+  // An event with an age may have been counted by a call whose reply was an error.
+  if (ageMs !== undefined) return 'first';
+  if (!request.isNamed) return 'never';
+  const hasOnlyWindows = units.every(
+    ({ limit }) => limit.algorithm === 'sliding-window' && limit.lockoutMs === 0,
+  );
+  return hasOnlyWindows ? 'on-add' : 'first';
+}
+
+function termsOf(event: EventTerms): string {
+  const { request, units, ageMs } = event;
+  const { action = 'charge', amount } = request;
   const rules = units.flatMap(({ limit: { algorithm, max, perMs, burst, lockoutMs } }) => [
     algorithm,
     max,
@@ -205,14 +225,14 @@ function termsOf({ request, units, ageMs }: EventTerms): (string | number)[] {
     burst,
     Math.ceil(lockoutMs),
   ]);
-  return [action, amount, ageMs ?? '', marker, units.length, ...rules];
+  return JSON.stringify([action, amount, ageMs ?? false, repeatCheckOf(event), ...rules]);
 }
 
 function haveSameTerms({ request, units, ageMs }: EventTerms, other: EventTerms): boolean {
   return (
     request.action === other.request.action &&
     request.amount === other.request.amount &&
-    request.marker === other.request.marker &&
+    request.isNamed === other.request.isNamed &&
     ageMs === other.ageMs &&
     units.length === other.units.length &&
     units.every(({ limit }, at) => limit === other.units[at]!.limit)

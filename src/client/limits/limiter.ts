@@ -10,8 +10,10 @@ import {
   type ChargeRequest,
   type LimitDecision,
 } from './charge-batcher.js';
+import { changingCounters } from './counter-versions.js';
 import { LimitSteps } from './limit-steps.js';
 import { LocalShares, type ShareState } from './local-shares.js';
+import { RefusalCache } from './refusal-cache.js';
 import type { LimitCharge } from './rule.js';
 import { refundUnits } from './scripts.js';
 
@@ -102,6 +104,8 @@ export class Limiter<Unit extends LimitCharge> {
   readonly #parts: LimiterParts<Unit>;
   readonly #batcher: ChargeBatcher<Unit>;
   readonly #shares: LocalShares;
+  /** Null for the in-memory store, which has no log, and whose tests expect exact answers. */
+  readonly #refusals: RefusalCache | null;
   /** Locally rejected units that await a refund. A repeated request cancels the refund. */
   readonly #pendingRefunds = new Set<string>();
   #sequence = 0;
@@ -112,6 +116,7 @@ export class Limiter<Unit extends LimitCharge> {
     this.steps = new LimitSteps(calls.owed, () => `${stepPrefix()}${processId}`);
     this.#batcher = new ChargeBatcher(parts, this.steps);
     this.#shares = new LocalShares(clock);
+    this.#refusals = calls.owed.isAlone ? null : new RefusalCache(clock);
   }
 
   /** A name that no other event has, on any node. */
@@ -127,8 +132,17 @@ export class Limiter<Unit extends LimitCharge> {
   /** The first half of a check. No amount may exceed the burst of a unit. Never rejects. */
   async ask(request: ChargeRequest<Unit>, withinMs: number): Promise<LimitCheck<Unit>> {
     for (const { member } of request.units) this.#pendingRefunds.delete(member);
+    const cached = this.#refusals?.find(request);
+    if (cached !== undefined) {
+      // A loop of checks must let the event loop run.
+      await new Promise<void>((resolve) => this.#parts.clock.endOfTurn(resolve));
+      return { request, asked: Promise.resolve(cached), answer: cached };
+    }
+    const onDecision = this.#refusals?.observe(request);
     const asked = this.#submit(request);
-    return { request, asked, answer: await this.waitFor(asked, withinMs) };
+    const answer = await this.waitFor(asked, withinMs);
+    if (answer !== null && typeof answer !== 'string') onDecision?.(answer);
+    return { request, asked, answer };
   }
 
   /** The second half. It is synchronous, so that the caller can act before the next decision. */
@@ -156,7 +170,7 @@ export class Limiter<Unit extends LimitCharge> {
   /** Deletes counters and lockouts. Stays pending during an outage, and never rejects. */
   reset(units: readonly Unit[]): Promise<ChargeAnswer<Unit>> {
     for (const { key } of units) this.#shares.reset(key);
-    return this.#submit({ action: 'reset', units, amount: 0 });
+    return this.#clear('reset', units);
   }
 
   /**
@@ -170,11 +184,9 @@ export class Limiter<Unit extends LimitCharge> {
     ttlMs: number,
   ): Promise<string | null> {
     const { calls, prefix, currentKey, onRefundFailed } = this.#parts;
+    const counters = charges.map(({ key }) => ({ key: currentKey?.(key) ?? key }));
     // The underscore prevents a collision with the name of a configured limit.
-    const keys = [
-      `${prefix()}_settled:${id}`,
-      ...charges.map(({ key }) => currentKey?.(key) ?? key),
-    ];
+    const keys = [`${prefix()}_settled:${id}`, ...counters.map(({ key }) => key)];
     const units = charges.flatMap(({ member, limit, refundableAt, amount }) => [
       member,
       limit.algorithm,
@@ -186,7 +198,8 @@ export class Limiter<Unit extends LimitCharge> {
     for (const { key, amount } of charges) this.#shares.noteRefund(key, amount);
     try {
       const args = [outcome, ttlMs, ...units];
-      return (await calls.owedFor(refundMsOf(charges)).script(refundUnits, keys, args)) as string;
+      const settled = calls.owedFor(refundMsOf(charges)).script(refundUnits, keys, args);
+      return (await changingCounters(counters, settled)) as string;
     } catch (error) {
       onRefundFailed(reasonOf(error));
       return null;
@@ -196,6 +209,10 @@ export class Limiter<Unit extends LimitCharge> {
   async #refund(charges: readonly ChargeOf<Unit>[]): Promise<void> {
     if (charges.length === 0) return;
     await this.settle(this.nextMember(), 'abandoned', charges, Math.ceil(2 * refundMsOf(charges)));
+  }
+
+  #clear(action: 'reset' | 'unlock', units: readonly Unit[]): Promise<ChargeAnswer<Unit>> {
+    return changingCounters(units, this.#submit({ action, units, amount: 0 }));
   }
 
   async #submit(request: ChargeRequest<Unit>): Promise<ChargeAnswer<Unit>> {
@@ -290,7 +307,7 @@ export class Limiter<Unit extends LimitCharge> {
     const answer = await asked;
     if (typeof answer === 'string') return;
     const units = answer.units.filter((_, at) => (answer.usage[at]?.lockedMs ?? 0) > 0);
-    if (units.length > 0) await this.#submit({ action: 'unlock', units, amount: 0 });
+    if (units.length > 0) await this.#clear('unlock', units);
   }
 
   /** Refunds a locally rejected event if the store turns out to have counted it. */

@@ -11,11 +11,14 @@ const MARKER_TTL_MS = 1_800_000;
 const NODE_TTL_MS = 60_000;
 /** How long Valkey and Redis may keep an expired key: 1 ms, plus the run time of a script. */
 const EXPIRY_LAG_MS_MAX = 100;
+/** One in this many units trims its sliding window. A prime, which few periods are multiples of. */
+const TRIM_INTERVAL = 13;
 
 export const takeUnits = script('limits_take', lua.takeUnits, {
   PAUSE_MAX_MS,
   MARKER_TTL_MS,
   NODE_TTL_MS,
   EXPIRY_LAG_MS_MAX,
+  TRIM_INTERVAL,
 });
 export const refundUnits = script('limits_refund', lua.refundUnits);

@@ -7,6 +7,7 @@ import { reasonOf } from '../../base/errors.js';
 import { LogLimiter } from '../../base/log-limiter.js';
 import type { CallPolicy } from '../../client/connection/call-policy.js';
 import type { LimitDecision } from '../../client/limits/charge-batcher.js';
+import { changingCounters } from '../../client/limits/counter-versions.js';
 import { type Admitted, type ChargeOf, chargesIn, Limiter } from '../../client/limits/limiter.js';
 import type { LimitUnit } from '../../client/limits/rule.js';
 import type { Logger } from '../../observe/logger.js';
@@ -77,6 +78,8 @@ export interface LimitsOptions {
 export interface TakeOptions {
   /** Returns an idempotency key. A sliding window counts each key once, across all nodes. */
   readonly nameOf?: (of: Counted) => string;
+  /** True if no other node can have counted these keys, so that a cached refusal applies. */
+  readonly isNew?: boolean;
   /** Time limit before falling back to a local decision. Default: the deadline of the store. */
   readonly withinMs?: number;
   /** The id of a message, for which isCounted() is true once the store has charged the event. */
@@ -201,7 +204,9 @@ export class RateLimits {
       return this.#refuse(tooSmall, exceedsCapacity(tooSmall.limit, tooSmall.subject));
     }
     const marker = options.marks === undefined ? '' : this.#markerKey(options.marks);
-    const check = await this.#limiter.ask({ units, amount, marker }, deadline - clock.monotonic());
+    const isNamed = options.nameOf !== undefined;
+    const request = { units, amount, marker, isNamed, mayBeCounted: isNamed && !options.isNew };
+    const check = await this.#limiter.ask(request, deadline - clock.monotonic());
     // The store became sharded and rejected the script, so retry with the new keys.
     if (typeof check.answer === 'string' && this.#currentKey(units[0]!.key) !== units[0]!.key) {
       return this.take(of, caller, amount, options);
@@ -209,7 +214,7 @@ export class RateLimits {
     const verdict = this.#limiter.decide(check);
     const { decision } = verdict;
     if (typeof decision === 'string') this.#noteFallback(units, decision);
-    else this.#noteDecision(decision);
+    else if (!decision.isCached) this.#noteDecision(decision);
     if (!verdict.isAdmitted) {
       const { unit, retryMs } = verdict;
       const reached = this.#options.reached ?? limitReachedReply;
@@ -392,11 +397,10 @@ export class RateLimits {
   /** After `expiresInMs` the entry no longer counts anyway. */
   #removeEntry({ key, member }: LimitUnit, expiresInMs = LEASE_MS): void {
     const { calls, log } = this.#options;
-    calls
-      .owedFor(expiresInMs)
-      .command('zrem', this.#currentKey(key), member)
-      .catch((error: unknown) =>
-        log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
-      );
+    const counter = this.#currentKey(key);
+    const removed = calls.owedFor(expiresInMs).command('zrem', counter, member);
+    changingCounters([{ key: counter }], removed).catch((error: unknown) =>
+      log.debug('Failed to remove a rate limit entry', { reason: reasonOf(error) }),
+    );
   }
 }

@@ -138,6 +138,7 @@ export class Decisions {
       if (isTotal && !(await this.#needsCounting(mail, deadline))) continue;
       const receipt = await limits.take(left, caller, amount, {
         nameOf,
+        isNew: reservations.isOnlyCountedHere(mail),
         withinMs: leftMs(),
         ...(left.includes('recipients') && this.#needsMarker(mail) && { marks: mail.id }),
       });

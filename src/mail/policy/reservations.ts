@@ -14,6 +14,8 @@ interface OpenMessage {
   readonly charges: Charge[];
   /** The idempotency keys of the accepted recipients. */
   readonly recipients: Set<string>;
+  /** Its smtpd process has used this connection before, so no earlier request went elsewhere. */
+  readonly isSeenFromStart: boolean;
   /** A limit has refused one of its recipients. */
   wasLimited: boolean;
   /** All its recipients were reserved at DATA. */
@@ -26,6 +28,7 @@ const ENTRIES_MAX = 10_000;
 export class Reservations {
   readonly #limits: RateLimits;
   #currentMessage: OpenMessage | null = null;
+  #lastProcess: string | null = null;
   /** Clients for which Postfix has sent END-OF-MESSAGE on this connection. */
   readonly #clientsReportingEnd = new Set<string>();
 
@@ -41,7 +44,14 @@ export class Reservations {
     if (mail.process === null || mail.counts.length === 0) return true;
     const previous = this.#currentMessage;
     if (previous?.mail.id !== mail.id) {
-      this.#currentMessage = { mail, charges: [], recipients: new Set(), wasLimited: false };
+      this.#currentMessage = {
+        mail,
+        charges: [],
+        recipients: new Set(),
+        isSeenFromStart: this.#lastProcess === mail.process,
+        wasLimited: false,
+      };
+      this.#lastProcess = mail.process;
       const isAbandoned =
         previous?.mail.process === mail.process && this.#reportsEnd(previous.mail);
       if (isAbandoned) await this.#refundAll(previous, withinMs);
@@ -52,6 +62,15 @@ export class Reservations {
     if (seen > 0 && seen >= mail.recipientCount) return true;
     // Some recipients were reserved on another connection, or before another message.
     return (await this.#limits.settle(mail.id, 'sent', [], withinMs)) !== 'abandoned';
+  }
+
+  /**
+   * True if no other instance can have counted this request. Postfix may send the stages after
+   * RCPT to another instance, and it reconnects in the middle of a message.
+   */
+  isOnlyCountedHere({ id, process, stage }: Mail): boolean {
+    const open = this.#currentMessage;
+    return process === null || (stage === 'RCPT' && open?.mail.id === id && open.isSeenFromStart);
   }
 
   add(mail: Mail, charges: readonly Charge[]): void {

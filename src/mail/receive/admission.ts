@@ -68,7 +68,10 @@ const CONNECTION_EVENTS: readonly Counted[] = ['connections', 'open-connections'
  * connection's charge, so that a login on any of them can release it. Each has its own lease.
  */
 function chargeNamesOf({ session, connection }: ProxiedClient): TakeOptions {
-  return { nameOf: (of) => (of === 'connections' ? session : `${session}.${connection}`) };
+  return {
+    nameOf: (of) => (of === 'connections' ? session : `${session}.${connection}`),
+    isNew: connection === 0,
+  };
 }
 
 export class ClientAdmission {

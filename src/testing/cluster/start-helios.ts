@@ -11,6 +11,7 @@ import {
   type OptionKinds,
 } from '../../base/options.js';
 import { hasSubscribers } from '../../client/jobs/subscribers.js';
+import { invalidateAllCounters } from '../../client/limits/counter-versions.js';
 import { packagePath } from '../../platform/process.js';
 import type {
   HeliosCluster,
@@ -142,8 +143,9 @@ function controlsOf(
         { ms: numberFrom(0) },
       );
       await link.call('advance', Math.ceil(ms));
+      invalidateAllCounters();
     },
-    reset: () => link.call('reset', hasSubscribers()),
+    reset: () => link.call('reset', hasSubscribers()).then(invalidateAllCounters),
     stop: () => link.stop(),
     [Symbol.asyncDispose]: () => link.stop(),
   };

@@ -110,6 +110,54 @@ describe.each(STORES)('limits in $name', ({ startOne }) => {
     expect(isAllowed(await connect(limits, '192.0.2.77'))).toBe(true);
   });
 
+  it('repeats a refusal to a flood, counts each try, and sees a closed connection at once', async () => {
+    const onReached = vi.fn();
+    const limits = await open('{ name: open, of: open-connections, by: client, max: 1 }', {
+      onReached,
+    });
+    const first = await connect(limits);
+    const tries = await floodUntilCached(() => connect(limits));
+    expect(onReached).toHaveBeenCalledTimes(tries);
+    first.giveBack();
+    await new Promise(setImmediate);
+    expect(isAllowed(await connect(limits))).toBe(true);
+  });
+
+  it('repeats the refusal of a token bucket that regains a token each second', async () => {
+    const limits = await open(
+      '{ name: b, of: connections, by: client, max: 60, per: 1m, burst: 1, algorithm: token-bucket }',
+    );
+    await floodUntilCached(() => connect(limits));
+    await eventually('a token', async () => isAllowed(await connect(limits)));
+  });
+
+  /** Returns the number of tries. */
+  async function floodUntilCached(attempt: () => Promise<Taken>): Promise<number> {
+    const script = vi.spyOn(stores.at(-1)!, 'script');
+    for (let tries = 1; ; tries += 1) {
+      script.mockClear();
+      const taken = await attempt();
+      if (script.mock.calls.length > 0) continue;
+      expect(String(taken.refusal)).toContain('reached');
+      return tries;
+    }
+  }
+
+  it('counts a name once in every window, with room or without', async () => {
+    const limits = await open(
+      `{ name: a, of: messages, by: client, max: 2, per: 1h },
+       { name: b, of: messages, by: user, max: 2, per: 1h }`,
+    );
+    const outcomes: string[] = [];
+    for (const [name, user] of ['1a', '1a', '1b', '2b', '2b', '3b']) {
+      const caller = { client, user: user! };
+      const taken = await limits.take(['messages'], caller, 1, { nameOf: () => name! });
+      outcomes.push(isAllowed(taken) ? (taken.isRepeat ? 'repeat' : 'new') : 'refused');
+    }
+    expect(outcomes).toEqual(['new', 'repeat', 'repeat', 'new', 'repeat', 'refused']);
+    expect(await stores.at(-1)!.command('zrange', 'elemta:ratelimit:b:b', 0, -1)).toEqual(['2']);
+  });
+
   it('consumes no quota if another limit rejects the event', async () => {
     const limits = await open(
       `{ name: wide, of: connections, by: cluster, max: 3, per: 1h },

@@ -1,8 +1,9 @@
 // helios-policy: refunds for mail that was not sent, overrides of limits, and server pools.
 
 import { Redis } from 'ioredis';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RedisJobStore } from '../../../src/client/jobs/store.js';
+import { LimitSteps } from '../../../src/client/limits/limit-steps.js';
 import { policyFindings } from '../../../src/diagnostics/mail-findings.js';
 import { PolicyServer } from '../../../src/mail/policy/policy-server.js';
 import { systemClock } from '../../../src/platform/clock.js';
@@ -85,6 +86,21 @@ function endMessage(client: PolicyClient, mail: Attributes, accepted: number, si
 function drainQuota(more: Attributes = {}, port = servers.at(-1)!.port): Promise<number> {
   return sendRecipients(new PolicyClient(port), newMessage({ policy_context: '', ...more }), 9);
 }
+
+it('repeats a refusal to a flood, but not to a message that another instance has counted', async () => {
+  const limit = '-limits=name=quota of=messages by=user max=1 per=720h';
+  const counted = newMessage();
+  expect(await (await start(limit)).ask(counted)).toBe('DUNNO');
+  const flooder = await start(limit);
+  const script = vi.spyOn(LimitSteps.prototype, 'run');
+  onTestFinished(() => script.mockRestore());
+  do {
+    script.mockClear();
+    expect(await flooder.ask(newMessage())).toMatch(/^450 /);
+  } while (script.mock.calls.length > 0);
+  const reconnected = new PolicyClient(servers.at(-1)!.port);
+  expect(await reconnected.ask({ ...counted, recipient: 'second@far.test' })).toBe('DUNNO');
+});
 
 describe.skipIf(IS_CLUSTER)('with a restricted store user', () => {
   const COMMON_KEYS = [

@@ -18,6 +18,7 @@ import {
 } from 'vitest';
 import { parseInfo } from '../../../src/base/info-reply.js';
 import { connectStore } from '../../../src/client/connection/connect-store.js';
+import { RateLimiter } from '../../../src/client/coordination/exports.js';
 import { JobQueue, JobWorker, RedisJobStore } from '../../../src/client/jobs/jobs.js';
 import { systemClock } from '../../../src/platform/clock.js';
 import { type HeliosCluster, startHelios } from '../../../src/testing/cluster/exports.js';
@@ -109,6 +110,21 @@ describe('a single node', () => {
     }
     await helios.reset();
     expect([await hoursAhead(redis), await redis.dbsize()]).toEqual([0, 0]);
+  });
+
+  it('ends a rate limit at once by a clock step or a reset, even after a flood', async () => {
+    await using helios = await startHelios();
+    const store = new RedisJobStore(connect(helios.url));
+    const limiter = new RateLimiter(store, 'api', { max: 1, perMs: HOUR_MS });
+    const script = vi.spyOn(store, 'script');
+    for (const step of [() => helios.reset(), () => helios.advance(HOUR_MS)]) {
+      do {
+        script.mockClear();
+        await limiter.take('ann');
+      } while (script.mock.calls.length > 0);
+      await step();
+      expect((await limiter.take('ann')).allowed).toBe(true);
+    }
   });
 
   it('keeps job events coming after a clock step and after a reset', async () => {

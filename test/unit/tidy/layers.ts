@@ -60,7 +60,8 @@ export const MAY_IMPORT: Readonly<Record<string, string>> = {
   cli: `client/calls store/backup store/settings diagnostics mail ${MAIL}`,
   testing: `client/jobs store/machine store/server/commands/registry store/lua store/resp base
     platform`,
-  'testing/cluster': `cli client/jobs/subscribers gateway/resp-pipeline
+  'testing/cluster': `cli client/jobs/subscribers client/limits/counter-versions
+    gateway/resp-pipeline
     mail/address/domains mail/message/message-head mail/queue-layout base platform`,
 };
 

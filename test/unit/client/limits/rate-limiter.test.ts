@@ -155,6 +155,16 @@ it.each([
   expect(result.resetMs).toBe(resetMs);
 });
 
+it('a sliding window in steady use drops its old units', async () => {
+  const limiter = open({ max: 1_000, perMs: 3_000 });
+  for (let call = 0; call < 200; call++) {
+    await limiter.take('ann');
+    await clock.advance(1_000);
+  }
+  const [window] = (await store.command('keys', '*:3000:*')) as string[];
+  expect(await store.command('zcard', window!)).toBeLessThan(20);
+});
+
 it('a token bucket holds its burst', async () => {
   const limiter = open({ max: 1, perMs: 1_000, algorithm: 'token-bucket', burst: 5 });
   expect(await countAllowed(limiter, 9)).toBe(5);
