@@ -31,6 +31,7 @@ import { mailLists } from './mail-lists.js';
 import { memory } from './memory.js';
 import { oneClient } from './one-client.js';
 import { publish } from './publish.js';
+import { refusals } from './refusals.js';
 import { relay } from './relay.js';
 import { roundTrips } from './round-trips.js';
 import { shapes } from './shapes.js';
@@ -89,6 +90,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'bare server',
   },
   throttle: { about: 'CL.THROTTLE beside a Lua script, 50 connections', run: throttle },
+  refusals: { about: 'a RateLimiter that refuses a flood, on three servers', run: refusals },
   streams: { about: 'XADD and XREADGROUP, 50 connections', run: streams },
   publish: { about: 'PUBLISH to 1,000 subscribers', run: publish },
   handover: { about: 'from RPUSH to the reply of BLPOP', run: handover },
