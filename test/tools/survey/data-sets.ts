@@ -1,6 +1,22 @@
 // Lists the data sets of the survey. Each file in rows/ has those of one area.
 
 import type { DataSet } from './row.js';
+import { BACKUPS } from './rows/backups.js';
+import { COLLECTIONS } from './rows/collections.js';
+import { COORDINATION } from './rows/coordination.js';
+import { JOB_ADMINISTRATION } from './rows/job-administration.js';
+import { JOBS } from './rows/jobs.js';
 import { KEYS } from './rows/keys.js';
+import { QUEUES } from './rows/queues.js';
+import { SERVER } from './rows/server.js';
 
-export const DATA_SETS: readonly DataSet[] = [...KEYS];
+export const DATA_SETS: readonly DataSet[] = [
+  ...KEYS,
+  ...COLLECTIONS,
+  ...SERVER,
+  ...BACKUPS,
+  ...JOBS,
+  ...JOB_ADMINISTRATION,
+  ...QUEUES,
+  ...COORDINATION,
+];

@@ -4,7 +4,7 @@ import { type FixedCosts, readOnceMs } from './baseline.js';
 import type { Timing } from './measure.js';
 import { type DataSet, GROWTH, nameOf, type Row } from './row.js';
 
-export const WAIT_MS_MAX = 50;
+const WAIT_MS_MAX = 50;
 /** A shorter baseline counts as this long, so that a trivial call cannot rank first by noise. */
 const BASELINE_MS_MIN = 5;
 
@@ -18,6 +18,8 @@ export interface Result {
   /** The start-up time of helios-cli, or 0. */
   readonly startMs: number;
   readonly waitMs: number;
+  /** True if other clients waited too long, and not for a user's own long command. */
+  readonly delaysOthers: boolean;
   readonly baseline: 'peer' | 'one read';
   readonly baselineMs: number;
   /** `largeMs` as a multiple of the baseline. */
@@ -41,13 +43,15 @@ export function resultOf(
   const net = ({ ms }: Timing): number => Math.max(0, ms - startMs);
   const volume = row.volume?.(size) ?? { items: size };
   const baselineMs = peer === null ? readOnceMs(costs, volume) : net(peer);
+  const waitMs = Math.max(small.waitMs, large.waitMs);
   return {
     name: nameOf(row),
     input: `${size.toLocaleString('en')} ${set.unit}`,
     smallMs: net(small),
     largeMs: net(large),
     startMs,
-    waitMs: Math.max(small.waitMs, large.waitMs),
+    waitMs,
+    delaysOthers: waitMs > WAIT_MS_MAX && !row.mayBlock,
     baseline: peer === null ? 'one read' : 'peer',
     baselineMs,
     distance: net(large) / Math.max(baselineMs, BASELINE_MS_MIN),
@@ -61,7 +65,7 @@ export function ranked(results: readonly Result[]): Result[] {
 
 function lineOf(name: string, input: string, figures: readonly string[], note: string): string {
   const columns = figures.map((figure) => figure.padStart(10)).join('');
-  return `${name.padEnd(52)}${input.padEnd(22)}${columns}  ${note}`.trimEnd();
+  return `${name.padEnd(68)}${input.padEnd(24)}${columns}  ${note}`.trimEnd();
 }
 
 export function rankingText(results: readonly Result[]): string {
@@ -69,7 +73,7 @@ export function rankingText(results: readonly Result[]): string {
   const lines = ranked(results).map((result) => {
     const { smallMs, largeMs, waitMs, baselineMs, distance } = result;
     const figures = [smallMs, largeMs, waitMs, baselineMs, distance].map((n) => n.toFixed(1));
-    const flag = waitMs > WAIT_MS_MAX ? `; WAIT OVER ${WAIT_MS_MAX} ms` : '';
+    const flag = result.delaysOthers ? `; WAIT OVER ${WAIT_MS_MAX} ms` : '';
     return lineOf(result.name, result.input, figures, result.baseline + flag);
   });
   return [lineOf('row', 'large input', titles, 'baseline'), ...lines].join('\n');

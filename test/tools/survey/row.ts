@@ -20,6 +20,8 @@ export interface Volume {
   readonly items: number;
   /** Defaults to 100 for each item. */
   readonly bytes?: number;
+  /** How many requests the user sends one after the other. Defaults to 1. */
+  readonly requests?: number;
 }
 
 export interface Row<Input> {
@@ -27,6 +29,8 @@ export interface Row<Input> {
   readonly feature: string;
   /** True if the same call also works against Valkey, which then is the baseline. */
   readonly hasPeer?: boolean;
+  /** True for a user's own long command or script, which may keep other clients waiting. */
+  readonly mayBlock?: boolean;
   /** What the call cannot avoid reading or writing. Defaults to all items of the data set. */
   volume?(size: number): Volume;
   /** Preparation for this row alone, which is not timed. */
@@ -57,7 +61,9 @@ export interface DataSet<Input = unknown> {
 }
 
 /** Infers the type of the rows' input from `prepare`. */
-export function dataSet<Input>(definition: DataSet<Input>): DataSet {
+export function dataSet<Input>(
+  definition: Omit<DataSet<Input>, 'rows'> & { readonly rows: readonly Row<NoInfer<Input>>[] },
+): DataSet {
   return definition;
 }
 

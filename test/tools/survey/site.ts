@@ -1,12 +1,15 @@
 // What a row works with: a follower of three members, or the peer, and clients of each interface.
 
 import { strict as assert } from 'node:assert';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
 import type { Cluster } from '../../harness/cluster.js';
 import { BUILD_UNDER_TEST, type Daemon } from '../../harness/daemon.js';
-import { http } from '../../harness/http-api.js';
+import { httpPort } from '../../harness/http-api.js';
 import { type RunOptions, run } from '../../harness/programs.js';
 import { temporaryDirectory } from '../../harness/temporary-directory.js';
 
@@ -24,6 +27,7 @@ export class Site {
   /** For the files of the rows. Deleted by `close`. */
   readonly directory = temporaryDirectory();
   readonly #cleanups: (() => unknown)[] = [];
+  #httpPort: number | undefined;
 
   constructor(server: Daemon, cluster: Cluster | null, size: number) {
     this.server = server;
@@ -38,9 +42,15 @@ export class Site {
 
   /** Calls the HTTP API, and returns the body. Throws unless the request succeeds. */
   async http<Body>(method: string, path: string, body?: unknown, token = ''): Promise<Body> {
-    const answer = await http(this.server, method, path, body, token);
-    if (answer.status >= 300) throw new Error(`${path}: ${JSON.stringify(answer.body)}`);
-    return answer.body as Body;
+    this.#httpPort ??= httpPort(this.server);
+    const headers = token === '' ? {} : { authorization: `Bearer ${token}` };
+    // fetch() would need more CPU time for a small request than the server does.
+    const sent = request({ host: '127.0.0.1', port: this.#httpPort, method, path, headers });
+    sent.end(JSON.stringify(body));
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    const answer = await text(response);
+    if (response.statusCode! >= 300) throw new Error(`${path}: ${answer}`);
+    return JSON.parse(answer);
   }
 
   /** Runs `helios-cli` against the store, and returns its output. Throws unless it succeeds. */
