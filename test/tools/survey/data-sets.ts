@@ -7,6 +7,10 @@ import { COORDINATION } from './rows/coordination.js';
 import { JOB_ADMINISTRATION } from './rows/job-administration.js';
 import { JOBS } from './rows/jobs.js';
 import { KEYS } from './rows/keys.js';
+import { MAIL_HISTORY } from './rows/mail-history.js';
+import { MAIL_LISTS } from './rows/mail-lists.js';
+import { MAIL_QUEUE } from './rows/mail-queue.js';
+import { MAIL_SMTP } from './rows/mail-smtp.js';
 import { QUEUES } from './rows/queues.js';
 import { SERVER } from './rows/server.js';
 
@@ -19,4 +23,8 @@ export const DATA_SETS: readonly DataSet[] = [
   ...JOB_ADMINISTRATION,
   ...QUEUES,
   ...COORDINATION,
+  ...MAIL_HISTORY,
+  ...MAIL_QUEUE,
+  ...MAIL_LISTS,
+  ...MAIL_SMTP,
 ];
