@@ -15,7 +15,7 @@ import {
   settingsFactsOf,
 } from '../lists/settings-record.js';
 import { mailSettings } from '../settings/settings.js';
-import { mayMatchLogin } from './known-logins.js';
+import { unknownLogins } from './known-logins.js';
 import {
   markList,
   nodeIds,
@@ -69,9 +69,14 @@ export function checkPoolsAreFollowed(access: SealedAccess, texts: SettingTexts)
 export async function warnOfUnknownLogins(access: SealedAccess, texts: SettingTexts) {
   const { path, kind } = mailSettings.nextHopLoginPools;
   const items = kind.parse(texts[path] ?? '');
-  for (const [name] of Array.isArray(items) ? items : [])
-    if (!(await mayMatchLogin(access.store, access.namespace, runningNodes(access), name)))
-      access.warn(`${path}: no node knows the login ${name}; correct the name, or add the login`);
+  const names = Array.isArray(items) ? items.map(([name]) => name) : [];
+  for (const name of await unknownLogins(
+    access.store,
+    access.namespace,
+    runningNodes(access),
+    names,
+  ))
+    access.warn(`${path}: no node knows the login ${name}; correct the name, or add the login`);
 }
 
 /** Refuses if somebody else has added a revision since `before` was read. */

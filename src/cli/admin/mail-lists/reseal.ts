@@ -41,10 +41,11 @@ async function reseal(session: CliSession, given: ListFlags): Promise<Answer> {
   let changed = 0;
   const unreadable: string[] = [];
   for (const kind of LIST_KINDS) {
-    const records = (await sealed.read(kind, await sealed.allFields())).entries();
+    const records = (await sealed.readStored(kind, await sealed.allFields())).entries();
     const work = async (): Promise<void> => {
-      for (const [name, record] of records) {
-        if (record === 'unreadable') unreadable.push(`${kind} ${name}`);
+      for (const [name, stored] of records) {
+        if (stored.record === 'unreadable') unreadable.push(`${kind} ${name}`);
+        else if (stored.secretId === secretId) continue;
         else if (await sealed.update(kind, name, (same) => same, secretId)) changed += 1;
       }
     };
