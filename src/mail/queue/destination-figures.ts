@@ -6,6 +6,7 @@
 
 import type { JobStore } from '../../client/jobs/store.js';
 import { QueueLayout } from '../queue-layout.js';
+import { scanHash } from './hash-scan.js';
 import type { OutcomeCounts } from './mail-entry.js';
 import {
   DEFERRED_MAILBOXES,
@@ -212,13 +213,8 @@ export async function readAllFigures(
 ): Promise<Map<string, DestinationFigures>> {
   const key = new QueueLayout(namespace).key('figures');
   const figures = new Map<string, DestinationFigures>();
-  let cursor = '0';
-  do {
-    const page = await store.command('hscan', key, cursor, 'COUNT', SCAN_PAGE_SIZE);
-    const [next, pairs] = page as [string, string[]];
-    for (let at = 0; at < pairs.length; at += 2)
-      figures.set(pairs[at]!, parseFigures(pairs[at + 1]!));
-    cursor = String(next);
-  } while (cursor !== '0');
+  for await (const page of scanHash(store, key, SCAN_PAGE_SIZE)) {
+    for (const [name, text] of page) figures.set(name, parseFigures(text));
+  }
   return figures;
 }

@@ -4,12 +4,14 @@
 //   <q>logins:<day>         hash, login -> its counts in the order of LOGIN_OUTCOMES; Unix days
 //   <q>logins:batch:<id>    string, the number of the last batch that a LoginCounter has saved
 
+import pLimit from 'p-limit';
 import { script } from '../../client/jobs/lua.js';
 import { entropyOf, type JobStore, storeTime } from '../../client/jobs/store.js';
 import { type LoginScope, loginScopeOf } from '../address/login-scope.js';
 import { QueueLayout } from '../queue-layout.js';
+import { scanHash } from './hash-scan.js';
 import * as lua from './lua/texts.js';
-import type { LoginCounts, LoginStats, LoginStatsPage } from './mail-entry.js';
+import type { LoginCounts, LoginStatsPage } from './mail-entry.js';
 
 type Commands = Pick<JobStore, 'command' | 'clock'>;
 
@@ -19,7 +21,8 @@ export const LOGIN_OUTCOMES = ['sent', 'delivered', 'deferred', 'bounced', 'comp
 export const COUNTED_DAYS = 30;
 const DAY_MS = 86_400_000;
 const ROWS_PER_CALL = 500;
-const SCAN_PAGE_SIZE = 2_000;
+const SCAN_PAGE_SIZE = 1_000;
+const CONCURRENT_DAYS = 4;
 
 interface CountedMessage {
   readonly user: string | undefined;
@@ -95,18 +98,29 @@ export async function readLoginStats(
   { login, days = COUNTED_DAYS, limit }: LoginStatsQuery = {},
 ): Promise<LoginStatsPage> {
   const keys = await lastDays(store, namespace, days);
-  const stored = await Promise.all(keys.map(({ key }) => readDay(store, key, login)));
-  const byLogin = new Map<LoginScope, LoginStats['days'][number][]>();
-  for (const [at, rows] of stored.entries()) {
-    for (const [name, text] of rows) {
-      const own = byLogin.get(name) ?? [];
-      own.push({ date: keys[at]!.date, ...parseCounts(text) });
-      byLogin.set(name, own);
+  // Only the returned logins need all their counts, so the others stay as text.
+  const byLogin = new Map<LoginScope, { login: LoginScope; sent: number; texts: string[] }>();
+  const addDay = async (key: string, ago: number): Promise<void> => {
+    for await (const page of readDay(store, key, login)) {
+      for (const [name, text] of page) {
+        const own = byLogin.get(name) ?? { login: name, sent: 0, texts: [] };
+        if (own.texts[ago] !== undefined) continue;
+        own.sent += Number.parseInt(text, 10) || 0;
+        own.texts[ago] = text;
+        byLogin.set(name, own);
+      }
     }
-  }
-  const logins = [...byLogin].map(([name, own]) => ({ login: name, ...sumOf(own), days: own }));
-  logins.sort((a, b) => b.sent - a.sent || (a.login < b.login ? -1 : 1));
-  return { logins: logins.slice(0, limit), total: logins.length };
+  };
+  const inTurn = pLimit(CONCURRENT_DAYS);
+  await Promise.all(keys.map(({ key }, ago) => inTurn(addDay, key, ago)));
+  const ranked = [...byLogin.values()].sort(
+    (a, b) => b.sent - a.sent || (a.login < b.login ? -1 : 1),
+  );
+  const logins = ranked.slice(0, limit).map(({ login: name, texts }) => {
+    const own = texts.flatMap((text, ago) => ({ date: keys[ago]!.date, ...parseCounts(text) }));
+    return { login: name, ...sumOf(own), days: own };
+  });
+  return { logins, total: ranked.length };
 }
 
 /** Resolves with the number of days on which the login had counts. */
@@ -134,20 +148,10 @@ async function lastDays(store: Commands, namespace: string, count: number) {
   }));
 }
 
-async function readDay(store: Commands, key: string, login: LoginScope | undefined) {
-  const rows = new Map<LoginScope, string>();
-  if (login !== undefined) {
-    const text = await store.command('hget', key, login);
-    return text === null ? rows : rows.set(login, String(text));
-  }
-  let cursor = '0';
-  do {
-    const page = await store.command('hscan', key, cursor, 'COUNT', SCAN_PAGE_SIZE);
-    const [next, pairs] = page as [string, string[]];
-    for (let at = 0; at < pairs.length; at += 2) rows.set(pairs[at]!, pairs[at + 1]!);
-    cursor = String(next);
-  } while (cursor !== '0');
-  return rows;
+async function* readDay(store: Commands, key: string, login: LoginScope | undefined) {
+  if (login === undefined) return yield* scanHash(store, key, SCAN_PAGE_SIZE);
+  const text = await store.command('hget', key, login);
+  if (text !== null) yield [[login, String(text)] as const];
 }
 
 function parseCounts(text: string): LoginCounts {

@@ -5,6 +5,7 @@ import type { QueueKeys } from '../../client/jobs/keys.js';
 import { HELD_UNTIL } from '../../client/jobs/lua.js';
 import { readState } from '../../client/jobs/records.js';
 import type { JobStore } from '../../client/jobs/store.js';
+import { scanHash } from './hash-scan.js';
 import { timeOfQueueId, WEBHOOK_WAIT_MS } from './queue.js';
 import { isBounceLane } from './sender-lane.js';
 
@@ -31,16 +32,11 @@ export async function* messagePages(
 ): AsyncGenerator<MessageState[]> {
   // HSCAN may repeat a field while the hash shrinks.
   const seen = new Set<string>();
-  let cursor = '0';
-  do {
-    const page = await store.command('hscan', keys.named('state'), cursor, 'COUNT', PAGE_SIZE);
-    const [next, pairs] = page as [string, string[]];
-    cursor = String(next);
-    const ids = pairs.filter((_, at) => at % 2 === 0);
-    if (ids.length === 0) continue;
+  for await (const page of scanHash(store, keys.named('state'), PAGE_SIZE)) {
+    const ids = page.map(([id]) => id);
     const dueTimes = (await store.command('zmscore', keys.named('delayed'), ...ids)) as unknown[];
-    yield ids.flatMap((id, at) => {
-      const state = readState(pairs[2 * at + 1]!);
+    yield page.flatMap(([id, text], at) => {
+      const state = readState(text);
       const dueAt = Number(dueTimes[at] ?? 0);
       if (state === null || dueAt >= HELD_UNTIL || !QUEUE_ID.test(id) || seen.has(id)) return [];
       seen.add(id);
@@ -51,7 +47,7 @@ export async function* messagePages(
       const isBounce = isBounceLane(state.lane);
       return { id, ageMs, reason, attempts, group, isBounce, hasFailed: state.isDead };
     });
-  } while (cursor !== '0');
+  }
 }
 
 export interface MessageTally {

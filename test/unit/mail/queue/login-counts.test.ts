@@ -99,3 +99,22 @@ describe('doctor', () => {
     expect(await loginFindings(store, 'mail:')).toEqual([]);
   });
 });
+
+it('reads only a few days at once, so that other clients of the store get a turn', async () => {
+  const { store, counter, note } = setUp();
+  for (let ago = 0; ago < 30; ago += 1) note(`app${ago % 2}`, { sent: 1 + ago }, ago);
+  await counter.save();
+  const command = store.command.bind(store);
+  let running = 0;
+  let runningMax = 0;
+  vi.spyOn(store, 'command').mockImplementation((...args) => {
+    running += 1;
+    runningMax = Math.max(runningMax, running);
+    return command(...args).finally(() => {
+      running -= 1;
+    });
+  });
+  const page = await readLoginStats(store, 'mail:', { limit: 1 });
+  expect(page).toMatchObject({ total: 2, logins: [{ login: 'app1', sent: 240 }] });
+  expect(runningMax).toBe(4);
+});
