@@ -3,7 +3,6 @@
 import { InvalidValue } from '../../config/problem.js';
 import { pause } from '../../platform/deadline.js';
 import type { LoginScope } from '../address/login-scope.js';
-import { deleteLoginPauses } from '../deliver/scheduling/slot-store.js';
 import { purgeLoginEvents } from '../history/purge.js';
 import { OverrideStore } from '../limits/override-store.js';
 import { mailCounters, type RunningLimit, runningLimits } from '../limits/stored-counters.js';
@@ -12,6 +11,7 @@ import { SuppressionStore } from '../lists/suppression-store.js';
 import { SAVE_FIGURES_EVERY_MS } from '../queue/figure-recorder.js';
 import { KeptMail } from '../queue/kept-mail.js';
 import { deleteLoginCounts } from '../queue/login-counts.js';
+import { deleteLoginPauses } from '../queue/pause-records.js';
 import { MAIL_STATES, QueueControl } from '../queue/queue-control.js';
 import { QueueScan } from '../queue/queue-scan.js';
 import { PurgeTimes } from '../reports/purge-times.js';

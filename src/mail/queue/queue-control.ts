@@ -6,11 +6,12 @@ import { actionText } from '../../base/audit-text.js';
 import { classifyReply } from '../../base/error-replies.js';
 import { OperationalError } from '../../base/errors.js';
 import { checkIdentifier, DATA_BYTES_MAX } from '../../client/jobs/job.js';
-import { JOURNAL } from '../../client/jobs/journal.js';
+import { JOURNAL, type Journaled } from '../../client/jobs/journal.js';
 import { JobQueue } from '../../client/jobs/queue.js';
 import type { JobOutline, JobState } from '../../client/jobs/queue-view.js';
 import { type JobStore, nullIfDenied } from '../../client/jobs/store.js';
 import type { Clock } from '../../platform/clock.js';
+import { loginScopeOf } from '../address/login-scope.js';
 import { encodeEvent } from '../history/events.js';
 import { type MessageFilter, messageMatcher } from '../history/message-filter.js';
 import { MailHistory } from '../history/reader.js';
@@ -18,6 +19,7 @@ import type { WaitingEntry } from '../history/timeline.js';
 import { headerOf } from '../message/message-head.js';
 import { MESSAGE_QUEUE } from '../queue-layout.js';
 import { BodyStore, messageIdOf, PartMissingError } from './bodies.js';
+import { destinationOfGroup } from './destination-names.js';
 import { readOverview } from './destination-overview.js';
 import { restrictedDestinations, resumeDestinations } from './destination-status.js';
 import { baseEvent } from './entry-events.js';
@@ -33,6 +35,7 @@ import type {
   MailState,
 } from './mail-entry.js';
 import { nextAttemptAt } from './next-attempt.js';
+import { deletePauses, pausesAffecting } from './pause-records.js';
 import type { MailPayload } from './queue.js';
 import { QueueScan } from './queue-scan.js';
 import { Removals } from './removals.js';
@@ -112,12 +115,12 @@ const DEFAULT_STATES: Readonly<Record<MailChange, readonly MailState[]>> = {
 /** Size of the payload prefix that is read first. It nearly always contains the envelope. */
 const ENVELOPE_BYTES = 2_048;
 const TIMEOUT_MS = 10_000;
-/** Each of these jobs can add an event for 100 recipients. */
-const CHANGES_PER_STEP = 100;
+/** The jobs and events of one script call, which keeps all other clients waiting. */
+const STEP_ITEMS_MAX = 400;
 /** The latest pauses, which include those that are still running. */
 const PAUSES_READ_MAX = 1_000;
 const IDS_PER_PAGE = 500;
-const CONCURRENT_RESENDS = 8;
+const CONCURRENT_RESENDS = 32;
 const EVENT_OF_CHANGE = { hold: 'held', release: 'released', remove: 'deleted' } as const;
 
 type JobSummary = Pick<JobOutline, 'id' | 'place' | 'tries' | 'at' | 'reason'>;
@@ -135,8 +138,8 @@ export class QueueControl {
   readonly #resender: MailResender;
   readonly #removals: Removals;
   readonly #clock: Clock;
-  readonly #readPauses: () => Promise<DestinationStatus[]>;
-  readonly #endPauses: () => Promise<void>;
+  readonly #store: JobStore;
+  readonly #prefix: string;
   /** The destinations that are throttled or paused. */
   readonly destinations: () => Promise<DestinationStatus[]>;
   /** The `limit` worst destinations. */
@@ -151,8 +154,8 @@ export class QueueControl {
     this.#resender = new MailResender(store, options, this.#bodies, this.#kept);
     this.#removals = new Removals(store, prefix);
     this.#clock = clock;
-    this.#readPauses = () => restrictedDestinations(store, prefix, PAUSES_READ_MAX);
-    this.#endPauses = () => resumeDestinations(store, prefix);
+    this.#store = store;
+    this.#prefix = prefix;
     this.destinations = () => restrictedDestinations(store, prefix);
     this.overview = (limit) => readOverview(store, prefix, limit);
     this.history = new MailHistory(store, prefix, clock, (ids) => this.#waitingRecipients(ids));
@@ -231,15 +234,47 @@ export class QueueControl {
   /**
    * Resolves with whether each message was changed. `retry` is for deferred messages, `release` for
    * those on hold. An active message can be held only once its lease has expired, and may be
-   * delivered though it is deleted.
+   * delivered though it is deleted. With `login`, the caller acts for that login alone.
    */
   async change(
     what: MailChange,
     ids: readonly string[],
     onRefused?: OnResendRefused,
+    login?: string,
   ): Promise<boolean[]> {
-    if (what === 'retry' || what === 'release') await this.#endPauses();
-    return this.#applyChange(what, ids, true, onRefused);
+    for (const id of ids) checkIdentifier('id', id);
+    const endPausesOf = await this.#beginEndingPauses(what, login);
+    const changed: boolean[] = [];
+    for (let at = 0; at < ids.length; at += IDS_PER_PAGE) {
+      const page = ids.slice(at, at + IDS_PER_PAGE);
+      await endPausesOf(page);
+      changed.push(...(await this.#applyChange(what, page, true, onRefused)));
+    }
+    return changed;
+  }
+
+  /**
+   * A retry or a release ends all pauses. For a login, it ends only those at the destinations of
+   * the messages that are passed to the returned function, and none of another login.
+   */
+  async #beginEndingPauses(
+    what: MailChange,
+    login: string | undefined,
+  ): Promise<(ids: readonly string[]) => Promise<void>> {
+    const endsPauses = what === 'retry' || what === 'release';
+    if (endsPauses && login === undefined) await resumeDestinations(this.#store, this.#prefix);
+    const pauses =
+      endsPauses && login !== undefined
+        ? await pausesAffecting(this.#store, this.#prefix, loginScopeOf(login)).catch(nullIfDenied)
+        : null;
+    return async (ids) => {
+      if (!pauses?.size) return;
+      const jobs = await this.#jobs.admin.outlines(ids);
+      const names = [...new Set(jobs.map(({ group }) => destinationOfGroup(group)))];
+      const fields = names.flatMap((name) => pauses.get(name) ?? []);
+      for (const name of names) pauses.delete(name);
+      await deletePauses(this.#store, this.#prefix, fields).catch(nullIfDenied);
+    };
   }
 
   async #applyChange(
@@ -270,24 +305,26 @@ export class QueueControl {
     change: keyof typeof EVENT_OF_CHANGE,
     ids: readonly string[],
   ): Promise<boolean[]> {
-    const changeBatch = async (batch: readonly string[]): Promise<boolean[]> => {
-      const contents = await this.#readablePayloads(batch);
-      const jobs = batch.map((id, at) => {
-        const facts = contents[at]?.facts;
-        if (facts?.isInHistory !== true || batch.indexOf(id) < at) return { id };
-        const events = facts.envelope.to.map((to) =>
-          baseEvent(EVENT_OF_CHANGE[change], id, facts, to),
-        );
-        return { id, [JOURNAL]: events.map(encodeEvent) };
-      });
-      return this.#jobs.admin[JOURNAL](change, jobs);
-    };
-    for (const id of ids) checkIdentifier('id', id);
-    const steps: Promise<boolean[]>[] = [];
-    for (let at = 0; at < ids.length; at += CHANGES_PER_STEP) {
-      steps.push(changeBatch(ids.slice(at, at + CHANGES_PER_STEP)));
+    const contents = await this.#readablePayloads(ids);
+    const steps: Journaled[][] = [];
+    let room = 0;
+    for (const [at, id] of ids.entries()) {
+      const facts = contents[at]?.facts;
+      const isRecorded = facts?.isInHistory === true && ids.indexOf(id) === at;
+      const events = isRecorded
+        ? facts.envelope.to.map((to) => baseEvent(EVENT_OF_CHANGE[change], id, facts, to))
+        : [];
+      if (room <= events.length) {
+        steps.push([]);
+        room = STEP_ITEMS_MAX;
+      }
+      steps.at(-1)!.push({ id, [JOURNAL]: events.map(encodeEvent) });
+      room -= 1 + events.length;
     }
-    return (await Promise.all(steps)).flat();
+    // Concurrent steps would share a log entry, and the store would run them without a break.
+    const changed: boolean[] = [];
+    for (const jobs of steps) changed.push(...(await this.#jobs.admin[JOURNAL](change, jobs)));
+    return changed;
   }
 
   /** Null for a message that cannot be read, which an operator must still be able to change. */
@@ -304,7 +341,7 @@ export class QueueControl {
 
   async #waitingRecipients(ids: readonly string[]): Promise<WaitingEntry[]> {
     const entries: WaitingEntry[] = [];
-    for await (const page of this.#jobPages({ ids }, new QueueScan())) {
+    for await (const page of this.#jobPages({ ids })) {
       const jobs = page.filter(({ place }) => place !== 'dead');
       const contents = await this.#readPayloads(jobs);
       for (const [at, { id, place }] of jobs.entries()) {
@@ -330,7 +367,7 @@ export class QueueControl {
     onProgress: (count: number) => void = () => {},
     onRefused?: OnResendRefused,
   ): Promise<number> {
-    if (what === 'retry' || what === 'release') await this.#endPauses();
+    const endPausesOf = await this.#beginEndingPauses(what, filter.login);
     // Dismissing a failure must not delete the recipients that are still being retried.
     const isDismissal = what === 'delete' && filter.unreported;
     const states = filter.states ?? (isDismissal ? ['failed' as const] : DEFAULT_STATES[what]);
@@ -340,14 +377,11 @@ export class QueueControl {
       ...(what === 'resend' ? anyRecipient : filter),
       states,
     })) {
-      const changed = await this.#applyChange(
-        what,
-        entries
-          .filter((entry) => what !== 'resend' || isKeptFor(entry, filter))
-          .map(({ id }) => id),
-        false,
-        onRefused,
-      );
+      const ids = entries
+        .filter((entry) => what !== 'resend' || isKeptFor(entry, filter))
+        .map(({ id }) => id);
+      await endPausesOf(ids);
+      const changed = await this.#applyChange(what, ids, false, onRefused);
       count += changed.filter(Boolean).length;
       onProgress(count);
     }
@@ -392,7 +426,10 @@ export class QueueControl {
     }
   }
 
-  async *#jobPages({ ids }: MailFilter, scan: QueueScan): AsyncGenerator<readonly JobSummary[]> {
+  async *#jobPages(
+    { ids }: MailFilter,
+    scan = new QueueScan(),
+  ): AsyncGenerator<readonly JobOutline[]> {
     const { admin } = this.#jobs;
     if (ids !== undefined) {
       for (let at = 0; at < ids.length; at += IDS_PER_PAGE)
@@ -435,9 +472,15 @@ export class QueueControl {
   /** Corrects the times of deferred mail whose destination is paused. */
   async #withNextAttempts(entries: MailEntry[]): Promise<MailEntry[]> {
     const deferred = entries.filter(({ state }) => state === 'deferred').map(({ id }) => id);
-    const pauses = deferred.length === 0 ? [] : await this.#readPauses().catch(nullIfDenied);
+    if (deferred.length === 0) return entries;
+    const pauses = await restrictedDestinations(this.#store, this.#prefix, PAUSES_READ_MAX).catch(
+      nullIfDenied,
+    );
     if (!pauses?.some(({ state }) => state === 'paused')) return entries;
-    const jobs = new Map((await this.#jobs.admin.outlines(deferred)).map((job) => [job.id, job]));
+    const jobs = new Map<string, JobOutline>();
+    for await (const page of this.#jobPages({ ids: deferred })) {
+      for (const job of page) jobs.set(job.id, job);
+    }
     return entries.map((entry) => {
       const job = jobs.get(entry.id);
       if (job === undefined || entry.at === null) return entry;

@@ -159,8 +159,11 @@ function singleChangeRoute(change: MailChange): ChangeRoute {
     async apply(queue, { id, login }) {
       await checkLogin(queue, { id, login });
       const refusals: string[] = [];
-      const [isChanged] = await queue.change(change, [id], (one) =>
-        refusals.push(describeRefusal(one)),
+      const [isChanged] = await queue.change(
+        change,
+        [id],
+        (one) => refusals.push(describeRefusal(one)),
+        login,
       );
       if (isChanged) return { changed: 1 };
       if (refusals.length > 0) throw new HttpError(409, refusals.join('; '));

@@ -20,7 +20,6 @@ import { queueScript, type Script } from '../../../client/jobs/lua.js';
 import { QueueSteps, type StepOptions } from '../../../client/jobs/steps.js';
 import type { JobStore } from '../../../client/jobs/store.js';
 import type { Clock } from '../../../platform/clock.js';
-import type { LoginScope } from '../../address/login-scope.js';
 import {
   GROUP_PREFIX,
   PACED_MARK,
@@ -247,26 +246,4 @@ export class SlotStore {
     );
     return JSON.parse(await this.#scriptRunner.run(script, [text])) as T;
   }
-}
-
-/** Also deletes the wider pauses that name the login as their first failure. */
-export async function deleteLoginPauses(
-  store: JobStore,
-  namespace: string,
-  login: LoginScope,
-): Promise<number> {
-  const layout = new QueueLayout(namespace);
-  const records = (await store.command('hgetall', layout.key('pauses'))) as Record<string, string>;
-  const origin = `"origin":${JSON.stringify(`login ${login}`)}`;
-  const fields = Object.keys(records).filter(
-    (field) => field.includes(` (login ${login}) `) || records[field]!.includes(origin),
-  );
-  for (const field of fields) {
-    await Promise.all([
-      store.command('hdel', layout.key('pauses'), field),
-      store.command('zrem', layout.key('paused'), field),
-      store.command('zrem', layout.key('pause-expiry'), field),
-    ]);
-  }
-  return fields.length;
 }
