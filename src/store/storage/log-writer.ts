@@ -13,6 +13,7 @@ import { type DiskFullRetrier, FAIL_AT_ONCE } from './disk-space.js';
 import { type LatencySummary, LatencyWindow } from './latency-window.js';
 import { piecesOf } from './pieces.js';
 import type { CommitRing } from './ring/commit-ring.js';
+import { FrameBudget } from './ring/frame-budget.js';
 import { type OpenSegment, SegmentSync } from './segment-sync.js';
 
 /**
@@ -53,6 +54,7 @@ export class LogWriter {
   #policy: FsyncPolicy;
   #file: DiskFile;
   readonly #segmentSync: SegmentSync;
+  readonly #frameBudget = new FrameBudget();
   #busy = false;
   #failed = false;
   #unsyncedBytes = 0;
@@ -296,13 +298,16 @@ export class LogWriter {
     }
     this.#syncStartedAt = this.#clock.monotonic();
     const mayFrame = this.#policy === 'every' && round.step === null && round.buffers.length > 0;
-    if (mayFrame) this.#segmentSync.commit(round.buffers, this.#onSynced);
-    else this.#segmentSync.sync(this.#onSynced);
+    if (mayFrame && this.#frameBudget.admits(this.#unsyncedBytes, this.#syncStartedAt)) {
+      this.#segmentSync.commit(round.buffers, this.#onSynced);
+    } else this.#segmentSync.sync(this.#onSynced);
   }
 
   readonly #onSynced = (): void => {
     if (this.#failed) return;
-    const ms = this.#clock.monotonic() - this.#syncStartedAt;
+    const now = this.#clock.monotonic();
+    const ms = now - this.#syncStartedAt;
+    this.#frameBudget.noteDurable(this.#unsyncedBytes, now);
     this.#fsyncLatency.record(ms * 1000);
     if (this.#policy === 'every') this.syncMs += (ms - this.syncMs) / AVERAGE_WINDOW;
     this.#unsyncedBytes = 0;

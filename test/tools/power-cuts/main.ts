@@ -19,6 +19,9 @@ const { values } = parseArgs({
 });
 const rng = new Rng(Number(values.seed));
 const WRITERS = 4;
+/** The first writer sends only large values, with pauses, so that most of them get a frame. */
+const LARGE_BYTES_MAX = 2_000_000;
+const PAUSE_MS_MAX = 200;
 
 const logOf = ({ dataDir }: Daemon): string => `${dataDir}/appendonlydir`;
 
@@ -28,7 +31,8 @@ async function write({ port }: Daemon, writer: number): Promise<number> {
   let acknowledged = 0;
   try {
     for (;;) {
-      const bytes = rng.below(rng.below(2000) === 0 ? 500_000 : 3000);
+      if (writer === 0) await sleep(rng.below(PAUSE_MS_MAX));
+      const bytes = rng.below(writer === 0 ? LARGE_BYTES_MAX : 3000);
       const replies = await client.transaction([
         ['INCR', `counter:${writer}`],
         ['SET', `value:${writer}`, 'v'.repeat(bytes)],

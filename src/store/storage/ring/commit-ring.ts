@@ -14,9 +14,8 @@ import {
   unusedBlock,
 } from './frame.js';
 
-export const RING_BYTES = 2 * 2 ** 20;
-/** Framed bytes are written twice. For a larger round, that costs more than it saves. */
-const ROUND_BYTES_MAX = 64 * 1024;
+/** A frame fills at most a quarter of the ring. */
+export const RING_BYTES = 8 * 2 ** 20;
 
 export class CommitRing {
   /** The number of sectors that all frames so far have used. */
@@ -33,7 +32,7 @@ export class CommitRing {
   private constructor(file: DiskFile) {
     const sectors = file.size / SECTOR_BYTES;
     this.file = file;
-    this.#frameSectorsMax = Math.min(sectorsFor(ROUND_BYTES_MAX), sectors / 4);
+    this.#frameSectorsMax = sectors / 4;
     this.#capacity = sectors - this.#frameSectorsMax;
     this.#room = Buffer.allocUnsafeSlow(this.#frameSectorsMax * SECTOR_BYTES);
   }

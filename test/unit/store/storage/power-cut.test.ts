@@ -8,6 +8,7 @@ import { systemClock } from '../../../../src/platform/clock.js';
 import { systemDisk } from '../../../../src/platform/disk.js';
 import { openLevel } from '../../../../src/platform/key-value.js';
 import { openLogStore } from '../../../../src/store/storage/log-recovery.js';
+import { RING_BYTES } from '../../../../src/store/storage/ring/commit-ring.js';
 import { RING_NAME } from '../../../../src/store/storage/ring/frame.js';
 import { SealFile } from '../../../../src/store/storage/stable-seal.js';
 import { openStableStore } from '../../../../src/store/storage/stable-store.js';
@@ -51,6 +52,25 @@ it.each([0, 2 ** 14, 2 ** 16])('keeps each commit with a ring of %i bytes', asyn
   }
   await store.close();
   expect(hasNeededRing).toBe(ringBytes > 0);
+});
+
+it('keeps a commit of 1 MB that only the ring has, and syncs a stream of them directly', async () => {
+  const synced = new SyncedFiles();
+  const directory = temporaryDirectory();
+  const clock = { ...systemClock, monotonic: () => 0 };
+  const { store } = await openLogStore(storeOptions(directory, { clock }));
+  await store.createRing(RING_BYTES);
+  await append(store, item(1));
+  const neededRing: boolean[] = [];
+  for (let index = 2; index <= 5; index++) {
+    await append(store, item(index, 1, 'v'.repeat(2 ** 20)));
+    const withoutRing = synced.afterPowerCut(directory, LOG_FOLDER);
+    rmSync(`${withoutRing}/${LOG_FOLDER}/${RING_NAME}`);
+    expect((await recordsIn(synced.afterPowerCut(directory, LOG_FOLDER))).length).toBe(index);
+    neededRing.push((await recordsIn(withoutRing)).length < index);
+  }
+  await store.close();
+  expect(neededRing).toEqual([true, false, false, false]);
 });
 
 it('keeps each vote in both copies of the stable store', async () => {

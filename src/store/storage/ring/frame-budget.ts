@@ -1,0 +1,28 @@
+// Decides which rounds are worth a frame. Framed bytes are written twice, which lowers the latency
+// of an occasional large round, but would halve the throughput of a stream of them.
+
+/** A round up to this size is always framed. */
+const SMALL_ROUND_BYTES = 64 * 1024;
+const BURST_BYTES = 2 * 2 ** 20;
+const REFILL_BYTES_PER_MS = 16 * 1024;
+
+/** A token bucket that refills only between large rounds, so a saturated disk gets no tokens. */
+export class FrameBudget {
+  #bytes = BURST_BYTES;
+  /** When the last large round became durable, in monotonic ms. */
+  #idleSince = Number.NEGATIVE_INFINITY;
+
+  /** Refused rounds run up a debt, so that no later part of a stream is framed. */
+  admits(roundBytes: number, now: number): boolean {
+    if (roundBytes <= SMALL_ROUND_BYTES) return true;
+    const refill = (now - this.#idleSince) * REFILL_BYTES_PER_MS;
+    const left = Math.min(BURST_BYTES, this.#bytes + refill) - roundBytes;
+    this.#bytes = Math.max(-BURST_BYTES, left);
+    return left >= 0;
+  }
+
+  /** Call for each round, framed or not. */
+  noteDurable(roundBytes: number, now: number): void {
+    if (roundBytes > SMALL_ROUND_BYTES) this.#idleSince = now;
+  }
+}
