@@ -17,6 +17,7 @@ import { JsonText } from './json-text.js';
 import type { KeysOfJob } from './keys.js';
 import { LANE } from './lanes.js';
 import { HELD_UNTIL, INLINE_BYTES_MAX } from './lua.js';
+import { FOREIGN_PART, type ForeignPart } from './parts.js';
 
 export interface NewJob<Payload = unknown> {
   /** Any JSON value, up to 256 KiB including the headers. A JsonText is stored verbatim. */
@@ -240,7 +241,11 @@ const NO_FAILURES: FailureHistory = { tries: 0, reason: '' };
 
 /** `link` encodes the job's parent, children and result TTL; see lua/adding.lua. */
 export function prepare(
-  job: NewJob & { readonly [LANE]?: string; readonly [JOURNAL]?: readonly string[] },
+  job: NewJob & {
+    readonly [LANE]?: string;
+    readonly [JOURNAL]?: readonly string[];
+    readonly [FOREIGN_PART]?: ForeignPart;
+  },
   now: number,
   { tries, reason }: FailureHistory = NO_FAILURES,
   entropy: Entropy = systemEntropy,
@@ -259,14 +264,18 @@ export function prepare(
   if (idempotencyKey !== undefined) checkIdentifier('idempotencyKey', idempotencyKey);
   const size = Buffer.byteLength(data);
   const isInline = size <= INLINE_BYTES_MAX || isNamedLikeResult(id, link);
-  const hasKeys = !isInline || parts > 0 || idempotencyKey !== undefined || link !== '';
+  const foreign = job[FOREIGN_PART];
+  const suffix =
+    (link === '' ? '' : ` ${link}`) +
+    (foreign === undefined ? '' : `\n${Number(foreign.isConfirmed)}${foreign.key}`);
+  const hasKeys = !isInline || parts > 0 || idempotencyKey !== undefined || suffix !== '';
   const keys = `${isInline ? 0 : 1} ${parts} ${idempotencyKey === undefined ? 0 : 1}`;
   const args = [
     id,
     `${9 - integer('priority', priority, 0, 9)}${job[LANE] ?? ''}`,
     job.group === undefined || job.group === '' ? '' : checkIdentifier('group', job.group),
     start,
-    hasKeys ? (link === '' ? keys : `${keys} ${link}`) : '',
+    hasKeys ? keys + suffix : '',
     `${tries} ${integer('attempts', attempts, 1, 1_000)} ${size} ${parts + children} ${truncateReason(reason)}\n${data}`,
   ];
   const prepared = {

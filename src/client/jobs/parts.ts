@@ -5,6 +5,19 @@ import { requireName, requireNumber } from '../../base/options.js';
 import type { QueueKeys } from './keys.js';
 import type { JobStore } from './store.js';
 
+/** The property of a new job that holds its ForeignPart. */
+export const FOREIGN_PART = Symbol('foreign part');
+
+/**
+ * A part of a job in another queue. The new job is refused with E_JOB_PART unless that job is in
+ * the store, so the two can be sent without waiting in between.
+ */
+export interface ForeignPart {
+  readonly key: string;
+  /** The store has confirmed the other job. That suffices if the part is on another shard. */
+  readonly isConfirmed: boolean;
+}
+
 export class JobParts {
   readonly #store: JobStore;
   readonly #keys: QueueKeys;

@@ -68,6 +68,11 @@ export class BodyStore {
     }
   }
 
+  /** The key of a body's first part. It exists without an expiry only while the body is kept. */
+  keyOf(id: string): string {
+    return this.#keys.part(id, 0);
+  }
+
   /** Replaces a stored part. Unlike a deletion and a put(), this is safe to repeat at any time. */
   async replace(id: string, part: number, bytes: Buffer): Promise<void> {
     await this.#store.command('set', this.#keys.part(id, part), bytes, 'XX', 'KEEPTTL');

@@ -9,6 +9,8 @@ import { GroupCommit } from '../../client/jobs/group-commit.js';
 import type { Job, NewJob } from '../../client/jobs/job.js';
 import { JOURNAL } from '../../client/jobs/journal.js';
 import { LANE } from '../../client/jobs/lanes.js';
+import { FOREIGN_PART } from '../../client/jobs/parts.js';
+import { isMissingPart } from '../../client/jobs/producer.js';
 import { JobQueue, type QueueCalls, VIA } from '../../client/jobs/queue.js';
 import { clockOf, type JobStore } from '../../client/jobs/store.js';
 import { systemEntropy } from '../../platform/entropy.js';
@@ -146,6 +148,12 @@ interface BodyLocation {
   readonly large?: LargeBody;
 }
 
+/** Where a body goes. `keeping` resolves once a separate body is in the store. */
+interface StoredBody {
+  readonly location: BodyLocation;
+  readonly keeping?: Promise<void>;
+}
+
 /** The payload of a job. A permanently failed job has no body. */
 export interface MailPayload extends BodyLocation {
   readonly facts: MessageFacts;
@@ -185,6 +193,7 @@ export class MailQueue {
   readonly #intakeQueue: QueueCalls;
   readonly #statistics: JobQueue['admin'];
   readonly #bodies: BodyStore;
+  readonly #isSharded: () => boolean;
   /** For the calls that belong to an outcome. */
   readonly #owedBodies: BodyStore;
   readonly kept: KeptMail;
@@ -200,6 +209,7 @@ export class MailQueue {
   constructor(calls: CallPolicy | JobStore, prefix: string, settings: QueueSettings) {
     const { onDamage, commitTimeoutMs, history } = settings;
     this.#settings = settings;
+    this.#isSharded = () => 'owed' in calls && calls.store.isCluster;
     const storeFor = (kind: CallKind): JobStore => ('owed' in calls ? calls[kind] : calls);
     const withRoom = (store: JobStore): JobStore => history?.makingRoomIn(store) ?? store;
     const options = { prefix, onDamage, timeoutMs: commitTimeoutMs };
@@ -266,9 +276,9 @@ export class MailQueue {
     const pool = this.#settings.poolOf?.(facts.user, facts.envelope.from);
     const poolSharedAt = this.#settings.poolsSharedAt?.();
     const marked = this.#markRecorded(pool ? { ...stored, pool, poolSharedAt } : stored);
-    const jobs = await this.jobsOf(id, marked, body, storing);
+    const { jobs, keeping } = this.#prepareJobs(id, marked, body, storing);
     // Up to 1,000 jobs enqueued in one event loop turn are added in one atomic script call.
-    const ids = await Promise.all(
+    const adding = Promise.all(
       jobs.map((job, at) => {
         const key = once === undefined ? {} : { idempotencyKey: jobIdOf(once, at) };
         const own = { ...facts, envelope: job.payload.facts.envelope };
@@ -276,36 +286,67 @@ export class MailQueue {
           ...acceptedEvents(job.id, own),
           ...(isHeld ? filterEvents('held', job.id, own) : []),
         ];
-        return this.#intakeQueue.enqueue(
-          this.#withEvents({ ...job, ...key, held: isHeld }, events),
-        );
+        const complete = this.#withEvents({ ...job, ...key, held: isHeld }, events);
+        if (keeping === undefined) return this.#intakeQueue.enqueue(complete);
+        return this.#enqueueBehindBody(complete, id, keeping);
       }),
     );
+    // The caller may delete the body next, which must not overtake `keeping`.
+    await Promise.allSettled([keeping, adding]);
+    const ids = await adding;
     // A message that a proxy has replayed keeps its first ID, and was counted then.
     if (ids[0] === jobs[0]?.id) this.figures.logins.note(facts, 'sent', facts.envelope.to.length);
     return ids[0] ?? id;
   }
 
   /**
+   * Pipelines the job behind its body, which saves a commit. The store refuses the job if the body
+   * is not there: it may have been refused, be on its way again, or be lost in a failover.
+   */
+  async #enqueueBehindBody(job: NewJob, bodyId: string, keeping: Promise<void>): Promise<string> {
+    // On a sharded store, a script usually cannot reach the body.
+    if (this.#isSharded()) return keeping.then(() => this.#intakeQueue.enqueue(job));
+    const key = this.#bodies.keyOf(bodyId);
+    const enqueue = (isConfirmed: boolean): Promise<string> => {
+      const guarded = { ...job, [FOREIGN_PART]: { key, isConfirmed } };
+      return this.#intakeQueue.enqueue(guarded);
+    };
+    try {
+      return await enqueue(false);
+    } catch (error) {
+      if (!isMissingPart(error)) throw error;
+      await keeping;
+      return enqueue(true);
+    }
+  }
+
+  /**
    * Stores the body and builds one job per destination. `body` is as for commit(), or null if it
    * has been lost.
    */
-  async jobsOf(
+  async jobsOf(id: string, facts: MessageFacts, body: Buffer | number | null): Promise<MailJob[]> {
+    const { jobs, keeping } = this.#prepareJobs(id, facts, body);
+    await keeping;
+    return jobs;
+  }
+
+  #prepareJobs(
     id: string,
     facts: MessageFacts,
     body: Buffer | number | null,
     storing?: Promise<unknown>,
-  ): Promise<MailJob[]> {
+  ): { jobs: MailJob[]; keeping: Promise<void> | undefined } {
     const { from, to: recipients } = facts.envelope;
     const groups = this.#groupRecipients(recipients, (to) =>
       this.#settings.destinationOf(to, from, facts.pool),
     );
-    const lost = { large: { id, parts: 1, jobs: groups.length } };
-    const stored =
-      body === null ? lost : await this.#storeBody(id, body, groups.length, facts, storing);
-    return groups.map(([group, to], at) =>
-      buildJob(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), stored),
+    const lost: StoredBody = { location: { large: { id, parts: 1, jobs: groups.length } } };
+    const { location, keeping } =
+      body === null ? lost : this.#storeBody(id, body, groups.length, facts, storing);
+    const jobs = groups.map(([group, to], at) =>
+      buildJob(jobIdOf(id, at), this.groupHints.groupFor(group), factsFor(facts, to), location),
     );
+    return { jobs, keeping };
   }
 
   /** True if an uncommitted body is retained until `time`, by the store's clock. */
@@ -313,22 +354,22 @@ export class MailQueue {
     return this.#bodies.isKept(id, time);
   }
 
-  async #storeBody(
+  #storeBody(
     id: string,
     body: Buffer | number,
     jobs: number,
     { sizeBytes: bytes, user }: Pick<MessageFacts, 'sizeBytes' | 'user'>,
     storing?: Promise<unknown>,
-  ): Promise<BodyLocation> {
+  ): StoredBody {
     if (typeof body !== 'number' && body.length * jobs <= PART_BYTES) {
-      return { body: body.toString('base64') };
+      return { location: { body: body.toString('base64') } };
     }
     const parts = typeof body === 'number' ? storing : this.putPart(id, 0, body);
     const large = { id, jobs, parts: typeof body === 'number' ? body : 1 };
     const { orphanTtlMs, commitTimeoutMs } = this.#settings;
     const record = { ...large, bytes, scope: scopeDigestOf(user) };
-    await this.#bodies.keep(record, orphanTtlMs + commitTimeoutMs, parts);
-    return { large };
+    const keeping = this.#bodies.keep(record, orphanTtlMs + commitTimeoutMs, parts);
+    return { location: { large }, keeping };
   }
 
   /** The recipients by destination, and at most RECIPIENTS_MAX in a group. */
@@ -453,7 +494,9 @@ export class MailQueue {
     try {
       await this.putPart(job.id, 0, bytes);
       const facts = { sizeBytes: bytes.length, user: content.facts.user };
-      return { ...rest, ...(await this.#storeBody(job.id, 1, 1, facts)) };
+      const { location, keeping } = this.#storeBody(job.id, 1, 1, facts);
+      await keeping;
+      return { ...rest, ...location };
     } catch {
       // A full store refuses the copy, but still has to record the deferral.
       return content;

@@ -351,6 +351,20 @@ const OUTCOME_RULES: readonly MailMutant[] = [
 
 const OTHER_FAULTS: readonly MailMutant[] = [
   {
+    name: 'job-is-added-without-its-body',
+    file: 'mail/queue/queue.ts',
+    from: 'return await enqueue(false);',
+    to: 'return await this.#intakeQueue.enqueue(job);',
+    scenario: 'refuses one part',
+  },
+  {
+    name: 'confirmed-body-is-not-checked',
+    file: 'mail/queue/queue.ts',
+    from: 'return enqueue(true);',
+    to: 'return this.#intakeQueue.enqueue(job);',
+    scenario: 'loses its confirmed body',
+  },
+  {
     name: 'first-domain-deletes-the-shared-body',
     file: 'mail/queue/bodies.ts',
     from: 'body.jobs > 1 &&',

@@ -5,13 +5,14 @@
 ---
 --- The layout is '' for a job without keys. Otherwise it counts the keys of each kind:
 --- `<data, 0 or 1> <parts> <idempotency key, 0 or 1>`. A job that is awaited or has children
---- (links.lua) appends ` <1 if it has children> <link>`.
+--- (links.lua) appends ` <1 if it has children> <link>`. A job with a ForeignPart (../parts.ts)
+--- appends a newline, 1 if the part is confirmed or else 0, and its key.
 --- include start-time
 local states, texts, used, delayed, links = {}, {}, 0, {}, nil
 -- `paused` in the settings, if the caller has read it.
 local paused
 local function parseLayout(layout)
-  local data, parts, owner, link = match(layout, '^(%d) (%d+) (%d) ?(.*)$')
+  local data, parts, owner, link = match(layout, '^(%d) (%d+) (%d) ?([^\n]*)')
   return tonumber(data), tonumber(parts), tonumber(owner), link
 end
 -- Returns the state without any data that has its own key, or nil if a part is missing.
@@ -19,6 +20,13 @@ local function addKeys(key, id, layout, state)
   local data, parts, _, link = parseLayout(layout)
   local first, last = key + data, key + data + parts - 1
   if parts > 0 and call('EXISTS', unpack(KEYS, first, last)) < parts then return nil end
+  local isConfirmed, foreign = match(layout, '\n(%d)(.*)')
+  if foreign then
+    -- In KEYS, this key of another slot would make a sharded store refuse the whole batch.
+    local ttl = redis.pcall('PTTL', foreign)
+    local isOnOtherShard = type(ttl) ~= 'number'
+    if ttl ~= -1 and not (isOnOtherShard and isConfirmed == '1') then return nil end
+  end
   for part = first, last do call('PERSIST', KEYS[part]) end
   if link ~= '' then
     links = links or {}

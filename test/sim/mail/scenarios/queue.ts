@@ -23,9 +23,15 @@ async function sharedBody(world: MailWorld): Promise<void> {
 }
 
 async function orphanedBody(world: MailWorld): Promise<void> {
+  // The first message loads the scripts.
+  world.submit({ bytes: 150_000 });
+  await world.settle('1m');
+  await world.advance(100);
   world.submit({ bytes: 150_000, tries: 1 });
-  world.faultOf = (call) => (/enqueue.*\{q\}/.test(call) ? 'lost request' : null);
-  await world.until('the body is stored', () => world.ledger.counts.has('lost request'));
+  world.faultOf = (call) => (/(enqueue|hand_?over).*\{q\}/.test(call) ? 'lost request' : null);
+  await world.until('the body is kept', () =>
+    world.view.keys().some(({ name }) => name === '{bodies}:state'),
+  );
   world.node(1).crash();
   world.heal();
   await world.check();

@@ -1,5 +1,6 @@
 // Injects each fault at every store call of a few tasks. The calls are recorded from a clean run,
-// so a new call is covered without a change here.
+// so a new call is covered without a change here. Further scenarios check that no job is added
+// without its body.
 
 import assert from 'node:assert/strict';
 import { sampleOf } from '../../../harness/scale.js';
@@ -21,6 +22,7 @@ const TASKS: readonly Task[] = [
   { name: 'a login with limits', to: ['ann', 'bob'], letter: { user: 'shop', mistypes: true } },
   { name: 'a large message', to: ['ann'], letter: { bytes: 70_000 }, hasFilter: true },
   { name: 'an unfiltered large message', to: ['ann'], letter: { bytes: 70_000 } },
+  { name: 'a large partial deferral', to: ['ann', 'later'], letter: { bytes: 140_000 } },
   { name: 'a partial deferral', to: ['ann', 'later'], letter: { bytes: 3_000 } },
   { name: 'a bounce', to: ['ann', 'dead'] },
   { name: 'a restart', to: [], restarts: true },
@@ -133,8 +135,67 @@ function optionsOf({ hasFilter }: Task): WorldOptions {
   return { nodes: 1, settings: { queue, ...filter } };
 }
 
-export const STORE_CALL_SCENARIOS: readonly Scenario[] = TASKS.map((task) => ({
+const ENQUEUE_CALL = /^jobs_(enqueue|hand_?over).*\{q\}/;
+
+/** The job is pipelined behind its body, so it reaches the store even if the body does not. */
+async function refusedBody(world: MailWorld, refusedCall: RegExp): Promise<void> {
+  world.submit({ bytes: 150_000 });
+  await world.settle('1m');
+  let jobsSent = 0;
+  world.faultOf = (call) => {
+    world.limitMemory(refusedCall.test(call) ? 1 : null);
+    if (ENQUEUE_CALL.test(call)) jobsSent += 1;
+    return null;
+  };
+  world.submit({ bytes: 150_000, tries: 1 });
+  await world.settle('1m');
+  assert(jobsSent > 0, 'the job has waited for its body');
+  assert.match(world.ledger.submissions[1]!.reply, /^452 /);
+  assert.deepEqual(bodyKeysOf(world), []);
+}
+
+/** As in a failover of Valkey, whose replica may lack confirmed writes. */
+async function lostBody(world: MailWorld): Promise<void> {
+  // The first message loads the scripts.
+  world.submit({ bytes: 150_000 });
+  await world.settle('1m');
+  world.faultOf = (call) => {
+    if (!ENQUEUE_CALL.test(call)) return null;
+    const names = world.store.call('keys', '*{bodies}:*') as string[];
+    for (const name of names) world.store.call('del', name);
+    return null;
+  };
+  world.submit({ bytes: 150_000, tries: 1 });
+  await world.settle('1m');
+  assert.match(world.ledger.submissions[1]!.reply, /^451 /);
+}
+
+function bodyKeysOf({ view }: MailWorld): string[] {
+  return view.keys().flatMap(({ name }) => (name.startsWith('{bodies}:job:') ? name : []));
+}
+
+const MISSING_BODY_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'no job is added if a full store refuses one part of its body',
+    options: { nodes: 1 },
+    story: (world) => refusedBody(world, /^set .*\{bodies\}:job:.*:1$/),
+  },
+  {
+    name: 'no job is added if a full store refuses to keep its body',
+    options: { nodes: 1 },
+    story: (world) => refusedBody(world, /^jobs_enqueue.*\{bodies\}/),
+  },
+  {
+    name: 'no job is added if a failover loses its confirmed body',
+    options: { nodes: 1 },
+    story: lostBody,
+  },
+];
+
+const SWEEPS: readonly Scenario[] = TASKS.map((task) => ({
   name: `${task.name} survives a fault at each store call`,
   options: optionsOf(task),
   story: (world) => sweep(world, task),
 }));
+
+export const STORE_CALL_SCENARIOS: readonly Scenario[] = [...SWEEPS, ...MISSING_BODY_SCENARIOS];
