@@ -3,12 +3,16 @@
 // the job held, and can be repeated safely.
 
 import { OperationalError, reasonOf } from '../../base/errors.js';
+import { checkIdentifier } from './job.js';
 import { JsonText } from './json-text.js';
 import type { JobQueue } from './queue.js';
-import type { JobInfo } from './queue-view.js';
+import { GET_ALL, type JobInfo, type JobOutline } from './queue-view.js';
 
-/** Jobs per batch, which bounds the payloads in memory. */
-const BATCH_SIZE = 50;
+const BATCH_JOBS_MAX = 500;
+/** Bounds the payloads and parts in memory. */
+const BATCH_BYTES_MAX = 4 * 2 ** 20;
+/** The assumed size of a part, whose real size is unknown until it is read. */
+const PART_BYTES = 2 ** 17;
 /** TTL of copied parts, in case the job is never added. */
 const PART_TTL_MS = 600_000;
 
@@ -22,20 +26,39 @@ export async function moveJobs(
   ids: readonly string[],
 ): Promise<boolean[]> {
   const moved = new Set<string>();
-  for (let at = 0; at < ids.length; at += BATCH_SIZE) {
-    const batch = ids.slice(at, at + BATCH_SIZE);
-    const awaited = await from.admin.areAwaited(batch);
-    const some = await Promise.all(
-      batch.filter((_, i) => !awaited[i]).map((id) => from.admin.get(id)),
-    );
-    for (const id of await moveBatch(from, to, some.filter(canMove))) moved.add(id);
+  for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
+    const page = ids.slice(at, at + BATCH_JOBS_MAX).map((id) => checkIdentifier('id', id));
+    for (const batch of splitBySize(await from.admin.outlines(page))) {
+      const [awaited, jobs] = await Promise.all([
+        from.admin.areAwaited(batch),
+        from.admin[GET_ALL](batch),
+      ]);
+      const skipped = new Set(batch.filter((_, i) => awaited[i]));
+      const movable = jobs.filter((job) => !skipped.has(job.id) && canMove(job));
+      for (const id of await moveBatch(from, to, movable)) moved.add(id);
+    }
   }
   return ids.map((id) => moved.has(id));
 }
 
+/** Yields the ids of the jobs in batches, none of which is empty. */
+function* splitBySize(jobs: readonly JobOutline[]): Generator<string[]> {
+  let batch: string[] = [];
+  let bytes = 0;
+  for (const { id, size, parts } of jobs) {
+    batch.push(id);
+    bytes += size + (parts > 0 ? PART_BYTES : 0);
+    if (bytes < BATCH_BYTES_MAX) continue;
+    yield batch;
+    batch = [];
+    bytes = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
 /** Corrupt jobs (enqueuedAt 0) cannot move. Nor can awaited jobs: callers watch this queue. */
-function canMove(job: JobInfo | null): job is JobInfo {
-  if (job === null || job.place === 'leased' || job.enqueuedAt === 0) return false;
+function canMove(job: JobInfo): boolean {
+  if (job.place === 'leased' || job.enqueuedAt === 0) return false;
   return !job.keepsResult && job.children === 0;
 }
 

@@ -37,7 +37,6 @@ const DELETED_PLACES = { remove: 'wld', cancel: 'w', purge: 'd' } as const;
 /** The job states that each method makes ready: d dead, w delayed, h held. */
 const READIED_PLACES = { retry: 'dw', hurry: 'w', runNow: 'dwh', release: 'h' } as const;
 const JOBS_PER_BATCH = 500;
-const DEAD_JOBS_PER_PAGE = 4 * JOBS_PER_BATCH;
 
 const REMOVE_KINDS: OptionKinds<RemoveOptions> = { withChildren: aBoolean };
 const PURGE_KINDS: OptionKinds<PurgeOptions> = { olderThanMs: anyValue, withChildren: aBoolean };
@@ -239,16 +238,17 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     return removed.flat();
   }
 
+  /** Batches that arrive together would run back to back, and keep other clients waiting. */
   async #inBatches<T>(
     ids: readonly string[],
     run: (batch: readonly string[]) => Promise<T[]>,
   ): Promise<T[]> {
     for (const id of ids) checkIdentifier('id', id);
-    const steps: Promise<T[]>[] = [];
+    const results: T[][] = [];
     for (let at = 0; at < ids.length; at += JOBS_PER_BATCH) {
-      steps.push(run(ids.slice(at, at + JOBS_PER_BATCH)));
+      results.push(await run(ids.slice(at, at + JOBS_PER_BATCH)));
     }
-    return (await Promise.all(steps)).flat();
+    return results.flat();
   }
 
   /** Works in pages so that the store is never blocked for long. Skips newly dead jobs. */
@@ -261,7 +261,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     let count = 0;
     let left = 0;
     for (;;) {
-      const range = ['-inf', until, 'LIMIT', left, DEAD_JOBS_PER_PAGE];
+      const range = ['-inf', until, 'LIMIT', left, JOBS_PER_BATCH];
       const ids = (await this.store.command('zrangebyscore', dead, ...range)) as string[];
       if (ids.length === 0) return count;
       const done = (await run(ids)).filter(Boolean).length;

@@ -122,6 +122,8 @@ const RANGE_KINDS: OptionKinds<Range> = {
 };
 const RANGE_SYNONYMS = { start: 'offset', count: 'limit', max: 'limit' };
 
+export const GET_ALL = Symbol('getAll');
+
 export function requireJobState(place: JobState): void {
   if (Object.hasOwn(RANGE_BY_STATE, place)) return;
   const states = Object.keys(RANGE_BY_STATE).join(', ');
@@ -175,6 +177,11 @@ export class QueueView<Payload = unknown> {
   /** Returns a job, or null if it does not exist. Completed jobs are deleted. */
   async get(id: string): Promise<JobInfo<Payload> | null> {
     return (await this.#loadJobs([checkIdentifier('id', id)]))[0] ?? null;
+  }
+
+  /** Like get() for several jobs. Not part of the public API. */
+  [GET_ALL](ids: readonly string[]): Promise<JobInfo<Payload>[]> {
+    return this.#loadJobs(ids);
   }
 
   /** Lists the jobs in a state. Dead and delayed jobs are sorted by time, ready jobs by group. */

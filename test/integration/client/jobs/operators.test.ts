@@ -1,6 +1,6 @@
 // Queue administration, on Helios and on redis-server.
 
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { JsonText } from '../../../../src/client/jobs/json-text.js';
 import { moveJobs } from '../../../../src/client/jobs/move.js';
 import { JobQueue } from '../../../../src/client/jobs/queue.js';
@@ -96,6 +96,56 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     await Promise.all(jobs.map((job) => queue.enqueue(job)));
     expect(await queue.admin.eachIn('delayed', (some) => queue.admin.runNow(some))).toBe(1_200);
     expect((await queue.admin.stats()).ready).toBe(1_200);
+  });
+
+  /** Counts the script calls from now on, and the most that were in flight at once. */
+  function countScripts(): { calls: number; mostInFlight: number } {
+    const counts = { calls: 0, mostInFlight: 0 };
+    const run = store.script.bind(store);
+    let inFlight = 0;
+    const spy = vi.spyOn(store, 'script').mockImplementation((...args) => {
+      counts.calls += 1;
+      counts.mostInFlight = Math.max(counts.mostInFlight, ++inFlight);
+      return run(...args).finally(() => inFlight--);
+    });
+    onTestFinished(() => spy.mockRestore());
+    return counts;
+  }
+
+  const addJobs = (length: number, payload: unknown = 1): Promise<string[]> =>
+    queue.enqueueAll(Array.from({ length }, () => ({ payload })));
+
+  it('sends the batches of a bulk change one at a time', async () => {
+    const all = await addJobs(1_200);
+    const counts = countScripts();
+    expect(await queue.admin.hold(all)).toEqual(all.map(() => true));
+    expect(await queue.admin.remove(all)).toEqual(all.map(() => true));
+    expect(counts).toEqual({ calls: 6, mostInFlight: 1 });
+  });
+
+  it('moves 500 small jobs with three scripts and a few reads', async () => {
+    const all = await addJobs(500);
+    const counts = countScripts();
+    const commands = vi.spyOn(store, 'command');
+    onTestFinished(() => commands.mockRestore());
+    expect(await moveJobs(queue, other, all)).toEqual(all.map(() => true));
+    expect(counts.calls).toBe(3);
+    expect(commands.mock.calls.length).toBeLessThan(30);
+    expect((await other.admin.stats()).ready).toBe(500);
+  });
+
+  it('moves large jobs in smaller batches', async () => {
+    const all = await addJobs(30, 'x'.repeat(200_000));
+    const hold = vi.spyOn(queue.admin, 'hold');
+    expect(await moveJobs(queue, other, all)).toEqual(all.map(() => true));
+    expect(hold.mock.calls.map(([batch]) => batch.length)).toEqual([21, 9]);
+  });
+
+  it('lists a deleted queue again when it gets a schedule', async () => {
+    await queue.slots.keep('first', { everyMs: 60_000 });
+    await new JobQueue(store, 'a').delete();
+    await queue.slots.keep('second', { everyMs: 60_000 });
+    expect(await store.redis.smembers('helios:jobs:queues')).toEqual(['a']);
   });
 
   it('deletes a queue, which is listed again with its next job', async () => {
