@@ -9,9 +9,12 @@ import { parsePlan, planTextsIn } from '../client/jobs/slots.js';
 import type { JobStore } from '../client/jobs/store.js';
 import type { Logger } from '../observe/logger.js';
 import type { Clock, Timer } from '../platform/clock.js';
+import { pause } from '../platform/deadline.js';
 
 /** How often to poll for changed schedules. */
 const POLL_MS = 1000;
+/** Parsing a cron expression takes about 0.1 ms, so the node serves its clients in between. */
+export const SCHEDULES_PER_TURN = 50;
 
 export interface ScheduledJobsOptions {
   readonly reads: () => Pick<JobStore, 'command'>;
@@ -33,6 +36,8 @@ export class ScheduledJobs {
   readonly #queuesByName = new Map<string, ScheduledQueue>();
   readonly #timer: Timer;
   #isPolling = false;
+  #isClosed = false;
+  #startCount = 0;
 
   constructor(options: ScheduledJobsOptions) {
     this.#options = options;
@@ -40,6 +45,7 @@ export class ScheduledJobs {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#timer.cancel();
     this.#closeQueuesExcept(new Set());
   }
@@ -60,14 +66,14 @@ export class ScheduledJobs {
       if (!isQueueName(name)) continue;
       const settings = await reads.command('hgetall', `${prefix}{${name}}:settings`);
       const texts = planTextsIn(settings);
-      if (texts.size === 0) continue;
+      if (texts.size === 0 || this.#isClosed) continue;
       wanted.add(name);
-      this.#syncSchedules(name, texts);
+      await this.#syncSchedules(name, texts);
     }
     this.#closeQueuesExcept(wanted);
   }
 
-  #syncSchedules(name: string, texts: ReadonlyMap<string, string>): void {
+  async #syncSchedules(name: string, texts: ReadonlyMap<string, string>): Promise<void> {
     if (!this.#queuesByName.has(name)) {
       this.#queuesByName.set(name, { queue: this.#options.open(name), schedules: new Map() });
     }
@@ -78,7 +84,9 @@ export class ScheduledJobs {
       schedules.delete(id);
     }
     for (const [id, text] of texts) {
-      if (!schedules.has(id)) schedules.set(id, { text, schedule: this.#start(queue, id, text) });
+      if (schedules.has(id)) continue;
+      schedules.set(id, { text, schedule: this.#start(queue, id, text) });
+      if (++this.#startCount % SCHEDULES_PER_TURN === 0) await pause(this.#options.clock, 0);
     }
   }
 

@@ -3,11 +3,13 @@
 import { z } from 'zod';
 import { nextRunAt, serverSidePlan } from '../../client/jobs/schedule.js';
 import type { ListedSlot } from '../../client/jobs/slots.js';
+import { pause } from '../../platform/deadline.js';
 import { HttpError } from '../../platform/http.js';
 import { jsonText } from '../../service/response.js';
 import type { Schedule } from '../api-types.js';
 import { fieldOf } from '../json-source.js';
 import { type Route, route } from '../route.js';
+import { SCHEDULES_PER_TURN } from '../scheduled-jobs.js';
 import { newJobSchema } from './jobs.js';
 
 const queueSchema = z.string();
@@ -61,10 +63,12 @@ export const scheduleRoutes: readonly Route[] = [
     async ({ caller, input, services, server }) => {
       const all = await services.queues.of(caller!, input.queue, 'read').slots.all();
       const now = server.group.now();
-      return jsonText(
-        200,
-        `{"schedules":[${all.map((each) => scheduleText(each, now)).join(',')}]}`,
-      );
+      const texts: string[] = [];
+      for (const slot of all) {
+        texts.push(scheduleText(slot, now));
+        if (texts.length % SCHEDULES_PER_TURN === 0) await pause(server.clock, 0);
+      }
+      return jsonText(200, `{"schedules":[${texts.join(',')}]}`);
     },
   ),
   route(

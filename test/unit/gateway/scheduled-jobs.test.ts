@@ -1,9 +1,10 @@
 // Schedules that nodes run: reacting to changes, and memory use while idle.
 
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { JobQueue } from '../../../src/client/jobs/queue.js';
 import { serverSidePlan } from '../../../src/client/jobs/schedule.js';
-import { ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
+import { JobSlots } from '../../../src/client/jobs/slots.js';
+import { SCHEDULES_PER_TURN, ScheduledJobs } from '../../../src/gateway/scheduled-jobs.js';
 import { silentLogger } from '../../../src/observe/logger.js';
 import { MemoryJobStore } from '../../../src/testing/memory-store.js';
 import { TestClock } from '../../../src/testing/test-clock.js';
@@ -54,6 +55,21 @@ test('an idle schedule takes a few kilobytes', async () => {
   await clock.advance(12_000);
   expect((await queue.slots.all()).filter(({ last }) => last !== null)).toHaveLength(count + 1);
   expect((liveMemory().heap - before) / count).toBeLessThan(8_000);
+});
+
+test('a node yields to its clients while it starts many schedules', async () => {
+  for (let i = 0; i < 2 * SCHEDULES_PER_TURN; i++) await saveSchedule(`report-${i}`, '0 3 * * *');
+  const looks = vi.spyOn(JobSlots.prototype, 'look');
+  const startedAtYields: number[] = [];
+  const after = clock.after.bind(clock);
+  vi.spyOn(clock, 'after').mockImplementation((ms, run) => {
+    if (ms === 0) startedAtYields.push(new Set(looks.mock.calls.map(([name]) => name)).size);
+    return after(ms, run);
+  });
+  await clock.advance(2_000);
+  looks.mockRestore();
+  expect(startedAtYields[0]).toBe(SCHEDULES_PER_TURN);
+  expect((await queue.slots.all()).every(({ last }) => last !== null)).toBe(true);
 });
 
 test('new times apply from the next occurrence', async () => {
