@@ -102,13 +102,23 @@ export class NodeClient {
    * `withinMs`, it waits for as long as data moves on the connection.
    */
   ask([word, ...args]: CommandWords, withinMs?: number): Promise<unknown> {
+    this.#corkUntilNextTick();
     return this.#awaitReply(this.#redis.call(String(word), args), withinMs);
   }
 
   /** Like ask(), but returns binary replies. */
   askBytes([word, ...args]: CommandWords): Promise<Buffer | null> {
+    this.#corkUntilNextTick();
     const reply = this.#redis.callBuffer(String(word), ...args);
     return this.#awaitReply(reply as Promise<Buffer | null>);
+  }
+
+  /** Sends concurrent commands in one write, which costs far less than a write for each. */
+  #corkUntilNextTick(): void {
+    const { stream } = this.#redis;
+    if (stream?.writableCorked !== 0) return;
+    stream.cork();
+    process.nextTick(() => stream.uncork());
   }
 
   async #awaitReply<Reply>(reply: Promise<Reply>, withinMs?: number): Promise<Reply> {

@@ -17,6 +17,8 @@ import type { ImportTarget, KeyCommand } from './target.js';
 
 /** Keys per SCAN call. Their values are in memory at the same time. */
 const SCAN_COUNT = 100;
+/** Each write to the target waits for a commit, so small pages are joined up to this size. */
+const WRITE_BYTES_MIN = 64 * 1024;
 /** Stored instead of a replication ID. */
 const SCAN_REPLICATION_ID = 'scan';
 
@@ -124,14 +126,21 @@ async function copyKeys(
   const needsSelect = databases.some((db) => db !== 0);
   for (const db of databases) {
     let cursor = '0';
+    let unwritten: DumpedKey[] = [];
+    let bytes = 0;
     do {
       const [next, keys] = await source.withClient(async (client) => {
         if (needsSelect) await client.ask(['SELECT', db]);
         return scanPage(client, cursor);
       });
-      if (keys.length > 0) await target.copy(commandsOf(db, keys, clockOffset));
-      onCopied(keys.length);
       cursor = next;
+      unwritten = unwritten.concat(keys);
+      for (const { key, dump } of keys) bytes += key.length + (dump?.length ?? 0);
+      if (unwritten.length === 0 || (bytes < WRITE_BYTES_MIN && cursor !== '0')) continue;
+      await target.copy(commandsOf(db, unwritten, clockOffset));
+      onCopied(unwritten.length);
+      unwritten = [];
+      bytes = 0;
     } while (cursor !== '0');
   }
 }

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { databaseContents } from '../../harness/database-contents.js';
 import { HAS_FIELD_TIMES, HAS_REDIS, type RedisServer } from '../../harness/redis-server.js';
-import { ask, infoAt } from '../../harness/resp-client.js';
+import { ask, infoAt, raftInfo } from '../../harness/resp-client.js';
 import { eventually, sleep } from '../../harness/waiting.js';
 import { importStatus, type Outcome, Rig } from '../../tools/migration/rig.js';
 
@@ -357,6 +357,15 @@ describe.skipIf(!HAS_REDIS)('--scan', () => {
     await client.select(4);
     expect(await client.ttl('lease')).toBeCloseTo(9000, -3);
     expect(await client.fcall('answer', 0)).toBe(42);
+  });
+
+  it('joins the pages of small keys into few writes', async () => {
+    const source = await rig.redis();
+    await send(source.port, 'DEBUG POPULATE 3000');
+    const logLength = async (): Promise<number> => Number((await raftInfo(port)).raft_commit_index);
+    const before = await logLength();
+    expect((await importNow(source.port, '--scan')).output).toMatch(/Imported 3,?000 keys/);
+    expect((await logLength()) - before).toBeLessThan(15);
   });
 
   it('keeps the target read-only if a writer was still running', async () => {

@@ -1,7 +1,7 @@
 // A deployment waits for a node that is too busy to answer, and rolls back one that is down.
 
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { CliError, UnreachableError } from '../../../../src/cli/admin/errors.js';
@@ -71,4 +71,13 @@ it('waits for a reply that keeps arriving', async () => {
 it('gives up on a reply that stops halfway', async () => {
   const client = await clientOf((socket) => socket.write('$50\r\nxx'));
   expect(isTimeout(await client.askBytes(['GET', 'large']).catch((error) => error))).toBe(true);
+});
+
+it('sends concurrent commands in one write', async () => {
+  const client = await clientOf(() => {});
+  const writev = vi.spyOn(Socket.prototype, '_writev');
+  onTestFinished(() => writev.mockRestore());
+  const replies = await Promise.all(Array.from({ length: 20 }, () => client.ask(['PING'])));
+  expect(replies).toEqual(Array(20).fill('OK'));
+  expect(writev.mock.calls.map(([chunks]) => chunks.length)).toEqual([20]);
 });
