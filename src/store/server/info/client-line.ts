@@ -65,39 +65,21 @@ function escapeUserName(name: string): string {
 /** One line without newline. `now`: ms since 1970. */
 export function clientLine(client: Client, now: number): string {
   const { channels, patterns, shardChannels } = client.subscriptions;
-  const fields: readonly (readonly [name: string, value: string | number])[] = [
-    ['id', client.id],
-    ['addr', client.remote],
-    ['laddr', client.local],
-    ['fd', -1],
-    ['name', client.name],
-    ['age', toSeconds(now - client.connectedAt)],
-    ['idle', toSeconds(now - client.lastActiveAt)],
-    ['flags', flagsOf(client)],
-    ['db', client.db],
-    ['sub', channels],
-    ['psub', patterns],
-    ['ssub', shardChannels],
-    ['multi', client.inMulti ? client.multi.queuedCommands : -1],
-    ['qbuf', client.inputBytes],
-    ['qbuf-free', 0],
-    ['argv-mem', 0],
-    ['multi-mem', client.multi.queuedBytes],
-    ['rbs', 0],
-    ['rbp', 0],
-    ['obl', 0],
-    ['oll', client.outputBytes > 0 ? 1 : 0],
-    ['omem', client.outputBytes],
-    ['tot-mem', client.memory],
-    ['events', client.outputBytes > 0 ? 'rw' : 'r'],
-    ['cmd', client.lastCommand === '' ? 'NULL' : client.lastCommand],
-    ['user', escapeUserName(client.user.name)],
-    ['redir', client.tracking?.redirect ?? -1],
-    ['resp', client.protocol],
-    ['lib-name', client.libName],
-    ['lib-ver', client.libVersion],
-  ];
-  return fields.map(([name, value]) => `${name}=${value}`).join(' ');
+  const { multi, outputBytes } = client;
+  const hasOutput = outputBytes > 0;
+  // Templates are several times faster than a list of fields, and all other clients wait meanwhile.
+  return (
+    `id=${client.id} addr=${client.remote} laddr=${client.local} fd=-1 name=${client.name} ` +
+    `age=${toSeconds(now - client.connectedAt)} idle=${toSeconds(now - client.lastActiveAt)} ` +
+    `flags=${flagsOf(client)} db=${client.db} ` +
+    `sub=${channels} psub=${patterns} ssub=${shardChannels} ` +
+    `multi=${client.inMulti ? multi.queuedCommands : -1} ` +
+    `qbuf=${client.inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${multi.queuedBytes} ` +
+    `rbs=0 rbp=0 obl=0 oll=${hasOutput ? 1 : 0} omem=${outputBytes} tot-mem=${client.memory} ` +
+    `events=${hasOutput ? 'rw' : 'r'} cmd=${client.lastCommand || 'NULL'} ` +
+    `user=${escapeUserName(client.user.name)} redir=${client.tracking?.redirect ?? -1} ` +
+    `resp=${client.protocol} lib-name=${client.libName} lib-ver=${client.libVersion}`
+  );
 }
 
 function toSeconds(ms: number): number {
