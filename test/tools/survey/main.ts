@@ -1,7 +1,7 @@
 // `npm run tool -- survey [FILTER...]`: times each feature through each interface, on a small input
 // and on one a hundred times larger, and ranks the rows by their distance from a baseline. A filter
 // is a regular expression for the rows' names. --list prints the names, and --json FILE saves the
-// ranking. The exit code is 1 if a row fails.
+// ranking. If a row fails, nothing is saved, and the exit code is 1.
 
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -70,7 +70,9 @@ async function main(): Promise<void> {
   }
   console.log(rankingText(results));
   console.log(`CLI rows leave out ${costs.cliStartMs.toFixed(0)} ms for starting and connecting.`);
-  if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(ranked(results)));
+  if (values.json !== undefined && !process.exitCode) {
+    writeFileSync(values.json, JSON.stringify(ranked(results)));
+  }
 }
 
 await main().catch((error) => reportFailure('survey', error));
