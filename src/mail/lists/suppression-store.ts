@@ -66,7 +66,7 @@ export interface WeighedOutcomes {
   readonly isFull: boolean;
 }
 
-const ENTRIES_PER_WRITE = 250;
+const ENTRIES_PER_WRITE = 500;
 const ENTRIES_PER_READ = 500;
 /** A permanent entry whose name has no surrogates, which would sort differently in UTF-8. */
 const BULK_MEMBER = /^[^\t\ud800-\udfff]*\t\t/;
@@ -175,14 +175,18 @@ export class SuppressionStore {
   }
 
   async #removeIf(range: SuppressionFilter, matches: (member: string) => boolean): Promise<number> {
+    const members: string[] = [];
     let removed = 0;
+    const removeBatch = async (): Promise<void> => {
+      const batch = members.splice(0, ENTRIES_PER_WRITE);
+      await this.#write(removeSuppressions, batch);
+      removed += batch.length;
+    };
     for await (const page of this.#pages(range, '')) {
-      const members = page.filter(matches);
-      for (let from = 0; from < members.length; from += ENTRIES_PER_WRITE) {
-        await this.#write(removeSuppressions, members.slice(from, from + ENTRIES_PER_WRITE));
-      }
-      removed += members.length;
+      members.push(...page.filter(matches));
+      while (members.length >= ENTRIES_PER_WRITE) await removeBatch();
     }
+    if (members.length > 0) await removeBatch();
     return removed;
   }
 

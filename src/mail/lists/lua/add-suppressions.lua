@@ -9,16 +9,26 @@ local max, expiringMax = tonumber(ARGV[1]), tonumber(ARGV[2])
 local isBulk, overflowIsPermanent, first = ARGV[3] == '1', ARGV[4] == '1', 5
 deleteExpired()
 local room, added, madePermanent = max - redis.call('ZCARD', entries), 0, 0
+-- Reading this many entries costs about as much as a lookup for each member.
+local listedMax = 4 * #ARGV
 if isBulk and room > #ARGV - first then
-  -- If the list has nothing in the range of these members, none of them needs a lookup.
   local from, to = '[' .. parse(ARGV[first]) .. '\t', '(' .. parse(ARGV[#ARGV]) .. '\n'
-  if not redis.call('ZRANGEBYLEX', entries, from, to, 'LIMIT', 0, 1)[1] then
-    local scored = {}
+  local listed = redis.call('ZRANGEBYLEX', entries, from, to, 'LIMIT', 0, listedMax)
+  if #listed < listedMax then
+    local byIdentity, scored = {}, {}
+    for _, member in ipairs(listed) do byIdentity[identityOf(member)] = member end
     for at = first, #ARGV do
-      scored[#scored + 1] = '0'
-      scored[#scored + 1] = ARGV[at]
+      local member = ARGV[at]
+      local old = listed[1] and byIdentity[identityOf(member)]
+      if not old then
+        scored[#scored + 1] = '0'
+        scored[#scored + 1] = member
+      elseif put(member, old) then
+        added = added + 1
+      end
     end
-    return { redis.call('ZADD', entries, unpack(scored)), 0, 0 }
+    if scored[1] then added = added + redis.call('ZADD', entries, unpack(scored)) end
+    return { added, 0, 0 }
   end
 end
 for at = first, #ARGV do
