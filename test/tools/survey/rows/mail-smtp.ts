@@ -4,16 +4,18 @@ import { strict as assert } from 'node:assert';
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { QueueLayout } from '../../../../src/mail/queue-layout.js';
 import { largeMessage, sendOne } from '../../../e2e/smtp/client.js';
 import { PolicyClient } from '../../../harness/policy-client.js';
 import { freePort } from '../../../harness/ports.js';
-import { eventually } from '../../../harness/waiting.js';
+import { eventually, sleep } from '../../../harness/waiting.js';
 import { CountingSink } from '../../bench/counting-sink.js';
 import {
   askProgram,
   assertIncludes,
   greeted,
   mailCli,
+  NAMESPACE,
   startNode,
   startProgram,
 } from '../mail-site.js';
@@ -23,8 +25,8 @@ import type { Site } from '../site.js';
 /** The large messages have this many bytes for each item of the input. */
 const ITEM_BYTES = 10_000;
 const CLIENTS = 20;
-/** The node splits the recipients of one destination into transactions of this size. */
-const RECIPIENTS_PER_DELIVERY = 100;
+const POLL_MS = 5;
+const QUEUED = new QueueLayout(NAMESPACE).messages.named('state');
 
 async function startRelay(site: Site) {
   const sink = new CountingSink();
@@ -70,15 +72,17 @@ function messageRow(feature: string, submission: Submission): Row<Relay> {
     async before({ size }) {
       text = `From: ${from}\r\n${body(size)}.`;
     },
-    async call({ size }, relay) {
+    async call({ size, redis }, relay) {
       const length = hasManyRecipients ? size : 1;
-      const expected = relay.sink.messages + Math.ceil(length / RECIPIENTS_PER_DELIVERY);
+      const expected = relay.sink.messages + 1;
       const recipients = Array.from({ length }, (_, n) => `RCPT TO:<to${n}@d${n}.example.net>`);
       const client = await greeted(relay[via].port);
       await client.pipeline([`MAIL FROM:<${from}> BODY=8BITMIME`, ...recipients, 'DATA']);
       assert.match(await client.say(text), /^250/);
       client.end();
       await relay.sink.received(expected);
+      // Many recipients need several transactions.
+      while ((await redis.hlen(QUEUED)) > 0) await sleep(POLL_MS);
     },
     probe: (_, { node }) => node.ping(),
   };
