@@ -3,6 +3,7 @@
 
 import { isAscii } from 'node:buffer';
 import { encode, wrap } from 'libqp';
+import type { Clock } from '../../platform/clock.js';
 
 const LF = 10;
 const LINE = /[^\n]*\n|[^\n]+$/g;
@@ -26,7 +27,10 @@ export async function isSevenBit(message: AsyncIterable<Buffer>): Promise<boolea
 }
 
 /** Rejects with MimeNestingError. */
-export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* toSevenBit(
+  message: AsyncIterable<Buffer>,
+  clock: Pick<Clock, 'endOfTurn'>,
+): AsyncGenerator<Buffer> {
   const converter = new SevenBitConverter();
   let rest = Buffer.alloc(0);
   for await (const chunk of message) {
@@ -35,6 +39,8 @@ export async function* toSevenBit(message: AsyncIterable<Buffer>): AsyncGenerato
     rest = bytes.subarray(end);
     const text = converter.add(bytes.toString('latin1', 0, end));
     if (text !== '') yield Buffer.from(text, 'latin1');
+    // The next chunks have usually been read ahead, and other sessions must not wait for them all.
+    await new Promise<void>((resolve) => clock.endOfTurn(resolve));
   }
   const text = converter.add(rest.toString('latin1')) + converter.end();
   if (text !== '') yield Buffer.from(text, 'latin1');

@@ -283,7 +283,7 @@ export class MailTransaction {
     try {
       const canSendAsIs =
         this.#message.isAscii || this.#smtp.offers('8BITMIME') || (await isSevenBit(body()));
-      yield* canSendAsIs ? body() : toSevenBit(body());
+      yield* canSendAsIs ? body() : toSevenBit(body(), this.#smtp.clock);
       await this.#message.beforeEnd?.();
     } catch (error) {
       throw error instanceof MimeNestingError ? error : new UnreadableBodyError(reasonOf(error));

@@ -27,7 +27,7 @@ export class SmtpClient {
   isUnanswered = false;
   readonly #timeouts: PhaseTimeouts;
   readonly #extensions = new Map<string, readonly string[]>();
-  readonly #clock: Clock;
+  readonly clock: Clock;
   #socket: DialedSocket;
   #replies = new ReplyBuffer();
   #failure: Error | null = null;
@@ -38,7 +38,7 @@ export class SmtpClient {
   constructor(socket: DialedSocket, isLmtp: boolean, limits: PhaseTimeouts, clock: Clock) {
     this.isLmtp = isLmtp;
     this.#timeouts = limits;
-    this.#clock = clock;
+    this.clock = clock;
     this.#socket = socket;
     this.#attachListeners();
   }
@@ -151,7 +151,7 @@ export class SmtpClient {
   /** Lets the server close first, since it counts the connection towards its limits until then. */
   #destroySoon(): void {
     const socket = this.#socket;
-    const timer = this.#clock.after(socket.connecting ? 0 : CLOSE_TIMEOUT_MS, () =>
+    const timer = this.clock.after(socket.connecting ? 0 : CLOSE_TIMEOUT_MS, () =>
       socket.destroy(),
     );
     socket.once('close', () => timer.cancel());
@@ -193,7 +193,7 @@ export class SmtpClient {
 
   #waitFor(isDone: () => boolean, phase: keyof PhaseTimeouts, timeout: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      const timer = this.#clock.after(this.#timeouts[phase], () => this.#fail(new Error(timeout)));
+      const timer = this.clock.after(this.#timeouts[phase], () => this.#fail(new Error(timeout)));
       this.#wakeWaiter = () => {
         if (isDone()) resolve();
         else if (this.#failure !== null) reject(this.#failure);

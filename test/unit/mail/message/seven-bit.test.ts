@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { isSevenBit, NESTING_MAX, toSevenBit } from '../../../../src/mail/message/seven-bit.js';
+import { systemClock } from '../../../../src/platform/clock.js';
 
 async function* chunks(text: string, size: number): AsyncGenerator<Buffer> {
   const bytes = Buffer.from(text, 'latin1');
@@ -10,7 +11,7 @@ async function* chunks(text: string, size: number): AsyncGenerator<Buffer> {
 
 async function convert(text: string, size: number): Promise<string> {
   const found: Buffer[] = [];
-  for await (const bytes of toSevenBit(chunks(text, size))) found.push(bytes);
+  for await (const bytes of toSevenBit(chunks(text, size), systemClock)) found.push(bytes);
   return Buffer.concat(found).toString('latin1');
 }
 
@@ -84,4 +85,16 @@ it('converts parts up to the nesting limit, and refuses deeper ones', async () =
   const text = nested(NESTING_MAX) + part + lines('--b0') + part + lines('--b7', '\xe9', '--b0--');
   expect((await convert(text, 999)).match(/=E9/g)).toHaveLength(3);
   await expect(convert(nested(NESTING_MAX + 1), 999)).rejects.toThrow(/more than 100 levels/);
+});
+
+it('lets the event loop run between chunks that are already in memory', async () => {
+  let turns = 0;
+  const turnsSeen: number[] = [];
+  for await (const _ of toSevenBit(chunks('\r\n'.repeat(3), 2), systemClock)) {
+    turnsSeen.push(turns);
+    setImmediate(() => {
+      turns += 1;
+    });
+  }
+  expect(turnsSeen).toEqual([0, 1, 2]);
 });
