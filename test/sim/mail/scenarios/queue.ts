@@ -33,8 +33,11 @@ async function orphanedBody(world: MailWorld): Promise<void> {
     world.view.keys().some(({ name }) => name === '{bodies}:state'),
   );
   world.node(1).crash();
+  // The enqueue may still be on its way.
+  await world.advance(100);
   world.heal();
   await world.check();
+  assert.equal(world.ledger.copies.length, 1);
   await world.checkCleanUp();
 }
 
