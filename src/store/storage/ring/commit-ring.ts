@@ -77,10 +77,9 @@ export class CommitRing {
     const firstSector = this.#nextSector;
     const nextSector = firstSector + sectors < this.#capacity ? firstSector + sectors : 0;
     const place = { seq: ++this.#lastSeq, firstSector, nextSector };
-    const bytes = buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers);
-    assert(bytes.length === target.length, 'a frame holds its whole round');
     assert((firstSector + sectors) * SECTOR_BYTES <= this.file.size, 'the ring never grows');
-    this.file.overwrite(firstSector * SECTOR_BYTES, encodeFrame(this.#room, place, target, bytes));
+    const frame = encodeFrame(this.#room, place, target, buffers);
+    this.file.overwrite(firstSector * SECTOR_BYTES, frame);
     this.#nextSector = nextSector;
     this.position += sectors;
   }

@@ -4,6 +4,7 @@
 /** A round up to this size is always framed. */
 const SMALL_ROUND_BYTES = 64 * 1024;
 const BURST_BYTES = 2 * 2 ** 20;
+const DEBT_BYTES_MAX = 4 * 2 ** 20;
 const REFILL_BYTES_PER_MS = 16 * 1024;
 
 /** A token bucket that refills only between large rounds, so a saturated disk gets no tokens. */
@@ -17,7 +18,7 @@ export class FrameBudget {
     if (roundBytes <= SMALL_ROUND_BYTES) return true;
     const refill = (now - this.#idleSince) * REFILL_BYTES_PER_MS;
     const left = Math.min(BURST_BYTES, this.#bytes + refill) - roundBytes;
-    this.#bytes = Math.max(-BURST_BYTES, left);
+    this.#bytes = Math.max(-DEBT_BYTES_MAX, left);
     return left >= 0;
   }
 

@@ -3,6 +3,7 @@
 // one repeats the frame's header and has its own checksum. After a power cut, a torn frame has
 // valid sectors of an older frame, whereas damage gives an invalid sector.
 
+import { assert } from '../../../base/assert.js';
 import { crc32, crc32Within } from '../../../platform/checksum.js';
 
 export const RING_NAME = 'helios.ring';
@@ -77,14 +78,23 @@ export function encodeFrame(
   room: Buffer,
   place: FramePlace,
   target: FrameTarget,
-  bytes: Uint8Array,
+  buffers: readonly Uint8Array[],
 ): Buffer {
-  const frame = room.subarray(0, sectorsFor(bytes.length) * SECTOR_BYTES).fill(0);
-  writeHeader(frame, place, target, crc32(bytes));
+  const frame = room.subarray(0, sectorsFor(target.length) * SECTOR_BYTES);
+  // To avoid an allocation, the bytes are gathered at the frame's end, and then spread forward.
+  const start = frame.length - target.length;
+  let end = start;
+  for (const buffer of buffers) {
+    frame.set(buffer, end);
+    end += buffer.length;
+  }
+  assert(end === frame.length, 'a frame holds its whole round');
+  writeHeader(frame, place, target, crc32Within(frame, start, end));
   let at = 0;
-  for (let from = 0; from < bytes.length; from += PAYLOAD_BYTES, at += SECTOR_BYTES) {
+  for (let from = start; from < end; from += PAYLOAD_BYTES, at += SECTOR_BYTES) {
     frame.copyWithin(at, 0, AT.payload);
-    frame.set(bytes.subarray(from, from + PAYLOAD_BYTES), at + AT.payload);
+    frame.copyWithin(at + AT.payload, from, from + PAYLOAD_BYTES);
+    if (end - from < PAYLOAD_BYTES) frame.fill(0, at + AT.payload + end - from, at + SECTOR_BYTES);
     sealSector(frame, at);
   }
   // Copies of the first sector pad the block, because they need no new checksum.

@@ -36,5 +36,5 @@ it('frames small rounds during a stream, and large ones soon after it', () => {
   const budget = new FrameBudget();
   commit(budget, repeat(100, MB), {});
   expect(commit(budget, [64 * 1024, MB], { now: 500 })).toEqual([64 * 1024]);
-  expect(commit(budget, [MB], { now: 750 })).toEqual([MB]);
+  expect(commit(budget, [MB], { now: 900 })).toEqual([MB]);
 });
