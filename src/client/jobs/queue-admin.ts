@@ -37,6 +37,8 @@ const DELETED_PLACES = { remove: 'wld', cancel: 'w', purge: 'd' } as const;
 /** The job states that each method makes ready: d dead, w delayed, h held. */
 const READIED_PLACES = { retry: 'dw', hurry: 'w', runNow: 'dwh', release: 'h' } as const;
 const JOBS_PER_BATCH = 500;
+/** Holding a ready job takes many commands, and the store's other clients wait for the script. */
+const STATE_CHANGES_PER_BATCH = 125;
 
 const REMOVE_KINDS: OptionKinds<RemoveOptions> = { withChildren: aBoolean };
 const PURGE_KINDS: OptionKinds<PurgeOptions> = { olderThanMs: anyValue, withChildren: aBoolean };
@@ -200,7 +202,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   ): Promise<boolean[]> {
     requireIds(method, ids);
     requireNoOptions('E_JOB', `${method}(ids)`, options);
-    return this.#inBatches(ids, (batch) =>
+    return this.#inBatches(ids, STATE_CHANGES_PER_BATCH, (batch) =>
       method === 'hold'
         ? this.#steps.each(hold, batch)
         : this.#steps.each(retry, [READIED_PLACES[method], ...batch]),
@@ -218,7 +220,7 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
     const args = [DELETED_PLACES[method], options.withChildren === false ? '0' : '1'];
     // A batch may remove the jobs of another batch, as descendants.
     const removed = new Set(
-      await this.#inBatches(ids, (batch) => this.#removeBatch(batch, args, jobs)),
+      await this.#inBatches(ids, JOBS_PER_BATCH, (batch) => this.#removeBatch(batch, args, jobs)),
     );
     return ids.map((id) => removed.delete(id));
   }
@@ -241,12 +243,13 @@ export class QueueAdmin<Payload = unknown> extends QueueView<Payload> {
   /** Batches that arrive together would run back to back, and keep other clients waiting. */
   async #inBatches<T>(
     ids: readonly string[],
+    size: number,
     run: (batch: readonly string[]) => Promise<T[]>,
   ): Promise<T[]> {
     for (const id of ids) checkIdentifier('id', id);
     const results: T[][] = [];
-    for (let at = 0; at < ids.length; at += JOBS_PER_BATCH) {
-      results.push(await run(ids.slice(at, at + JOBS_PER_BATCH)));
+    for (let at = 0; at < ids.length; at += size) {
+      results.push(await run(ids.slice(at, at + size)));
     }
     return results.flat();
   }

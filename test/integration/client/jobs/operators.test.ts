@@ -120,16 +120,16 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     const counts = countScripts();
     expect(await queue.admin.hold(all)).toEqual(all.map(() => true));
     expect(await queue.admin.remove(all)).toEqual(all.map(() => true));
-    expect(counts).toEqual({ calls: 6, mostInFlight: 1 });
+    expect(counts).toEqual({ calls: 13, mostInFlight: 1 });
   });
 
-  it('moves 500 small jobs with three scripts and a few reads', async () => {
+  it('moves 500 small jobs with six scripts and a few reads', async () => {
     const all = await addJobs(500);
     const counts = countScripts();
     const commands = vi.spyOn(store, 'command');
     onTestFinished(() => commands.mockRestore());
     expect(await moveJobs(queue, other, all)).toEqual(all.map(() => true));
-    expect(counts.calls).toBe(3);
+    expect(counts.calls).toBe(6);
     expect(commands.mock.calls.length).toBeLessThan(30);
     expect((await other.admin.stats()).ready).toBe(500);
   });
