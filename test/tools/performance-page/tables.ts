@@ -10,6 +10,7 @@ import { reads, writes } from '../bench/throughput.js';
 import { workloads } from '../bench/workloads.js';
 import { capture, figureOf, type Measurements, pair, quantity } from './measurements.js';
 import { formatNumber, type Table } from './page.js';
+import { worstPaths } from './survey-table.js';
 import { mailAcrossZones, otherZone, sameZone } from './zone-tables.js';
 
 async function throughput(measure: Measurements): Promise<Table> {
@@ -206,4 +207,5 @@ export const TABLES: Readonly<Record<string, (measure: Measurements) => Promise<
   http,
   mail,
   limits,
+  'worst-paths': worstPaths,
 };
