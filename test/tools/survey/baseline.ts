@@ -59,6 +59,6 @@ export async function measureFixedCosts(): Promise<FixedCosts> {
 
 /** How long a client needs to read `volume` through a follower with plain commands. */
 export function readOnceMs(costs: FixedCosts, volume: Volume): number {
-  const { items, bytes = items * DEFAULT_ITEM_BYTES, requests = 1 } = volume;
-  return requests * costs.roundTripMs + items * costs.itemMs + bytes * costs.byteMs;
+  const { items, bytes = items * DEFAULT_ITEM_BYTES, requests = 1, pauseMs = 0 } = volume;
+  return pauseMs + requests * costs.roundTripMs + items * costs.itemMs + bytes * costs.byteMs;
 }

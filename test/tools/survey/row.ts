@@ -22,6 +22,8 @@ export interface Volume {
   readonly bytes?: number;
   /** How many requests the user sends one after the other. Defaults to 1. */
   readonly requests?: number;
+  /** Time for which the user has asked the call to wait, such as a sampling interval. */
+  readonly pauseMs?: number;
 }
 
 export interface Row<Input> {

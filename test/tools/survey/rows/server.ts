@@ -50,7 +50,7 @@ const connections = dataSet({
         assert.match(await response.text(), /connected_clients/);
       },
     },
-    cli('top --count 1 --every 1', /node-3/, onePage),
+    cli('top --count 1 --every 1', /node-3/, () => ({ items: 100, pauseMs: 1000 })),
     {
       interface: 'RESP',
       feature: 'BLPOP of all connections, one RPUSH',
