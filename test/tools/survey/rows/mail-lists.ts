@@ -12,7 +12,6 @@ import { Sealer } from '../../../../src/mail/lists/sealing.js';
 import { SuppressionStore } from '../../../../src/mail/lists/suppression-store.js';
 import { COUNTED_DAYS, LoginCounter } from '../../../../src/mail/queue/login-counts.js';
 import { sendOne } from '../../../e2e/smtp/client.js';
-import { eventually } from '../../../harness/waiting.js';
 import {
   assertIncludes,
   cliRow,
@@ -97,6 +96,8 @@ async function fillLogins(site: Site) {
   const login_pools = names.map((login) => ({ login, pool: 'bulk' }));
   const settings = JSON.stringify({ next_hop: { pools, login_pools } });
   writeFileSync(join(site.directory, 'shared.yaml'), settings);
+  // Otherwise the nodes would take the flushed settings of the previous input for lost.
+  await mailCli(site, 'smtp settings rollback 0');
   return { node: await startNode(site, WITH_AUTH) };
 }
 
@@ -121,11 +122,11 @@ const logins = dataSet({
     nodeRow('GET /cluster/status', () => 'nodes'),
     {
       interface: 'SMTP',
-      feature: 'mail node starts, until AUTH works',
+      feature: 'mail node starts, and accepts a login',
       async call(site) {
         const { port, stop } = await startNode(site, WITH_AUTH);
         const login = [`tenant${site.size - 1}`, PASSWORD];
-        await eventually('AUTH works', async () => /^250/.test(await sendOne(port, { login })));
+        assertIncludes(await sendOne(port, { login }), '250 ');
         return stop;
       },
     },
@@ -134,7 +135,7 @@ const logins = dataSet({
       feature: 'mail smtp settings apply, with pools',
       async call(site) {
         const output = await mailCli(site, `smtp settings apply ${site.directory}/shared.yaml`);
-        assertIncludes(output, 'revision 1');
+        assertIncludes(output, 'is stored');
       },
       probe: (_, { node }) => node.ping(),
     },
