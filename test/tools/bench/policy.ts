@@ -1,7 +1,8 @@
 // `npm run tool -- bench-policy`: the latency of helios-policy under an open-loop load, with two
 // rate limits per recipient. Exits with 1 if the median is 2 ms or more. Options: --nodes N store
 // nodes (3), --rate N per second (1000), --seconds N (20), --greylist (enables greylisting),
-// --reference (the store is the server of HELIOS_REDIS_SERVER, with two replicas).
+// --warm-up N seconds that do not count (10), --reference (the store is the server of
+// HELIOS_REDIS_SERVER, with two replicas).
 
 import { parseArgs } from 'node:util';
 import { Cluster } from '../../harness/cluster.js';
@@ -15,16 +16,16 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '3' },
     rate: { type: 'string', default: '1000' },
     seconds: { type: 'string', default: '20' },
+    'warm-up': { type: 'string', default: '10' },
     greylist: { type: 'boolean', default: false },
     reference: { type: 'boolean', default: false },
   },
 });
 const GOAL_MS = 2;
 const USERS = 500;
-/** Excluded from the results, to let the JIT compiler warm up. */
-const WARM_UP_SECONDS = 10;
+const warmUpSeconds = Number(values['warm-up']);
 const rate = Number(values.rate);
-const count = rate * (Number(values.seconds) + WARM_UP_SECONDS);
+const count = rate * (Number(values.seconds) + warmUpSeconds);
 
 const store = values.reference
   ? await redisReplicated()
@@ -44,7 +45,7 @@ const answers = new Map<string, number>();
 let warmUpCpuMs = 0;
 
 async function ask(number: number): Promise<void> {
-  if (number === rate * WARM_UP_SECONDS) warmUpCpuMs = cpuMs(store.daemons);
+  if (number === rate * warmUpSeconds) warmUpCpuMs = cpuMs(store.daemons);
   const startedAt = performance.now();
   const client = idle.pop() ?? new PolicyClient(policy.port);
   const answer = await client.ask({
@@ -55,7 +56,7 @@ async function ask(number: number): Promise<void> {
   idle.push(client);
   const kind = answer.split(' ', 1)[0]!;
   answers.set(kind, (answers.get(kind) ?? 0) + 1);
-  if (number >= rate * WARM_UP_SECONDS) times.push(performance.now() - startedAt);
+  if (number >= rate * warmUpSeconds) times.push(performance.now() - startedAt);
 }
 
 const begin = performance.now();

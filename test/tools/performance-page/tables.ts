@@ -173,15 +173,15 @@ async function mail(measure: Measurements): Promise<Table> {
 }
 
 async function limits(measure: Measurements): Promise<Table> {
-  const row = async (label: string, store: string) => {
-    const output = await measure.program('bench/policy', store, '--rate=200', '--seconds=60');
+  const row = async (label: string, ...store: string[]) => {
+    const output = await measure.program('bench/policy', ...store, '--rate=200', '--seconds=20');
     const times = capture(output, '^median ([\\d.]+) ms, .* 99 % ([\\d.]+) ms; store ([\\d.]+) ms');
     return [label, ...times.map((ms) => quantity(ms, 'ms'))];
   };
   return [
     ['store', 'median', 'p99', "the store's CPU time"],
-    await row('Helios, one node', '--nodes=1'),
-    await row('Helios, three nodes', '--nodes=3'),
+    await row('Helios, one node', '--nodes=1', '--warm-up=90'),
+    await row('Helios, three nodes', '--nodes=3', '--warm-up=90'),
     await row('Valkey with two replicas', '--reference'),
   ];
 }
