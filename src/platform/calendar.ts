@@ -29,8 +29,15 @@ export function cronTimes(expression: string, timeZone: string): CronTimes {
   const listed = expandStepRanges(expression);
   // A parsed expression takes about 80 KB, so an idle schedule keeps only the text.
   const parse = (): Cron => new Cron(listed, { timezone: timeZone, fixedTimeRule: 'no-wildcard' });
+  // A waiting schedule repeats its question at each check.
+  let cached: { readonly after: number; readonly next: number | null } | null = null;
   return {
-    next: (ms) => parse().nextRun(new Date(ms))?.getTime() ?? null,
+    next(ms) {
+      if (cached?.after !== ms) {
+        cached = { after: ms, next: parse().nextRun(new Date(ms))?.getTime() ?? null };
+      }
+      return cached.next;
+    },
     latest: (ms) =>
       parse()
         .previousRuns(1, new Date(ms + 1))[0]

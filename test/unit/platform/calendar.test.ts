@@ -1,6 +1,7 @@
 // Cron times around changes of daylight saving time, compared with a minute-by-minute model.
 
-import { describe, expect, test } from 'vitest';
+import { Cron } from 'croner';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { cronTimes } from '../../../src/platform/calendar.js';
 import { isoTime } from '../../../src/platform/iso-time.js';
 
@@ -59,4 +60,12 @@ describe.each(CHANGES)('the daylight saving change in %s at %s', (zone, when, be
       );
     }
   });
+});
+
+test('the next run is computed once while a schedule waits for it', () => {
+  const nextRun = vi.spyOn(Cron.prototype, 'nextRun');
+  onTestFinished(() => nextRun.mockRestore());
+  const times = cronTimes('0 0 * * *', 'UTC');
+  expect([0, 0, 0, DAY, DAY].map((ms) => times.next(ms)! / DAY)).toEqual([1, 1, 1, 2, 2]);
+  expect(nextRun).toHaveBeenCalledTimes(2);
 });
