@@ -56,7 +56,7 @@ export class NodeRedisStore implements JobStore {
   }
 
   script(script: Script, keys: readonly string[], args: readonly StoreValue[]): Promise<unknown> {
-    return evaluate({ call: (...words) => this.#send(keys[0], words) }, script, keys, args);
+    return evaluate({ call: (...words) => this.#send(keys[0], words) }, script, keys, args, this);
   }
 
   command(name: string, ...args: readonly StoreValue[]): Promise<unknown> {

@@ -109,17 +109,35 @@ export function primaryOf(client: object, key: string): string | undefined {
   return slots?.[keySlot(Buffer.from(key).toString('latin1'))]?.[0];
 }
 
+/** For each client, the hashes of the scripts whose text is on its way to the store. */
+const loadingScripts = new WeakMap<object, Set<string>>();
+
+/**
+ * If the store does not know the script, only the first call of a burst sends its text. `owner`
+ * identifies a client that is wrapped for each call.
+ */
 export async function evaluate(
   client: Pick<RedisClient, 'call'>,
   { sha, lua }: Script,
   keys: readonly string[],
   args: readonly StoreValue[],
+  owner: object = client,
 ): Promise<unknown> {
+  // The text that is on its way may be for another shard, so the hash is repeated only once.
+  for (let attempt = 0; attempt < 2; attempt += 1) {
+    try {
+      return await client.call('evalsha', sha, keys.length, ...keys, ...args);
+    } catch (error) {
+      if (!hasErrorCode(error, 'NOSCRIPT')) throw error;
+    }
+    if (!loadingScripts.get(owner)?.has(sha)) break;
+  }
+  const loading = loadingScripts.get(owner) ?? new Set();
+  loadingScripts.set(owner, loading.add(sha));
   try {
-    return await client.call('evalsha', sha, keys.length, ...keys, ...args);
-  } catch (error) {
-    if (!hasErrorCode(error, 'NOSCRIPT')) throw error;
-    return client.call('eval', lua, keys.length, ...keys, ...args);
+    return await client.call('eval', lua, keys.length, ...keys, ...args);
+  } finally {
+    loading.delete(sha);
   }
 }
 
