@@ -27,8 +27,8 @@ export const RESTART_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-index-is-not-logged',
     file: 'store/replica/writes/write-path.ts',
-    from: 'memoryLimits } = this;\n      const { commitIndex } = this.#core;',
-    to: 'memoryLimits } = this;\n      const commitIndex = undefined;',
+    from: 'memoryLimits } = this;\n    const { commitIndex } = this.#core;',
+    to: 'memoryLimits } = this;\n    const commitIndex = undefined;',
     profile: 'restart',
   },
   {

@@ -39,6 +39,8 @@ export interface PendingWrite extends WriteBytes {
   readonly isPersistent?: boolean;
   /** True if applying the write takes negligible time, regardless of the data. */
   readonly isQuick?: boolean;
+  /** The time to apply a small write of this kind, in script calls. Default: 0, like a SET */
+  readonly cost?: number;
   /** Called right before this write is applied here: reads queued before it can run. */
   beforeApply(): void;
   /** Exactly one of onApplied and onFailed is called. */

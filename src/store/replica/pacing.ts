@@ -7,6 +7,7 @@
 // - The disk is the limit during the previous entry's sync, and for a short pause after it, because
 //   cloud volumes limit their writes per second.
 
+import { RingBuffer } from '../../base/ring-buffer.js';
 import type { Timer } from '../../platform/clock.js';
 import { ENTRY_OVERHEAD_BYTES } from '../storage/log-tail.js';
 import { Gathering } from './gathering.js';
@@ -42,6 +43,8 @@ export class Pacing {
   readonly #context: Pick<GroupContext, 'core' | 'clock' | 'schedule' | 'store'>;
   readonly #writes = new Gathering();
   readonly #reads = new Gathering();
+  /** Indexes of the entries that were appended together with their predecessor. */
+  #continuations = new RingBuffer<number>();
   #spareMs = SPARE_MS_MAX;
   /** Readings of the clock, in ms. */
   #idleMs = 0;
@@ -69,7 +72,10 @@ export class Pacing {
   /** True if another entry may follow the uncommitted ones. */
   admitsEntry(waitingBytes: number, now: number): boolean {
     const { core, store } = this.#context;
-    const inFlight = core.lastIndex - core.commitIndex;
+    while ((this.#continuations.peek() ?? Infinity) <= core.commitIndex + 1) {
+      this.#continuations.shift();
+    }
+    const inFlight = core.lastIndex - core.commitIndex - this.#continuations.length;
     if (inFlight === 0) return true;
     if (waitingBytes >= FULL_BATCH_BYTES && inFlight < FULL_BATCHES_MAX) return true;
     if (waitingBytes === 0 || core.durableIndex < core.lastIndex) return false;
@@ -97,6 +103,18 @@ export class Pacing {
     this.#lastEntryAt = now;
     this.#committedAt = null;
     this.isHoldingNotices = false;
+  }
+
+  /** The last entry shares the sync and the messages of its predecessor, so both count as one. */
+  noteContinuation(): void {
+    const { lastIndex } = this.#context.core;
+    this.#continuations.push(lastIndex);
+    if (this.#urgentIndex >= lastIndex - 1) this.#urgentIndex++;
+  }
+
+  /** Call when the role changes, because the next leader may replace the entries. */
+  forgetContinuations(): void {
+    this.#continuations = new RingBuffer();
   }
 
   /** Call if a follower waits for the next commit, or will need long to apply it. */

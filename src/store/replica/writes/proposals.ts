@@ -25,6 +25,8 @@ export interface ProposalBatch extends GatheredPayload {
   readonly firstSeq: number;
   /** Entries become null when their client was answered before they were applied. */
   readonly writes: (PendingWrite | null)[];
+  /** The sum of PendingWrite.cost. */
+  readonly cost: number;
   /** When the oldest write arrived, on the clock passed to `expire`. */
   readonly arrivedAt: number;
   /** How many of the writes are no-ops in the payload. */
@@ -48,6 +50,8 @@ type WriteFilter = (write: PendingWrite, arrivedAt: number, isSent: boolean) => 
 
 /** Soft limit on the size of a batch. */
 const BATCH_BYTES_MAX = 4 * 2 ** 20;
+/** An entry is applied without a pause, and the leader cannot divide a batch. */
+const BATCH_COST_MAX = 128;
 
 export class Proposals implements ResultSink {
   /** Called before the first write is applied: reads that were sent ahead of it run then. */
@@ -102,7 +106,8 @@ export class Proposals implements ResultSink {
     if (arrivedAt === undefined) return null;
     const writes: PendingWrite[] = [];
     let taken = 0;
-    while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX) {
+    let cost = 0;
+    while (this.#queue.length > 0 && taken < BATCH_BYTES_MAX && cost < BATCH_COST_MAX) {
       if (this.#queue.peek()!.isCancelled === true) {
         this.#failFirstQueued(CANCELLED);
         continue;
@@ -110,6 +115,7 @@ export class Proposals implements ResultSink {
       const write = this.#queue.shift()!;
       this.#arrivedAt.shift();
       taken += write.end - write.start;
+      cost += write.cost ?? 0;
       writes.push(write);
     }
     if (writes.length === 0) return null;
@@ -119,7 +125,16 @@ export class Proposals implements ResultSink {
     this.#nextSeq += writes.length;
     const { runs, chunks, bytes } = gatherPayload(writes, firstSeq);
     this.#batchedBytes += bytes;
-    const batch: ProposalBatch = { firstSeq, runs, chunks, bytes, writes, arrivedAt, noOps: 0 };
+    const batch: ProposalBatch = {
+      firstSeq,
+      runs,
+      chunks,
+      bytes,
+      writes,
+      cost,
+      arrivedAt,
+      noOps: 0,
+    };
     this.#batches.push(batch);
     return batch;
   }

@@ -9,6 +9,8 @@ import type { GatheredPayload } from '../../machine/payload.js';
 export interface OriginBatch extends GatheredPayload {
   readonly node: string;
   readonly incarnation: number;
+  /** Unknown for a forwarded batch, whose writes then count as script calls. */
+  readonly cost?: number;
 }
 
 /** What goes into one entry. */
@@ -16,15 +18,18 @@ export interface EntryContent {
   readonly runs: readonly OriginRun[];
   readonly chunks: readonly Buffer[];
   readonly bytes: number;
+  readonly writes: number;
 }
 
 /** `expectedSeq` tells the origin where to begin again. */
 export type OfferResult = { taken: true } | { taken: false; expectedSeq: number };
 
 /** Maximum payload of an entry. A single larger batch is still accepted. */
-const ENTRY_BYTES_MAX = 8 * 2 ** 20;
+export const ENTRY_BYTES_MAX = 8 * 2 ** 20;
 /** Maximum number of runs per entry, which keeps the header small. */
 const ENTRY_RUNS_MAX = 512;
+/** No further batch joins an entry of this cost, because an entry is applied without a pause. */
+const FULL_ENTRY_COST = 32;
 
 const TAKEN: OfferResult = { taken: true };
 
@@ -88,6 +93,8 @@ export class Sequencer {
     const runs: OriginRun[] = [];
     const chunks: Buffer[] = [];
     let bytes = 0;
+    let writes = 0;
+    let cost = 0;
     let used = 0;
     for (const waiting of this.#waiting) {
       const { node, incarnation, runs: proposed } = waiting;
@@ -96,10 +103,14 @@ export class Sequencer {
       for (const run of proposed) appendRun(runs, run, node, incarnation);
       for (const chunk of waiting.chunks) chunks.push(chunk);
       bytes += waiting.bytes;
+      const count = proposed.reduce((sum, run) => sum + run.count, 0);
+      writes += count;
+      cost += waiting.cost ?? count;
       used++;
+      if (cost >= FULL_ENTRY_COST) break;
     }
     this.#peekedCount = used;
-    return { runs, chunks, bytes };
+    return { runs, chunks, bytes, writes };
   }
 
   /** Removes the writes that peek() returned, once they are in the log. */

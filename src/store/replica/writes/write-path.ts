@@ -29,7 +29,7 @@ import type { EntryMaker } from './entry-maker.js';
 import { ExpiryTicker } from './expiry-ticker.js';
 import { ForwardedWrites } from './forwarded.js';
 import { type ProposalBatch, Proposals } from './proposals.js';
-import { Sequencer } from './sequencer.js';
+import { ENTRY_BYTES_MAX, type EntryContent, Sequencer } from './sequencer.js';
 
 export interface WritePathParts
   extends GroupContext,
@@ -148,38 +148,52 @@ export class WritePath {
     if (this.#pacing.gathersWrites(this.#sequencer.bytes, now) || this.#parts.clocks.awaited)
       return;
     while (this.#core.role === 'leader' && !this.#pipelineFull()) {
-      const content = this.#sequencer.peek();
-      if (content === null) return;
-      const { buffers } = this.#parts.links;
-      const { outOfMemory, memoryLimits } = this;
-      const { commitIndex } = this.#core;
-      const entry = this.#core.propose('batch', content.bytes, (index, term) =>
-        this.#parts.maker.make(
-          {
-            index,
-            term,
-            kind: 'batch',
-            outOfMemory,
-            memoryLimits,
-            commitIndex,
-            runs: content.runs,
-          },
-          content.chunks,
-          (length) => buffers.allocateRecord(length, content.chunks),
-        ),
-      );
-      if (entry === null) return;
-      this.#sequencer.drop();
-      for (const { node } of content.runs) {
-        if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
-      }
-      buffers.holdUntil(entry.body.bytes, entry.index);
-      // Pooled frames with forwarded writes have been copied into the entry.
-      for (const chunk of content.chunks) buffers.release(chunk);
-      const writes = content.runs.reduce((sum, { count }) => sum + count, 0);
-      this.#pacing.noteEntry(writes, content.bytes, now);
-      this.timer.appended(entry.index);
+      if (!this.#appendRound(now)) return;
     }
+  }
+
+  /**
+   * Appends entries that are synced and sent together. Members serve their clients between these
+   * entries. Returns false if nothing was appended.
+   */
+  #appendRound(now: number): boolean {
+    let entries = 0;
+    let writes = 0;
+    let bytes = 0;
+    for (let next = this.#sequencer.peek(); next !== null; next = this.#sequencer.peek()) {
+      if (entries > 0 && bytes + next.bytes > ENTRY_BYTES_MAX) break;
+      if (!this.#appendEntry(next)) break;
+      if (entries > 0) this.#pacing.noteContinuation();
+      entries++;
+      writes += next.writes;
+      bytes += next.bytes;
+    }
+    if (entries > 0) this.#pacing.noteEntry(writes, bytes, now);
+    return entries > 0;
+  }
+
+  /** Returns false if the core refuses the entry. */
+  #appendEntry({ runs, chunks, bytes }: EntryContent): boolean {
+    const { buffers } = this.#parts.links;
+    const { outOfMemory, memoryLimits } = this;
+    const { commitIndex } = this.#core;
+    const entry = this.#core.propose('batch', bytes, (index, term) =>
+      this.#parts.maker.make(
+        { index, term, kind: 'batch', outOfMemory, memoryLimits, commitIndex, runs },
+        chunks,
+        (length) => buffers.allocateRecord(length, chunks),
+      ),
+    );
+    if (entry === null) return false;
+    this.#sequencer.drop();
+    for (const { node } of runs) {
+      if (node !== this.#parts.origin) this.#core.noteWritesOf(nodeIdOf(node), entry.index);
+    }
+    buffers.holdUntil(entry.body.bytes, entry.index);
+    // Pooled frames with forwarded writes have been copied into the entry.
+    for (const chunk of chunks) buffers.release(chunk);
+    this.timer.appended(entry.index);
+    return true;
   }
 
   /** True if writes wait to be forwarded or appended. */
@@ -265,6 +279,7 @@ export class WritePath {
   roleChanged(): void {
     this.#forwarded.follow(this.#core.leader, this.proposals.numbered);
     this.timer.forget();
+    this.#pacing.forgetContinuations();
     if (this.#core.role === 'leader') {
       const tail = this.#core.tailFrom(this.#machine.appliedIndex + 1);
       this.#sequencer.begin(
@@ -369,10 +384,10 @@ export class WritePath {
     return leader !== '' && this.#parts.links.isUp(leader);
   }
 
-  #submitBatch({ runs, chunks, bytes, arrivedAt }: ProposalBatch): void {
+  #submitBatch({ runs, chunks, bytes, cost, arrivedAt }: ProposalBatch): void {
     const { origin, incarnation, links } = this.#parts;
     if (this.#core.role === 'leader') {
-      this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes });
+      this.#sequencer.offer({ node: origin, incarnation, runs, chunks, bytes, cost });
     } else {
       const expiry = this.#expiryOf(arrivedAt);
       links.sendProposal(this.#core.leader, { expiry, incarnation, runs, chunks });

@@ -6,6 +6,8 @@ import type { Server } from '../server.js';
 import type { KeyWaiter } from './waiter.js';
 
 export class PopWrite extends InternalWrite {
+  /** Each reply goes to another socket. */
+  readonly cost = 1;
   readonly #server: Server;
   readonly #waiter: KeyWaiter;
 

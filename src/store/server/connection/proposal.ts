@@ -12,6 +12,9 @@ import type { CommandEntry } from './command-table.js';
 import type { Session } from './session.js';
 import type { Transaction } from './transaction.js';
 
+/** Loading a library compiles it. */
+const FUNCTION_LOAD_COST = 4;
+
 /** Allocated for every write, so it avoids #private fields, which V8 initializes more slowly. */
 export class Proposal implements PendingWrite {
   readonly chunk: Buffer;
@@ -73,6 +76,11 @@ export class Proposal implements PendingWrite {
 
   get isQuick(): boolean {
     return this.entry.isQuick;
+  }
+
+  get cost(): number {
+    if (this.entry.changesFunctions) return FUNCTION_LOAD_COST;
+    return this.entry.runsScript ? 1 : 0;
   }
 
   beforeApply(): void {

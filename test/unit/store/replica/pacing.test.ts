@@ -46,6 +46,19 @@ function appendAndSync(): void {
   pacing.noteEntry(1, 100, node.now);
 }
 
+it('counts entries that were appended together as one in flight', () => {
+  appendAndSync();
+  for (let i = 0; i < 100; i++) {
+    core.durableIndex = ++core.lastIndex;
+    pacing.noteContinuation();
+  }
+  sleep(10);
+  expect(pacing.admitsEntry(1, node.now)).toBe(true);
+  core.commitIndex = core.lastIndex - 1;
+  core.durableIndex = core.commitIndex;
+  expect(pacing.admitsEntry(1, node.now)).toBe(false);
+});
+
 describe('the CPU', () => {
   it('delays no read at a thousand per second', () => {
     for (let i = 0; i < 1000; i++) {
