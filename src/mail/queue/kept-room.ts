@@ -60,9 +60,11 @@ export class KeptRoom {
     const needed = copies.filter(({ use }) => use === 'needed');
     const neededBytes = needed.reduce((sum, { bytes }) => sum + bytes, 0);
     await this.#drop(spare, TRIMMED_SHARE * roomBeside(neededBytes, pressure), false);
-    await this.#drop(largestLoginFirst(needed), TRIMMED_SHARE * maxBytesOf(pressure), true);
+    // Copies that have arrived since the count may be spare, so they must not displace needed ones.
+    const maxBytes = TRIMMED_SHARE * maxBytesOf(pressure);
+    await this.#drop(excessOf(needed, neededBytes - maxBytes), maxBytes, true);
     await this.measure();
-    this.#neededBytes = neededBytes;
+    this.#neededBytes = Math.min(neededBytes, maxBytes);
     this.#countedAt = this.#clock.monotonic();
   }
 
@@ -88,6 +90,18 @@ function roomBeside(neededBytes: number, pressure: QueuePressure): number {
 
 function byLeastUse(a: KeptSize, b: KeptSize): number {
   return Number(a.use === 'relayed') - Number(b.use === 'relayed') || a.expiresAt - b.expiresAt;
+}
+
+/** The needed copies to drop in order to free `bytes`. */
+function excessOf(copies: readonly KeptSize[], bytes: number): KeptSize[] {
+  const excess: KeptSize[] = [];
+  let freed = 0;
+  for (const copy of largestLoginFirst(copies)) {
+    if (freed >= bytes) break;
+    excess.push(copy);
+    freed += copy.bytes;
+  }
+  return excess;
 }
 
 /** At each point of this order, the next copy is the oldest of the login that holds the most. */

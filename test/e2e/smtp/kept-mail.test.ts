@@ -1,8 +1,11 @@
 // Failed own mail is kept until its bounce is delivered, and can be resent.
 
 import { buffer } from 'node:stream/consumers';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Rng } from '../../../src/base/rng.js';
+import { KeptRoom } from '../../../src/mail/queue/kept-room.js';
+import { silentLogger } from '../../../src/observe/logger.js';
+import { systemClock } from '../../../src/platform/clock.js';
 import { HAS_BROWSER, openBrowser, openPage } from '../../harness/browser.js';
 import type { Daemon } from '../../harness/daemon.js';
 import { startAlone } from '../../harness/daemon.js';
@@ -217,6 +220,28 @@ it('drops the copies of the login that has the most, although another has older 
   await untilUnreported(3);
   const { messages } = await rig.queue.list({ unreported: true }, 9);
   expect(messages.map(({ id }) => id)).toEqual([ids[0], ids[2], ids[3]]);
+});
+
+it('drops no needed copy for spare ones that arrive during a trim', async () => {
+  const hop = await start(refusesAll);
+  const body = largeMessage(200_000);
+  const needed = await submit({ body });
+  await untilUnreported(1);
+  hop.script = answering({ RCPT: '550 5.1.1 No such user' });
+  await submit({ body });
+  await untilUnreported(2);
+  const { kept } = service().queue;
+  const sizes = await kept.sizes();
+  vi.spyOn(kept, 'sizes').mockImplementationOnce(async () => {
+    await submit({ body });
+    await untilUnreported(3);
+    return sizes;
+  });
+  const room = new KeptRoom(kept, systemClock, silentLogger);
+  await room.measure();
+  await room.trim({ limit: 700_000, queuedBytes: 0, isStoreFull: false });
+  expect(await kept.status()).toMatchObject({ unreported: 2, dropped: 0 });
+  expect(await rig.queue.show(needed)).toMatchObject({ kept: { isUnreported: true } });
 });
 
 it('refuses new mail before it drops a copy that a resend may deliver', async () => {
