@@ -31,7 +31,7 @@ export const JOB_CHANGE_SUBCOMMANDS: readonly Subcommand[] = [
     name: 'jobs move',
     args: '<queue> <to> [id...]',
     options: [PREFIX, STATE_OPTION],
-    help: 'move jobs to another queue, where they start over',
+    help: 'move jobs to another queue to start over, unless their ids are taken',
     audit: ([queue, to, ...ids], given) => actionText(`move jobs ${queue}`, { to, ...given }, ids),
     run: async (session, [name = '', to = '', ...ids], given) => {
       if (name === to) throw new CliError('the target queue must differ from the source');
@@ -99,7 +99,8 @@ async function changeJobs(
   const text = `${pluralize(count, 'job')} ${done}`;
   const missing = ids.filter((_, at) => results[at] !== true);
   if (missing.length === 0) return { lines: [`${text}.`], data: { changed: count } };
-  const why = `not found, or in another state: ${missing.join(', ')}`;
+  const taken = done === 'moved' ? ', or its id is taken in the target' : '';
+  const why = `not found, or in another state${taken}: ${missing.join(', ')}`;
   throw new CliError(`${why}\n${text}`);
 }
 

@@ -17,8 +17,9 @@ const PART_BYTES = 2 ** 17;
 const PART_TTL_MS = 600_000;
 
 /**
- * Returns whether each job was moved. Missing, leased and awaited jobs are skipped. A moved job
- * keeps its remaining delay, and its attempts are reset.
+ * Returns whether each job was moved. Missing, leased and awaited jobs are skipped, and so is a job
+ * whose id another job has in the target. A moved job keeps its remaining delay, and its attempts
+ * are reset.
  */
 export async function moveJobs(
   from: JobQueue,
@@ -29,12 +30,16 @@ export async function moveJobs(
   for (let at = 0; at < ids.length; at += BATCH_JOBS_MAX) {
     const page = ids.slice(at, at + BATCH_JOBS_MAX).map((id) => checkIdentifier('id', id));
     for (const batch of splitBySize(await from.admin.outlines(page))) {
-      const [awaited, jobs] = await Promise.all([
+      const [awaited, jobs, namesakes] = await Promise.all([
         from.admin.areAwaited(batch),
         from.admin[GET_ALL](batch),
+        to.admin[GET_ALL](batch),
       ]);
       const skipped = new Set(batch.filter((_, i) => awaited[i]));
-      const movable = jobs.filter((job) => !skipped.has(job.id) && canMove(job));
+      const inTarget = new Map(namesakes.map((job) => [job.id, job]));
+      const movable = jobs.filter(
+        (job) => !skipped.has(job.id) && canMove(job) && hasRoom(job, inTarget.get(job.id)),
+      );
       for (const id of await moveBatch(from, to, movable)) moved.add(id);
     }
   }
@@ -60,6 +65,14 @@ function* splitBySize(jobs: readonly JobOutline[]): Generator<string[]> {
 function canMove(job: JobInfo): boolean {
   if (job.place === 'leased' || job.enqueuedAt === 0) return false;
   return !job.keepsResult && job.children === 0;
+}
+
+/** The target ignores a job whose id it has. That is right only for the copy of an earlier move. */
+function hasRoom(job: JobInfo, namesake: JobInfo | undefined): boolean {
+  if (namesake === undefined) return true;
+  const contentOf = ({ payloadText, headers, parts }: JobInfo): string =>
+    JSON.stringify([payloadText, headers, parts]);
+  return namesake.place !== 'dead' && contentOf(namesake) === contentOf(job);
 }
 
 async function moveBatch(

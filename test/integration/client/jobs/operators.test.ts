@@ -82,6 +82,15 @@ describe.each(SERVERS)('an operator on %s', (_, start) => {
     expect(await other.parts.get('parts', 0)).toEqual(Buffer.from([1, 2]));
   });
 
+  it('keeps a job whose id another job has in the target, but finishes an earlier move', async () => {
+    for (const id of ['taken', 'copied']) await queue.enqueue({ id, payload: 'mine' });
+    await other.enqueue({ id: 'taken', payload: 'theirs' });
+    await other.enqueue({ id: 'copied', payload: 'mine' });
+    expect(await moveJobs(queue, other, ['taken', 'copied'])).toEqual([false, true]);
+    expect(await queue.admin.get('taken')).toMatchObject({ place: 'ready', payload: 'mine' });
+    expect(await queue.admin.get('copied')).toBeNull();
+  });
+
   it('keeps jobs that the target queue rejects', async () => {
     await other.admin.limit('enqueue', { rate: { capacity: 1, perSecond: 0.001 } });
     for (const id of ['1', '2']) await queue.enqueue({ id, payload: id });
