@@ -81,9 +81,9 @@ const TABLE: Readonly<Record<string, readonly [Tier, ...Trait[]]>> = {
   'integration/store/replica/membership/second-cluster.': ['ci'],
   'integration/store/replica/snapshots/history-catch-up.': ['ci'],
   'integration/store/replica/wrong-clocks.': ['ci'],
-  'integration/store/server/connection/intake.': ['ci'],
+  'integration/store/server/connection/io/intake.': ['ci'],
   'integration/store/server/connection/limits.': ['ci'],
-  'integration/store/server/connection/time-slices.': ['ci'],
+  'integration/store/server/connection/io/time-slices.': ['ci'],
 
   'compat/': ['standard'],
   'compat/migration.': ['ci'],

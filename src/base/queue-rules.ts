@@ -65,7 +65,7 @@ export function isPlaintextReservedKey(key: string): boolean {
   return key.endsWith('proxy-key') ? /[^0-9A-Za-z_]proxy-key$/.test(key) : key === AUDIT_KEY;
 }
 
-// Rules for a full or low disk (store/server/connection/disk-shortage.ts). They look for the calls
+// Rules for a full or low disk (the store's dispatch/disk-shortage.ts). They look for the calls
 // that tell a store without memory whether to run a script (client/jobs/lua/step.lua).
 
 const ADDING_SCRIPT = "call('GET', STEP)";

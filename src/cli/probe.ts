@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 
-/** Exceeds the timeout of the node's own check (store/server/instruments/readiness.ts). */
+/** Exceeds the timeout of the node's own check (store/server/health/readiness.ts). */
 const TIMEOUT_MS = 2_000;
 
 export interface ProbeTarget {

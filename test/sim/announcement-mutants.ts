@@ -145,7 +145,7 @@ export const ANNOUNCEMENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-waits-behind-the-leadership-check',
-    file: 'store/server/instruments/topology.ts',
+    file: 'store/server/topology/topology.ts',
     from: 'isBackground: true,',
     to: '',
     profile: 'announcements',

@@ -137,14 +137,14 @@ export const FEATURE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'optimistic-read-without-a-read-index',
-    file: 'store/server/connection/optimistic-reads.ts',
+    file: 'store/server/connection/dispatch/optimistic-reads.ts',
     from: 'if (group.canReadNow) {',
     to: 'if (true) {',
     profile: 'optimistic',
   },
   {
     name: 'commands-overtake-an-optimistic-read',
-    file: 'store/server/connection/optimistic-reads.ts',
+    file: 'store/server/connection/dispatch/optimistic-reads.ts',
     from: 'session.backpressure.hold(HOLD.ORDER);',
     to: '',
     profile: 'optimistic',

@@ -270,7 +270,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-index-too-new',
-    file: 'store/server/connection/exec.ts',
+    file: 'store/server/connection/transactions/exec.ts',
     from: 'Math.max(1, server.group.appliedIndex);',
     to: 'Math.max(1, server.group.appliedIndex + 2);',
     profile: 'swarm',

@@ -184,14 +184,14 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'frozen-writes-do-not-wait',
-    file: 'store/server/connection/slot-routing.ts',
+    file: 'store/server/connection/dispatch/slot-routing.ts',
     from: "if (isUndecided && server.undecided.mayWait) return 'waits';",
     to: '',
     profile,
   },
   {
     name: 'refused-write-runs-again',
-    file: 'store/server/connection/proposal.ts',
+    file: 'store/server/connection/dispatch/proposal.ts',
     from: '(error) => this.#fill(error));',
     to:
       '(error) => {\n        this.#fill(error);\n' +
@@ -201,7 +201,7 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'unknown-outcome-is-sent-again',
-    file: 'store/server/connection/proposal.ts',
+    file: 'store/server/connection/dispatch/proposal.ts',
     from: 'session.server.executor.reject(this.entry);',
     to: 'if (session.server.group.machine.slots.leaving !== null) error = new Undecided(-1);',
     profile,

@@ -1,5 +1,5 @@
 // The group as clients see it while the node loads its data: empty, and without a leader. INFO
-// reports these values. Commands that need more wait (server/connection/loading.ts).
+// reports these values. Commands that need more wait (server/connection/dispatch/loading.ts).
 
 import { AssertionError } from '../../base/assert.js';
 import { CONDITION } from '../../base/conditions.js';

@@ -147,7 +147,7 @@ export interface Client {
   sendBytes(parts: readonly Buffer[]): void;
   /** Closes the connection after the current reply, as when a client kills itself. */
   closesAfterReply: boolean;
-  /** True during a planned handover that the client may leave (connection/handover-hold.ts). */
+  /** True during a planned handover that the client may leave (lifecycle/handover-hold.ts). */
   readonly isHeld: boolean;
   /** Closes the connection after a reply, once all commands are answered and no WATCH is open. */
   leaveAfterNextReply(): void;

@@ -6,8 +6,8 @@ import { REPLY_PHRASES } from '../../base/error-replies.js';
 import { answerChallenge } from '../../platform/discovery-proof.js';
 import { ErrorReply, type Reply, SimpleString } from '../resp/reply.js';
 import type { Client } from './client.js';
-import { connectedToPort } from './instruments/client-port.js';
 import type { Server } from './server.js';
+import { connectedToPort } from './topology/client-port.js';
 
 const NO_SECRET = new ErrorReply(`ERR this node has no ${REPLY_PHRASES.discoverySecret}`);
 const WRONG_PROOF = new ErrorReply(

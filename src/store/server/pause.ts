@@ -1,6 +1,6 @@
 // CLIENT PAUSE: for some time all commands wait, or only those that may write.
 
-import type { Gate, GatedCommand } from './instruments/gates.js';
+import type { Gate, GatedCommand } from './gates.js';
 import type { Server } from './server.js';
 
 /** Commands that go through the log here, but are not writes in Redis. */

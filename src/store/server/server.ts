@@ -7,16 +7,16 @@ import type { Command } from '../commands/spec.js';
 import type { Group } from '../replica/group.js';
 import type { ErrorReply, Reply } from '../resp/reply.js';
 import type { Client, SubscriptionCounts } from './client.js';
-import type { BalancerChecks } from './instruments/balancer-checks.js';
-import type { Gates } from './instruments/gates.js';
-import type { Instruments } from './instruments/instruments.js';
-import type { MasterNames } from './instruments/master-names.js';
-import type { MemberWatch } from './instruments/members.js';
-import type { Readiness } from './instruments/readiness.js';
-import type { ServerStats } from './instruments/stats.js';
-import type { Topology } from './instruments/topology.js';
+import type { Gates } from './gates.js';
+import type { BalancerChecks } from './health/balancer-checks.js';
+import type { Readiness } from './health/readiness.js';
+import type { Instruments } from './monitoring/instruments.js';
+import type { ServerStats } from './monitoring/stats.js';
 import type { Access } from './settings/access.js';
 import type { Settings } from './settings/settings.js';
+import type { MasterNames } from './topology/master-names.js';
+import type { MemberWatch } from './topology/member-watch.js';
+import type { Topology } from './topology/topology.js';
 
 /** Client-side caching statistics for INFO. */
 export interface TrackingCounts {

@@ -154,7 +154,7 @@ export const ZETIAN_CHECKS: readonly GuideCheck[] = [
   },
   {
     fact: 'unauthorized access attempts can be monitored',
-    tests: ['integration/store/server/connection/users.test.ts'],
+    tests: ['integration/store/server/connection/dispatch/users.test.ts'],
     change: 'docs/use/http-api.md',
   },
   {

@@ -5,7 +5,7 @@ import { silentLogger } from '../../../src/observe/logger.js';
 import type { HttpListener } from '../../../src/platform/http.js';
 import { listenMetrics, Metrics } from '../../../src/store/metrics/metrics.js';
 import { ErrorReply } from '../../../src/store/resp/reply.js';
-import { CommandStats } from '../../../src/store/server/instruments/stats.js';
+import { CommandStats } from '../../../src/store/server/monitoring/stats.js';
 import { setConfig } from '../../harness/settings.js';
 import { until } from '../../harness/waiting.js';
 import { LEADER } from '../store/server/fake-group.js';

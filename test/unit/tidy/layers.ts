@@ -114,7 +114,9 @@ export function mayImport({ path }: { path: string }, target: string, typeOnly: 
 /** The parts of store/server/ from the bottom up. Each imports only itself and those before it. */
 const SERVER_PARTS = [
   /^settings\//,
-  /^instruments\//,
+  /^(?:gc|monitoring|topology)\//,
+  /^health\//,
+  /^(?:client-library|gates)\.ts/,
   /^client\.ts/,
   /^server\.ts/,
   /^command\.ts/,

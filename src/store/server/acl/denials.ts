@@ -3,7 +3,7 @@
 import type { Command, Denial, Permissions } from '../../commands/spec.js';
 import type { Client } from '../client.js';
 import { clientLine } from '../info/client-line.js';
-import type { AclViolation } from '../instruments/acl-log.js';
+import type { AclViolation } from '../monitoring/acl-log.js';
 import type { Server } from '../server.js';
 
 export function recordDenial(

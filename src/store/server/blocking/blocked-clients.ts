@@ -6,7 +6,7 @@
 // A pop is a write without a timeout, because a late pop would lose the element. A blocking timeout
 // or CLIENT UNBLOCK therefore waits for the pop's result, which also keeps the elements in order.
 // If the client disconnects, its pop is no longer sent or resent. If the pop commits all the same,
-// its elements return (connection/unsent-pops.ts). waiter.ts lists the states of a blocked client.
+// its elements return (connection/pops/unsent-pops.ts). waiter.ts lists a blocked client's states.
 
 import { assert } from '../../../base/assert.js';
 import type { Rng } from '../../../base/rng.js';
@@ -16,7 +16,7 @@ import { Undecided } from '../../machine/sharding/slot-guard.js';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../resp/reply.js';
 import { recordDenial } from '../acl/denials.js';
 import type { Client } from '../client.js';
-import type { GatedCommand } from '../instruments/gates.js';
+import type { GatedCommand } from '../gates.js';
 import { LongWork } from '../long-work.js';
 import type { Server } from '../server.js';
 import { AwaitedElements } from './awaited-elements.js';

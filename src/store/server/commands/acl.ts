@@ -12,8 +12,8 @@ import { DoubleReply, ErrorReply, OK, type Reply, SetReply } from '../../resp/re
 import { deleteUsersCommand, setUserCommand, withHash } from '../acl/user-writes.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
-import type { AclLogEntry } from '../instruments/acl-log.js';
 import { InternalWrite } from '../internal-write.js';
+import type { AclLogEntry } from '../monitoring/acl-log.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { forwardChange, forwardsChanges } from '../sharding/forwarding.js';

@@ -9,7 +9,6 @@ import type { CommandFacts, CommandFlag } from '../../commands/spec.js';
 import { MapReply, OK, type Reply, SimpleString, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type Serve, type ServerCommand } from '../command.js';
-import { NO_PRIMARY } from '../instruments/topology.js';
 import type { Server } from '../server.js';
 import {
   clusterInfo,
@@ -18,6 +17,7 @@ import {
   type ViewedMember,
   type ViewedShard,
 } from '../sharding/cluster-view.js';
+import { NO_PRIMARY } from '../topology/topology.js';
 import { ALWAYS, mapReply, refusal, rowsOf } from './row.js';
 import { meetShard } from './shards.js';
 

@@ -15,13 +15,13 @@ import {
   type ServerResult,
 } from '../command.js';
 import { isChallenge, replyToChallenge } from '../discovery-challenge.js';
-import { modeFor } from '../instruments/client-port.js';
-import { REDIS_VERSION } from '../instruments/instruments.js';
 import { LongWork } from '../long-work.js';
+import { REDIS_VERSION } from '../monitoring/instruments.js';
 import { MaintenanceNotifications } from '../pubsub/maintenance-notifications.js';
 import { PubSub } from '../pubsub/pubsub.js';
 import type { Server } from '../server.js';
 import { hashOf } from '../settings/access.js';
+import { modeFor } from '../topology/client-port.js';
 import { Tracking } from '../tracking/tracking.js';
 import { stopMonitoring } from './monitor.js';
 import { ALWAYS, mapReply, rowsOf } from './row.js';

@@ -7,7 +7,7 @@ import type { ServerCommand } from '../command.js';
 import { defaultInfoText } from '../info/ready-checks.js';
 import { infoText } from '../info/sections.js';
 import { sharedInfo } from '../info/shared-info.js';
-import { REDIS_VERSION } from '../instruments/instruments.js';
+import { REDIS_VERSION } from '../monitoring/instruments.js';
 import type { Server } from '../server.js';
 import { ALWAYS, inScripts, rowsOf } from './row.js';
 

@@ -3,7 +3,7 @@
 import { MapReply, type Reply, VerbatimReply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
-import type { LatencyHistogram, LatencySample } from '../instruments/latency.js';
+import type { LatencyHistogram, LatencySample } from '../monitoring/latency.js';
 import type { Server } from '../server.js';
 import { ADMIN, mapReply, refusal, rowsOf } from './row.js';
 

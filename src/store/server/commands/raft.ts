@@ -13,10 +13,10 @@ import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
 import { raftFields } from '../info/group.js';
-import { asSeenByClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { claimAfterRecovery } from '../sharding/recovered-claim.js';
+import { asSeenByClient } from '../topology/client-port.js';
 import { helpReply } from './help.js';
 import { ADMIN, ALWAYS, refusal, rowsOf } from './row.js';
 

@@ -7,9 +7,9 @@ import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { NO_REPLY, type ServerCommand, type ServerResult } from '../command.js';
 import { replicasOf } from '../info/group.js';
-import { hostFor } from '../instruments/client-port.js';
 import { RedisReplicas } from '../replication/redis-replicas.js';
 import type { Server } from '../server.js';
+import { hostFor } from '../topology/client-port.js';
 import { ask } from './raft.js';
 import { refusal, rowsOf } from './row.js';
 

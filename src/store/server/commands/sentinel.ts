@@ -14,9 +14,9 @@ import {
 } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { Serve, ServerCommand } from '../command.js';
-import { connectedToPort } from '../instruments/client-port.js';
-import { NO_PRIMARY, type TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import { connectedToPort } from '../topology/client-port.js';
+import { NO_PRIMARY, type TopologyMember } from '../topology/topology.js';
 import { ask } from './raft.js';
 import { ADMIN, ALWAYS, mapReply, refusal, rowsOf } from './row.js';
 

@@ -25,7 +25,6 @@ import type { Slots } from '../../machine/sharding/slots.js';
 import { ErrorReply, OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import { DEFERRED, type ServerCommand, type ServerResult } from '../command.js';
-import { asSeenByClient, hostOf } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
 import { operatorRefusal } from '../settings/access.js';
 import { resolveLoopback } from '../sharding/addresses.js';
@@ -44,6 +43,7 @@ import { proofOf, RefusedError, type ShardLink, sanitizeErrorMessage } from '../
 import { awaitCommonState, reconnectShards } from '../sharding/reconnect.js';
 import { removeShard } from '../sharding/removal.js';
 import { Shards } from '../sharding/shards.js';
+import { asSeenByClient, hostOf } from '../topology/client-port.js';
 import { ADMIN, refusal, rowsOf } from './row.js';
 
 const row = rowsOf('cluster');

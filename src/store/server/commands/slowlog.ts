@@ -1,10 +1,10 @@
-// SLOWLOG. The log itself is instruments/slowlog.ts.
+// SLOWLOG. The log itself is monitoring/slowlog.ts.
 
 import { integer } from '../../commands/arguments.js';
 import { OK, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
 import type { ServerCommand } from '../command.js';
-import type { SlowlogEntry } from '../instruments/slowlog.js';
+import type { SlowlogEntry } from '../monitoring/slowlog.js';
 import type { Server } from '../server.js';
 import { inScripts, refusal, rowsOf } from './row.js';
 

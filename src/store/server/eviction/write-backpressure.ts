@@ -2,7 +2,7 @@
 // writes that are not yet applied and makes further ones wait. Writes also wait while they outrun a
 // snapshot, which has to keep the old value of every key that they change.
 
-import type { Gate, GatedCommand } from '../instruments/gates.js';
+import type { Gate, GatedCommand } from '../gates.js';
 import type { Server } from '../server.js';
 
 /** Writes wait once the data exceeds its limit by both this share and SLACK_BYTES_MIN. */

@@ -12,8 +12,8 @@ import { formatSetAsideLog } from '../../../base/set-aside-log.js';
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Database } from '../../keyspace/database.js';
 import type { GroupStatus, Latencies, MembershipStatus } from '../../replica/group.js';
-import { type ConnectedClient, hostFor } from '../instruments/client-port.js';
 import type { ReplicaStatus, Server } from '../server.js';
+import { type ConnectedClient, hostFor } from '../topology/client-port.js';
 import type { InfoField } from './format.js';
 
 /**

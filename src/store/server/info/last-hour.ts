@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../platform/clock.js';
 import type { GroupView } from '../../replica/group.js';
-import type { ServerStats } from '../instruments/stats.js';
+import type { ServerStats } from '../monitoring/stats.js';
 
 export const STEP_SECONDS = 10;
 export const SAMPLES_PER_HOUR = 360;

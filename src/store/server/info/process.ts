@@ -4,9 +4,9 @@
 import { configStatusFields } from '../../../base/config-status.js';
 import { isWildcard } from '../../../config/endpoint.js';
 import { hasPlainPort } from '../../settings/client-ports.js';
-import { type ConnectedClient, modeFor } from '../instruments/client-port.js';
-import { REDIS_VERSION } from '../instruments/instruments.js';
+import { REDIS_VERSION } from '../monitoring/instruments.js';
 import type { Server } from '../server.js';
+import { type ConnectedClient, modeFor } from '../topology/client-port.js';
 import { humanBytes, type InfoField, percentOf, ratioOf } from './format.js';
 import { effectiveMaxmemory, processMemoryLimit } from './memory-limit.js';
 import { suspendedScriptFields } from './suspended-scripts.js';

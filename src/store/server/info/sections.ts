@@ -1,8 +1,8 @@
 // The text of INFO. A section is one row in SECTIONS. The sections with counters are made here, the
 // others in group.ts and process.ts.
 
-import type { ConnectedClient } from '../instruments/client-port.js';
 import type { Server } from '../server.js';
+import type { ConnectedClient } from '../topology/client-port.js';
 import { formatSections, type InfoField, type SectionTitle } from './format.js';
 import {
   endpointFields,

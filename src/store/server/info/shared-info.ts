@@ -1,7 +1,7 @@
 // INFO for scripts. It has only deterministic fields, because a script may write the result.
 
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { REDIS_VERSION } from '../instruments/instruments.js';
+import { REDIS_VERSION } from '../monitoring/instruments.js';
 import { formatSections, humanBytes, type InfoField, type SectionTitle } from './format.js';
 
 interface SharedSection extends SectionTitle {

@@ -4,7 +4,7 @@ import type { ClientsReport, SlowCommand } from '../../../base/inspection.js';
 import { isReservedKey } from '../../../base/queue-rules.js';
 import { keysOf } from '../../commands/key-specifications.js';
 import type { Command } from '../../commands/spec.js';
-import { ARG_LENGTH_MAX, ARGS_MAX, type SlowlogEntry } from '../instruments/slowlog.js';
+import { ARG_LENGTH_MAX, ARGS_MAX, type SlowlogEntry } from '../monitoring/slowlog.js';
 import type { Server } from '../server.js';
 import { formatName } from './byte-text.js';
 import type { Viewer } from './viewer.js';

@@ -10,7 +10,7 @@
 //   Lettuce     the pattern *                  reloads the topology; running commands finish
 
 import type { Client } from '../client.js';
-import { isHeliosProgram, libraryOf } from '../instruments/libraries.js';
+import { isHeliosProgram, libraryOf } from '../client-library.js';
 import type { Server } from '../server.js';
 import { PubSub } from './pubsub.js';
 

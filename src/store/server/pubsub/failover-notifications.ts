@@ -4,9 +4,9 @@
 
 import { formatEndpoint } from '../../../config/endpoint.js';
 import type { Client } from '../client.js';
-import { asSeenByClient } from '../instruments/client-port.js';
-import { OUT_OF_SERVICE_TIMEOUTS, type TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import { asSeenByClient } from '../topology/client-port.js';
+import { OUT_OF_SERVICE_TIMEOUTS, type TopologyMember } from '../topology/topology.js';
 import { NEW_REPLICA, SWITCH_MASTER } from './failover-listeners.js';
 import { PubSub } from './pubsub.js';
 

@@ -5,8 +5,8 @@ import { formatEndpoint } from '../../../config/endpoint.js';
 import { waitUntil } from '../../../platform/wait-until.js';
 import { PushReply, type Reply } from '../../resp/reply.js';
 import type { Client } from '../client.js';
-import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import type { TopologyMember } from '../topology/topology.js';
 
 /** How long shutdown waits for notified clients to move. */
 const MOVE_SECONDS = 2;

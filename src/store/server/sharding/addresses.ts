@@ -3,9 +3,9 @@
 // first reached it, or from which it first connected.
 
 import type { MemberLocation, ShardLocation } from '../../machine/sharding/slot-map.js';
-import { isLocalhost } from '../instruments/client-port.js';
-import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import { isLocalhost } from '../topology/client-port.js';
+import type { TopologyMember } from '../topology/topology.js';
 
 export function ownLocation({ group, topology }: Server): ShardLocation {
   const { slots, level } = group.machine;

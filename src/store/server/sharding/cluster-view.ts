@@ -4,9 +4,9 @@
 import { SLOTS } from '../../../base/key-slot.js';
 import { sha1Hex } from '../../../base/sha1.js';
 import type { MemberLocation, SlotMap } from '../../machine/sharding/slot-map.js';
-import { asSeenByClient, type ConnectedClient } from '../instruments/client-port.js';
-import type { TopologyMember } from '../instruments/topology.js';
 import type { Server } from '../server.js';
+import { asSeenByClient, type ConnectedClient } from '../topology/client-port.js';
+import type { TopologyMember } from '../topology/topology.js';
 import { leaderFirst } from './addresses.js';
 import { Shards } from './shards.js';
 

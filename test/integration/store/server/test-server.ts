@@ -12,10 +12,10 @@ import { followUsers } from '../../../../src/store/server/acl/user-connections.j
 import { BlockedClients } from '../../../../src/store/server/blocking/blocked-clients.js';
 import type { ServerCommand } from '../../../../src/store/server/command.js';
 import { allCommands, serverRows } from '../../../../src/store/server/commands/registry.js';
-import { listen } from '../../../../src/store/server/connection/listener.js';
+import { listen } from '../../../../src/store/server/connection/io/listener.js';
+import { UnsentPops } from '../../../../src/store/server/connection/pops/unsent-pops.js';
 import { RespServer } from '../../../../src/store/server/connection/resp-server.js';
-import { UnsentPops } from '../../../../src/store/server/connection/unsent-pops.js';
-import { Instruments } from '../../../../src/store/server/instruments/instruments.js';
+import { Instruments } from '../../../../src/store/server/monitoring/instruments.js';
 import { KeyspaceNotifications } from '../../../../src/store/server/pubsub/keyspace-notifications.js';
 import { MaintenanceNotifications } from '../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { PubSub } from '../../../../src/store/server/pubsub/pubsub.js';

@@ -7,7 +7,7 @@ import { type Listener, tcp } from '../../../../../src/platform/net.js';
 import { systemProcess } from '../../../../../src/platform/process.js';
 import { allCommands } from '../../../../../src/store/server/commands/registry.js';
 import { RespServer } from '../../../../../src/store/server/connection/resp-server.js';
-import { Instruments } from '../../../../../src/store/server/instruments/instruments.js';
+import { Instruments } from '../../../../../src/store/server/monitoring/instruments.js';
 import { settingsOf } from '../../../../harness/settings.js';
 import { FakeGroup } from '../../../../unit/store/server/fake-group.js';
 

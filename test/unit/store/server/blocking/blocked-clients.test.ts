@@ -8,7 +8,7 @@ import { encodeReply } from '../../../../../src/store/resp/encoder.js';
 import { ErrorReply, NULL_ARRAY } from '../../../../../src/store/resp/reply.js';
 import { BlockedClients } from '../../../../../src/store/server/blocking/blocked-clients.js';
 import { PopReturns } from '../../../../../src/store/server/blocking/pop-returns.js';
-import { SHUTDOWN_GATE } from '../../../../../src/store/server/instruments/gates.js';
+import { SHUTDOWN_GATE } from '../../../../../src/store/server/gates.js';
 import { InternalWrite } from '../../../../../src/store/server/internal-write.js';
 import type { Server } from '../../../../../src/store/server/server.js';
 import { type FakeClient, FakeServer } from '../fake-server.js';

@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { OK, type Reply } from '../../../../../src/store/resp/reply.js';
 import { DEFERRED, NO_REPLY } from '../../../../../src/store/server/command.js';
-import { CommandStats } from '../../../../../src/store/server/instruments/stats.js';
+import { CommandStats } from '../../../../../src/store/server/monitoring/stats.js';
 import { plain } from '../../../../harness/plain-reply.js';
 import { setConfig } from '../../../../harness/settings.js';
 import { LEADER, NOW } from '../fake-group.js';

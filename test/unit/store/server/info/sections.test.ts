@@ -5,7 +5,7 @@ import { CONDITION } from '../../../../../src/base/conditions.js';
 import { ErrorReply } from '../../../../../src/store/resp/reply.js';
 import { humanBytes } from '../../../../../src/store/server/info/format.js';
 import { infoText } from '../../../../../src/store/server/info/sections.js';
-import { CommandStats } from '../../../../../src/store/server/instruments/stats.js';
+import { CommandStats } from '../../../../../src/store/server/monitoring/stats.js';
 import { setConfig, settingsOf } from '../../../../harness/settings.js';
 import { LEADER, NOW } from '../fake-group.js';
 import { FakeServer } from '../fake-server.js';

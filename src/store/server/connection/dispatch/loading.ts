@@ -1,0 +1,50 @@
+// While the node is loading or catching up, it answers only commands that need no data. Other
+// commands wait briefly before they are refused, because loading is often quick.
+
+import { ErrorReply } from '../../../resp/reply.js';
+import type { Session, SessionServer } from '../session.js';
+import type { CommandEntry } from './command-table.js';
+
+/** How long commands wait before they are refused. */
+const LOAD_WAIT_MS = 5000;
+
+export const LOADING = new ErrorReply(
+  'LOADING This node is loading its data; the command was not executed',
+);
+
+/** Whether the command waits or is refused; null if it can be dispatched. */
+export function waitsForData(
+  server: SessionServer,
+  session: Session,
+  entry: CommandEntry,
+): ErrorReply | 'waits' | null {
+  if (server.readiness.opening) {
+    if (entry.withoutGroup) return null;
+  } else if (mayRunWhileLoading(server, entry) || !server.readiness.isLoading) {
+    return null;
+  } else if (session.readOnlyMode && entry.route === 'read') {
+    return null;
+  }
+  const { obstacle } = server.readiness;
+  if (obstacle !== null) return obstacle;
+  const now = server.clock.monotonic();
+  session.loadWaitStartedAt ??= now;
+  return now - session.loadWaitStartedAt < LOAD_WAIT_MS ? 'waits' : LOADING;
+}
+
+/** Gated commands must wait too, because the feature level comes from the log. */
+function mayRunWhileLoading(server: SessionServer, entry: CommandEntry): boolean {
+  return entry.whileLoading && entry.level <= server.group.machine.level;
+}
+
+/** Resumes connections whose wait has timed out. Call periodically while loading. */
+export function releaseTimedOut(server: SessionServer, sessions: Iterable<Session>): void {
+  const { readiness, clock } = server;
+  const waits = readiness.isLoading ? LOAD_WAIT_MS : Number.NEGATIVE_INFINITY;
+  const before = clock.monotonic() - waits;
+  for (const session of sessions) {
+    const { loadWaitStartedAt } = session;
+    if (loadWaitStartedAt !== null && loadWaitStartedAt <= before)
+      session.backpressure.leaveGate('loading');
+  }
+}

@@ -1,0 +1,115 @@
+// Enforces maxmemory-clients, the limit on all client buffers. Above it, the largest clients are
+// disconnected, except those with CLIENT NO-EVICT. Queued input alone does not trigger this,
+// because a connection may buffer only as much as is still free.
+
+import { replyBytesMax } from '../../../commands/memory-budget.js';
+import type { AtlasValues } from '../../../settings/atlas-settings.js';
+import type { Session, SessionServer } from '../session.js';
+
+/** Buffer sizes are summed after this much network traffic. */
+const CHECK_INTERVAL_BYTES = 8 * 1024 * 1024;
+/** Caps on queued input: in general, and for an unauthenticated client. */
+const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
+const UNAUTHENTICATED_BYTES_MAX = 1024 * 1024;
+/** Queued input leaves this share of maxmemory-clients free, for replies and garbage. */
+const RESERVED_SHARE = 1 / 4;
+/** Above this share of maxmemory-clients, connections queue fewer replies (output.ts). */
+const SCARCE_SHARE = 1 / 2;
+
+export class ClientMemory {
+  readonly #server: SessionServer;
+  /** Bytes received and sent at the last check. */
+  #trafficAtCheck = 0;
+  /** The last sum of all buffers, and the traffic counter at that time. */
+  #usedBytes = 0;
+  #trafficAtSum = 0;
+
+  constructor(server: SessionServer) {
+    this.#server = server;
+  }
+
+  /** To be called at the end of each turn. */
+  endTurn(): void {
+    const traffic = this.#trafficBytes;
+    if (Math.abs(traffic - this.#trafficAtCheck) < CHECK_INTERVAL_BYTES) return;
+    this.#trafficAtCheck = traffic;
+    this.check();
+  }
+
+  /** The memory that this node can spare for client buffers; always enough for one command. */
+  get #budgetBytes(): number {
+    const { group, settings } = this.#server;
+    return Math.max(group.capacities.own, 2 * settings.values.clientQueryBufferLimit);
+  }
+
+  get #limitBytes(): number {
+    const configured = clientMemoryLimit(this.#server.settings.values);
+    return Number.isFinite(configured) ? Math.min(configured, this.#budgetBytes) : configured;
+  }
+
+  get #largestReplyBytes(): number {
+    const { group, settings } = this.#server;
+    return Math.min(clientMemoryLimit(settings.values), replyBytesMax(group.capacities.own));
+  }
+
+  get #trafficBytes(): number {
+    const { bytesIn, bytesOut } = this.#server.stats;
+    return bytesIn + bytesOut;
+  }
+
+  /** True if all buffers together use more than SCARCE_SHARE of the limit. */
+  get isScarce(): boolean {
+    return !this.#isUsageBelow(SCARCE_SHARE * this.#limitBytes, this.#limitBytes / 32);
+  }
+
+  /** True if the connection may buffer more input. */
+  hasRoomFor({ authenticated, inputBytes }: Session): boolean {
+    if (!authenticated && inputBytes >= UNAUTHENTICATED_BYTES_MAX) return false;
+    const limit = Math.min(this.#limitBytes, QUEUED_BYTES_MAX, this.#budgetBytes / 2);
+    const usedMax = Math.min(limit - inputBytes, (1 - RESERVED_SHARE) * this.#limitBytes);
+    return this.#isUsageBelow(usedMax, limit / 32);
+  }
+
+  /** Sums the buffers again only after more than `toleranceBytes` of traffic. */
+  #isUsageBelow(usedMax: number, toleranceBytes: number): boolean {
+    // At worst, all traffic since the last count is still buffered.
+    const since = Math.abs(this.#trafficBytes - this.#trafficAtSum);
+    if (this.#usedBytes + since < usedMax) return true;
+    if (since > toleranceBytes) this.#sumBuffers();
+    return this.#usedBytes < usedMax;
+  }
+
+  #sumBuffers(): void {
+    this.#usedBytes = 0;
+    for (const { memory } of this.#server.clients.values()) this.#usedBytes += memory;
+    this.#trafficAtSum = this.#trafficBytes;
+  }
+
+  check(): void {
+    const { clients, stats, warn } = this.#server;
+    const limit = this.#limitBytes;
+    this.#sumBuffers();
+    if (this.#usedBytes <= limit) return;
+    const evictable = [...clients.values()].filter(({ noEvict }) => !noEvict);
+    let excess = evictable.reduce((sum, { memory }) => sum + memory, -limit);
+    if (excess <= 0) return;
+    evictable.sort((a, b) => b.memory - a.memory);
+    // The store admits a reply that is somewhat larger than the budget, so one such reply may stay.
+    if (evictable[0]!.memory > limit / 2 && limit + excess <= this.#largestReplyBytes) return;
+    const evicted = stats.clientsEvicted;
+    for (const client of evictable) {
+      if (excess <= 0) break;
+      excess -= client.memory;
+      stats.clientsEvicted++;
+      client.close('now');
+    }
+    const count = stats.clientsEvicted - evicted;
+    warn(`maxmemory-clients is exceeded: closed ${count} clients with the largest buffers`);
+  }
+}
+
+/** In bytes; Infinity for no limit. */
+export function clientMemoryLimit({ maxmemoryClients: limit, maxmemory }: AtlasValues): number {
+  const bytes = limit >= 0 ? limit : Math.floor((maxmemory * -limit) / 100);
+  return bytes === 0 ? Number.POSITIVE_INFINITY : bytes;
+}

@@ -1,0 +1,73 @@
+// Backpressure on the socket: reading pauses while commands wait for other clients, the log or a
+// time slice. Many clients send a whole pipeline before they read any reply, though. So while
+// commands wait for the client to read, or behind a blocking command, input is buffered up to the
+// connection's share of memory (client-memory.ts). A client that fills its share and still reads
+// nothing is deadlocked, and is disconnected.
+
+import type { Connection } from '../../../../platform/net.js';
+import type { Backpressure } from './backpressure.js';
+import { HOLD } from './hold.js';
+
+/** A client with a full input buffer is disconnected after reading nothing for this long. */
+const DEADLOCK_TIMEOUT_MS = 60_000;
+/** During a handover, the node reads this far ahead to see whether a client has left. */
+const HANDOVER_BYTES_MAX = 4 * 2 ** 20;
+
+/** What Intake needs from its connection. */
+export interface IntakeOwner {
+  readonly backpressure: Pick<Backpressure, 'runs' | 'isHeld'>;
+  /** True while a command's reply is deferred. */
+  readonly answersLater: boolean;
+  /** True while a handover drops the waiting commands if the connection ends. */
+  readonly isHeld: boolean;
+  readonly inputBytes: number;
+  /** True if more input may be buffered. */
+  readonly hasRoom: boolean;
+}
+
+export class Intake {
+  readonly #owner: IntakeOwner;
+  readonly #connection: Connection;
+  #paused = false;
+  /** Unsent bytes at the last check, and the Unix time in ms when that number last changed. */
+  #lastUnsentBytes = 0;
+  #progressAt = 0;
+
+  constructor(owner: IntakeOwner, connection: Connection) {
+    this.#owner = owner;
+    this.#connection = connection;
+  }
+
+  get paused(): boolean {
+    return this.#paused;
+  }
+
+  /** Pauses or resumes the socket. Call whenever input is held back or may be released. */
+  updateFlow(): void {
+    const reads = this.#owner.backpressure.runs || this.#mayBufferInput;
+    if (reads !== this.#paused) return;
+    this.#paused = !reads;
+    if (reads) this.#connection.resume();
+    else this.#connection.pause();
+  }
+
+  get #mayBufferInput(): boolean {
+    const owner = this.#owner;
+    if (owner.backpressure.isHeld(HOLD.SLICE)) return false;
+    if (owner.isHeld && owner.backpressure.isHeld(HOLD.GATE)) {
+      return owner.inputBytes < HANDOVER_BYTES_MAX && owner.hasRoom;
+    }
+    return (owner.backpressure.isHeld(HOLD.OUTPUT) || owner.answersLater) && owner.hasRoom;
+  }
+
+  /** To be called once a second. Returns whether the client is stuck. `now`: ms since 1970. */
+  check(now: number): boolean {
+    if (this.#paused) this.updateFlow();
+    const owner = this.#owner;
+    const unsent = this.#connection.unsentBytes ?? this.#connection.pendingBytes;
+    const isFull = this.#paused && owner.backpressure.isHeld(HOLD.OUTPUT);
+    if (!isFull || unsent !== this.#lastUnsentBytes) this.#progressAt = now;
+    this.#lastUnsentBytes = unsent;
+    return now - this.#progressAt >= DEADLOCK_TIMEOUT_MS;
+  }
+}

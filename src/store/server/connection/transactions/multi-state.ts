@@ -1,0 +1,43 @@
+// The open transaction and the watched keys of one connection.
+
+import type { ClientMulti } from '../../client.js';
+import type { Transaction } from './transaction.js';
+import { Watch, type WatchTable } from './watches.js';
+
+export class MultiState implements ClientMulti {
+  /** Set between MULTI and EXEC. */
+  transaction: Transaction | null = null;
+  watch: Watch | null = null;
+  readonly #watches: WatchTable;
+
+  constructor(watches: WatchTable) {
+    this.#watches = watches;
+  }
+
+  get queuedCommands(): number {
+    return this.transaction?.length ?? 0;
+  }
+
+  get queuedBytes(): number {
+    return this.transaction?.heldBytes ?? 0;
+  }
+
+  get watchedKeys(): number {
+    return this.watch?.keys.length ?? 0;
+  }
+
+  watchKeys(db: number, keys: readonly string[], now: number): void {
+    this.watch ??= new Watch(db);
+    for (const key of keys) this.#watches.add(this.watch, key, now);
+  }
+
+  unwatch(): void {
+    if (this.watch !== null) this.#watches.remove(this.watch);
+    this.watch = null;
+  }
+
+  discard(): void {
+    this.transaction = null;
+    this.unwatch();
+  }
+}
