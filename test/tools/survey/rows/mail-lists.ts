@@ -12,6 +12,7 @@ import { Sealer } from '../../../../src/mail/lists/sealing.js';
 import { SuppressionStore } from '../../../../src/mail/lists/suppression-store.js';
 import { COUNTED_DAYS, LoginCounter } from '../../../../src/mail/queue/login-counts.js';
 import { sendOne } from '../../../e2e/smtp/client.js';
+import { eventually } from '../../../harness/waiting.js';
 import {
   assertIncludes,
   cliRow,
@@ -139,7 +140,14 @@ const logins = dataSet({
       },
       probe: (_, { node }) => node.ping(),
     },
-    cliRow('smtp settings show', () => 'SMTP node'),
+    {
+      ...cliRow('smtp settings show', () => 'SMTP node'),
+      async before(site) {
+        await eventually('the node has sent a heartbeat', async () =>
+          (await mailCli(site, 'smtp settings show')).includes('SMTP node'),
+        );
+      },
+    },
   ],
 });
 

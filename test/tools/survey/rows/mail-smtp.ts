@@ -119,7 +119,7 @@ function eightBitParts(count: number, bytes: number): string {
 const SIGNED = 'ann@signed.example.org';
 
 const relay = dataSet({
-  unit: 'items or 10 KB',
+  unit: 'items',
   size: 10,
   prepare: startRelay,
   rows: [
