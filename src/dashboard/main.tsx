@@ -1,4 +1,8 @@
 // The dashboard's entry point, and the list of its views.
+//
+// Each view has a folder. shell/ has the login, URLs and polling, and components/ what the views
+// share. Searches and open items live in the URL. A component loads its own data with `useApi`,
+// which polls only while the component is mounted and the browser tab is visible.
 
 import { render } from 'preact';
 import { ActivityPage } from './activity/activity-page.js';

@@ -1,5 +1,7 @@
 // Keeps clients from using up the file descriptors that the log, snapshots, members and outgoing
 // connections need. All listeners of the process share one budget.
+//
+// Pass each new client listener to `limitClients`.
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,5 +1,7 @@
 // Shows the liveness thread (liveness.ts) when the main thread is inside a synchronous disk call.
 // Such a call normally only touches the page cache, but blocks for as long as a disk is frozen.
+//
+// Wrap every synchronous disk call in `waitForDisk`, or that thread vouches for a frozen node.
 
 /** Shared memory with a counter that is odd during a call. */
 export const diskCallCounter: Int32Array = new Int32Array(new SharedArrayBuffer(4));

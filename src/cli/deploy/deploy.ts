@@ -1,4 +1,9 @@
 // helios-cli deploy: makes the hosts run this package with the files of a deployment directory.
+//
+// It sends agent/ to each host over ssh, and calls it through protocol.ts. The agent saves an undo
+// record before it changes a file, and finishes its call even if the connection is lost. survey.ts
+// reads what each host has. The pure functions of release-plan.ts and data-plan.ts then decide, and
+// rollout.ts acts. A step that could discard data belongs in data-plan.ts.
 
 import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,8 @@
 // helios-cli restore --match: copies keys from a backup into the running cluster. The shards'
 // backups are loaded one at a time, and each key goes to the shard that owns it now.
+//
+// A large value is built under a temporary key with a TTL and then renamed, so every key appears
+// atomically and a retry is safe.
 
 import { hasErrorCode } from '../../base/error-replies.js';
 import { reasonOf } from '../../base/errors.js';

@@ -1,5 +1,7 @@
 // Takes many elements out of a collection at once: as a reply that copies the stored bytes, or as
 // strings, whose memory is limited.
+//
+// A reply with copied bytes can be sent only once.
 
 import { DOUBLE_BYTES_MAX, putDouble } from '../../base/numbers.js';
 import { newSpan } from '../keyspace/cell.js';

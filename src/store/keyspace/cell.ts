@@ -1,6 +1,9 @@
 // A cell is one byte string of a collection: a member, a field, a value or a list element. Tables
 // accept and return cells as strings or as spans, so requests, files and replies need no
 // conversion.
+//
+// A collection's encoding, order, counted work and size estimate are replicated. Where its bytes
+// are is local to a member, and no result may depend on it.
 
 import { type ByteSpan, copyBytes, latin1, putLatin1 } from '../../base/latin1.js';
 

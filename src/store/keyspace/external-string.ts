@@ -1,6 +1,9 @@
 // External strings are mail bodies and envelopes that a member may keep on disk. Whether a string
 // is external depends only on its key and length, so all members agree. Where its bytes are at any
 // moment is local to each member (external-values.ts), and never affects a result.
+//
+// Code that keeps a handle beyond one command must retain it, as a snapshot does. Otherwise the
+// next value can reuse its place in the file or in memory. A failed read exits the process.
 
 import { STORED_VALUE_BYTES_MAX, type ValueLocation } from '../../base/value-storage.js';
 

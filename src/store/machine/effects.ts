@@ -1,4 +1,7 @@
 // Turns applied writes into commands for Redis replicas. It runs only while there are replicas.
+//
+// The default effect is the request itself. A command that depends on time or randomness declares
+// its `effects`.
 
 import { defaultEffects, propagateValues } from '../commands/effects.js';
 import { keysOf } from '../commands/key-specifications.js';

@@ -1,5 +1,8 @@
 // Limits how often a member reloads its data after a full or failing disk made it drop mail bodies.
 // A reload reads the whole queue, and may drop bodies again. This state outlives each reload.
+//
+// A member reloads when an entry reads a dropped value. While values are still missing, it stops
+// before that entry, and waits in quarantine for the leader's snapshot.
 
 import { nextBackoffMs } from '../../base/backoff.js';
 import type { Clock } from '../../platform/clock.js';

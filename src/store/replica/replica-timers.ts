@@ -5,6 +5,9 @@
 //
 // Ticks must not pile up during an event-loop stall, or a long script would cause an election. A
 // sleep therefore never counts for more ticks than were planned, and a late alarm ends the sleep.
+//
+// Code must not rely on the next turn coming soon. It either calls `schedule()`, or adds a
+// condition to `#isQuiet` in replica.ts.
 
 import type { Clock, Timer } from '../../platform/clock.js';
 

@@ -1,5 +1,9 @@
 // Runs one test cluster: starts its nodes, injects faults, and resets it. The mail libraries
 // load on demand, which keeps the default start fast.
+//
+// It runs in a thread, out of reach of a test's fake timers. The nodes are the bundled programs
+// behind store-node.ts and mail-node.ts, so the programs have no test mode. Both take their orders
+// from files, which also reach a node that is paused or starts later.
 
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';

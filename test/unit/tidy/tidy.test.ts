@@ -406,6 +406,13 @@ describe('src/README.md', () => {
     const missing = folders.filter(({ name }) => !tour.includes(`${name}/`));
     expect(missing.map(({ name }) => name)).toEqual([]);
   });
+
+  it('names only files that exist', () => {
+    const files = readdirSync('src', { recursive: true, encoding: 'utf8' });
+    const named = readFileSync('src/README.md', 'utf8').match(/(?<=`[./]*)[\w/-]+\.tsx?(?=`)/g)!;
+    const isThere = (name: string) => files.some((file) => `/${file}`.endsWith(`/${name}`));
+    expect(named.filter((name) => !isThere(name.replace(/^\//, '')))).toEqual([]);
+  });
 });
 
 describe('the checks themselves', () => {

@@ -1,5 +1,7 @@
 // A node's part in moving a login behind helios-proxy. The node that checks a login names the user,
 // and the proxy carries that name to the next node.
+//
+// If a node names nobody, the proxy repeats the login on the next node.
 
 import type { SMTPConnection } from 'smtp-server/lib/smtp-connection.js';
 import type { NamedLogin } from '../proxied-session.js';

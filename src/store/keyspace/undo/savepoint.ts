@@ -14,6 +14,9 @@
 //   which is rare, rebuilds its indexes.
 //
 // A running snapshot needs no part in a rollback: it has saved the same keys before they changed.
+//
+// Anything besides keys that others can notice goes through `defer`, and other state through
+// `protect`.
 
 import { assert } from '../../../base/assert.js';
 import type { EventKind, EventName } from '../events.js';

@@ -1,5 +1,9 @@
 // The replicated ACL users. A write identifies its user by a number that is never reused, so a
 // deleted user's write cannot run as a new user with the same name.
+//
+// Permissions are checked twice: by the node that receives a command, and by `apply`, against the
+// rules at that point in the log. Members therefore stay equal when a user changes while writes are
+// in flight.
 
 import {
   BASE_LEVEL,

@@ -1,5 +1,10 @@
 // Turns key changes into the entries of change feeds. Events are collected while a command runs
 // and appended right after it, so that no stream changes under a running command.
+//
+// A feed's stream always counts as its reserved size, so appending never changes `Keyspace.bytes`.
+// The stream outlives flushes and swaps, so its count of added entries serves as the sequence
+// number. While a slot is frozen or arriving, its watched keys neither expire nor are evicted.
+// Otherwise both shards, or neither, would report the removal.
 
 import { lengthOf, textOf } from '../../commands/typed-lookup.js';
 import type { Database } from '../../keyspace/database.js';

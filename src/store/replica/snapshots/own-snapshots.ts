@@ -1,6 +1,11 @@
 // Takes this member's snapshots, one at a time, at checkpoints and on demand. A snapshot replaces
 // the log only after it has been read back and verified, and only if its digest does not differ
 // from the quorum's.
+//
+// A checkpoint is an empty entry that the leader appends (snapshot-schedule.ts), so that all
+// members compare the same state (integrity.ts). BGSAVE needs none, and compares nothing. A
+// snapshot pauses between its slices, unless the node is idle, or SAVE, a backup or a member waits
+// for it.
 
 import { dirname } from 'node:path';
 import { assert } from '../../../base/assert.js';

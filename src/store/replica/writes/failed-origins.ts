@@ -1,4 +1,7 @@
 // Tells the leader which origins can no longer settle their pops (machine/pops/).
+//
+// Those are removed or silent members. A restarted node returns the pops of its earlier
+// incarnations itself, with its first settlement.
 
 import { nodeIdOf, originName } from '../../machine/origins.js';
 import { rosterMember } from '../../raft/roster.js';

@@ -2,6 +2,10 @@
 // then the dirty ones, until few are left. Then it freezes the slots, sends the rest, and decides
 // (machine/sharding/slots.ts). After a failure or a failover before the decision, the migration
 // restarts under a new number, which lifts the freeze.
+//
+// Until the source has logged its decision, it can cancel alone, and no command sees the keys at
+// the target. Afterwards the target has the only valid copy, and must learn the decision before the
+// next migration begins. The source then deletes its keys (old-keys.ts).
 
 import { assert } from '../../../base/assert.js';
 import { type ErrorCode, hasErrorCode } from '../../../base/error-replies.js';

@@ -1,6 +1,8 @@
 // A read-only view of a log's segments with the ring's frames laid over them. After a power cut,
 // acknowledged records may be only in the ring, so every reader of a data directory uses this view.
 // Invariant: frames extend only the segment that they were written for, and never leave a gap.
+//
+// Only the running member may read its own files directly.
 
 import { basename } from 'node:path';
 import { type Disk, type FilesToRead, type FileToRead, readBytes } from '../../../platform/disk.js';
