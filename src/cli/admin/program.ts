@@ -216,6 +216,7 @@ const PARENT_HELP: Readonly<Record<string, string>> = {
   queue: 'inspect and manage queued mail',
   jobs: 'inspect and manage queued jobs',
   smtp: 'manage SMTP nodes, logins, domains, suppressions and rate limits',
+  settings: 'share settings among all mail nodes',
   logins: 'manage the logins of all mail nodes',
   domains: 'manage DKIM keys, and check DNS',
   suppressions: 'manage the addresses that get no mail',

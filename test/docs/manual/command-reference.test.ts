@@ -79,19 +79,23 @@ function displayName(name: string): string {
   return `\`${name.toUpperCase().replace('|', ' ')}\``;
 }
 
-function rowOf(command: Command): string {
-  const { name, summary, since, differs } = command;
+/** The cells after the name. Commands with the same cells share a row. */
+function cellsOf({ name, summary, differs }: Command): string {
   const mark = compared.has(name) ? 'yes' : '';
   const text = differs === '' ? summary : `${summary} **Differs:** ${differs}`;
-  return `| ${displayName(name)} | ${since} | ${mark} | ${text.replaceAll('|', '\\|')} |`;
+  return `${mark} | ${text.replaceAll('|', '\\|')}`;
 }
 
 function commandTable(isIncluded: (command: Command) => boolean): string {
-  const rows = allCommands.rows
+  const commands = allCommands.rows
     .filter((command) => isIncluded(command) && allCommands.childrenOf(command).length === 0)
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .map(rowOf);
-  return ['| command | since | compared | description |', '|---|---|---|---|', ...rows].join('\n');
+    .filter(({ name }) => !name.endsWith('|help'))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  const rows = [...new Set(commands.map(cellsOf))].map((cells) => {
+    const alike = commands.filter((command) => cellsOf(command) === cells);
+    return `| ${alike.map(({ name }) => displayName(name)).join(', ')} | ${cells} |`;
+  });
+  return ['| command | compared | description |', '|---|---|---|', ...rows].join('\n');
 }
 
 function renderPage(): string {
@@ -112,9 +116,9 @@ Commands behave as in Redis unless they are marked **Differs**. See also the
 [general differences](../use/compatibility.md), the [ACL rules](../deploy/security.md#users) for databases (\`db=\`),
 and [what is not available](#not-available).
 For a command's syntax, type \`help SET\` in \`redis-cli\`.
+A command with subcommands lists them with \`HELP\`.
 
-"Since" is the version that \`COMMAND DOCS\` reports. "Compared" means that [tests](../internals/testing.md) check the
-command against a real Redis or Valkey server.
+"Compared" means that [tests](../internals/testing.md) check the command against a real Redis or Valkey server.
 
 ${sections.join('\n\n')}
 

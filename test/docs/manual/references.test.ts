@@ -22,7 +22,7 @@ interface CommandHelp {
 }
 
 /** The page lists these options once if all subcommands of a command have them. */
-const COMMON_OPTIONS = /^ {2}--(?:namespace|prefix) <text> .*\n(?: {10,}.*\n)*/gm;
+const COMMON_OPTIONS = /^ {2}--(?:dir|namespace|prefix) <\w+> .*\n(?: {10,}.*\n)*/gm;
 
 /** The help of a command and of all its subcommands, except those of an alias. */
 async function helpOf(path: readonly string[]): Promise<CommandHelp[]> {
@@ -42,6 +42,21 @@ function hasSubcommands(text: string): boolean {
   return /^Usage: .*\[command\]$/m.test(text);
 }
 
+/** The list of options in a help text, regardless of where its lines wrap. */
+function optionListOf(text: string): string | undefined {
+  return /^Options:\n(?: .*\n)+/m.exec(text)?.[0].replace(/\s+/g, ' ');
+}
+
+/** Replaces a long list of options by a link, if an earlier subcommand has the same list. */
+function bodyOf({ text }: CommandHelp, helps: readonly CommandHelp[]): string {
+  const options = optionListOf(text) ?? '';
+  const first = helps.find((other) => optionListOf(other.text) === options);
+  const isLong = options.split(' --').length > 4;
+  if (first === undefined || first.text === text || !isLong) return `\`\`\`text\n${text}\`\`\`\n`;
+  const link = `[\`${first.path.join(' ')}\`](#${first.path.join('-')})`;
+  return `\`\`\`text\n${text.split('\nOptions:')[0]}\`\`\`\n\nThe options are those of ${link}.\n`;
+}
+
 function sectionsOf(helps: readonly CommandHelp[]): string {
   const optionsIn = (text: string) =>
     (text.match(COMMON_OPTIONS) ?? []).map((option) => option.trim().replace(/\s+/g, ' '));
@@ -51,17 +66,23 @@ function sectionsOf(helps: readonly CommandHelp[]): string {
     if (lists.length < 2) return [];
     return lists[0]!.filter((option) => lists.every((list) => list.includes(option)));
   };
-  const sections = helps.flatMap(({ path, text }) => {
+  const briefs = helps.map(({ path, text }) => {
     const common = commonOptions(path[0]);
     const brief = text
       .replace(COMMON_OPTIONS, (option) => (common.includes(optionsIn(option)[0]!) ? '' : option))
       .replace(/\n(?:Options|Commands):\n(?! )/g, '');
-    const notes = common.map((option) =>
+    return { path, text: brief };
+  });
+  // The list of the parent command already shows the arguments and the description of the others.
+  const detailed = briefs.filter(({ text }) => hasSubcommands(text) || optionListOf(text));
+  const sections = detailed.flatMap((help) => {
+    const { path } = help;
+    const notes = commonOptions(path[0]).map((option) =>
       option.replace(/^(\S+ \S+)/, 'Every subcommand takes `$1`:'),
     );
     return [
       ...(path.length > 0 ? [`#${'#'.repeat(path.length)} ${path.join(' ')}\n`] : []),
-      `\`\`\`text\n${brief}\`\`\`\n`,
+      bodyOf(help, detailed),
       ...(path.length === 1 ? notes.map((note) => `${note}.\n`) : []),
     ];
   });
@@ -69,7 +90,12 @@ function sectionsOf(helps: readonly CommandHelp[]): string {
 }
 
 it('the helios-cli reference matches --help', async () => {
-  const page = `# helios-cli\n\nThis page is generated from \`--help\`.\n\n${sectionsOf(await helpOf([]))}`;
+  const page = `# helios-cli
+
+This page is generated from \`--help\`. Only commands with their own options or subcommands
+have a section.
+
+${sectionsOf(await helpOf([]))}`;
   expect(page).toContain('\n### queue hold\n');
   await expect(page).toMatchFileSnapshot('../../../docs/reference/cli.md');
 });
@@ -84,12 +110,40 @@ function scrape(port: number): Promise<string> {
 /** Runtime metrics vary with the Node version, and those of databases 1 to 15 repeat database 0. */
 const OMITTED_METRICS = /^(?:nodejs_|process_|valkey_db[1-9])/;
 
+interface Metric {
+  readonly name: string;
+  readonly help: string;
+  readonly type: string;
+}
+
+function metricsOf(exposition: string): Metric[] {
+  return [...exposition.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
+    .map(([, name = '', help = '', type = '']) => ({ name, help, type }))
+    .filter(({ name }) => !OMITTED_METRICS.test(name));
+}
+
+/** True if the help text only repeats the metric's name, as that of an INFO field. */
+function isNamedAfterField({ name, help, type }: Metric): boolean {
+  const field = /^INFO field (\w+)$/.exec(help)?.[1];
+  const suffixes = type === 'counter' ? ['_total'] : ['', '_bytes'];
+  return suffixes.some((suffix) => name === `redis_${field}${suffix}`);
+}
+
 function metricTable(exposition: string): string {
-  const rows = [...exposition.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)$/gm)]
-    .filter(([, name]) => !OMITTED_METRICS.test(name!))
-    .map(([, name, help, type]) => `| \`${name}\` | ${type} | ${help!.replaceAll('|', '\\|')} |`);
+  const rows = metricsOf(exposition)
+    .filter((metric) => !isNamedAfterField(metric))
+    .map(({ name, help, type }) => `| \`${name}\` | ${type} | ${help.replaceAll('|', '\\|')} |`);
   expect(rows).not.toEqual([]);
   return ['| metric | type | description |', '|---|---|---|', ...rows.sort()].join('\n');
+}
+
+function fieldMetricTable(exposition: string): string {
+  const metrics = metricsOf(exposition).filter(isNamedAfterField);
+  const rows = [...new Set(metrics.map(({ type }) => type))].map((type) => {
+    const names = metrics.filter((each) => each.type === type).map(({ name }) => `\`${name}\``);
+    return `| ${type} | ${names.sort().join(', ')} |`;
+  });
+  return ['| type | metrics |', '|---|---|', ...rows.sort()].join('\n');
 }
 
 async function mailMetrics(program: string, storePort: number): Promise<string> {
@@ -112,6 +166,7 @@ it('the metrics reference matches what the programs export', async () => {
   });
   const policy = new PolicyMetrics('policy', { storeUp: () => true, connections: () => 0 });
   addConfigMetrics(policy.registry, () => CONFIG_IN_EFFECT);
+  const storeMetrics = await scrape(port);
   await expect(`# Metrics
 
 Each program serves Prometheus metrics at \`/metrics\`; see
@@ -123,7 +178,11 @@ generated from their help texts, and omits the standard \`process_\` and \`nodej
 The \`redis_\`, \`valkey_\` and \`rivetq_\` names let existing dashboards work unchanged. Each \`valkey_db0_\` metric also
 exists for databases 1 to 15.
 
-${metricTable(await scrape(port))}
+${metricTable(storeMetrics)}
+
+These metrics report the \`INFO\` field after which they are named:
+
+${fieldMetricTable(storeMetrics)}
 
 ## helios-smtp
 

@@ -1,4 +1,4 @@
-// Checks every cell of the permission table in docs/reference/http-routes.md (update: vitest -u).
+// Checks the role of every route in the table of docs/reference/http-routes.md (update: vitest -u).
 
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -27,6 +27,11 @@ function allowsRole({ permission }: Route, role: UserRole): boolean {
   return isForAll || mayRun(gateway.server, user, permission);
 }
 
+/** ROLES is ordered from the most privileged to the least. */
+function lowestRoleOf(route: Route): UserRole {
+  return ROLES.findLast((role) => allowsRole(route, role))!;
+}
+
 /** Sends no input, so that routes with required fields have no effect. */
 async function statusOf({ method, path }: Route, headers: Headers): Promise<number> {
   const controller = new AbortController();
@@ -42,12 +47,10 @@ describe('the routes', () => {
     const text = await readFile(file, 'utf8');
     const rows = allRoutes.map((route) => {
       const { method, path, summary, permission } = route;
-      const marks = ROLES.map((role) => (allowsRole(route, role) ? 'yes' : ''));
-      const all = permission === 'public' ? 'yes' : '';
-      return `| \`${method} ${path}\` | ${summary} | ${[...marks, all].join(' | ')} |`;
+      const role = permission === 'public' ? 'no login' : lowestRoleOf(route);
+      return `| \`${method} ${path}\` | ${summary} | ${role} |`;
     });
-    const head = ['| route | what it does | admin | user | readonly | without login |'];
-    const table = [...head, '|---|---|---|---|---|---|', ...rows].join('\n');
+    const table = ['| route | what it does | lowest role |', '|---|---|---|', ...rows].join('\n');
     const next = text.replace(/\| route \|[\s\S]*?\n(?!\|)/, () => `${table}\n`);
     await expect(next).toMatchFileSnapshot(`../../../../${file}`);
   });
@@ -55,7 +58,8 @@ describe('the routes', () => {
   it.each(allRoutes)('$method $path allows exactly the documented roles', async (route) => {
     for (const role of ROLES) {
       const status = await statusOf(route, logins[role]);
-      expect([role, status === 403]).toEqual([role, !allowsRole(route, role)]);
+      const isAllowed = ROLES.indexOf(role) <= ROLES.indexOf(lowestRoleOf(route));
+      expect([role, status === 403]).toEqual([role, !isAllowed]);
     }
     const isPublic = route.permission === 'public';
     expect((await statusOf(route, {})) === 401).toBe(!isPublic);
