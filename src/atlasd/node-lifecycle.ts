@@ -47,8 +47,8 @@ import { limitStaleness } from '../store/server/connection/dispatch/local-reads.
 import { listenOnAll } from '../store/server/connection/io/listener.js';
 import { MovedConnection } from '../store/server/connection/io/moved-connection.js';
 import { Dismissal } from '../store/server/connection/lifecycle/dismissal.js';
-import { drainClients } from '../store/server/connection/lifecycle/drain.js';
 import { HandoverHold } from '../store/server/connection/lifecycle/handover-hold.js';
+import { drainClients } from '../store/server/connection/lifecycle/quiesce.js';
 import { PopSettler } from '../store/server/connection/pops/pop-settler.js';
 import { UnsentPops } from '../store/server/connection/pops/unsent-pops.js';
 import { RespServer } from '../store/server/connection/resp-server.js';

@@ -15,7 +15,7 @@ export type GateName =
   | 'handover'
   /** No pop may start; see SHUTDOWN_GATE. */
   | 'shutdown'
-  /** The node is stopping, and closes the connection instead (connection/lifecycle/drain.ts). */
+  /** The node is stopping, and closes the connection instead (lifecycle/quiesce.ts). */
   | 'drain'
   /** CLIENT PAUSE (pause.ts). */
   | 'pause'

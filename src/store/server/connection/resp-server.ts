@@ -292,10 +292,10 @@ export class RespServer implements SessionServer {
   noteGap(): void {
     for (const listener of this.#gapListeners) listener();
     // Clients look for the master again when their connections end.
-    if (this.group.removed) for (const session of this.clients.values()) session.leave();
+    if (this.group.removed) for (const session of this.clients.values()) session.lifecycle.leave();
   }
 
-  /** This node is back in a cluster that has continued without it (departure.ts). */
+  /** This node is back in a cluster that has continued without it (lifecycle/lifecycle.ts). */
   noteReturn(absentMs: number): void {
     this.returns++;
     for (const session of this.clients.values()) session.noteReturn(absentMs);

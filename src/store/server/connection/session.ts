@@ -1,6 +1,6 @@
 // One client connection: it decodes input, dispatches commands, sends replies and closes. Its parts
-// are the decoder, the reply queue, the output, backpressure, the transaction state, and the state
-// that decides when it is held or closed (connection-state.ts).
+// are the decoder, the reply queue, the output, backpressure, the transaction state, and the
+// lifecycle, which decides when the connection is held or closed.
 //
 // Commands take effect in the order they were sent. Writes go to the Raft group immediately; reads
 // wait in the reply queue if necessary. A server command that is not `immediate` waits until no
@@ -24,22 +24,18 @@ import type { Executor } from './dispatch/executor.js';
 import type { ScriptForecasts } from './dispatch/script-forecast.js';
 import type { UndecidedSlots } from './dispatch/undecided-slots.js';
 import type { Arrivals } from './io/arrivals.js';
-import { Backpressure, type BackpressureOwner, LONG_INPUT_BYTES } from './io/backpressure.js';
+import { Backpressure, type BackpressureOwner, HOLD, LONG_INPUT_BYTES } from './io/backpressure.js';
 import { EncryptedConnection } from './io/encrypted-connection.js';
-import { HOLD } from './io/hold.js';
 import { Intake, type IntakeOwner } from './io/intake.js';
 import { Output, type OutputOwner } from './io/output.js';
 import { type QueuedRead, type QueueOwner, ReplyQueue } from './io/reply-queue.js';
 import { CHEAP_COMMAND_MICROS, type TimeSlices } from './io/time-slices.js';
-import { ConnectionState } from './lifecycle/connection-state.js';
-import { Departure } from './lifecycle/departure.js';
+import { Lifecycle } from './lifecycle/lifecycle.js';
 import { MultiState } from './transactions/multi-state.js';
 import type { WatchTable } from './transactions/watches.js';
 
 /** How long a closing connection may take to accept its remaining output. */
 const LINGER_MS = 5000;
-/** How long a begun pipeline or transaction may delay the closing of its connection. */
-export const FINISH_MS_MAX = 1000;
 /** A full TLS record has this size, and a full socket read a multiple of it. */
 const FULL_READ_BYTES = 16 * 1024;
 
@@ -137,7 +133,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   optimisticRead: Pick<PendingRead, 'onFailed'> | null = null;
 
   readonly server: SessionServer;
-  readonly state = new ConnectionState();
+  readonly lifecycle: Lifecycle;
   readonly decoder: RequestDecoder;
   readonly backpressure: Backpressure;
   readonly replies: ReplyQueue;
@@ -148,17 +144,11 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   /** The command that returned DEFERRED. */
   #deferred: DeferredCommand | null = null;
   #outputHolds = 0;
-  #isHalfClosed = false;
   /** `commandsProcessed` when the current pipeline arrived. */
   #pipelineStart = 0;
   /** If true, the client's last write to the socket probably continues in the next read. */
   #wasLastReadFull = false;
-  /** Null unless the connection was open when this node returned from an absence. */
-  #departure: Departure | null = null;
   #lingerTimer: Timer | null = null;
-  /** Limits how long `leave` waits for the EXEC after a WATCH. */
-  #watchTimer: Timer | null = null;
-  #isWatchOverdue = false;
 
   constructor(server: SessionServer, connection: Connection, id: number, now: number) {
     this.id = id;
@@ -171,6 +161,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     this.server = server;
     this.redirected = server.redirects;
     this.isPrimaryClient = server.topology.actsAsPrimary;
+    this.lifecycle = new Lifecycle(this, server.clock);
     this.decoder = new RequestDecoder(server.requestLimits);
     this.decoder.authenticated = server.access.isOpen;
     this.backpressure = new Backpressure(this, server.slices);
@@ -245,7 +236,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** True if the client has half-closed the connection and none of its input is still queued. */
   get inputEnded(): boolean {
-    return this.#isHalfClosed && this.decoder.waiting === 0;
+    return this.lifecycle.isHalfClosed && this.decoder.waiting === 0;
   }
 
   /** True while commands wait to be dispatched, or the rest of a pipeline or MULTI is expected. */
@@ -263,16 +254,11 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   get hasEnded(): boolean {
-    return this.#isHalfClosed || this.closed || this.hasLeft;
-  }
-
-  /** True if the client gave up while this node was absent. Its commands must not run. */
-  get hasLeft(): boolean {
-    return this.state.tag === 'abandoned';
+    return this.lifecycle.hasEnded;
   }
 
   get isHeld(): boolean {
-    return this.state.tag === 'held';
+    return this.lifecycle.isHeld;
   }
 
   get answersLater(): boolean {
@@ -302,13 +288,9 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** This node is back in a cluster that has continued without it. */
   noteReturn(absentMs: number): void {
-    const { clock, arrivals, settings } = this.server;
+    const { writeTimeout } = this.server.settings.values;
     // Backpressure hides the end of a long pipeline, so only its age can tell that it is abandoned.
-    const isOverdue = this.#intake.paused && absentMs > settings.values.writeTimeout;
-    if (this.hasEnded || isOverdue) this.state.abandon();
-    if (isOverdue) this.leave();
-    const runInput = (): void => arrivals.add(this, this.decoder.buffered);
-    this.#departure = this.hasLeft ? null : new Departure(clock, absentMs, runInput);
+    this.lifecycle.noteReturn(absentMs, this.#intake.paused && absentMs > writeTimeout);
   }
 
   #onData(chunk: Buffer): void {
@@ -325,6 +307,10 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     return true;
   }
 
+  admitInput(): void {
+    this.server.arrivals.add(this, this.decoder.buffered);
+  }
+
   runInput(): void {
     this.lastActiveAt = this.server.executor.now;
     if (this.backpressure.runs) this.#processInput();
@@ -332,12 +318,12 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   }
 
   #scheduleInput(bytes: number): void {
-    const { stats, arrivals, slices } = this.server;
+    const { stats, slices } = this.server;
     stats.bytesIn += bytes;
     this.receivedBytes += bytes;
     this.#wasLastReadFull = bytes % FULL_READ_BYTES === 0;
-    if (this.#departure?.delaysInput(this.decoder.buffered)) return;
-    arrivals.add(this, this.decoder.buffered);
+    if (this.lifecycle.delaysInput(this.decoder.buffered)) return;
+    this.admitInput();
     if (this.decoder.reserved <= LONG_INPUT_BYTES) return;
     // Receiving a large command takes time, so it yields to other connections.
     slices.chargeBytes(bytes);
@@ -351,9 +337,9 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
    * command is treated as disconnected.
    */
   #onHalfClose(): void {
-    if (this.#departure?.awaitsEnd) this.state.abandon();
+    this.lifecycle.noteEnd();
     this.server.arrivals.run();
-    this.#isHalfClosed = true;
+    this.lifecycle.isHalfClosed = true;
     if (this.#deferred === null) this.wake();
     else this.close('now');
   }
@@ -491,7 +477,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   #handleErrorReply(error: ErrorReply): ErrorReply {
     this.server.stats.countError(error);
     // This node was removed from the cluster. Closing makes the client try another member.
-    if (error.code === 'CLUSTERDOWN' && this.server.group.removed) this.leave();
+    if (error.code === 'CLUSTERDOWN' && this.server.group.removed) this.lifecycle.leave();
     return this.server.undecided.errorFor(this, error);
   }
 
@@ -515,7 +501,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
   flush(): void {
     if (this.closed) return;
     this.lastActiveAt = this.server.executor.now;
-    if (!this.state.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
+    if (!this.lifecycle.closesWhenAnswered || !this.#isAnswered || this.repliesInDoubt > 0) {
       this.#output.flush();
       return;
     }
@@ -544,32 +530,18 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   /** Restores the client's settings after `detach`. */
   inheritFrom(previous: Session): void {
-    const { name, libName, libVersion, protocol, db, loadWaitStartedAt, readOnlyMode } = previous;
-    Object.assign(this, {
-      name,
-      libName,
-      libVersion,
-      protocol,
-      db,
-      loadWaitStartedAt,
-      readOnlyMode,
-      shardAtReadOnly: previous.shardAtReadOnly,
-    });
+    this.name = previous.name;
+    this.libName = previous.libName;
+    this.libVersion = previous.libVersion;
+    this.protocol = previous.protocol;
+    this.db = previous.db;
+    this.loadWaitStartedAt = previous.loadWaitStartedAt;
+    this.readOnlyMode = previous.readOnlyMode;
+    this.shardAtReadOnly = previous.shardAtReadOnly;
   }
 
   leaveAfterNextReply(): void {
-    this.state.leave();
-  }
-
-  /** Ends the connection as soon as everything is answered, even if it is idle. */
-  leave(): void {
-    this.state.leave();
-    this.needsFlush();
-    if (!this.isWatching) return;
-    this.#watchTimer ??= this.server.clock.after(FINISH_MS_MAX, () => {
-      this.#isWatchOverdue = true;
-      this.needsFlush();
-    });
+    this.lifecycle.handle('leave');
   }
 
   /** True if every command that this node will take from the connection has its reply. */
@@ -577,7 +549,7 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
     if (this.#outputHolds > 0) return false;
     if (this.backpressure.gate === 'drain') return this.replies.length === 0;
     // On a new connection, ioredis would continue the transaction without its WATCH.
-    if (this.isWatching && !this.#isWatchOverdue) return false;
+    if (this.isWatching && !this.lifecycle.isWatchOverdue) return false;
     return !this.#hasPendingReplies && !this.hasUnfinishedInput;
   }
 
@@ -632,9 +604,8 @@ export class Session implements Client, OutputOwner, QueueOwner, IntakeOwner, Ba
 
   #dispose(wasFlushed: boolean): void {
     if (this.closed) return;
-    this.state.close(wasFlushed);
+    this.lifecycle.close(wasFlushed);
     this.backpressure.hold(HOLD.CLOSED);
-    this.#watchTimer?.cancel();
     this.#output.clear();
     this.replies.clear();
     this.#deferred = null;

@@ -2,7 +2,7 @@
 // their keys (blocking/awaited-elements.ts). Keys for which no client waits are not delayed.
 
 import { nextCommand } from '../../../resp/request.js';
-import { HOLD } from '../io/hold.js';
+import { HOLD } from '../io/backpressure.js';
 import type { Session } from '../session.js';
 import type { CommandEntry } from './command-table.js';
 

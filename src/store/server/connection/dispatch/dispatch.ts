@@ -16,9 +16,9 @@ import { recordDenial } from '../../acl/denials.js';
 import { DEFERRED, NO_REPLY } from '../../command.js';
 import type { GateName } from '../../gates.js';
 import { forwardChange, forwardsChanges } from '../../sharding/forwarding.js';
-import { HOLD } from '../io/hold.js';
+import { HOLD } from '../io/backpressure.js';
 import { HALF_CLOSED, SLOW_CLIENT_MICROS } from '../io/time-slices.js';
-import { CLIENT_LEFT } from '../lifecycle/departure.js';
+import { CLIENT_LEFT } from '../lifecycle/lifecycle.js';
 import type { Session, SessionServer } from '../session.js';
 import {
   abortExec,
@@ -103,7 +103,7 @@ export function dispatch(server: SessionServer, session: Session): void {
   const gate = server.gates.areOpen ? null : holdingGate(server, session, entry!, request);
   if (gate !== null) {
     session.backpressure.waitAt(gate);
-    if (gate === 'drain') session.leave();
+    if (gate === 'drain') session.lifecycle.leave();
     return;
   }
   const stale = session.readOnlyMode ? checkStaleness(session, entry!) : null;
@@ -217,8 +217,8 @@ function refusalOf(
     if (denied !== null) return denied;
   }
   const { group } = server;
-  if (session.state.tag !== 'serving' || session.redirected || group.removed) {
-    const referral = session.hasLeft ? CLIENT_LEFT : referralFor(session, entry);
+  if (!session.lifecycle.isServing || session.redirected || group.removed) {
+    const referral = session.lifecycle.isAbandoned ? CLIENT_LEFT : referralFor(session, entry);
     if (referral !== null) return referral;
   }
   const { machine, quarantine, entries } = group;

@@ -29,9 +29,9 @@ export function takesRedirections(session: Session): boolean {
  * connection that is not simply serving, or on a node that stops or was removed.
  */
 export function referralFor(session: Session, entry: CommandEntry): ErrorReply | null {
-  const { state, server, redirected, readOnlyMode } = session;
+  const { lifecycle, server, redirected, readOnlyMode } = session;
   const needsCluster = entry.mayWrite || (entry.usesData && !readOnlyMode);
-  const isDismissed = needsCluster && (state.tag === 'dismissed' || state.tag === 'refusing');
+  const isDismissed = needsCluster && lifecycle.isDismissed;
   const isRemoved = needsCluster && hasAny(server.group.conditions, CONDITION.removed);
   if (!isDismissed && !isRemoved && !redirected) return null;
 
@@ -39,7 +39,7 @@ export function referralFor(session: Session, entry: CommandEntry): ErrorReply |
   const target = redirected || takesRedirections(session) ? server.topology.referral : null;
   const moved = slot !== null && target !== null;
   // The close moves the clients that do not follow redirections.
-  if (isDismissed || (isRemoved && moved)) session.leave();
+  if (isDismissed || (isRemoved && moved)) lifecycle.leave();
   if (moved) return movedTo(slot, asSeenByClient(session, server.settings, target));
   return isDismissed ? DISMISSED : null;
 }

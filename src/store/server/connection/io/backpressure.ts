@@ -1,5 +1,5 @@
 // Backpressure on one client connection. Decoding pauses while too many replies are pending, the
-// client is not reading its output, a command has to wait, or the time slice is used up (hold.ts).
+// client is not reading its output, a command has to wait, or the time slice is used up.
 // intake.ts decides whether the socket is still read meanwhile, and output.ts closes a connection
 // that exceeds its output limit.
 
@@ -7,13 +7,33 @@ import type { RequestDecoder } from '../../../resp/decoder.js';
 import type { ErrorReply } from '../../../resp/reply.js';
 import type { GateName } from '../../gates.js';
 import type { CommandEntry } from '../dispatch/command-table.js';
-import { HOLD, type Hold } from './hold.js';
 import {
   HALF_CLOSED,
   pipelineCost,
   type SlicedConnection,
   type TimeSlices,
 } from './time-slices.js';
+
+/** The reasons why a connection pauses decoding, as bit flags. */
+export const HOLD = {
+  /** The next command must wait for all earlier replies. */
+  ORDER: 1,
+  /** Too many replies are pending. */
+  PENDING_REPLIES: 2,
+  /** The client is not reading its replies. */
+  OUTPUT: 4,
+  /** The next command waits at a gate (gates.ts). */
+  GATE: 8,
+  /** The next command waits for the next slice of time (time-slices.ts). */
+  SLICE: 16,
+  /** The connection has ended. */
+  CLOSED: 32,
+  /** A reply may not be sent yet (unsent-pops.ts, blocking/held-pushers.ts). */
+  WITHHELD: 64,
+  /** The next command deletes elements that blocked clients get first (deletion-hold.ts). */
+  WAITERS: 128,
+} as const;
+type Hold = (typeof HOLD)[keyof typeof HOLD];
 
 /** Receiving a command of more bytes than this counts against the time slice. */
 export const LONG_INPUT_BYTES = 256 * 1024;

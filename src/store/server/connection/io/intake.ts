@@ -5,8 +5,7 @@
 // nothing is deadlocked, and is disconnected.
 
 import type { Connection } from '../../../../platform/net.js';
-import type { Backpressure } from './backpressure.js';
-import { HOLD } from './hold.js';
+import { type Backpressure, HOLD } from './backpressure.js';
 
 /** A client with a full input buffer is disconnected after reading nothing for this long. */
 const DEADLOCK_TIMEOUT_MS = 60_000;

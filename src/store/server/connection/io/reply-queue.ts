@@ -19,8 +19,7 @@ import type { GroupRequests, PendingRead } from '../../../replica/group.js';
 import type { ErrorReply, Reply } from '../../../resp/reply.js';
 import { NO_REPLY } from '../../command.js';
 import type { CommandEntry } from '../dispatch/command-table.js';
-import type { Backpressure } from './backpressure.js';
-import { HOLD } from './hold.js';
+import { type Backpressure, HOLD } from './backpressure.js';
 
 /** Decoding pauses at this limit or the next, and resumes at half of it. */
 const SLOTS_MAX = 10_000;

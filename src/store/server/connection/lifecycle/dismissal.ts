@@ -38,17 +38,17 @@ export class Dismissal {
     if (topology.isOutOfService === this.#hasDismissed || gates.find('handover')) return;
     this.#hasDismissed = topology.isOutOfService;
     if (this.#hasDismissed) this.#dismissClients();
-    else for (const session of this.#sessions) session.state.reinstate();
+    else for (const session of this.#sessions) session.lifecycle.handle('reinstate');
   }
 
   #dismissClients(): void {
     const sessions = this.#sessions.filter((each) => each.isPrimaryClient && !each.isInProcess);
-    for (const session of sessions) session.state.dismiss();
+    for (const session of sessions) session.lifecycle.handle('dismiss');
     this.#server.group.abandonWrites(new Set(sessions));
     for (const session of sessions) {
       this.#blockedClients.unblockNow(session, UNBLOCKED);
       session.failReads(DISMISSED);
-      if (closesAtOnce(session)) session.leave();
+      if (closesAtOnce(session)) session.lifecycle.leave();
     }
   }
 }

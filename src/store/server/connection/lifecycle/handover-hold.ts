@@ -19,10 +19,11 @@ import {
 } from '../../pubsub/failover-listeners.js';
 import { takesRedirections } from '../dispatch/referral.js';
 import type { RespServer } from '../resp-server.js';
-import { FINISH_MS_MAX, type Session } from '../session.js';
-import { isDataCommand, type QuiesceLimits, quiesce } from './quiesce.js';
+import type { Session } from '../session.js';
+import { isDataCommand, quiesce } from './quiesce.js';
 
-const QUIESCE_LIMITS: QuiesceLimits = { finishMs: FINISH_MS_MAX, idleWatchMs: 250 };
+/** The handover does not wait for a WATCH whose connection has been idle for this long. */
+const IDLE_WATCH_MS = 250;
 /** How long clients have to read their last replies before the transfer begins. */
 const READ_MS = 25;
 
@@ -105,7 +106,7 @@ class ActiveHold {
 
   #hold(session: Session): void {
     this.#sessions.add(session);
-    session.state.hold();
+    session.lifecycle.handle('hold');
   }
 
   #limitMs(step: keyof typeof TIMEOUTS): number {
@@ -115,8 +116,9 @@ class ActiveHold {
 
   async #answerClients(awaitWrites: AwaitWrites): Promise<void> {
     const { clock, group } = this.#server;
-    await quiesce(this.#server, this.#gate(), QUIESCE_LIMITS, this.#mayLeave);
-    for (const session of this.#sessions) if (isStreaming(session)) session.state.release();
+    await quiesce(this.#server, this.#gate(), IDLE_WATCH_MS, this.#mayLeave);
+    for (const session of this.#sessions)
+      if (isStreaming(session)) session.lifecycle.handle('release');
 
     const deadline = clock.monotonic() + this.#limitMs('answer');
     const msLeft = (): number => (group.leads ? deadline - clock.monotonic() : 0);
@@ -199,7 +201,7 @@ class ActiveHold {
     }
     // A client that has ended its connection while this node leads expects its writes to count.
     if (!this.#server.group.leads) return;
-    for (const session of this.#sessions) if (session.hasEnded) session.state.release();
+    for (const session of this.#sessions) if (session.hasEnded) session.lifecycle.handle('release');
   }
 
   #dropCommands(isSelected: (session: Session) => boolean): void {
@@ -208,7 +210,7 @@ class ActiveHold {
       const isWaiting = session.backpressure.gate !== null && session.replies.length === 0;
       if (!isWaiting || !isSelected(session)) continue;
       if (wouldResend(session)) session.close('soon');
-      session.state.release();
+      session.lifecycle.handle('release');
     }
   }
 
@@ -235,8 +237,8 @@ class ActiveHold {
 const isNodeRedis: LibraryFilter = (client) => libraryOf(client) === 'node-redis';
 
 function release(session: Session): void {
-  session.state.release();
-  if (session.state.closesWhenAnswered) session.needsFlush();
+  session.lifecycle.handle('release');
+  if (session.lifecycle.closesWhenAnswered) session.needsFlush();
 }
 
 /**

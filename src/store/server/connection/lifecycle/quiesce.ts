@@ -6,13 +6,7 @@ import { waitUntil } from '../../../../platform/wait-until.js';
 import type { Gate, GatedClient, GatedCommand } from '../../gates.js';
 import type { RespServer } from '../resp-server.js';
 import type { Session } from '../session.js';
-
-export interface QuiesceLimits {
-  /** How long begun pipelines and transactions may continue. */
-  readonly finishMs: number;
-  /** The node does not wait for a watch whose connection has been idle for this long. */
-  readonly idleWatchMs: number;
-}
+import { FINISH_MS_MAX } from './lifecycle.js';
 
 /** Watches end this much earlier, so that a leftover one cannot cause a cut within a pipeline. */
 const LAST_PIPELINE_MS = 100;
@@ -26,14 +20,27 @@ export function isDataCommand(
   return (usesData || mayWrite || name === 'multi') && !client?.isInProcess;
 }
 
-/** Resolves when `gate` is closed for the affected clients. Earlier writes may still be pending. */
+const DRAIN_GATE: Gate = { name: 'drain', until: Number.POSITIVE_INFINITY, holds: isDataCommand };
+
+/**
+ * Drains a stopping node: a connection that reaches the gate closes after its last reply. The
+ * client can resend an unanswered command, whereas an error would reach the application.
+ */
+export function drainClients(server: RespServer): Promise<void> {
+  return quiesce(server, DRAIN_GATE, Number.POSITIVE_INFINITY);
+}
+
+/**
+ * Resolves when `gate` is closed for the affected clients. Earlier writes may still be pending.
+ * A WATCH delays the gate only until its connection has been idle for `idleWatchMs`.
+ */
 export async function quiesce(
   { clients, clock, gates, group }: RespServer,
   gate: Gate,
-  { finishMs, idleWatchMs }: QuiesceLimits,
+  idleWatchMs: number,
   isAffected: (session: Session) => boolean = () => true,
 ): Promise<void> {
-  const deadline = clock.monotonic() + finishMs;
+  const deadline = clock.monotonic() + FINISH_MS_MAX;
   const waitWhileAny = (until: number, test: (session: Session) => boolean): Promise<boolean> => {
     const isDone = (): boolean =>
       group.leaderId === '' ||

@@ -55,7 +55,8 @@ export class ReplyDelivery {
     const outcome = this.#outcome(now);
     if (outcome !== 'pending' && this.#keepsConnectionOpen) {
       const session = this.#session;
-      if (--session.repliesInDoubt === 0 && session.state.closesWhenAnswered) session.needsFlush();
+      if (--session.repliesInDoubt === 0 && session.lifecycle.closesWhenAnswered)
+        session.needsFlush();
     }
     return outcome;
   }
@@ -73,11 +74,11 @@ export class ReplyDelivery {
   }
 
   #progress(): ReplyOutcome {
-    const { closed, state, replies, connection, sentBytes, outputOffset } = this.#session;
+    const { closed, lifecycle, replies, connection, sentBytes, outputOffset } = this.#session;
     if (connection.isBroken === true) return 'lost';
     if (this.#endOffset === null) {
       if (replies.firstSlot <= this.#slot) return closed ? 'lost' : 'pending';
-      if (closed && !state.wasFlushedAtClose) return 'lost';
+      if (closed && !lifecycle.wasFlushedAtClose) return 'lost';
       this.#endOffset = outputOffset;
     }
     if (sentBytes - connection.pendingBytes >= this.#endOffset) return 'sent';

@@ -8,7 +8,7 @@ import type { CommandEntry } from '../dispatch/command-table.js';
 import { Proposal } from '../dispatch/proposal.js';
 import { reportPushes } from '../dispatch/pushes.js';
 import { redirectionOf } from '../dispatch/slot-routing.js';
-import { HOLD } from '../io/hold.js';
+import { HOLD } from '../io/backpressure.js';
 import type { Session, SessionServer } from '../session.js';
 import { Transaction } from './transaction.js';
 import { WatchedProposal } from './watched-proposal.js';

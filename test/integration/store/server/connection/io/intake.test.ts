@@ -1,7 +1,7 @@
 // Clients that send everything before they read anything, over real sockets.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { HOLD } from '../../../../../../src/store/server/connection/io/hold.js';
+import { HOLD } from '../../../../../../src/store/server/connection/io/backpressure.js';
 import type { Session } from '../../../../../../src/store/server/connection/session.js';
 import { clientLine } from '../../../../../../src/store/server/info/client-line.js';
 import { RawClient, resp } from '../../../../../harness/raw-client.js';

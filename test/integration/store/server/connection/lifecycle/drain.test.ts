@@ -3,7 +3,7 @@
 import { readSync } from 'node:fs';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { DataClient } from '../../../../../../src/gateway/data-client.js';
-import { drainClients } from '../../../../../../src/store/server/connection/lifecycle/drain.js';
+import { drainClients } from '../../../../../../src/store/server/connection/lifecycle/quiesce.js';
 import { SHUTDOWN_GATE } from '../../../../../../src/store/server/gates.js';
 import { MaintenanceNotifications } from '../../../../../../src/store/server/pubsub/maintenance-notifications.js';
 import { RawClient } from '../../../../../harness/raw-client.js';
