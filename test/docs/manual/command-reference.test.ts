@@ -118,7 +118,8 @@ and [what is not available](#not-available).
 For a command's syntax, type \`help SET\` in \`redis-cli\`.
 A command with subcommands lists them with \`HELP\`.
 
-"Compared" means that [tests](../internals/testing.md) check the command against a real Redis or Valkey server.
+"Compared" means that [tests](../internals/testing.md) check the command against a real
+Redis or Valkey server.
 
 ${sections.join('\n\n')}
 
