@@ -37,6 +37,8 @@ interface HistoryFlags extends Omit<HistoryQuery, 'outcomes'> {
 
 const DEFAULT_LIMIT = 50;
 const POLL_MS = 500;
+const ADDRESS_HINT =
+  '--to and --from take a whole address, a whole domain, or the part before the @, such as bob@.';
 
 export const HISTORY_SUBCOMMAND: Subcommand = {
   name: 'queue history',
@@ -98,6 +100,7 @@ async function printMessages(
   terminal.out(
     isJson ? `],${JSON.stringify({ next, oldestAt }).slice(1)}` : totalLine(count, last!),
   );
+  if (!isJson && count === 0 && (query.to ?? query.from) !== undefined) terminal.out(ADDRESS_HINT);
 }
 
 function totalLine(count: number, { next, oldestAt }: HistoryPage): string {

@@ -29,6 +29,8 @@ const PATH = 'v1/mail/history';
 /** A search reads many events, so it is not polled. */
 const ONCE = { everyMs: 0, timeoutMs: SCAN_TIMEOUT_MS };
 const RECIPIENTS_SHOWN = 2;
+const SEARCH_HINT =
+  'The search takes a whole address (bob@example.net), a whole domain (example.net), or the part before the @ (bob@).';
 
 const FIELDS: Choices = [
   ['to', 'To'],
@@ -114,6 +116,7 @@ export function MailHistory() {
     ONCE,
   );
   const { next, oldestAt } = result.data ?? {};
+  const hint = find && ['to', 'from'].includes(field) ? SEARCH_HINT : '';
   const search = (
     <SearchForm resets={['cursor']}>
       <SearchSelect name="by" label="Search field" choices={FIELDS} />
@@ -131,7 +134,7 @@ export function MailHistory() {
             columns={columns}
             items={page.messages}
             keyOf={(each) => `${each.id} ${latestEvent(each)?.id}`}
-            empty={<NoMessages page={page} />}
+            empty={<NoMessages page={page} hint={hint} />}
           />
         )}
       </Loaded>
@@ -145,10 +148,10 @@ export function MailHistory() {
   );
 }
 
-function NoMessages({ page: { next, oldestAt } }: { page: HistoryPage }) {
+function NoMessages({ page: { next, oldestAt }, hint }: { page: HistoryPage; hint: string }) {
   if (next !== null)
     return <Empty title="No match so far">Choose Older to search further back.</Empty>;
-  if (oldestAt !== null) return <Empty title="No message matches." />;
+  if (oldestAt !== null) return <Empty title="No message matches.">{hint}</Empty>;
   return (
     <Empty icon="mail" title="No mail history yet">
       Mail nodes record what happens to each message. To send one, run{' '}

@@ -43,6 +43,8 @@ export const messageFilterFields = {
 
 export const searchFields = {
   ...messageFilterFields,
+  from: messageFilterFields.from.describe('Address, domain or local part (bob@) of the sender'),
+  to: messageFilterFields.to.describe('Address, domain or local part (bob@) of a recipient'),
   domain: textField.describe('Domain of the sender or a recipient'),
   message_id: textField,
   id: textField.describe('Queue ID'),

@@ -45,9 +45,19 @@ export function termsOf(event: MailEventData): string[] {
   // Another program may have added the event.
   const given = Array.isArray(originalTo) ? originalTo.map(String) : [];
   const terms = messageTerms({ from, to: [to, ...given], user });
+  // The queue's filters take no local part, because they also select the mail to delete.
+  terms.push(
+    localPartTerm('from', from),
+    ...[to, ...given].map((each) => localPartTerm('to', each)),
+  );
   terms.push(`type:${type}`.toLowerCase(), idTerm(queueId));
   if (messageId !== undefined) terms.push(`message-id:${messageId}`.toLowerCase());
   return terms;
+}
+
+/** Such as `to:bob@`. */
+function localPartTerm(field: 'from' | 'to', address: string): string {
+  return `${field}:${address.replace(/@[^@]*$/, '')}@`.toLowerCase();
 }
 
 export function idTerm(queueId: string): string {
@@ -56,7 +66,7 @@ export function idTerm(queueId: string): string {
 
 export function conditionsOf(query: HistoryQuery): TermConditions {
   const { domain, messageId, id, outcomes } = query;
-  const conditions = filterConditions(query);
+  const conditions = filterConditions(query).map((terms) => terms.flatMap(withLocalPart));
   if (id !== undefined) conditions.push([idTerm(id.replace(/\.\d+$/, ''))]);
   if (messageId !== undefined)
     conditions.push([`message-id:${safeText(withoutBrackets(messageId))}`.toLowerCase()]);
@@ -65,6 +75,11 @@ export function conditionsOf(query: HistoryQuery): TermConditions {
   if (outcomes !== undefined)
     conditions.push(outcomes.flatMap(typesFor).map((type) => `type:${type}`));
   return conditions;
+}
+
+/** A word without a dot, such as `bob`, is a domain or a local part. */
+function withLocalPart(term: string): string[] {
+  return /^(?:to|from):[^@.]+$/.test(term) ? [term, `${term}@`] : [term];
 }
 
 /** The events that can lead to an outcome. */

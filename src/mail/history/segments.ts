@@ -1,5 +1,5 @@
 // The history's index. A segment covers consecutive events and holds the sorted hashes of their
-// search terms, so a search reads only the segments that may match. This costs about 15 bytes per
+// search terms, so a search reads only the segments that may match. This costs about 20 bytes per
 // message, where a sorted set would cost 100 bytes and a command for each term.
 
 import type { MailEvent } from './history-types.js';
@@ -12,7 +12,7 @@ export const SEGMENT_EVENTS = 128;
 const HASH_BYTES = 3;
 /** Memory that a stream needs for an entry besides its text. */
 const ENTRY_OVERHEAD_BYTES = 45;
-const HAS_LOGINS = 'logins';
+const HAS_ALL_TERMS = 'all';
 
 export interface IndexSegment {
   readonly firstId: string;
@@ -22,8 +22,8 @@ export interface IndexSegment {
   readonly startBytes: number;
   readonly endBytes: number;
   readonly hashes: Buffer;
-  /** False for a segment of 0.11.0 or earlier, which may contain any login. */
-  readonly hasLogins: boolean;
+  /** False for a segment of 0.11.0 or earlier, which lacks logins and local parts. */
+  readonly hasAllTerms: boolean;
   /** See queueIdHashes(). Not stored; a reader sets it once it has read the events. */
   queueIds?: Int32Array;
 }
@@ -45,12 +45,12 @@ export function buildSegment(
     startBytes,
     endBytes,
     hashes,
-    hasLogins: true,
+    hasAllTerms: true,
   };
 }
 
 export function encodeSegment({ firstId, startBytes, endBytes, hashes }: IndexSegment): string {
-  return `${firstId} ${startBytes} ${endBytes} ${hashes.toString('base64')} ${HAS_LOGINS}`;
+  return `${firstId} ${startBytes} ${endBytes} ${hashes.toString('base64')} ${HAS_ALL_TERMS}`;
 }
 
 export function decodeSegment({ id, text }: HistoryEntry): IndexSegment {
@@ -61,7 +61,7 @@ export function decodeSegment({ id, text }: HistoryEntry): IndexSegment {
     startBytes: Number(start),
     endBytes: Number(end),
     hashes: Buffer.from(hashes, 'base64'),
-    hasLogins: mark === HAS_LOGINS,
+    hasAllTerms: mark === HAS_ALL_TERMS,
   };
 }
 
@@ -69,12 +69,12 @@ export function decodeSegment({ id, text }: HistoryEntry): IndexSegment {
 export function segmentMatcher(conditions: TermConditions): (segment: IndexSegment) => boolean {
   const hashed = conditions.map((terms) => ({
     wanted: terms.map(hashOf),
-    isLogin: terms.some((term) => term.startsWith(LOGIN_TERM)),
+    needsAllTerms: terms.some((term) => term.startsWith(LOGIN_TERM) || term.endsWith('@')),
   }));
-  return ({ hashes, hasLogins }) =>
+  return ({ hashes, hasAllTerms }) =>
     hashed.every(
-      ({ wanted, isLogin }) =>
-        (isLogin && !hasLogins) || wanted.some((hash) => contains(hashes, hash)),
+      ({ wanted, needsAllTerms }) =>
+        (needsAllTerms && !hasAllTerms) || wanted.some((hash) => contains(hashes, hash)),
     );
 }
 

@@ -93,6 +93,9 @@ it('tells what happened to each recipient, and collapses repeated deferrals', as
   expect(await queue('--to', 'bob@example.net')).toContain('<Bob@example.net> delivered: 250');
   expect(await queue('--state', 'failed')).toContain('to gone@example.net, full@example.net,');
   expect(await queue('history', '--to', 'nobody.test')).toMatch(/^No messages; .* back to 20/);
+  expect(await queue('history', '--to', 'bob')).toContain('<Bob@example.net> delivered: 250');
+  expect(await queue('history', '--to', 'bo')).toContain('take a whole address');
+  expect(await queue('--state', 'failed', '--to', 'gone@')).toContain('No messages.');
 });
 
 it('does not list a delivered recipient as failed', async () => {

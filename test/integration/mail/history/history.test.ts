@@ -304,7 +304,7 @@ for (const { name, start, isMissing } of STORES) {
       ).toHaveLength(4);
     });
 
-    it('finds a login by the index, and also in segments that 0.11.0 has indexed', async () => {
+    it('finds a login or a local part by the index, and also in segments of 0.11.0', async () => {
       await write([{ ...eventOf('delivered', 0), user: 'Shop' }, ...eventsOf('delivered', 639, 1)]);
       await openRecorder().maintain();
       const { index, events } = historyKeys(namespace);
@@ -312,6 +312,9 @@ for (const { name, start, isMissing } of STORES) {
       expect(await find({ login: 'shop' })).toEqual(['m0']);
       // The unindexed end, the message's segment, and the oldest event.
       expect(commands.mock.calls.filter(([, key]) => key === events).length).toBeLessThan(5);
+      const ofUser7 = await find({ to: 'user7@example.net' });
+      expect(ofUser7).toHaveLength(7);
+      expect(await find({ to: 'user7' })).toEqual(ofUser7);
       const segments = await readAfter(store, index, BEFORE_ALL, 10);
       await store.command('del', index);
       for (const { id, text } of segments) {
@@ -320,6 +323,7 @@ for (const { name, start, isMissing } of STORES) {
         await store.command('xadd', index, id, 'segment', old);
       }
       expect([await find({ login: 'shop' }), await find({ login: '' })]).toEqual([['m0'], []]);
+      expect(await find({ to: 'User7@' })).toEqual(ofUser7);
     });
 
     it('keeps a message on its page when it gets a new event between pages', async () => {
