@@ -3,14 +3,16 @@
 
 import type { IdPage } from '../gateway/api-types.js';
 import { api } from './connection.js';
-import { count } from './format.js';
+import { count, pluralize } from './format.js';
 import { notify } from './shell/notification.js';
 import { type UrlParams, withQuery } from './shell/url.js';
 
-export interface BulkChangeResult {
-  readonly changed: number;
-  /** IDs of the items that another client has changed first. */
-  readonly unchanged?: readonly string[];
+/** Words the result of an action. */
+export interface ResultWords {
+  /** Such as `deleted` in "3 jobs deleted". */
+  readonly done: string;
+  /** Explains why the action skips an item that was counted. */
+  readonly skips: string;
 }
 
 /** The most that the API accepts. */
@@ -30,23 +32,31 @@ export async function listIds(path: string, params: UrlParams = {}): Promise<str
   return [...ids].reverse();
 }
 
+/** Like `change`, resolves with the number of changed items. */
 export async function changeInBatches(
   ids: readonly string[],
-  change: (batch: readonly string[]) => Promise<BulkChangeResult>,
-): Promise<BulkChangeResult> {
+  change: (batch: readonly string[]) => Promise<number>,
+): Promise<number> {
   let changed = 0;
-  const unchanged: string[] = [];
   for (let at = 0; at < ids.length; at += IDS_PER_CHANGE) {
     if (at > 0) notify(`${count(at)} of ${count(ids.length)} done. Keep this page open.`);
-    const result = await change(ids.slice(at, at + IDS_PER_CHANGE)).catch((error: Error) => {
+    changed += await change(ids.slice(at, at + IDS_PER_CHANGE)).catch((error: Error) => {
       throw at === 0
         ? error
         : new Error(`Stopped after changing ${count(changed)}: ${error.message}`);
     });
-    changed += result.changed;
-    unchanged.push(...(result.unchanged ?? []));
   }
-  return { changed, unchanged };
+  return changed;
+}
+
+export function resultText(
+  changed: number,
+  counted: number,
+  noun: string,
+  { done, skips }: ResultWords,
+): string {
+  const result = `${pluralize(changed, noun)} ${done}.`;
+  return changed < counted ? `${result} ${count(counted - changed)} skipped: ${skips}.` : result;
 }
 
 /** Resolves with null if counting fails or the user has left the view, so that no dialog opens. */

@@ -129,6 +129,8 @@ export interface QueueList {
   readonly time: number;
   readonly queues: readonly Queue[];
   readonly total: number;
+  /** True if the caller's key patterns may hide queues. It does not tell whether any exist. */
+  readonly is_restricted: boolean;
   /** Number of queues that match the search. */
   readonly found: number;
   readonly failed: { readonly queues: number; readonly jobs: number };
@@ -210,6 +212,8 @@ export interface MailNode {
   readonly queue_max_bytes?: number;
   /** Why new mail gets 452; empty if it is accepted. */
   readonly queue_refusal?: string;
+  /** Which shared lists it follows; see ListFacts. */
+  readonly lists?: { readonly secrets: readonly string[]; readonly suppressions: boolean };
   /** `active`, `draining` (entering maintenance), `maintenance` or `failed`. */
   readonly state: string;
   /** Unix time in ms. Set only for a node that is down. */

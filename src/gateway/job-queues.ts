@@ -116,6 +116,11 @@ export class JobQueues {
       .map(displayName);
   }
 
+  /** No queue has the empty name, so only a pattern for all queues matches its keys. */
+  mayReadAll(caller: ApiCaller): boolean {
+    return this.#mayAccess(caller, '', 'read');
+  }
+
   /** Statistics of the queues that the caller may read. More queues mean a longer cache TTL. */
   async stats(caller: ApiCaller): Promise<AllStats> {
     // The cache must not hide that this node has exceeded its staleness limit.

@@ -44,7 +44,13 @@ async function kill(queue: JobQueue, max: number): Promise<void> {
 }
 
 const queueNamed = (name: string) => new JobQueue(new RedisJobStore(redis), name);
+const mailQueue = () => new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+
+function mailTo(to: string): object {
+  const facts = { envelope: { from: 'a@b.test', to: [to] }, receivedAt: 1000, isInHistory: true };
+  return { payload: { facts, failures: [], body: '' } };
+}
 
 /** Opens a confirmation, and returns a function that confirms it. */
 async function ask(page: Page, label: string, title: string): Promise<() => Promise<void>> {
@@ -70,6 +76,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
     await removeStore(store);
   });
   describe('in a confirmation', testConfirmations);
+  describe('in a queue', testQueues);
   describe('with a frozen node', testStaleness);
 });
 
@@ -82,17 +89,13 @@ function testConfirmations(): void {
     const later = await add(queue, 20, { priority: 9 });
     await queue.admin.hold([held!]);
     await confirm();
-    await page.getByText(`${(MANY - 1).toLocaleString('en-US')} jobs deleted. One other`).waitFor();
+    await page.getByText(`${(MANY - 1).toLocaleString('en-US')} jobs deleted. 1 skipped`).waitFor();
     expect(await idsIn(queue, 'ready')).toEqual(later.sort());
     expect((await queue.admin.stats()).held).toBe(1);
   });
 
   it('deletes the counted mail, and no later mail', async () => {
-    const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
-    const mailTo = (to: string) => {
-      const facts = { envelope: { from: 'a@b.test', to: [to] }, receivedAt: 1000 };
-      return { payload: { facts, failures: [], body: '' } };
-    };
+    const queue = mailQueue();
     await add(queue, 5, mailTo('ann@bulk.test'));
     const others = await add(queue, 2, mailTo('bob@other.test'));
     const page = await open(store, 'mail/queue?find=bulk.test');
@@ -105,7 +108,7 @@ function testConfirmations(): void {
 
   it('lists and deletes the mail of one login, and finds it in the history', async () => {
     await redis.flushall();
-    const queue = new JobQueue(new RedisJobStore(redis), 'q', { prefix: 'helios:mail:' });
+    const queue = mailQueue();
     const mailOf = (user: string) => {
       const envelope = { from: 'a@b.test', to: [`${user || 'cron'}@to.test`] };
       const facts = { envelope, user, receivedAt: 1000, isInHistory: true };
@@ -163,7 +166,7 @@ function testConfirmations(): void {
     const confirm = await ask(page, 'Retry dead', 'Retry 2 dead jobs of failing');
     await kill(queue, 1);
     await confirm();
-    await page.getByText('The dead jobs of failing run again.').waitFor();
+    await page.getByText('2 jobs run again.').waitFor();
     expect([await idsIn(queue, 'ready'), await idsIn(queue, 'dead')]).toEqual([
       counted.sort(),
       later,
@@ -182,6 +185,62 @@ function testConfirmations(): void {
     expect(await button(page, 'Delete all').count()).toBe(0);
     await button(page, 'Clear the selection').click();
     await button(page, 'Delete all').waitFor();
+  });
+}
+
+function testQueues(): void {
+  it('applies each action on waiting mail to the messages that it can change', async () => {
+    await redis.flushall();
+    const queue = mailQueue();
+    const held = await add(queue, 3, mailTo('ann@to.test'));
+    await queue.admin.hold(held);
+    const deferred = await add(queue, 1, { ...mailTo('bob@to.test'), delayMs: 3_600_000 });
+    const page = await open(store, 'mail/queue');
+    await page.getByLabel(`Select ${held[0]}`).check();
+    expect(await button(page, 'Retry 0').isDisabled()).toBe(true);
+    await (await ask(page, 'Release 1', 'Release 1 message'))();
+    await page.getByText('1 message released.', { exact: true }).waitFor();
+    await (await ask(page, 'Release all', 'Release 2 messages'))();
+    await page.getByText('2 messages released.', { exact: true }).waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual(held.toSorted());
+    await (await ask(page, 'Retry all', 'Retry 1 message'))();
+    await page.getByText('1 message to be delivered now.', { exact: true }).waitFor();
+    expect(await idsIn(queue, 'ready')).toEqual([...held, ...deferred].sort());
+    await button(page, 'Retry all').click();
+    await page.getByText('This list has no message to retry.').waitFor();
+  });
+
+  it('shows the result in the drawer of a job that has run after its retry', async () => {
+    const queue = queueNamed('retried');
+    const [id] = await add(queue, 1, { attempts: 1 });
+    await kill(queue, 1);
+    const page = await open(store, `jobs?queue=retried&job=${id}`);
+    await (await ask(page, 'Retry', 'Retry 1 job'))();
+    const drawer = page.getByRole('dialog', { name: `Job ${id}` });
+    await drawer.getByText('1 job run again.').waitFor();
+    for (const job of await queue.lease({ max: 1 })) await queue.ack(job);
+    await drawer.getByText('This job is not in the queue.').waitFor();
+    expect(await drawer.locator('.problem').count()).toBe(0);
+  });
+
+  it('shows the result of a deletion in the drawer, and finds the message by local part', async () => {
+    await redis.flushall();
+    const [id] = await add(mailQueue(), 1, mailTo('Bob@to.test'));
+    const page = await open(store, `mail/queue?message=${id}`);
+    await (await ask(page, 'Delete', 'Delete 1 message'))();
+    const drawer = page.getByRole('dialog', { name: `Message ${id}` });
+    await drawer.getByText('This message is not in the queue.').waitFor();
+    await drawer.getByText('1 message deleted.').waitFor();
+    expect(await drawer.locator('.problem').count()).toBe(0);
+    await drawer.getByRole('link', { name: 'Show its history' }).click();
+    await drawer.getByRole('listitem').getByText('deleted').waitFor();
+    await button(page, 'Close').click();
+    await page.getByLabel('Address, domain or ID').fill('bo');
+    await button(page, 'Search').click();
+    await page.getByText('The search takes a whole address').waitFor();
+    await page.getByLabel('Address, domain or ID').fill('bob');
+    await button(page, 'Search').click();
+    await page.getByRole('link', { name: 'Bob@to.test' }).waitFor();
   });
 }
 

@@ -125,7 +125,7 @@ const STEPS: readonly Step[] = [
         const dialog = page.getByRole('dialog');
         const payload = dialog.getByText('"text": "<b>');
         // The job may have finished in the meantime.
-        await payload.or(dialog.getByText('there is no such job')).waitFor();
+        await payload.or(dialog.getByText('This job is not in the queue.')).waitFor();
         const isShown = await payload.isVisible();
         await button(page, 'Close').click();
         return isShown;

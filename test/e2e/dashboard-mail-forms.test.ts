@@ -172,6 +172,19 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await page.getByText('No limit has an override').waitFor();
   });
 
+  it('say which mail nodes ignore a list', async () => {
+    const notice = page.getByText('This list is ignored by');
+    const ignoring = { suppressions: { enabled: false }, lists: {} };
+    await rig.node(ignoring);
+    await navigate(page, 'Mail', 'Suppressions');
+    await notice.getByText('by n2. To use it, set suppressions.enabled').waitFor();
+    await navigate(page, 'Logins');
+    await notice.getByText('by n2. To use it, set lists.secret').waitFor();
+    await rig.reload(node, { suppressions: { enabled: false } });
+    await navigate(page, 'Suppressions');
+    await notice.getByText('by all mail nodes.').waitFor();
+  });
+
   it('add, filter and remove suppressions by login', async () => {
     await rig.smtp('logins add shop --senders any');
     await rig.smtp('suppressions add ann@b.test');
@@ -189,5 +202,6 @@ describe.skipIf(!HAS_BROWSER)('the mail forms of the dashboard', { timeout: 120_
     await page.getByLabel('Login, :none or :everybody').fill(':none');
     await page.keyboard.press('Enter');
     await page.getByText('Nothing matches.').waitFor();
+    expect(await page.getByText('This list is ignored').count()).toBe(0);
   });
 });

@@ -26,6 +26,7 @@ const PASSWORD = 'secret';
 const USERS = {
   admin: ROLE_ACL_RULES.admin.join(' '),
   support: `${ROLE_ACL_RULES.user.join(' ')} resetkeys %R~helios:mail:* ~helios:jobs:{emails*`,
+  carts: `${ROLE_ACL_RULES.user.join(' ')} resetkeys ~cart:*`,
   monitor: '+info +raft.status',
   // With a password, a partitioned node refuses to tell the others about itself.
   default: 'resetpass',
@@ -174,6 +175,14 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', { timeout: TIMEOUT_MS }, () => {
       }
     }
     expect([...views]).toEqual(['Overview', 'Cluster', 'Keys', 'Activity', 'Mail', 'Jobs']);
+  });
+
+  it('tells a user without access to the job queues why the list is empty', async () => {
+    const page = await logIn('carts');
+    onTestFinished(() => page.close());
+    await navigate(page, 'Jobs');
+    await page.getByText('No job queue that you may read').waitFor();
+    expect(await page.content()).not.toContain('payroll');
   });
 
   it('shows no data to a user who may read no keys, and fetches nothing for hidden views', async () => {

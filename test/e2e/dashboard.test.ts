@@ -178,7 +178,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await details.getByText('"html": "<img src=x onerror=alert(1)>"').waitFor();
     // A second operator deletes the job in the meantime.
     await http(node, 'POST', '/v1/queues/reports/delete', { place: 'ready' });
-    await details.getByText('there is no such job; it may be done').waitFor();
+    await details.getByText('This job is not in the queue.').waitFor();
     await details.getByRole('button', { name: 'Close' }).click();
     await tab('Delayed 1');
     await clickAndConfirm(page, page.getByRole('button', { name: 'Move all' }), 'Move', {
@@ -240,7 +240,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     }
     await confirmOnBothPages((page) => page.getByRole('button', { name: 'Retry 1' }), 'Retry');
     await first.getByText('1 job run again.').waitFor();
-    await second.getByText('Another client changed them first.').waitFor();
+    await second.getByText('0 jobs run again. 1 skipped: no longer dead').waitFor();
     const deletion = await confirmOnBothPages(
       (page) => page.getByRole('button', { name: 'Delete queue' }),
       'Delete queue',
@@ -249,7 +249,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await Promise.all(pages.map((page) => page.close()));
   });
 
-  it('truncates a long queue list, and finds the rest by search', async () => {
+  it('shows more of a long queue list, and searches it', async () => {
     const [node] = cluster.daemons as [Daemon];
     const names = Array.from({ length: 30 }, (_, at) => `tenant-${at + 10}`);
     const add = (name: string) => http(node, 'POST', `/v1/queues/${name}/enqueue`, { payload: 1 });
@@ -258,6 +258,8 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByText(/^20 of \d+ queues/).waitFor();
     expect(await page.locator('#queues tbody tr').count()).toBe(20);
     expect(await horizontalOverflow(page)).toBeLessThanOrEqual(0);
+    await page.getByRole('button', { name: 'Show more' }).click();
+    await page.getByRole('link', { name: 'tenant-39' }).waitFor();
     await page.getByLabel('Find a queue').fill('ANT-39');
     await page.keyboard.press('Enter');
     await page.getByText(/^1 of \d+ queues/).waitFor();
@@ -300,6 +302,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
     await page.getByLabel('Address or domain').fill('elsewhere.example');
     await page.getByLabel('Address or domain').press('Enter');
     await page.getByText('No message matches.').waitFor();
+    await page.getByText('The search takes a whole address').waitFor();
     await page.getByLabel('Address or domain').fill('example.net');
     await page.getByLabel('Address or domain').press('Enter');
     await page.getByRole('button', { name: 'Delete all' }).click();
@@ -315,7 +318,7 @@ describe.skipIf(!HAS_BROWSER)('the dashboard', () => {
       .getByRole('dialog', { name: 'Hold 1 message' })
       .getByText('Hold', { exact: true })
       .click();
-    await details.getByText('on hold').waitFor();
+    await details.getByText('on hold', { exact: true }).waitFor();
     await details.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'On hold 1' }).click();
     await page.getByLabel('Select all').first().check();

@@ -1,54 +1,59 @@
 // A list of jobs or messages with one tab per state. Actions apply to the selected rows, or to the
-// whole tab if nothing is selected.
+// whole tab if nothing is selected. A drawer shows one item, with the same actions.
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { type BulkChangeResult, changeInBatches, countOrReport } from '../counted.js';
+import { hasStatus } from '../connection.js';
+import { changeInBatches, countOrReport, type ResultWords, resultText } from '../counted.js';
 import { count, pluralize } from '../format.js';
-import { setParams, useUrl } from '../shell/navigation.js';
+import { setParams } from '../shell/navigation.js';
 import { notify } from '../shell/notification.js';
 import type { Polled } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { Loaded } from './card.js';
 import { Button, type Choices, Tabs } from './controls.js';
-import { confirmAction, type Field } from './dialog.js';
+import { confirmAction, Drawer, type Field } from './dialog.js';
+import { ShowMore } from './show-more.js';
 import { Table, type TableColumn } from './table.js';
 
 /** A search filter, such as `{ to: 'example.net' }`. */
 export type SearchFilter = Readonly<Record<string, string>>;
 
-/** The tab and the search that an item must still match when the action reaches it. */
+/** The states and the search that an item must still match when the action reaches it. */
 export interface ListedTab {
-  readonly state: string;
+  readonly states: readonly string[];
   readonly filter: SearchFilter;
 }
 
+/** Lists the IDs of all items that match the search, in these states. */
+type IdLister = (states: readonly string[]) => Promise<readonly string[]>;
+
 /** Selected items, or a tab, whose items are counted before the confirmation. */
 type ActionTarget =
-  | { readonly ids: readonly string[] }
-  | { readonly tab: ListedTab; readonly listIds: () => Promise<readonly string[]> };
+  | { readonly items: readonly { readonly id: string; readonly state: string }[] }
+  | { readonly filter: SearchFilter; readonly listIds: IdLister };
 
-export interface Action {
+export interface Action extends ResultWords {
   /** The button label, such as `Retry`. */
   readonly verb: string;
-  /** The tabs that offer this action. */
+  /** The states of the items that this action can change. */
   readonly states: readonly string[];
   /** The text of the confirmation dialog. */
   readonly text: string;
-  /** Completes the success message, such as `deleted` in "3 jobs deleted". */
-  readonly done: string;
   readonly fields?: () => Promise<readonly Field[]>;
+  /** Resolves with the number of changed items. */
   readonly run: (
     ids: readonly string[],
     tab: ListedTab | null,
     values: Readonly<Record<string, string>>,
-  ) => Promise<BulkChangeResult>;
+  ) => Promise<number>;
 }
 
 interface ActionsProps {
   /** The singular noun for an item, such as `job`. */
   readonly noun: string;
   readonly actions: readonly Action[];
+  /** One state, or several that are separated by commas. */
   readonly state: string;
 }
 
@@ -56,33 +61,26 @@ interface WorkListProps<Item> extends ActionsProps {
   readonly id: string;
   readonly tabs: Choices;
   readonly counts: Readonly<Record<string, number>>;
-  /** Lists the IDs of all items that match the tab and the filter. */
-  readonly listIds: () => Promise<readonly string[]>;
+  readonly listIds: IdLister;
   readonly items: Polled<readonly Item[]>;
+  /** By default, an item has the state of its tab. */
+  readonly stateOf?: (item: Item) => string;
   readonly filter?: SearchFilter;
   readonly columns: readonly TableColumn<Item>[];
   readonly link: (item: Item) => string;
   readonly empty: ComponentChildren;
 }
 
-const INITIAL_LIMIT = 20;
-/** "Show more" multiplies the limit by this factor. */
-const LIMIT_FACTOR = 5;
-const SHOWN_MAX = 1000;
-
-/** The number of items to request. */
-export function useLimit(): number {
-  return Math.min(SHOWN_MAX, Number(useUrl().params.limit) || INITIAL_LIMIT);
-}
-
 export function WorkList<Item extends { readonly id: string }>(props: WorkListProps<Item>) {
   const { id, tabs, state, counts, items, filter = {}, columns, link, empty } = props;
   const { mayWrite } = useSession();
-  const limit = useLimit();
   const [checked, setChecked] = useState<readonly string[]>([]);
-  const ids = checked.filter((key) => items.data?.some((item) => item.id === key));
+  const selected = (items.data ?? [])
+    .filter((item) => checked.includes(item.id))
+    .map((item) => ({ id: item.id, state: props.stateOf?.(item) ?? state }));
+  const ids = selected.map((item) => item.id);
   const total = counts[state] ?? 0;
-  const wholeTab = { tab: { state, filter }, listIds: props.listIds };
+  const wholeTab = { filter, listIds: props.listIds };
   // A selection whose rows have left the list must not turn into the whole tab.
   const hasSelection = checked.length > 0;
   const switchTab = (next: string): void => {
@@ -98,9 +96,12 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
             noun={props.noun}
             actions={props.actions}
             state={state}
-            target={hasSelection ? { ids } : wholeTab}
-            suffix={hasSelection ? count(ids.length) : 'all'}
-            onDone={() => setChecked([])}
+            target={hasSelection ? { items: selected } : wholeTab}
+            showsCounts
+            onDone={(result) => {
+              notify(result);
+              setChecked([]);
+            }}
           />
         )}
       </div>
@@ -122,69 +123,106 @@ export function WorkList<Item extends { readonly id: string }>(props: WorkListPr
           <Button onClick={() => setChecked([])}>Clear the selection</Button>
         </div>
       )}
-      {limit < Math.min(total, SHOWN_MAX) && (
-        <div class="toolbar">
-          <Button onClick={() => setParams({ limit: String(limit * LIMIT_FACTOR) })}>
-            Show more of {count(total)}
-          </Button>
-        </div>
-      )}
+      <ShowMore total={total} />
     </div>
   );
 }
 
-/** A button for each action that is available in `state`. */
-export function ActionButtons(
-  props: ActionsProps & { target: ActionTarget; suffix?: string; onDone?: () => void },
-) {
-  const { noun, actions, state, target, suffix, onDone } = props;
+interface ActionButtonsProps extends ActionsProps {
+  readonly target: ActionTarget;
+  readonly showsCounts?: boolean;
+  readonly onDone: (result: string) => void;
+}
+
+/** A button for each action that applies to `state`. It covers only items that it can change. */
+function ActionButtons({ noun, actions, state, target, showsCounts, onDone }: ActionButtonsProps) {
   if (!useSession().mayWrite) return null;
-  const start = async ({ verb, text, fields, run, done }: Action): Promise<void> => {
-    const tab = 'tab' in target ? target.tab : null;
-    const ids = 'ids' in target ? target.ids : await countOrReport(target.listIds());
-    if (ids === null) return;
-    if (ids.length === 0) return notify(`No ${noun} is left in this list.`);
-    const isDone = await confirmAction({
+  const statesFor = ({ states }: Action) =>
+    state.split(',').filter((each) => states.includes(each));
+  const selectedFor = ({ states }: Action): string[] =>
+    'items' in target
+      ? target.items.filter((item) => states.includes(item.state)).map(({ id }) => id)
+      : [];
+  const start = async (action: Action): Promise<void> => {
+    const { verb, text, run } = action;
+    const states = statesFor(action);
+    const tab = 'items' in target ? null : { states, filter: target.filter };
+    const counting = 'items' in target ? selectedFor(action) : target.listIds(states);
+    const loaded = await countOrReport(Promise.all([counting, action.fields?.() ?? []]));
+    if (loaded === null) return;
+    const [ids, fields] = loaded;
+    if (ids.length === 0) return notify(`This list has no ${noun} to ${verb.toLowerCase()}.`);
+    await confirmAction({
       title: [verb, pluralize(ids.length, noun), ...Object.entries(tab?.filter ?? {}).flat()].join(
         ' ',
       ),
       text,
       verb,
       isDestructive: verb === 'Delete',
-      fields: (await fields?.()) ?? [],
+      fields,
       async run(values) {
-        const result = await changeInBatches(ids, (batch) => run(batch, tab, values));
-        notify(resultText(result, noun, done));
+        const changed = await changeInBatches(ids, (batch) => run(batch, tab, values));
+        onDone(resultText(changed, ids.length, noun, action));
       },
     });
-    if (isDone) onDone?.();
   };
   return (
     <>
       {actions
-        .filter(({ states }) => states.includes(state))
-        .map((action) => (
-          <Button
-            key={action.verb}
-            disabled={'ids' in target && target.ids.length === 0}
-            onClick={() => start(action)}
-          >
-            {action.verb} {suffix}
-          </Button>
-        ))}
+        .filter((action) => statesFor(action).length > 0)
+        .map((action) => {
+          const size = 'items' in target ? selectedFor(action).length : null;
+          return (
+            <Button key={action.verb} disabled={size === 0} onClick={() => start(action)}>
+              {action.verb} {showsCounts && (size === null ? 'all' : count(size))}
+            </Button>
+          );
+        })}
     </>
   );
 }
 
-function resultText(
-  { changed, unchanged = [] }: BulkChangeResult,
-  noun: string,
-  done: string,
-): string {
-  const result = `${pluralize(changed, noun)} ${done}.`;
-  if (unchanged.length === 0) return result;
-  if (changed === 0) return 'Another client changed them first.';
-  const others =
-    unchanged.length === 1 ? 'One other was' : `${count(unchanged.length)} others were`;
-  return `${result} ${others} already changed by another client.`;
+interface WorkDrawerProps<Details> {
+  /** Also the URL parameter that holds the ID. */
+  readonly noun: string;
+  readonly id: string;
+  readonly title: string;
+  readonly details: Polled<Details>;
+  readonly stateOf: (details: Details) => string;
+  readonly actionsOf: (details: Details) => readonly Action[];
+  /** Shown beside the actions. */
+  readonly buttons: (details: Details) => ComponentChildren;
+  /** Replaces the details once the item has left its queue, which is not an error. */
+  readonly gone: ComponentChildren;
+  readonly children: (details: Details) => ComponentChildren;
+}
+
+export function WorkDrawer<Details>(props: WorkDrawerProps<Details>) {
+  const { noun, id, title, details, stateOf, actionsOf, buttons, gone, children } = props;
+  const [result, setResult] = useState('');
+  const content = (data: Details) => (
+    <>
+      <div class="toolbar">
+        <ActionButtons
+          noun={noun}
+          actions={actionsOf(data)}
+          state={stateOf(data)}
+          target={{ items: [{ id, state: stateOf(data) }] }}
+          onDone={setResult}
+        />
+        {buttons(data)}
+      </div>
+      {children(data)}
+    </>
+  );
+  return (
+    <Drawer title={title} onClose={() => setParams({ [noun]: '' })}>
+      {result && (
+        <p role="status">
+          <strong>{result}</strong>
+        </p>
+      )}
+      {hasStatus(details.error, 404) ? gone : <Loaded from={details}>{content}</Loaded>}
+    </Drawer>
+  );
 }

@@ -4,7 +4,7 @@ import type { ApiJobState } from '../../gateway/api-types.js';
 import type { ActionName } from '../actions.js';
 import type { Field } from '../components/dialog.js';
 import type { Action } from '../components/work-list.js';
-import { changeJobs, listQueues, RETRY_TEXT } from './queue-actions.js';
+import { changeJobs, listQueues, RETRY_TEXT, RETRY_WORDS } from './queue-actions.js';
 
 const SUGGESTED_QUEUES = 20;
 
@@ -18,13 +18,13 @@ export const STATE_TABS: readonly (readonly [ApiJobState, string])[] = [
 
 function change(queue: string, name: ActionName): Action['run'] {
   return (ids, tab, values) =>
-    changeJobs(name, { queue, job_ids: ids, place: tab?.state, ...values });
+    changeJobs(name, { queue, job_ids: ids, place: tab?.states[0], ...values });
 }
 
 async function moveFields(): Promise<Field[]> {
   const queues = await listQueues(SUGGESTED_QUEUES).catch(() => []);
   const known = queues.filter(({ problem }) => problem === undefined).map(({ name }) => name);
-  return [{ name: 'to', label: 'Queue', known }];
+  return [{ name: 'to', label: 'Queue', isRequired: true, known }];
 }
 
 export function jobActions(queue: string): readonly Action[] {
@@ -32,7 +32,7 @@ export function jobActions(queue: string): readonly Action[] {
     {
       verb: 'Retry',
       states: ['dead'],
-      done: 'run again',
+      ...RETRY_WORDS,
       run: change(queue, 'runJobs'),
       text: RETRY_TEXT,
     },
@@ -40,6 +40,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Run now',
       states: ['delayed'],
       done: 'run now',
+      skips: 'no longer delayed',
       run: change(queue, 'runJobs'),
       text: 'They skip their delay and run as soon as a worker is free.',
     },
@@ -47,6 +48,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Release',
       states: ['held'],
       done: 'released',
+      skips: 'no longer held, or waiting for child jobs',
       run: change(queue, 'releaseJobs'),
       text: 'They run as soon as a worker is free.',
     },
@@ -54,6 +56,7 @@ export function jobActions(queue: string): readonly Action[] {
       verb: 'Hold',
       states: ['ready', 'delayed'],
       done: 'held',
+      skips: 'no longer waiting',
       run: change(queue, 'holdJobs'),
       text: 'Workers do not get them until somebody releases them.',
     },
@@ -63,6 +66,7 @@ export function jobActions(queue: string): readonly Action[] {
       run: change(queue, 'moveJobs'),
       text: 'They start over in another queue.',
       done: 'moved',
+      skips: 'leased, gone, damaged, awaited, part of a flow, or the ID is taken in that queue',
       fields: moveFields,
     },
     {
@@ -71,6 +75,7 @@ export function jobActions(queue: string): readonly Action[] {
       run: change(queue, 'deleteJobs'),
       text: 'They are deleted permanently, with the child jobs that only they need. Running jobs are not interrupted.',
       done: 'deleted',
+      skips: 'no longer in this list',
     },
   ];
 }

@@ -4,7 +4,13 @@ import type { ApiJob, ApiJobState, Queue, QueueList } from '../../gateway/api-ty
 import type { ActionName } from '../actions.js';
 import { confirmAction } from '../components/dialog.js';
 import { api, hasStatus } from '../connection.js';
-import { type BulkChangeResult, changeInBatches, countOrReport, listIds } from '../counted.js';
+import {
+  changeInBatches,
+  countOrReport,
+  listIds,
+  type ResultWords,
+  resultText,
+} from '../counted.js';
 import { pluralize } from '../format.js';
 import { RawPayload } from '../payload.js';
 import { notify } from '../shell/notification.js';
@@ -13,6 +19,10 @@ import { notify } from '../shell/notification.js';
 export const LIST_TIMEOUT_MS = 10_000;
 export const RETRY_TEXT =
   'Their attempts are reset, and they run as soon as a worker is free. Fix the cause of the failure first.';
+export const RETRY_WORDS: ResultWords = {
+  done: 'run again',
+  skips: 'no longer dead, or a child job has failed',
+};
 /** Maximum number of queues that "Retry all dead jobs" covers. */
 const RETRY_QUEUES_MAX = 1000;
 /** The temporary queue for test jobs. */
@@ -34,32 +44,33 @@ export function listJobIds(queue: string, place?: ApiJobState): Promise<string[]
 export async function changeJobs(
   name: ActionName,
   input: Readonly<Record<string, unknown>>,
-): Promise<BulkChangeResult> {
-  const { count, unchanged } = await api.change<{ count: number; unchanged: string[] }>(
-    name,
-    input,
-  );
-  return { changed: count, unchanged };
+): Promise<number> {
+  return (await api.change<{ count: number }>(name, input)).count;
 }
 
-function retryJobs(queue: string, ids: readonly string[]): Promise<BulkChangeResult> {
-  return changeInBatches(ids, (batch) =>
-    changeJobs('runJobs', { queue, job_ids: batch, place: 'dead' }),
-  );
+/** Takes the IDs by queue, and reports the result. */
+async function retryJobs(dead: ReadonlyMap<string, readonly string[]>): Promise<void> {
+  let changed = 0;
+  for (const [queue, ids] of dead) {
+    changed += await changeInBatches(ids, (batch) =>
+      changeJobs('runJobs', { queue, job_ids: batch, place: 'dead' }),
+    );
+  }
+  notify(resultText(changed, [...dead.values()].flat().length, 'job', RETRY_WORDS));
 }
 
 export async function retryDeadJobs({ name }: Queue): Promise<boolean> {
-  const ids = await countOrReport(listJobIds(name, 'dead'));
-  if (ids === null) return false;
   const path = `${queuePath(name)}/jobs?place=dead&brief=true&newest=true&limit=1`;
-  const latest = await api.get<{ jobs: readonly ApiJob[] }>(path).catch(() => null);
+  const reading = api.get<{ jobs: readonly ApiJob[] }>(path).catch(() => null);
+  const loaded = await countOrReport(Promise.all([listJobIds(name, 'dead'), reading]));
+  if (loaded === null) return false;
+  const [ids, latest] = loaded;
   const reason = latest?.jobs[0]?.reason;
   return confirmAction({
     title: `Retry ${pluralize(ids.length, 'dead job')} of ${name}`,
     text: reason ? `The last one failed with "${reason}". ${RETRY_TEXT}` : RETRY_TEXT,
     verb: 'Retry',
-    run: () => retryJobs(name, ids),
-    done: `The dead jobs of ${name} run again.`,
+    run: () => retryJobs(new Map([[name, ids]])),
   });
 }
 
@@ -81,10 +92,7 @@ export async function retryAllQueues(): Promise<boolean> {
     title: `Retry ${pluralize(jobs, 'dead job')} of ${pluralize(queues, 'queue')}`,
     text: RETRY_TEXT,
     verb: 'Retry',
-    run: async () => {
-      for (const [name, ids] of dead) await retryJobs(name, ids);
-    },
-    done: `The dead jobs of ${pluralize(queues, 'queue')} run again.`,
+    run: () => retryJobs(dead),
   });
 }
 

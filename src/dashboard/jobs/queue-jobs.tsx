@@ -11,14 +11,14 @@ import type {
 } from '../../gateway/api-types.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button } from '../components/controls.js';
-import { Drawer } from '../components/dialog.js';
+import { useLimit } from '../components/show-more.js';
 import type { TableColumn } from '../components/table.js';
 import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
-import { ActionButtons, useLimit, WorkList } from '../components/work-list.js';
+import { WorkDrawer, WorkList } from '../components/work-list.js';
 import { api } from '../connection.js';
 import { age, count, relativeTime, shortList } from '../format.js';
 import { extractPayload } from '../payload.js';
-import { linkWith, setParams, useUrl } from '../shell/navigation.js';
+import { linkWith, useUrl } from '../shell/navigation.js';
 import { useApi, usePoll } from '../shell/polling.js';
 import { useSession } from '../shell/session.js';
 import { linkTo, withQuery } from '../shell/url.js';
@@ -84,7 +84,7 @@ export function QueueJobs({ name }: { name: string }) {
             <>
               <p class="quiet">{summaryText({ queue, workers }, schedules)}</p>
               <JobList queue={queue} workers={workers} />
-              {job && <JobDrawer id={job} queue={queue} workers={workers} />}
+              {job && <JobDrawer key={job} id={job} queue={queue} workers={workers} />}
             </>
           )}
         </Loaded>
@@ -147,28 +147,30 @@ function JobDrawer({ id, queue: { name }, workers }: QueueProps & { id: string }
     return { ...JSON.parse(text), payload: extractPayload(text) };
   });
   return (
-    <Drawer title={`Job ${id}`} onClose={() => setParams({ job: '' })}>
-      <Loaded from={details}>
-        {(job) => (
-          <>
-            <div class="toolbar">
-              <ActionButtons
-                noun="job"
-                actions={jobActions(name)}
-                state={job.place}
-                target={{ ids: [id] }}
-              />
-              {mayWrite && (
-                <Button onClick={() => addJob(name, job.payload, job.priority)}>Add a copy</Button>
-              )}
-            </div>
-            <Facts rows={factsOf(job, workers)} />
-            <TextBlock title="Stack trace" text={job.stack ?? ''} />
-            <TextBlock title="Payload" text={job.payload} />
-          </>
-        )}
-      </Loaded>
-    </Drawer>
+    <WorkDrawer
+      noun="job"
+      id={id}
+      title={`Job ${id}`}
+      details={details}
+      stateOf={({ place }) => place}
+      actionsOf={() => jobActions(name)}
+      buttons={({ payload, priority }) =>
+        mayWrite && <Button onClick={() => addJob(name, payload, priority)}>Add a copy</Button>
+      }
+      gone={
+        <Empty icon="jobs" title="This job is not in the queue.">
+          A job leaves its queue when it is completed, moved or deleted.
+        </Empty>
+      }
+    >
+      {(job) => (
+        <>
+          <Facts rows={factsOf(job, workers)} />
+          <TextBlock title="Stack trace" text={job.stack ?? ''} />
+          <TextBlock title="Payload" text={job.payload} />
+        </>
+      )}
+    </WorkDrawer>
   );
 }
 

@@ -5,6 +5,7 @@ import type { Queue, QueueList } from '../../gateway/api-types.js';
 import { Command } from '../components/advice.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { Button, SearchForm, SearchInput } from '../components/controls.js';
+import { ShowMore, useLimit } from '../components/show-more.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { age, count, rate } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
@@ -27,7 +28,8 @@ interface QueueRow extends Queue {
 
 /** Number of samples over which throughput is averaged. */
 const RATE_SAMPLES = 6;
-const QUEUES_SHOWN = 20;
+/** A node reads the statistics of each listed queue, so a long list is polled less often. */
+const QUEUES_PER_SECOND = 100;
 
 const columns: readonly TableColumn<QueueRow>[] = [
   { name: 'Queue', cell: ({ name }) => name },
@@ -99,13 +101,18 @@ function queueButtons(queue: Queue) {
 export function Queues() {
   const { mayWrite } = useSession();
   const find = useUrl().params.find?.trim();
-  const path = withQuery('v1/queues/', { stats: 'true', limit: String(QUEUES_SHOWN), find });
-  const list = useApi<QueueList>(path, { timeoutMs: LIST_TIMEOUT_MS });
+  const limit = useLimit();
+  const scope = withQuery('v1/queues/', { stats: 'true', find });
+  const list = useApi<QueueList>(`${scope}&limit=${limit}`, {
+    scope,
+    everyMs: Math.ceil(limit / QUEUES_PER_SECOND) * 1000,
+    timeoutMs: LIST_TIMEOUT_MS,
+  });
   const rows = useThroughput(list.data);
-  const { failed, total = 0 } = list.data ?? {};
+  const { failed, total = 0, found = 0 } = list.data ?? {};
   const tools = (
     <>
-      <SearchForm>
+      <SearchForm resets={['limit']}>
         <SearchInput name="find" label="Find a queue" />
       </SearchForm>
       {mayWrite && failed && failed.queues > 1 && (
@@ -114,19 +121,10 @@ export function Queues() {
       {mayWrite && <Button onClick={runTestJob}>Send a test job</Button>}
     </>
   );
-  const empty =
-    total > 0 ? (
-      <Empty title="No queue matches." />
-    ) : (
-      <Empty icon="jobs" title="No job queues yet">
-        The first job creates its queue. Add one with <Command text="helios-cli jobs add" />, the
-        HTTP API or the <code>helios-atlas/jobs</code> library.
-      </Empty>
-    );
   return (
     <Card title="Job queues" tools={tools}>
       <Loaded from={list}>
-        {() => (
+        {(data) => (
           <Table
             id="queues"
             columns={columns}
@@ -134,7 +132,7 @@ export function Queues() {
             keyOf={({ name }) => name}
             link={({ name }) => linkTo('jobs', { queue: name })}
             buttons={mayWrite && queueButtons}
-            empty={empty}
+            empty={<NoQueues list={data} />}
           />
         )}
       </Loaded>
@@ -143,6 +141,24 @@ export function Queues() {
           {rows.length} of {count(total)} queues, sorted by dead and ready jobs.
         </p>
       )}
+      <ShowMore total={found} />
     </Card>
+  );
+}
+
+function NoQueues({ list }: { list: QueueList }) {
+  if (list.total > 0) return <Empty title="No queue matches." />;
+  if (list.is_restricted)
+    return (
+      <Empty icon="lock" title="No job queue that you may read">
+        Your user's key patterns do not cover all queues. The keys of a queue start with{' '}
+        <code>{'helios:jobs:{NAME}'}</code>.
+      </Empty>
+    );
+  return (
+    <Empty icon="jobs" title="No job queues yet">
+      The first job creates its queue. Add one with <Command text="helios-cli jobs add" />, the HTTP
+      API or the <code>helios-atlas/jobs</code> library.
+    </Empty>
   );
 }

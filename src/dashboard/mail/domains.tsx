@@ -115,6 +115,7 @@ export function Domains() {
     <SharedList
       title="Sending domains"
       path="v1/mail/domains"
+      setting="lists.secret"
       searchLabel="Domain"
       columns={domainColumns}
       keyOf={({ name }) => name}

@@ -154,6 +154,7 @@ export function Logins() {
     <SharedList
       title="Shared logins"
       path="v1/mail/logins"
+      setting="lists.secret"
       searchLabel="Name"
       columns={loginColumns}
       keyOf={({ name }) => name}

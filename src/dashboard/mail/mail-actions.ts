@@ -10,6 +10,8 @@ export const WAITING_STATES = 'active,incoming,deferred,hold';
 export const SCAN_TIMEOUT_MS = 20_000;
 /** The approximate number of messages that one request examines. */
 export const SCAN_SIZE = 5000;
+export const ADDRESS_HINT =
+  'The search takes a whole address (bob@example.net) or a whole domain (example.net).';
 export const LOGIN_LABEL = 'Login, or :none';
 
 export function messagePath(id: string): string {
@@ -17,35 +19,28 @@ export function messagePath(id: string): string {
 }
 
 function change(name: ActionName): Action['run'] {
-  return (ids, tab) => {
-    if (tab === null) return api.change(name, { ids });
-    const { state, filter } = tab;
-    // The Waiting tab spans several states. The server picks those that the action applies to.
-    const all = state === WAITING_STATES ? { all: true } : { state: [state] };
-    return api.change(name, { ids, ...all, ...filter });
+  return async (ids, tab) => {
+    const input = { ids, state: tab?.states, ...tab?.filter };
+    return (await api.change<{ changed: number }>(name, input)).changed;
   };
 }
-
-/** Most failed messages have no copy, so skipping them is not a conflict with another client. */
-const resend: Action['run'] = async (...args) => {
-  const { changed } = await change('resendMail')(...args);
-  return { changed };
-};
 
 export const MAIL_ACTIONS: readonly Action[] = [
   {
     verb: 'Retry',
-    states: [WAITING_STATES, 'deferred'],
+    states: ['deferred'],
     run: change('retryMail'),
     text: 'Deferred messages are delivered now.',
     done: 'to be delivered now',
+    skips: 'no longer deferred',
   },
   {
     verb: 'Hold',
-    states: [WAITING_STATES, 'deferred'],
+    states: ['active', 'incoming', 'deferred'],
     run: change('holdMail'),
     text: 'They stay until somebody releases them.',
     done: 'on hold',
+    skips: 'being delivered, or no longer waiting',
   },
   {
     verb: 'Release',
@@ -53,18 +48,21 @@ export const MAIL_ACTIONS: readonly Action[] = [
     run: change('releaseMail'),
     text: 'They are delivered now.',
     done: 'released',
+    skips: 'no longer on hold',
   },
   {
     verb: 'Resend',
     states: ['failed'],
-    run: resend,
+    run: change('resendMail'),
     text: 'Messages with a kept copy are sent to their failed recipients again.',
     done: 'resent',
+    skips: 'no copy is kept, or the recipients are refused',
   },
   {
     verb: 'Delete',
-    states: [WAITING_STATES, 'deferred', 'hold', 'failed'],
+    states: ['active', 'incoming', 'deferred', 'hold', 'failed'],
     done: 'deleted',
+    skips: 'no longer in this list',
     text: 'They are deleted permanently. Senders are not notified.',
     run: change('deleteMail'),
   },

@@ -1,7 +1,7 @@
 // The mail queue, and the details of a queued message.
 
 import type { MailDetails, MailEntry, MailPage } from '../../mail/queue/mail-entry.js';
-import { Card, Empty, Loaded } from '../components/card.js';
+import { Card, Empty } from '../components/card.js';
 import {
   Button,
   type Choices,
@@ -9,17 +9,18 @@ import {
   SearchInput,
   SearchSelect,
 } from '../components/controls.js';
-import { Drawer } from '../components/dialog.js';
 import { Pager, usePages } from '../components/pager.js';
+import { useLimit } from '../components/show-more.js';
 import type { TableColumn } from '../components/table.js';
 import { Badge, type FactRows, Facts, TextBlock } from '../components/values.js';
-import { ActionButtons, useLimit, WorkList } from '../components/work-list.js';
+import { WorkDrawer, WorkList } from '../components/work-list.js';
 import { listIds } from '../counted.js';
 import { age, bytes, count, pluralize, relativeTime, shortList } from '../format.js';
-import { linkWith, setParams, useUrl } from '../shell/navigation.js';
+import { linkWith, useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
-import { withQuery } from '../shell/url.js';
+import { linkTo, withQuery } from '../shell/url.js';
 import {
+  ADDRESS_HINT,
   download,
   LOGIN_LABEL,
   MAIL_ACTIONS,
@@ -133,7 +134,8 @@ export function MailQueue() {
         tabs={TABS}
         state={state}
         counts={counts ?? {}}
-        listIds={() => listIds('v1/mail/ids', { state, ...filter })}
+        listIds={(states) => listIds('v1/mail/ids', { state: states.join(), ...filter })}
+        stateOf={(message) => message.state}
         filter={filter}
         items={{ ...polled, data: page?.messages }}
         columns={columns}
@@ -142,16 +144,17 @@ export function MailQueue() {
         empty={<NoMessages page={page} isSearch={isSearch} tabName={tabName} />}
       />
       <Pager pages={pages} next={page?.next ?? null} />
-      {params.message && <QueuedMessage id={params.message} />}
+      {params.message && <QueuedMessage key={params.message} id={params.message} />}
     </Card>
   );
 }
 
 function NoMessages(props: { page: MailPage | undefined; isSearch: boolean; tabName: string }) {
   const { page, isSearch, tabName } = props;
+  const hint = useUrl().params.find && ADDRESS_HINT;
   return isSearch ? (
     <Empty title={page?.is_partial ? 'No match in this part of the queue.' : 'No message matches.'}>
-      {page?.next && 'Select Next to continue the search.'}
+      {page?.next ? 'Select Next to continue the search.' : hint}
     </Empty>
   ) : (
     <Empty icon="mail" title={`No message is ${tabName.toLowerCase()}.`}>
@@ -163,33 +166,35 @@ function NoMessages(props: { page: MailPage | undefined; isSearch: boolean; tabN
 function QueuedMessage({ id }: { id: string }) {
   const details = useApi<MailDetails>(messagePath(id));
   return (
-    <Drawer title={`Message ${id}`} onClose={() => setParams({ message: '' })}>
-      <Loaded from={details}>
-        {(mail) => (
-          <>
-            <div class="toolbar">
-              <ActionButtons
-                noun="message"
-                actions={actionsFor(mail)}
-                target={{ ids: [id] }}
-                state={['incoming', 'active'].includes(mail.state) ? WAITING_STATES : mail.state}
-              />
-              {(mail.state !== 'failed' || mail.kept) && (
-                <Button onClick={() => download(id)}>Download</Button>
-              )}
-            </div>
-            <Facts rows={factsOf(mail)} />
-            <TextBlock title="Header" text={mail.header} />
-          </>
-        )}
-      </Loaded>
-    </Drawer>
+    <WorkDrawer
+      noun="message"
+      id={id}
+      title={`Message ${id}`}
+      details={details}
+      stateOf={({ state }) => state}
+      actionsOf={actionsFor}
+      buttons={({ state, kept }) =>
+        (state !== 'failed' || kept) && <Button onClick={() => download(id)}>Download</Button>
+      }
+      gone={
+        <Empty icon="mail" title="This message is not in the queue.">
+          <a href={linkTo('mail/history', { message: id })}>Show its history</a>
+        </Empty>
+      }
+    >
+      {(mail) => (
+        <>
+          <Facts rows={factsOf(mail)} />
+          <TextBlock title="Header" text={mail.header} />
+        </>
+      )}
+    </WorkDrawer>
   );
 }
 
 /** Some recipients can be resent while others are still deferred. */
 function actionsFor({ kept, state }: MailDetails): typeof MAIL_ACTIONS {
-  const states = kept === undefined ? [] : [state, WAITING_STATES];
+  const states = kept === undefined ? [] : [state];
   return MAIL_ACTIONS.map((action) => (action.verb === 'Resend' ? { ...action, states } : action));
 }
 

@@ -1,13 +1,14 @@
 // A list that the mail nodes share, with its search, its pages and a button that adds an item.
 
 import type { ComponentChildren } from 'preact';
+import type { MailNode } from '../../gateway/api-types.js';
 import type { ListPage } from '../../mail/list-types.js';
 import { Card, Empty, Loaded } from '../components/card.js';
 import { SearchForm, SearchInput } from '../components/controls.js';
 import { Pager, usePages } from '../components/pager.js';
 import { Table, type TableColumn } from '../components/table.js';
 import { Time } from '../components/values.js';
-import { count } from '../format.js';
+import { count, shortList } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
 import { useApi } from '../shell/polling.js';
 import { withQuery } from '../shell/url.js';
@@ -15,7 +16,11 @@ import { withQuery } from '../shell/url.js';
 interface ListProps<Item> {
   readonly title: string;
   readonly path: string;
+  /** The setting without which a mail node ignores the list. */
+  readonly setting: keyof typeof HAS_SETTING;
   readonly searchLabel: string;
+  /** Shown if a search finds nothing. */
+  readonly searchHint?: string;
   readonly columns: readonly TableColumn<Item>[];
   readonly keyOf: (item: Item) => string;
   readonly buttons?: ((item: Item) => ComponentChildren) | false;
@@ -27,6 +32,12 @@ interface ListProps<Item> {
 }
 
 const POLLING = { everyMs: 10_000, timeoutMs: 10_000 };
+const NODES_SHOWN = 5;
+
+const HAS_SETTING = {
+  'lists.secret': ({ lists }: MailNode) => Boolean(lists?.secrets.length),
+  'suppressions.enabled': ({ lists }: MailNode) => Boolean(lists?.suppressions),
+};
 
 export function SharedList<Item>(props: ListProps<Item>) {
   const { title, path, searchLabel, columns, keyOf, buttons = false, add, children } = props;
@@ -48,7 +59,7 @@ export function SharedList<Item>(props: ListProps<Item>) {
     </>
   );
   const empty = list.data?.total ? (
-    <Empty title="Nothing matches." />
+    <Empty title="Nothing matches.">{find && props.searchHint}</Empty>
   ) : (
     <Empty icon="mail" title={`No ${title.toLowerCase()} yet`}>
       {children}
@@ -56,6 +67,7 @@ export function SharedList<Item>(props: ListProps<Item>) {
   );
   return (
     <Card title={title} tools={tools}>
+      <IgnoringNodes setting={props.setting} />
       <Loaded from={list}>
         {({ total, items, next }) => (
           <>
@@ -66,6 +78,19 @@ export function SharedList<Item>(props: ListProps<Item>) {
         )}
       </Loaded>
     </Card>
+  );
+}
+
+function IgnoringNodes({ setting }: { setting: keyof typeof HAS_SETTING }) {
+  const nodes = useApi<{ nodes: readonly MailNode[] }>('v1/mail/nodes', POLLING).data?.nodes ?? [];
+  const running = nodes.filter((node) => node.silent_since === undefined);
+  const ids = running.filter((node) => !HAS_SETTING[setting](node)).map((node) => node.node_id);
+  if (ids.length === 0) return null;
+  const who = ids.length === running.length ? 'all mail nodes' : shortList(ids, NODES_SHOWN);
+  return (
+    <p class="problem" role="status">
+      This list is ignored by {who}. To use it, set <code>{setting}</code> there and send SIGHUP.
+    </p>
   );
 }
 

@@ -10,6 +10,7 @@ import { count } from '../format.js';
 import { useUrl } from '../shell/navigation.js';
 import { notify } from '../shell/notification.js';
 import { useSession } from '../shell/session.js';
+import { ADDRESS_HINT } from './mail-actions.js';
 import { SharedList, timeOr } from './shared-list.js';
 
 const TITLE = 'Suppress addresses';
@@ -76,7 +77,9 @@ export function Suppressions() {
     <SharedList
       title="Suppressions"
       path="v1/mail/suppressions"
+      setting="suppressions.enabled"
       searchLabel="Address or domain"
+      searchHint={ADDRESS_HINT}
       hasLoginFilter
       columns={suppressionColumns}
       keyOf={(entry) => `${entry.address} ${entry.login ?? ''}`}

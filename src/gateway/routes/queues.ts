@@ -104,6 +104,7 @@ const readRoutes: readonly Route[] = [
       const { queues: selection, oldest, ...more } = await queues.ranked(caller!, limit, find);
       return {
         ...more,
+        is_restricted: !queues.mayReadAll(caller!),
         queues: selection.map((each, at) => ({ ...shown(each), oldest_at: oldest[at] ?? null })),
       } satisfies QueueList;
     },

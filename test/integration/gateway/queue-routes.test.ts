@@ -36,6 +36,7 @@ describe('the job queue API', () => {
     await fill('broken', 2);
     const list = await get('/v1/queues/?stats=true&limit=1');
     expect(list).toMatchObject({ total: 2, found: 2, failed: { queues: 1, jobs: 1 } });
+    expect(list.is_restricted).toBe(false);
     expect(list.queues).toMatchObject([
       { name: 'broken', dlq: 1, ready: 1, oldest_at: expect.any(Number) },
     ]);
