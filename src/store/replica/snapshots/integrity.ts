@@ -5,6 +5,7 @@
 // is still good. If no majority agrees, it is unknown which data is right, and an error is logged.
 // A member that lacks mail bodies uses the same quarantine to fetch the leader's snapshot.
 
+import { assert } from '../../../base/assert.js';
 import type { DigestMessage } from '../../peer/digest-codec.js';
 import { allMembers } from '../../raft/membership.js';
 import type { DigestVerdict, IntegrityStatus } from '../group.js';
@@ -72,6 +73,7 @@ export class Integrity {
    * with the verdict, or with `open` if the other digests do not come in time.
    */
   compare(index: number, digest: string, walkMs: number): Promise<DigestVerdict> {
+    assert(this.#verdictWaiters.size === 0, 'one snapshot waits for a verdict at a time');
     this.#comparison.note(this.#parts.nodeId, index, digest);
     for (const id of this.#otherMembers()) this.#sendDigest(id, index);
     this.#actOnVerdict(index);
@@ -108,7 +110,7 @@ export class Integrity {
 
   /** Called often: in quarantine, asks a member for its snapshot. */
   poll(): void {
-    const { core, links, clock } = this.#parts;
+    const { core, links, clock, store } = this.#parts;
     if (!core.quarantined || clock.monotonic() < this.#nextRequestAt) return;
     const steps = this.#isIncomplete ? this.#snapshotRequests + 1 : 1;
     const ms = Math.min(steps * SNAPSHOT_REQUEST_INTERVAL_MS, INCOMPLETE_REQUEST_INTERVAL_MS_MAX);
@@ -121,8 +123,10 @@ export class Integrity {
     const holders = this.#otherMembers().filter((id) => links.isUp(id) && isHolder(id));
     const asked = holders[this.#snapshotRequests++ % holders.length];
     if (asked === undefined) return;
-    // The entries after the snapshot are applied again, so they must still be in memory.
-    links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, core.firstIndex - 1));
+    // The entries after the snapshot are applied again, so they must still be in memory. The base
+    // of the log never goes back.
+    const oldestUsable = Math.max(core.firstIndex - 1, store.snapshot?.index ?? 0);
+    links.sendSnapshotWanted(asked, Math.max(this.#mismatchIndex, oldestUsable));
   }
 
   /** Enters quarantine to replace incomplete data with a leader's snapshot at `index` or later. */
@@ -136,13 +140,15 @@ export class Integrity {
 
   /** The data was replaced. Clients are served again when the machine has applied `until`. */
   rebuilt(until: number): void {
-    this.#quarantineEndIndex = until;
+    assert(this.quarantined, 'only quarantined data is rebuilt');
+    this.#quarantineEndIndex = Math.max(this.#quarantineEndIndex, until);
     this.#comparison.forget((id) => id !== this.#parts.nodeId);
   }
 
   /** Returns true if this ends the quarantine. */
   applied(index: number): boolean {
     if (this.#quarantineEndIndex === 0 || index < this.#quarantineEndIndex) return false;
+    assert(!this.#parts.core.quarantined, 'clients are served only after the data is replaced');
     this.#quarantineEndIndex = 0;
     this.#quarantineReason = '';
     this.#parts.logger.warn('Quarantine over: the data matches the quorum again', { index });

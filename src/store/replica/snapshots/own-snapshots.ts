@@ -406,7 +406,9 @@ export class OwnSnapshots {
   }
 
   #beginWalk(): SnapshotWalk {
-    const { core, machine, disk, clock, store, due } = this.#parts;
+    const { core, machine, disk, clock, store, due, base } = this.#parts;
+    assert(this.#running && this.#walk === null, 'each snapshot attempt walks the data once');
+    assert(!base.adopting, 'no snapshot is taken of data that is being replaced');
     const meta = core.snapshotMeta(machine.appliedIndex);
     const ports = {
       machine,

@@ -2,6 +2,7 @@
 // snapshots (own-snapshots.ts) and by those of other members (state-transfer.ts), one at a time,
 // and never goes back.
 
+import { assert } from '../../../base/assert.js';
 import type { SnapshotMeta } from '../../raft/types.js';
 import type { GroupContext } from '../group-context.js';
 import type { Integrity } from './integrity.js';
@@ -22,23 +23,34 @@ export class SnapshotBase {
   /** True after shutdown. No work may start, because a restarted node may own the files. */
   closed = false;
   #changeQueue: Promise<unknown> = Promise.resolve();
+  #pendingChanges = 0;
 
   /** `meta` describes the snapshot found on disk. */
   constructor(meta: SnapshotMeta | null) {
     this.meta = meta;
   }
 
+  get isChanging(): boolean {
+    return this.#pendingChanges > 0;
+  }
+
   /** Runs `work` after the changes that were begun before it. */
   change(work: () => Promise<void>): Promise<void> {
-    const done = this.#changeQueue.then(work);
+    this.#pendingChanges++;
+    const done = this.#changeQueue.then(work).finally(() => this.#pendingChanges--);
     this.#changeQueue = done.catch(() => {});
     return done;
   }
 
-  /** Like change(), for a received snapshot. It invalidates local snapshots in progress. */
-  async adopt(work: () => Promise<void>): Promise<void> {
+  /** Call when a received snapshot is accepted. It invalidates local snapshots in progress. */
+  beginAdoption(): void {
+    assert(!this.adopting, 'one received snapshot is installed at a time');
     this.generation++;
     this.adopting = true;
+  }
+
+  /** Like change(), for the received snapshot. */
+  async adopt(work: () => Promise<void>): Promise<void> {
     await this.change(work);
     this.adopting = false;
   }

@@ -98,7 +98,7 @@ export class StateTransfer {
 
   /** In quarantine: replaces the data; the log stays, and its later entries are applied again. */
   #rebuild(meta: SnapshotMeta): void {
-    const { core, machine, applier, integrity, store } = this.#parts;
+    const { core, machine, applier, integrity, store, onInstalled } = this.#parts;
     assert(core.quarantined, 'only quarantined data is rolled back to a snapshot');
     const before = machine.appliedIndex;
     this.#replaceState(
@@ -107,6 +107,7 @@ export class StateTransfer {
       () => {
         core.rebuilt(meta);
         applier.repeatTo(before);
+        if (meta.index > before) onInstalled();
         integrity.rebuilt(Math.max(before, meta.index));
       },
     );
@@ -118,6 +119,7 @@ export class StateTransfer {
     done: () => void,
   ): void {
     const { durable, base, schedule, fatal } = this.#parts;
+    base.beginAdoption();
     this.#installing = true;
     durable.submit(null, [], () => {
       if (base.closed) return;
@@ -193,10 +195,12 @@ export class StateTransfer {
 
   /** Asks the core whether it wants the staged snapshot. */
   #offerToCore(from: string, term: number, meta: SnapshotMeta): void {
-    const { core, nodeId, schedule } = this.#parts;
+    const { core, nodeId, base, schedule } = this.#parts;
+    // A local snapshot that is becoming the base may be newer. The quarantine asks again later.
+    const isBusy = this.#installing || base.isChanging;
     if (!core.quarantined) {
       core.step({ type: 'snapshot', from, to: nodeId, term, meta });
-    } else if (!this.#installing && core.rebuildFrom(meta) === 'kept') {
+    } else if (!isBusy && core.rebuildFrom(meta) === 'kept') {
       this.#rebuild(meta);
     }
     schedule();

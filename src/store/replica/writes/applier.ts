@@ -56,7 +56,8 @@ export class Applier {
 
   /** Call after a rollback. Entries up to `index` are replayed without reporting results. */
   repeatTo(index: number): void {
-    this.#replayEnd = index;
+    // A second rollback can interrupt the replay.
+    this.#replayEnd = Math.max(this.#replayEnd, index);
   }
 
   /** Returns false if the time slice ended with entries remaining. */

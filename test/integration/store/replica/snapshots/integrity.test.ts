@@ -2,7 +2,7 @@
 // and gets the right data in the same process. The test changes a value in a node's memory
 // directly.
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseInfo } from '../../../../../src/base/info-reply.js';
 import { eventually } from '../../../../harness/waiting.js';
 import { NodeGroup, type TestNode } from '../in-process-nodes.js';
@@ -90,6 +90,90 @@ describe('members with equal data', () => {
     expect(indexes[0]!.slice(0, 2)).toEqual(indexes[1]!.slice(0, 2));
     expect(indexes[0]!.slice(0, 2)).toEqual(indexes[2]!.slice(0, 2));
   });
+});
+
+describe('a quarantined member', () => {
+  async function startPair(): Promise<[leader: TestNode, member: TestNode]> {
+    group = await NodeGroup.start(3, ['-raft-election-timeout=2s']);
+    const leader = await leaderOf(group.nodes);
+    const member = group.nodes.find((node) => node !== leader)!;
+    await member.client.set('ready', 1);
+    await eventually('a settled membership', () => leader.parts.core.membershipSettled);
+    await waitUntilApplied(group.nodes);
+    return [leader, member];
+  }
+
+  async function expectRecovery(member: TestNode): Promise<void> {
+    const count = (text: string): number => countLogLines(member, text);
+    await eventually('the quarantine ends', () => count('Quarantine over') + count('Fatal') > 0);
+    expect(member.log.lines.filter((line) => line.startsWith('Fatal'))).toEqual([]);
+    await eventually('a write', () => member.client.set('after', 'x').catch(() => null));
+  }
+
+  it('takes a snapshot that contains only some of its pending writes', async () => {
+    const [leader, member] = await startPair();
+    const { applier, core, integrity, machine } = member.parts;
+    const stall = vi.spyOn(applier, 'run').mockReturnValue(true);
+    const forward = async (key: string): Promise<void> => {
+      member.client.set(key, 'x').catch(() => {});
+      await eventually(`the leader has ${key}`, () => leader.client.get(key));
+    };
+    await forward('in the snapshot');
+    await leader.parts.own.take(true);
+    await forward('after the snapshot');
+    await eventually('both are committed', () => core.commitIndex >= leader.parts.core.commitIndex);
+    integrity.replaceData('test', machine.appliedIndex + 1);
+    stall.mockRestore();
+    await expectRecovery(member);
+    expect(await member.client.exists('in the snapshot', 'after the snapshot')).toBe(2);
+  });
+
+  it('answers no write twice if its data is replaced again during the replay', async () => {
+    const [leader, member] = await startPair();
+    const { applier, integrity } = member.parts;
+    await leader.parts.own.take(true);
+    await member.client.incr('count');
+    const stall = vi.spyOn(applier, 'run').mockReturnValue(true);
+    for (const installs of [1, 2]) {
+      integrity.replaceData('test', leader.parts.store.snapshot!.index);
+      await eventually('a rollback', () => countLogLines(member, 'Snapshot installed') >= installs);
+    }
+    stall.mockRestore();
+    await expectRecovery(member);
+    expect(await member.client.get('count')).toBe('1');
+  });
+
+  it.each(['createSnapshot', 'replaceBase'] as const)(
+    'recovers while a newer snapshot of its own waits in %s',
+    async (step) => {
+      const [leader, member] = await startPair();
+      const { store, own, integrity } = member.parts;
+      await leader.parts.own.take(true);
+      await member.client.set('newer', 'x');
+      let release = (): void => {};
+      const gate = new Promise<void>((resolve) => {
+        release = resolve;
+      });
+      const original = store[step].bind(store) as (...args: unknown[]) => Promise<never>;
+      const held = vi.spyOn(store, step).mockImplementationOnce(async (...args: unknown[]) => {
+        await gate;
+        return original(...args);
+      });
+      const attempt = own.take(true).catch(() => {});
+      await eventually('the snapshot is held', () => held.mock.calls.length > 0);
+      // The received snapshot waits for earlier disk writes, and the own one overtakes it.
+      const { durable } = member.parts;
+      const submit = durable.submit.bind(durable);
+      vi.spyOn(durable, 'submit').mockImplementation((hardState, records, done) => {
+        void attempt.then(() => submit(hardState, records, done));
+      });
+      integrity.replaceData('test', leader.parts.store.snapshot!.index);
+      await eventually('a snapshot arrives', () => countLogLines(leader, 'Snapshot sent') > 0);
+      release();
+      await expectRecovery(member);
+      expect(await member.client.get('newer')).toBe('x');
+    },
+  );
 });
 
 describe('a diverged member', () => {

@@ -20,6 +20,7 @@ it('a quarantined member requests a snapshot that leaves no gap before its log, 
   const integrity = new Integrity({
     nodeId: 'a',
     core,
+    store: { snapshot: null },
     links: {
       isUp: () => true,
       sendDigest: () => {},
