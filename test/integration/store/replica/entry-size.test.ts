@@ -45,6 +45,14 @@ describe.each(['leader', 'follower'])('a burst through a %s', (role) => {
     expect(Math.max(...counts)).toBeLessThan(COSTLY_WRITES_MAX);
   });
 
+  it('spreads transactions with scripts over entries', async () => {
+    const commands = [['multi'], ['eval', "return redis.call('INCR', 'count')", '0'], ['exec']];
+    const burst = Array.from({ length: BURST }, () => commands).flat();
+    const counts = await writesPerEntry(() => member().client.pipeline(burst).exec());
+    expect(counts.reduce((sum, count) => sum + count)).toBe(BURST);
+    expect(Math.max(...counts)).toBeLessThan(COSTLY_WRITES_MAX);
+  });
+
   it('spreads the pops of blocked clients over entries', async () => {
     const { client } = member();
     const waiters = Array.from({ length: 200 }, () => client.duplicate());

@@ -80,6 +80,7 @@ export class Proposal implements PendingWrite {
 
   get cost(): number {
     if (this.entry.changesFunctions) return FUNCTION_LOAD_COST;
+    if (this.transaction?.runsScript) return this.transaction.length;
     return this.entry.runsScript ? 1 : 0;
   }
 
